@@ -30,7 +30,7 @@ pub const KNOTS_MAX: usize = 65_536;
 /// assert!((disk.survival(1.0) - (0.62 * (-0.183_f64).exp() + 0.38)).abs() < 1e-15);
 /// let p999 = disk.quantile(0.999)?;
 /// assert!((disk.cdf(p999) - 0.999).abs() < 1e-12);
-/// // The same distribution, 75 ms away.
+/// // The same distribution, shifted by 75 ms.
 /// assert_eq!(disk.clone().plus(75.0)?.survival(76.0), disk.survival(1.0));
 /// # Ok::<(), staleness::StalenessError>(())
 /// ```
@@ -55,7 +55,7 @@ pub struct Breakpoint {
     pub scale_ms: f64,
 }
 
-/// The position of a narrow part of a distribution.
+/// A narrow peak of a density.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Peak {
     at: f64,
@@ -64,15 +64,15 @@ pub(super) struct Peak {
 }
 
 impl Peak {
-    /// The coarsest allowed division misses narrower peaks.
+    /// The coarsest integration grid misses narrower peaks.
     const WIDTH_MIN: f64 = 0.05;
 
     pub(super) fn is_too_narrow(self) -> bool {
         self.width < Self::WIDTH_MIN
     }
 
-    /// The point at `widths` of its widths from its middle.
-    pub(super) fn place(self, widths: f64) -> f64 {
+    /// Returns the delay that lies `widths` peak widths from the centre.
+    pub(super) fn offset_by(self, widths: f64) -> f64 {
         self.shift_ms + self.at * crate::real::exp(self.width * widths)
     }
 }
@@ -94,7 +94,7 @@ impl Distribution {
     /// The rate is not in 10^-12..=10^12 per millisecond.
     pub fn exponential(rate: f64) -> Result<Self, StalenessError> {
         let rate = within("rate", rate, 1e-12, 1e12)?;
-        Ok(Self::one(Law::Exponential { rate }))
+        Ok(Self::single(Law::Exponential { rate }))
     }
 
     /// Creates a Pareto distribution: P(X > x) = (minimum / x)^exponent for x ≥ minimum.
@@ -105,7 +105,7 @@ impl Distribution {
     pub fn pareto(minimum_ms: f64, exponent: f64) -> Result<Self, StalenessError> {
         let minimum = within("minimum", minimum_ms, 1e-9, 1e9)?;
         let exponent = within("exponent", exponent, 0.1, 1e4)?;
-        Ok(Self::one(Law::Pareto { minimum, exponent }))
+        Ok(Self::single(Law::Pareto { minimum, exponent }))
     }
 
     /// Creates a log-normal distribution: ln X is normal with mean ln `median_ms` and standard
@@ -117,7 +117,7 @@ impl Distribution {
     pub fn log_normal(median_ms: f64, sigma: f64) -> Result<Self, StalenessError> {
         let median = within("median", median_ms, 1e-9, 1e9)?;
         let sigma = within("sigma", sigma, 1e-3, 8.0)?;
-        Ok(Self::one(Law::LogNormal { median, sigma }))
+        Ok(Self::single(Law::LogNormal { median, sigma }))
     }
 
     /// Creates a uniform distribution between two delays.
@@ -129,7 +129,7 @@ impl Distribution {
         let low = within("low", low_ms, 0.0, 1e9)?;
         let high = within("high", high_ms, low, 1e9)?;
         let width = within("width", high - low, 1e-9, 1e9)?;
-        Self::one(Law::Uniform { width }).plus(low)
+        Self::single(Law::Uniform { width }).plus(low)
     }
 
     /// Creates a constant delay.
@@ -138,7 +138,7 @@ impl Distribution {
     ///
     /// The delay is not in 0..=10^9 ms.
     pub fn constant(delay_ms: f64) -> Result<Self, StalenessError> {
-        Self::one(Law::Constant).plus(within("delay", delay_ms, 0.0, 1e9)?)
+        Self::single(Law::Constant).plus(within("delay", delay_ms, 0.0, 1e9)?)
     }
 
     /// Creates a piecewise linear distribution from `(probability, delay)` knots.
@@ -161,19 +161,20 @@ impl Distribution {
         }
         within("first probability", first.0, 0.0, 0.0)?;
         within("last probability", last.0, 1.0, 1.0)?;
+
         let mut checked: Vec<Knot> = Vec::new();
         for (index, &(below, at)) in knots.iter().enumerate() {
             let knot = Knot {
                 at: within("delay", at, 0.0, 1e9)?,
                 below: within("probability", below, 0.0, 1.0)?,
             };
-            let falls = |last: &Knot| last.at > knot.at || last.below > knot.below;
-            if checked.last().is_some_and(falls) {
+            let is_out_of_order = |last: &Knot| last.at > knot.at || last.below > knot.below;
+            if checked.last().is_some_and(is_out_of_order) {
                 return Err(StalenessError::Unsorted { what, index });
             }
             checked.push(knot);
         }
-        Ok(Self::one(Law::Empirical(checked)))
+        Ok(Self::single(Law::Empirical(checked)))
     }
 
     /// Creates an empirical distribution from sorted measurements.
@@ -190,6 +191,7 @@ impl Distribution {
         if count > max {
             return Err(StalenessError::TooMany { what, count, max });
         }
+
         match *sorted_ms {
             [] => Err(StalenessError::Empty { what }),
             [only] => Self::constant(only),
@@ -240,6 +242,7 @@ impl Distribution {
         if parts.is_empty() {
             return Err(StalenessError::Empty { what });
         }
+
         let mut flat = Vec::new();
         let mut sum = 0.0;
         for (weight, distribution) in parts {
@@ -255,6 +258,7 @@ impl Distribution {
                     .map(|part| Part { weight: part.weight * weight, ..part.clone() }),
             );
         }
+
         if (sum - 1.0).abs() > 1e-9 {
             return Err(StalenessError::Weights { sum });
         }
@@ -275,7 +279,7 @@ impl Distribution {
         Ok(self)
     }
 
-    /// The least shift of a part, and the distribution without it.
+    /// Returns the smallest shift of any component, and the distribution with that shift removed.
     pub(super) fn unshifted(&self) -> (f64, Self) {
         let shifts = self.parts.iter().map(|part| part.shift_ms);
         let least = shifts.fold(f64::INFINITY, f64::min);
@@ -286,7 +290,7 @@ impl Distribution {
         (least, base)
     }
 
-    fn one(law: Law) -> Self {
+    fn single(law: Law) -> Self {
         let (weight, shift_ms) = (1.0, 0.0);
         Self { parts: [Part { weight, shift_ms, law }].into() }
     }
@@ -295,8 +299,8 @@ impl Distribution {
     /// for empirical components.
     #[must_use]
     pub fn survival(&self, delay_ms: f64) -> f64 {
-        let each = self.parts.iter();
-        each.map(|part| part.weight * part.law.survival(delay_ms - part.shift_ms)).sum()
+        let components = self.parts.iter();
+        components.map(|part| part.weight * part.law.survival(delay_ms - part.shift_ms)).sum()
     }
 
     /// Returns the probability that the delay is at most `delay_ms`.
@@ -309,8 +313,8 @@ impl Distribution {
     /// breakpoints.
     #[must_use]
     pub fn density(&self, delay_ms: f64) -> f64 {
-        let each = self.parts.iter();
-        each.map(|part| part.weight * part.law.density(delay_ms - part.shift_ms)).sum()
+        let components = self.parts.iter();
+        components.map(|part| part.weight * part.law.density(delay_ms - part.shift_ms)).sum()
     }
 
     /// Returns the delay at the given quantile (the inverse CDF).
@@ -323,10 +327,10 @@ impl Distribution {
         Ok(self.tail_quantile(1.0 - probability))
     }
 
-    /// The delay that is exceeded with this probability, in (0, 1]; others are clamped to it.
+    /// Returns the delay that is exceeded with probability `tail`, which is clamped to (0, 1].
     ///
-    /// That of a mixture lies between those of its parts. At most 200 safeguarded Newton steps find
-    /// it.
+    /// The quantile of a mixture lies between those of its components, and is found with at most
+    /// 200 safeguarded Newton steps.
     pub(super) fn tail_quantile(&self, tail: f64) -> f64 {
         let tail = tail.clamp(1e-300, 1.0);
         let (mut low, mut high) = (f64::INFINITY, 0.0_f64);
@@ -338,11 +342,12 @@ impl Distribution {
         self.tail_quantile_between(tail, low, high)
     }
 
-    /// The same, if it is known not to be below a delay, and probably not far above it.
+    /// Like [`Self::tail_quantile`], for a result that is at least `low` and probably close to it.
     pub(super) fn tail_quantile_after(&self, tail: f64, low: f64) -> f64 {
         if self.parts.len() == 1 {
             return self.tail_quantile(tail);
         }
+
         let step = (self.survival(low) - tail) / self.density(low);
         let mut high = low + 2.0 * step;
         for _ in 0..4 {
@@ -357,7 +362,7 @@ impl Distribution {
         self.tail_quantile(tail)
     }
 
-    /// The same, if it is known to lie between two delays.
+    /// Like [`Self::tail_quantile`], for a result between `low` and `high`.
     pub(super) fn tail_quantile_between(&self, tail: f64, low: f64, high: f64) -> f64 {
         match self.parts.as_slice() {
             [only] => only.shift_ms + only.law.tail_quantile(tail),
@@ -370,12 +375,14 @@ impl Distribution {
             if high - low <= 4e-16 * high {
                 break;
             }
+
             let excess = self.survival(x) - tail;
             if excess > 0.0 {
                 low = x;
             } else {
                 high = x;
             }
+
             let newton = x + excess / self.density(x).max(1e-300);
             let next = if newton > low && newton < high { newton } else { middle(low, high) };
             if (next - x).abs() <= 1e-15 * x {
@@ -397,7 +404,7 @@ impl Distribution {
             });
         }
         found.sort_by(|a, b| a.at_ms.total_cmp(&b.at_ms).then(a.scale_ms.total_cmp(&b.scale_ms)));
-        // Of several breakpoints at one position, keep the finest scale.
+        // If breakpoints coincide, keep the finest scale.
         found.dedup_by(|later, first| later.at_ms == first.at_ms);
         found
     }
@@ -429,8 +436,10 @@ impl Distribution {
     /// Returns the shortest possible delay.
     #[must_use]
     pub fn minimum_ms(&self) -> f64 {
-        let each = self.parts.iter();
-        each.map(|part| part.shift_ms + part.law.tail_quantile(1.0)).fold(f64::INFINITY, f64::min)
+        let components = self.parts.iter();
+        components
+            .map(|part| part.shift_ms + part.law.tail_quantile(1.0))
+            .fold(f64::INFINITY, f64::min)
     }
 }
 

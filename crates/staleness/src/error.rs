@@ -116,7 +116,7 @@ pub enum StalenessError {
     FractionOverflow,
 }
 
-/// The number, if it is in the range, ends included.
+/// Returns `value` if it is in `low..=high`.
 pub(super) fn within(
     what: &'static str,
     value: f64,

@@ -37,7 +37,7 @@ impl Estimate {
     pub fn of_share(seen: u64, trials: u64, confidence: f64) -> Result<Self, StalenessError> {
         let n = within("trials", trials as f64, 1.0, 1e18)?;
         let share = within("share", seen as f64 / n, 0.0, 1.0)?;
-        let z = deviations(confidence)?;
+        let z = z_score(confidence)?;
         let z2 = z * z / n;
         let center = (share + 0.5 * z2) / (1.0 + z2);
         let half = z / (1.0 + z2) * sqrt(share * (1.0 - share) / n + 0.25 * z2 / n);
@@ -49,7 +49,7 @@ impl Estimate {
         })
     }
 
-    /// A value that is known without a sample.
+    /// An exactly known value, with a zero-width interval.
     pub(super) const fn certain(value: f64, confidence: f64) -> Self {
         Self { value, low: value, high: value, confidence }
     }
@@ -70,7 +70,7 @@ impl fmt::Display for Estimate {
     }
 }
 
-/// Six decimals, without the zeros at the end.
+/// Formats with six decimals, without trailing zeros.
 struct Rounded(f64);
 
 impl fmt::Display for Rounded {
@@ -81,7 +81,7 @@ impl fmt::Display for Rounded {
 }
 
 /// The two-sided z-score of a confidence level.
-pub(super) fn deviations(confidence: f64) -> Result<f64, StalenessError> {
+pub(super) fn z_score(confidence: f64) -> Result<f64, StalenessError> {
     let confidence = within("confidence", confidence, 0.5, 0.999_999)?;
     Ok(normal_tail_quantile(0.5 * (1.0 - confidence)))
 }
@@ -93,18 +93,19 @@ pub(super) fn ranks(
     trials: u64,
     confidence: f64,
 ) -> Result<(u64, u64, u64), StalenessError> {
-    let z = deviations(confidence)?;
+    let z = z_score(confidence)?;
     let n = trials as f64;
     let rest = n * probability.min(1.0 - probability);
     if rest.is_nan() || rest < 10.0 {
         return Err(StalenessError::TooFewTrials { trials, probability });
     }
+
     let spread = z * sqrt(n * probability * (1.0 - probability)) + 1.0;
     let last = trials - 1;
     // The middle rank is the smallest k with (k + 1) / n at least the probability. Casts saturate.
     let middle = n * probability;
-    let whole = middle as u64;
-    let middle_rank = if middle > whole as f64 { whole } else { whole.saturating_sub(1) };
+    let floor = middle as u64;
+    let middle_rank = if middle > floor as f64 { floor } else { floor.saturating_sub(1) };
     let low = (middle - spread) as u64;
     let high = (middle + spread) as u64 + 1;
     Ok((middle_rank.min(last), low.min(last), high.min(last)))

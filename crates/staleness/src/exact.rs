@@ -32,7 +32,9 @@ mod hits;
 mod sum;
 
 use crate::error::within;
-use crate::quadrature::{Curve, Each, ORDER, PANELS_MAX, TooFine, integral, product, tidy};
+use crate::quadrature::{
+    Curve, ORDER, PANELS_MAX, PerPoint, TooManyPieces, integral, product, sort_and_dedup,
+};
 use crate::real::whole_power;
 use crate::{Asks, Quorums, StalenessError, Wars};
 
@@ -42,18 +44,18 @@ pub const EXACT_REPLICAS_MAX: u32 = 15;
 /// The maximum error of a result. A model with a larger error bound is rejected.
 const ERROR_MAX: f64 = 1e-8;
 
-/// The resolution of all functions.
+/// Accuracy settings of the polynomial approximations.
 #[derive(Clone, Copy, Debug)]
 struct Resolution {
     /// The tolerance for the last coefficients of a curve.
     tolerance: f64,
     /// The tolerance for `H`, whose error enters the result once, not N times.
     hits: f64,
-    /// The same for a density: integration up to degree 23 needs less than interpolation.
+    /// The tolerance for a density. It is looser, because quadrature is exact up to degree 23.
     density: f64,
-    /// The probability that may be cut off at an end.
+    /// The tail probability that may be truncated.
     tail: f64,
-    /// The number of parts into which the first pieces are divided.
+    /// The number of subdivisions of each initial piece.
     parts: u32,
 }
 
@@ -99,10 +101,10 @@ impl Exact {
     /// solver does not converge within its limit. It never converges for log-normal delays with a
     /// sigma below 0.05.
     pub fn new(wars: &Wars, quorums: Quorums, asks: Asks) -> Result<Self, StalenessError> {
-        Self::at(RESOLUTION, wars, quorums, asks)
+        Self::with_resolution(RESOLUTION, wars, quorums, asks)
     }
 
-    fn at(
+    fn with_resolution(
         resolution: Resolution,
         wars: &Wars,
         quorums: Quorums,
@@ -113,28 +115,34 @@ impl Exact {
             let count = quorums.replicas() as usize;
             return Err(StalenessError::TooMany { what, count, max });
         }
-        let each = [&wars.write, &wars.ack, &wars.read, &wars.response];
-        let mut peaks = each.into_iter().flat_map(crate::Distribution::peaks);
+
+        let distributions = [&wars.write, &wars.ack, &wars.read, &wars.response];
+        let mut peaks = distributions.into_iter().flat_map(crate::Distribution::peaks);
         if peaks.any(|peak| peak.is_too_narrow()) {
             return Err(StalenessError::NotConverged { panels: PANELS_MAX });
         }
+
         let delays = delay::Delays::new(wars, resolution)?;
         let writes = sum::survival(&delays.write, &delays.ack, "write", resolution)?;
         let reads = sum::survival(&delays.read, &delays.response, "read", resolution)?;
         let mut exact = Self { quorums, asks, writes, reads, hits: None, factor: 0.0, error: 0.0 };
+
         let (n, r, w) = (quorums.replicas(), quorums.read(), quorums.write());
         // An order statistic of N values changes by at most N times the change of each.
-        let trips = exact.writes.error() + exact.reads.error() + 2.0 * resolution.tail;
-        let trips = trips + 3.0 * delays.error();
-        exact.error = f64::from(n + 1) * trips + 1e-12;
+        let trip_error = exact.writes.error() + exact.reads.error() + 2.0 * resolution.tail;
+        let trip_error = trip_error + 3.0 * delays.error();
+        exact.error = f64::from(n + 1) * trip_error + 1e-12;
+
         if !quorums.intersect() {
             exact.factor = f64::from(n) * choose(n - 1, w - 1) * choose(n - w, r);
             if asks == Asks::Quorum {
                 exact.factor /= choose(n, r);
             }
-            // The error of the answer if every value of `H` were wrong by 1. Where that is large,
-            // `H` is small, and must be correct to more digits.
-            let weight = exact.outer(0.0, exact.writes.end(), &[], |_| [1.0; ORDER]).max(1.0);
+
+            // `weight` is the factor by which an error in `H` is amplified in the result. Where it
+            // is large, `H` is small, and needs a tighter tolerance.
+            let weight =
+                exact.outer_integral(0.0, exact.writes.end(), &[], |_| [1.0; ORDER]).max(1.0);
             let finer = Resolution {
                 tolerance: resolution.hits / weight,
                 tail: resolution.tail / weight,
@@ -144,6 +152,7 @@ impl Exact {
             exact.error += weight * (hits.error() + finer.tail);
             exact.hits = Some(hits);
         }
+
         if exact.error > ERROR_MAX {
             return Err(StalenessError::NotConverged { panels: PANELS_MAX });
         }
@@ -203,7 +212,7 @@ impl Exact {
         };
         let start = self.writes.edges().first().copied().unwrap_or(0.0);
         let end = (hits.end() - start).max(0.0);
-        Ok(descend(|t| self.stale(t) - stale, end))
+        Ok(find_root(|t| self.stale(t) - stale, end))
     }
 
     /// Returns the read latency at the given quantile.
@@ -213,11 +222,11 @@ impl Exact {
     /// The probability is not in 0..=1 - 10^-7.
     pub fn read_latency_ms(&self, probability: f64) -> Result<f64, StalenessError> {
         let (n, r) = (self.quorums.replicas(), self.quorums.read());
-        let asked = match self.asks {
+        let contacted = match self.asks {
             Asks::All => n,
             Asks::Quorum => r,
         };
-        latency(&self.reads, asked, r, probability)
+        latency(&self.reads, contacted, r, probability)
     }
 
     /// Returns the write latency at the given quantile.
@@ -236,7 +245,7 @@ impl Exact {
     /// ```
     /// use staleness::{Asks, Exact, Fit, Quorums};
     /// let exact = Exact::new(&Fit::LnkdSsd.wars()?, Quorums::new(3, 1, 1)?, Asks::All)?;
-    /// // The first of three is later than its median half of the time.
+    /// // At the median latency, all three responses are outstanding with probability 1/2.
     /// let late = 1.0 - exact.read_trip_within(exact.read_latency_ms(0.5)?);
     /// assert!((late.powi(3) - 0.5).abs() < 1e-8);
     /// # Ok::<(), staleness::StalenessError>(())
@@ -254,23 +263,31 @@ impl Exact {
 
     fn stale(&self, t: f64) -> f64 {
         self.hits.as_ref().map_or(0.0, |hits| {
-            self.outer(t, hits.end(), hits.edges(), |u| hits.at_each(u)).clamp(0.0, 1.0)
+            self.outer_integral(t, hits.end(), hits.edges(), |u| hits.at_each(u)).clamp(0.0, 1.0)
         })
     }
 
     /// Integrates `h` over the age of the write when the read starts: the write latency plus `t`.
-    /// `h` is zero beyond `end`, and has kinks at `bends`.
-    fn outer(&self, t: f64, end: f64, bends: &[f64], h: impl Fn(&Each) -> Each) -> f64 {
+    /// `h` is zero beyond `end`, and has kinks at `kinks`.
+    fn outer_integral(
+        &self,
+        t: f64,
+        end: f64,
+        kinks: &[f64],
+        h: impl Fn(&PerPoint) -> PerPoint,
+    ) -> f64 {
         let (n, r, w) = (self.quorums.replicas(), self.quorums.read(), self.quorums.write());
         let mut edges: Vec<f64> = self.writes.edges().to_vec();
-        edges.extend(bends.iter().map(|edge| edge - t));
-        tidy(&mut edges);
+        edges.extend(kinks.iter().map(|edge| edge - t));
+        sort_and_dedup(&mut edges);
+
         let start = self.writes.edges().first().copied().unwrap_or(0.0);
         let end = self.writes.end().min(end - t);
         let pieces = edges.windows(2).filter_map(|pair| {
             let (low, high) = (*pair.first()?, *pair.last()?);
             (low >= start && high <= end).then_some((low, high))
         });
+
         let sum: f64 = pieces
             .map(|(low, high)| {
                 integral(low, high, |s| {
@@ -288,16 +305,18 @@ impl Exact {
 }
 
 /// The smallest x in 0..=`end` at which a decreasing function is not above zero.
-fn descend(f: impl Fn(f64) -> f64, end: f64) -> f64 {
+fn find_root(f: impl Fn(f64) -> f64, end: f64) -> f64 {
     let (mut low, mut high) = (0.0, end);
     let (mut above, mut below) = (f(low), f(high));
     if above <= 0.0 || below > 0.0 {
         return if above <= 0.0 { low } else { high };
     }
+
     for round in 0..200 {
         if high - low <= 1e-12 * high {
             break;
         }
+
         // A secant step if the ends are near each other, otherwise bisection.
         let x = if high > 2.0 * low.max(1e-6 * end.min(1.0)) {
             crate::real::sqrt(low.max(1e-6 * end.min(1.0)) * high)
@@ -307,6 +326,7 @@ fn descend(f: impl Fn(f64) -> f64, end: f64) -> f64 {
             low + (high - low) * (above / (above - below)).clamp(1e-3, 1.0 - 1e-3)
         };
         let x = if x > low && x < high { x } else { 0.5 * (low + high) };
+
         let value = f(x);
         if value > 0.0 {
             (low, above) = (x, value);
@@ -317,7 +337,7 @@ fn descend(f: impl Fn(f64) -> f64, end: f64) -> f64 {
     high
 }
 
-/// The quantile of the `rank`-th smallest of `count`.
+/// Returns a quantile of the `rank`-th order statistic of `count` independent round trips.
 fn latency(
     survival: &Curve,
     count: u32,
@@ -326,14 +346,15 @@ fn latency(
 ) -> Result<f64, StalenessError> {
     let tail = 1.0 - within("probability", probability, 0.0, 1.0 - 1e-7)?;
     let start = survival.edges().first().copied().unwrap_or(0.0);
-    let late = |x: f64| {
-        let each = survival.at(start + x).clamp(0.0, 1.0);
+    let tail_excess = |x: f64| {
+        let later = survival.at(start + x).clamp(0.0, 1.0);
         // The rank-th value is above x if fewer than `rank` values are at most x.
-        let terms = (0..rank)
-            .map(|j| choose(count, j) * whole_power(1.0 - each, j) * whole_power(each, count - j));
+        let terms = (0..rank).map(|j| {
+            choose(count, j) * whole_power(1.0 - later, j) * whole_power(later, count - j)
+        });
         terms.sum::<f64>() - tail
     };
-    Ok(start + descend(late, survival.end() - start))
+    Ok(start + find_root(tail_excess, survival.end() - start))
 }
 
 /// The binomial coefficient, exact below 2^53.
@@ -346,9 +367,9 @@ fn choose(n: u32, k: u32) -> f64 {
     (0..k.min(n - k)).fold(1.0, |product, i| product * f64::from(n - i) / f64::from(i + 1))
 }
 
-impl From<TooFine> for StalenessError {
-    fn from(fine: TooFine) -> Self {
-        Self::NotConverged { panels: fine.panels }
+impl From<TooManyPieces> for StalenessError {
+    fn from(error: TooManyPieces) -> Self {
+        Self::NotConverged { panels: error.panels }
     }
 }
 
@@ -360,7 +381,7 @@ mod tests {
     /// Solves each case again, with initial intervals a third as long and a hundredth of the
     /// tolerance.
     #[test]
-    fn a_finer_resolution_changes_nothing_beyond_the_bound() {
+    fn finer_resolution_agrees_within_error_bound() {
         let finer =
             Resolution { tolerance: 1e-12, hits: 1e-12, density: 1e-9, tail: 1e-13, parts: 3 };
         for (fit, n, r, w, asks) in [
@@ -370,8 +391,8 @@ mod tests {
             (Fit::Ymmr, 3, 1, 1, Asks::All),
             (Fit::LnkdSsd, 3, 2, 1, Asks::All),
             (Fit::LnkdDisk, 3, 2, 1, Asks::All),
-            // A power of so many replicas falls steeply: the part before the first point of a piece
-            // matters.
+            // With many replicas the integrand falls steeply, so the range before the first
+            // quadrature point of a piece matters.
             (Fit::Ymmr, 15, 1, 1, Asks::All),
             (Fit::Ymmr, 15, 8, 1, Asks::All),
             (Fit::Ymmr, 8, 7, 1, Asks::Quorum),
@@ -379,7 +400,8 @@ mod tests {
             let (wars, quorums) = (fit.wars().unwrap(), Quorums::new(n, r, w).unwrap());
             let exact = Exact::new(&wars, quorums, asks).unwrap();
             // The finer resolution may exceed the cost limit in other cases, but not here.
-            let check = Exact::at(finer, &wars, quorums, asks).unwrap();
+            let check = Exact::with_resolution(finer, &wars, quorums, asks).unwrap();
+
             assert!(exact.error_bound() <= 1e-8);
             for t in [0.0, 0.1, 0.8, 1.0, 5.0, 50.0, 1_000.0] {
                 let (one, other) = (exact.stale(t), check.stale(t));

@@ -4,14 +4,14 @@ use alloc::vec::Vec;
 
 use crate::distribution::{Atom, Breakpoint};
 use crate::quadrature::{
-    Each, March, ORDER, TO_SERIES, TRIES_MAX, WEIGHTS, dot, integral, legendre, points, product,
-    rule, series,
+    ORDER, PerPoint, Stepper, TO_SERIES, TRIES_MAX, WEIGHTS, dot, integral, legendre, points,
+    product, rule, series,
 };
 
-/// The most pieces of a measure.
+/// The maximum number of panels of a measure.
 const PANELS_MAX: usize = 200;
 
-/// A density on pieces, and atoms.
+/// A probability measure: a density divided into quadrature panels, plus point masses.
 pub(super) struct Measure<D> {
     density: D,
     panels: Vec<Panel>,
@@ -22,9 +22,9 @@ pub(super) struct Measure<D> {
 pub(super) struct Panel {
     pub(super) low: f64,
     pub(super) high: f64,
-    pub(super) points: Each,
+    pub(super) points: PerPoint,
     /// The weights, multiplied by the density.
-    pub(super) weights: Each,
+    pub(super) weights: PerPoint,
 }
 
 /// A point at which the integrand is not smooth, with the side and scale of its variation.
@@ -46,7 +46,8 @@ impl Kink {
         Self { at: from - breakpoint.at_ms, span: -breakpoint.scale_ms }
     }
 
-    /// Adds the cuts that a piece needs: the bend itself, and pieces that double away from it.
+    /// Adds the cuts needed in `low..high`: one at the kink, and others at doubling distances from
+    /// it.
     pub(super) fn cut(self, low: f64, high: f64, cuts: &mut Vec<f64>) {
         let mut add = |at: f64| {
             if at > low && at < high {
@@ -54,10 +55,11 @@ impl Kink {
             }
         };
         add(self.at);
+
         let distance = if self.span > 0.0 { low - self.at } else { self.at - high };
         let reach = if self.span > 0.0 { high - self.at } else { self.at - low };
-        // Far away the function is smooth on the scale of the piece. It is also smooth on a piece
-        // no longer than the doubling ones below would be there.
+        // No cuts are needed if the kink is far away relative to the piece's width, or if the piece
+        // is no longer than the doubling would make it.
         let width = high - low;
         let is_outside = distance >= 0.0;
         if reach <= 0.0
@@ -65,6 +67,7 @@ impl Kink {
         {
             return;
         }
+
         let mut step = 4.0 * self.span;
         let mut at = self.at + step;
         for _ in 0..100 {
@@ -78,9 +81,9 @@ impl Kink {
     }
 }
 
-impl<D: Fn(&Each) -> Each> Measure<D> {
-    /// Pieces so short that twelve points resolve the density to `tolerance` of probability.
-    /// `None` if that takes too many.
+impl<D: Fn(&PerPoint) -> PerPoint> Measure<D> {
+    /// Chooses panels short enough for twelve points to resolve the density within `tolerance`.
+    /// Returns `None` if that takes too many panels.
     pub(super) fn build(
         density: D,
         edges: &[f64],
@@ -88,17 +91,18 @@ impl<D: Fn(&Each) -> Each> Measure<D> {
         tolerance: f64,
     ) -> Option<Self> {
         let mut panels = Vec::new();
-        let mut march = March::new(edges);
-        while let Some((low, high)) = march.piece() {
+        let mut stepper = Stepper::new(edges);
+        while let Some((low, high)) = stepper.piece() {
             let half = 0.5 * (high - low);
             let points = points(low, high);
             let values = density(&points);
             let coefficients = series(&values);
-            let rest = coefficients[ORDER - 1].abs() + coefficients[ORDER - 2].abs();
-            if march.accept(rest * half / tolerance) {
+            let residual = coefficients[ORDER - 1].abs() + coefficients[ORDER - 2].abs();
+
+            if stepper.accept(residual * half / tolerance) {
                 panels.push(Panel::new(low, high, points, &values));
             }
-            if panels.len() > PANELS_MAX || march.tries > TRIES_MAX {
+            if panels.len() > PANELS_MAX || stepper.tries > TRIES_MAX {
                 return None;
             }
         }
@@ -114,10 +118,11 @@ impl<D: Fn(&Each) -> Each> Measure<D> {
     }
 
     /// The integral of `f` against the measure.
-    pub(super) fn apply(&self, kinks: &[Kink], f: impl Fn(&Each) -> Each) -> f64 {
+    pub(super) fn apply(&self, kinks: &[Kink], f: impl Fn(&PerPoint) -> PerPoint) -> f64 {
         let atoms = self.atoms.iter();
         let atoms = atoms.map(|atom| atom.probability * f(&[atom.at_ms; ORDER])[0]);
         let mut sum: f64 = atoms.sum();
+
         let mut cuts = Vec::new();
         for panel in &self.panels {
             panel.cut(kinks, &mut cuts);
@@ -132,53 +137,60 @@ impl<D: Fn(&Each) -> Each> Measure<D> {
         sum
     }
 
-    /// The panels that these cuts make of one.
-    pub(super) fn divide(&self, panel: &Panel, cuts: &mut Vec<f64>, mut each: impl FnMut(Panel)) {
+    /// Splits `panel` at `cuts`, and passes each subpanel to `visit`.
+    pub(super) fn divide(&self, panel: &Panel, cuts: &mut Vec<f64>, mut visit: impl FnMut(Panel)) {
         panel.pieces(cuts, |low, high| {
             let points = points(low, high);
-            each(Panel::new(low, high, points, &(self.density)(&points)));
+            visit(Panel::new(low, high, points, &(self.density)(&points)));
         });
     }
 
-    /// Points and weights on the pieces that these cuts make of a panel: as many as the piece
-    /// needs, given that the whole panel needs twelve.
+    /// Returns the quadrature points and weights for `panel` split at `cuts`. Shorter pieces get
+    /// fewer points.
     pub(super) fn points_between(&self, panel: &Panel, cuts: &mut Vec<f64>) -> Vec<(f64, f64)> {
         let mut found = Vec::new();
         panel.pieces(cuts, |low, high| {
             let (center, half) = (0.5 * (low + high), 0.5 * (high - low));
-            let share = (high - low) / (panel.high - panel.low);
-            let rule = rule(share).iter();
+            let fraction = (high - low) / (panel.high - panel.low);
+            let rule = rule(fraction).iter();
             found.extend(rule.map(|(x, weight)| (center + half * x, half * weight)));
         });
-        for some in found.chunks_mut(ORDER) {
-            let last = some.last().map_or(panel.high, |last| last.0);
-            let x = core::array::from_fn(|j| some.get(j).map_or(last, |point| point.0));
+
+        for chunk in found.chunks_mut(ORDER) {
+            let last = chunk.last().map_or(panel.high, |last| last.0);
+            let x = core::array::from_fn(|j| chunk.get(j).map_or(last, |point| point.0));
             let density = (self.density)(&x);
-            some.iter_mut().zip(density).for_each(|(point, density)| point.1 *= density);
+            chunk.iter_mut().zip(density).for_each(|(point, density)| point.1 *= density);
         }
         found
     }
 
-    /// The weight of each point of a panel in the integral of `f` times any smooth function. `f`
-    /// bends at `kinks`. The weights follow from the moments of the density and `f` against
-    /// Legendre's polynomials.
-    pub(super) fn moments(&self, panel: &Panel, kinks: &[Kink], f: impl Fn(&Each) -> Each) -> Each {
+    /// Returns the weights of a panel's points for integrating `f` times any smooth function. `f`
+    /// may have `kinks`. The weights follow from the Legendre moments of the density times `f`.
+    pub(super) fn moments(
+        &self,
+        panel: &Panel,
+        kinks: &[Kink],
+        f: impl Fn(&PerPoint) -> PerPoint,
+    ) -> PerPoint {
         let mut cuts = Vec::new();
         panel.cut(kinks, &mut cuts);
         if cuts.is_empty() {
             return product(&panel.weights, &f(&panel.points));
         }
+
         let mut moments = [0.0; ORDER];
         let (center, half) = (0.5 * (panel.low + panel.high), 0.5 * (panel.high - panel.low));
         panel.pieces(&mut cuts, |low, high| {
             let size = 0.5 * (high - low);
             let points = points(low, high);
             let values = product(&product(&(self.density)(&points), &f(&points)), &WEIGHTS);
-            let places = points.map(|x| (x - center) / half);
-            for (moment, values_of) in moments.iter_mut().zip(legendre(&places)) {
-                *moment += size * dot(&values, &values_of);
+            let scaled = points.map(|x| (x - center) / half);
+            for (moment, polynomial) in moments.iter_mut().zip(legendre(&scaled)) {
+                *moment += size * dot(&values, &polynomial);
             }
         });
+
         let mut weights = [0.0; ORDER];
         for (moment, row) in moments.iter().zip(&TO_SERIES) {
             for (weight, part) in weights.iter_mut().zip(row) {
@@ -190,13 +202,13 @@ impl<D: Fn(&Each) -> Each> Measure<D> {
 }
 
 impl Panel {
-    fn new(low: f64, high: f64, points: Each, density: &Each) -> Self {
+    fn new(low: f64, high: f64, points: PerPoint, density: &PerPoint) -> Self {
         let half = 0.5 * (high - low);
         let weights = product(density, &WEIGHTS).map(|weight| half * weight);
         Self { low, high, points, weights }
     }
 
-    /// The cuts that these bends require.
+    /// Replaces `cuts` with the cuts that `kinks` require in this panel.
     pub(super) fn cut(&self, kinks: &[Kink], cuts: &mut Vec<f64>) {
         cuts.clear();
         for kink in kinks {
@@ -204,14 +216,14 @@ impl Panel {
         }
     }
 
-    /// The pieces into which the cuts divide it.
-    pub(super) fn pieces(&self, cuts: &mut Vec<f64>, mut each: impl FnMut(f64, f64)) {
+    /// Calls `visit` with the bounds of each piece between the cuts.
+    pub(super) fn pieces(&self, cuts: &mut Vec<f64>, mut visit: impl FnMut(f64, f64)) {
         cuts.push(self.high);
         cuts.sort_by(f64::total_cmp);
         let mut low = self.low;
         for &high in cuts.iter() {
             if high > low {
-                each(low, high);
+                visit(low, high);
                 low = high;
             }
         }

@@ -73,6 +73,7 @@ impl Network {
                 return Err(StalenessError::TooMany { what, count, max });
             }
         }
+
         let (mut writes, mut reads) = (0.0, 0.0);
         for home in &homes {
             let (what, count) = ("links of a home", home.links.len());
@@ -140,11 +141,13 @@ impl Network {
                 return Err(StalenessError::TooMany { what, count, max });
             }
         }
+
         let what = "delays of a zone";
         if let Some(row) = delay_ms.iter().find(|row| row.len() != wanted) {
             let count = row.len();
             return Err(StalenessError::Mismatch { what, count, wanted });
         }
+
         let delay = |from: usize, to: usize| {
             let missing = StalenessError::OutOfRange {
                 what: "zone of a replica",
@@ -155,13 +158,14 @@ impl Network {
             let row = delay_ms.get(from);
             row.and_then(|row| row.get(to)).copied().ok_or(missing)
         };
+
         let weight = 1.0 / wanted as f64;
         let mut homes = Vec::new();
         for home in 0..wanted {
             let mut links = Vec::new();
             for &zone in zone_of {
                 let (there, back) = (delay(home, zone)?, delay(zone, home)?);
-                links.push(near.clone().apart(there, back)?);
+                links.push(near.clone().with_distance(there, back)?);
             }
             homes.push(Home { write_weight: weight, read_weight: weight, links });
         }
@@ -192,10 +196,12 @@ impl Network {
         there_ms: &[Vec<f64>],
         back_ms: &[Vec<f64>],
     ) -> Result<Self, StalenessError> {
-        let (what, count, wanted) = ("rows of the way back", back_ms.len(), there_ms.len());
+        let (what, count, wanted) =
+            ("rows of the response delay matrix", back_ms.len(), there_ms.len());
         if count != wanted {
             return Err(StalenessError::Mismatch { what, count, wanted });
         }
+
         let max = REPLICAS_MAX as usize;
         let longest = there_ms.iter().map(Vec::len).fold(0, usize::max);
         for (what, count) in [("homes", wanted), ("replicas", longest)] {
@@ -203,15 +209,16 @@ impl Network {
                 return Err(StalenessError::TooMany { what, count, max });
             }
         }
+
         let weight = 1.0 / wanted.max(1) as f64;
         let mut homes = Vec::new();
         for (there, back) in there_ms.iter().zip(back_ms) {
-            let (what, count, wanted) = ("delays of the way back", back.len(), there.len());
+            let (what, count, wanted) = ("response delays of a home", back.len(), there.len());
             if count != wanted {
                 return Err(StalenessError::Mismatch { what, count, wanted });
             }
             let each = there.iter().zip(back);
-            let links = each.map(|(&there, &back)| near.clone().apart(there, back));
+            let links = each.map(|(&there, &back)| near.clone().with_distance(there, back));
             homes.push(Home {
                 write_weight: weight,
                 read_weight: weight,

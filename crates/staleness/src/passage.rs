@@ -75,18 +75,20 @@ impl Passage {
         let trials = within("trials", procedure.trials as f64, 1.0, 1e12)?;
         let allowed = trials * (1.0 - probability) * (1.0 + 1e-12);
         let allowed = within("stale reads allowed", allowed, 0.0, 500.0)? as u32;
+
         let mut ended = Vec::new();
-        let mut goes_on = 1.0;
-        while goes_on > 1e-12 {
+        let mut still_running = 1.0;
+        while still_running > 1e-12 {
             if ended.len() >= STEPS_MAX {
                 return Err(StalenessError::NeverVisible {
                     probability,
                     end_ms: step_ms * STEPS_MAX as f64,
                 });
             }
+
             let stale = exact.stale_at(step_ms * ended.len() as f64)?;
-            goes_on *= 1.0 - at_most(allowed, trials, stale);
-            ended.push(1.0 - goes_on);
+            still_running *= 1.0 - binomial_cdf(allowed, trials, stale);
+            ended.push(1.0 - still_running);
         }
         Ok(Self { step_ms, ended })
     }
@@ -103,17 +105,18 @@ impl Passage {
     }
 }
 
-/// The probability that a binomial count is at most `most`: at most 501 terms.
-fn at_most(most: u32, trials: f64, probability: f64) -> f64 {
+/// The probability that a binomial count is at most `max`. Sums at most 501 terms.
+fn binomial_cdf(max: u32, trials: f64, probability: f64) -> f64 {
     if probability >= 1.0 {
-        return if trials <= f64::from(most) { 1.0 } else { 0.0 };
+        return if trials <= f64::from(max) { 1.0 } else { 0.0 };
     }
+
     // If this underflows, the whole sum does: at most 500 events are seen where more than 745 are
     // expected.
     let mut term = exp(trials * ln(1.0 - probability));
     let odds = probability / (1.0 - probability);
     let mut sum = term;
-    for k in 0..most {
+    for k in 0..max {
         let k = f64::from(k);
         term *= (trials - k).max(0.0) / (k + 1.0) * odds;
         sum += term;

@@ -3,7 +3,7 @@
 //! Source: Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded Staleness
 //! for Practical Partial Quorums", VLDB 2012, table 3 and section 5.5.
 //!
-//! One number differs from the printed one: for Yammer's writes the table prints the exponent 3.35.
+//! One parameter differs from the paper, whose table gives the exponent 3.35 for Yammer's writes.
 //! The authors' simulator used 3.5, and only 3.5 reproduces the paper's own results (10.83 ms for
 //! the write latency of N=3, R=W=1 at 99.9 %; 3.35 gives 11.1). This crate uses 3.5.
 
@@ -68,15 +68,16 @@ impl Fit {
     ///
     /// Never fails for the published parameters.
     pub fn wars(self) -> Result<Wars, StalenessError> {
-        let ssd = || tailed((0.0878, 1.66), (0.235, 10.0));
+        let ssd = || exponential_pareto((0.0878, 1.66), (0.235, 10.0));
         Ok(match self {
             Self::LnkdSsd => Wars::all(ssd()?),
-            Self::LnkdDisk | Self::Wan => {
-                Wars { write: tailed((0.62, 0.183), (1.05, 1.51))?, ..Wars::all(ssd()?) }
-            }
+            Self::LnkdDisk | Self::Wan => Wars {
+                write: exponential_pareto((0.62, 0.183), (1.05, 1.51))?,
+                ..Wars::all(ssd()?)
+            },
             Self::Ymmr => Wars {
-                write: tailed((0.061, 0.0028), (3.0, 3.5))?,
-                ..Wars::all(tailed((0.018, 0.0217), (1.5, 3.8))?)
+                write: exponential_pareto((0.061, 0.0028), (3.0, 3.5))?,
+                ..Wars::all(exponential_pareto((0.018, 0.0217), (1.5, 3.8))?)
             },
         })
     }
@@ -96,9 +97,8 @@ impl Fit {
     }
 }
 
-/// A mixture: with this probability exponential of this rate, otherwise Pareto from this minimum
-/// with this exponent.
-fn tailed(
+/// A mixture that is exponential with probability `weight`, and Pareto otherwise.
+fn exponential_pareto(
     (weight, rate): (f64, f64),
     (minimum_ms, exponent): (f64, f64),
 ) -> Result<Distribution, StalenessError> {

@@ -7,12 +7,12 @@ use alloc::vec::Vec;
 
 use crate::real::power;
 
-/// Points on a piece.
+/// The number of quadrature points per piece.
 pub(super) const ORDER: usize = 12;
 
 /// One value per quadrature point. Functions are evaluated at all points at once, which shares the
 /// search for the piece and allows vectorization.
-pub(super) type Each = [f64; ORDER];
+pub(super) type PerPoint = [f64; ORDER];
 
 /// The points on [-1, 1], ascending.
 const POINTS: [f64; ORDER] = [
@@ -30,7 +30,7 @@ const POINTS: [f64; ORDER] = [
     0.981_560_634_246_719_2,
 ];
 
-/// Their weights.
+/// The Gauss-Legendre weights of [`POINTS`].
 pub(super) const WEIGHTS: [f64; ORDER] = [
     0.047_175_336_386_511_83,
     0.106_939_325_995_318_43,
@@ -46,10 +46,10 @@ pub(super) const WEIGHTS: [f64; ORDER] = [
     0.047_175_336_386_511_83,
 ];
 
-/// Points and weights for a part of a piece, given its share of the piece. If twelve points are
-/// enough for the whole, fewer are enough for a part: their error falls with the share to the power
-/// of twice their number.
-pub(super) fn rule(share: f64) -> &'static [(f64, f64)] {
+/// Returns the points and weights for a subinterval that covers `fraction` of a piece. If twelve
+/// points suffice for the piece, fewer suffice here: the error of n points scales as
+/// `fraction`^(2n).
+pub(super) fn rule(fraction: f64) -> &'static [(f64, f64)] {
     const THREE: [(f64, f64); 3] = [
         (-0.774_596_669_241_483_4, 5.0 / 9.0),
         (0.0, 8.0 / 9.0),
@@ -72,27 +72,27 @@ pub(super) fn rule(share: f64) -> &'static [(f64, f64)] {
         }
         rule
     };
-    match share {
-        share if share <= 0.07 => &THREE,
-        share if share <= 0.25 => &SIX,
+    match fraction {
+        fraction if fraction <= 0.07 => &THREE,
+        fraction if fraction <= 0.25 => &SIX,
         _ => &TWELVE,
     }
 }
 
-/// From values at the points to Legendre coefficients: row k is (2k + 1) / 2 times weight times P_k.
+/// Maps values at the points to Legendre coefficients. Row k is (2k + 1) / 2 × weight × P_k.
 pub(super) const TO_SERIES: [[f64; ORDER]; ORDER] = to_series();
 
 /// The values of P_0 to P_11 at these points: row k is P_k.
-pub(super) const fn legendre(places: &Each) -> [Each; ORDER] {
+pub(super) const fn legendre(xs: &PerPoint) -> [PerPoint; ORDER] {
     let mut rows = [[1.0; ORDER]; ORDER];
-    rows[1] = *places;
+    rows[1] = *xs;
     let mut k = 1;
     while k + 1 < ORDER {
         let n = k as f64;
         let (a, b) = ((2.0 * n + 1.0) / (n + 1.0), n / (n + 1.0));
         let mut j = 0;
         while j < ORDER {
-            rows[k + 1][j] = a * places[j] * rows[k][j] - b * rows[k - 1][j];
+            rows[k + 1][j] = a * xs[j] * rows[k][j] - b * rows[k - 1][j];
             j += 1;
         }
         k += 1;
@@ -114,7 +114,7 @@ const fn to_series() -> [[f64; ORDER]; ORDER] {
     rows
 }
 
-/// P_k in powers of x: row k.
+/// Row k holds the monomial coefficients of P_k.
 const POWERS: [[f64; ORDER]; ORDER] = powers();
 
 const fn powers() -> [[f64; ORDER]; ORDER] {
@@ -140,9 +140,9 @@ pub(super) fn series(values: &[f64; ORDER]) -> [f64; ORDER] {
     core::array::from_fn(|k| TO_SERIES[k].iter().zip(values).map(|(a, b)| a * b).sum())
 }
 
-/// An estimate of the coefficients beyond the last: the last two, times the ratio in which they fell
-/// from the two before.
-fn left_out(coefficients: &[f64; ORDER]) -> f64 {
+/// Estimates the truncation error of a series: its last two coefficients, times their ratio to the
+/// previous two.
+fn truncation_error(coefficients: &[f64; ORDER]) -> f64 {
     let pair = |k: usize| coefficients[k].abs() + coefficients[k - 1].abs();
     let (last, before) = (pair(ORDER - 1), pair(ORDER - 3));
     let ratio = if last < before { last / before } else { 1.0 };
@@ -151,31 +151,31 @@ fn left_out(coefficients: &[f64; ORDER]) -> f64 {
 
 /// The points between `low` and `high`.
 #[inline]
-pub(super) fn points(low: f64, high: f64) -> Each {
+pub(super) fn points(low: f64, high: f64) -> PerPoint {
     let (center, half) = (0.5 * (low + high), 0.5 * (high - low));
     POINTS.map(|x| center + half * x)
 }
 
-/// Point by point.
+/// The elementwise product.
 #[inline]
-pub(super) fn product(a: &Each, b: &Each) -> Each {
+pub(super) fn product(a: &PerPoint, b: &PerPoint) -> PerPoint {
     core::array::from_fn(|j| a[j] * b[j])
 }
 
 /// The sum of the products, in a fixed order.
 #[inline]
-pub(super) fn dot(a: &Each, b: &Each) -> f64 {
+pub(super) fn dot(a: &PerPoint, b: &PerPoint) -> f64 {
     let [a, b, c, d, e, f, g, h, i, j, k, l] = product(a, b);
     ((a + e + i) + (c + g + k)) + ((b + f + j) + (d + h + l))
 }
 
 /// The integral of a function over [low, high].
 #[inline]
-pub(super) fn integral(low: f64, high: f64, f: impl FnOnce(&Each) -> Each) -> f64 {
+pub(super) fn integral(low: f64, high: f64, f: impl FnOnce(&PerPoint) -> PerPoint) -> f64 {
     0.5 * (high - low) * dot(&WEIGHTS, &f(&points(low, high)))
 }
 
-/// A function on pieces, each a polynomial of degree 11.
+/// A piecewise polynomial of degree 11.
 #[derive(Clone, Debug)]
 pub(super) struct Curve {
     /// Ascending; one more than there are pieces.
@@ -197,17 +197,16 @@ struct Piece {
 
 /// The error returned when a curve needs too many pieces.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TooFine {
+pub(super) struct TooManyPieces {
     pub(super) panels: usize,
 }
 
-/// The most pieces of a curve.
+/// The maximum number of pieces of a curve.
 pub(super) const PANELS_MAX: usize = 400;
 
-/// Divides the range between the edges into pieces, from left to right, each as long as possible.
-/// The error of a series determines the length of the next piece, as in an integration with
-/// adaptive steps.
-pub(super) struct March<'a> {
+/// Adaptive step size control. Divides the range into pieces from left to right, and chooses the
+/// length of each from the error of the previous attempt.
+pub(super) struct Stepper<'a> {
     edges: core::slice::Windows<'a, f64>,
     low: f64,
     stop: f64,
@@ -218,10 +217,10 @@ pub(super) struct March<'a> {
     pub(super) tries: usize,
 }
 
-/// The most pieces that are tried.
+/// The maximum number of attempted pieces.
 pub(super) const TRIES_MAX: usize = 2 * PANELS_MAX;
 
-impl<'a> March<'a> {
+impl<'a> Stepper<'a> {
     pub(super) fn new(edges: &'a [f64]) -> Self {
         let first = edges.first().copied().unwrap_or(0.0);
         Self { edges: edges.windows(2), low: first, stop: first, step: 0.0, high: first, tries: 0 }
@@ -233,14 +232,15 @@ impl<'a> March<'a> {
         while self.low >= self.stop {
             let pair = self.edges.next()?;
             (self.low, self.stop) = (*pair.first()?, *pair.last()?);
-            // On the other side of a breakpoint the last step has no meaning.
+            // The previous step size does not apply across a breakpoint.
             self.step = self.stop - self.low;
         }
+
         let left = self.stop - self.low;
         self.high = if self.step >= left {
             self.stop
         } else if self.step * 2.0 > left {
-            // Two equal pieces instead of a long one and a rest.
+            // Prefer two equal pieces to a long one and a short remainder.
             self.low + 0.5 * left
         } else {
             self.low + self.step
@@ -248,14 +248,15 @@ impl<'a> March<'a> {
         Some((self.low, self.high))
     }
 
-    /// Whether the piece is accepted. `excess` is its error relative to the tolerance; the error
-    /// falls with the length to the power of the number of points. A piece that cannot be shorter
-    /// is accepted in any case.
+    /// Accepts or rejects the current piece, and adapts the step size. `excess` is the ratio of the
+    /// error to the tolerance, and scales as length^[`ORDER`]. A piece of minimal length is always
+    /// accepted.
     pub(super) fn accept(&mut self, excess: f64) -> bool {
         let (width, middle) = (self.high - self.low, 0.5 * (self.high + self.low));
-        let is_fine = excess <= 1.0 || width <= 2e-13 * middle.abs();
+        let is_accepted = excess <= 1.0 || width <= 2e-13 * middle.abs();
         let excess = excess.clamp(1e-30, 1e30);
-        if is_fine {
+
+        if is_accepted {
             // Further from a breakpoint the function is smoother, so the step may grow.
             let factor = 0.9 * power(excess, -1.5 / ORDER as f64);
             self.low = self.high;
@@ -264,7 +265,7 @@ impl<'a> March<'a> {
             let factor = 0.85 * power(excess, -1.0 / ORDER as f64);
             self.step = width * factor.clamp(0.1, 0.7);
         }
-        is_fine
+        is_accepted
     }
 }
 
@@ -276,49 +277,54 @@ impl Curve {
         before: f64,
         tolerance: f64,
         f: impl Fn(f64) -> f64,
-    ) -> Result<Self, TooFine> {
-        let values = |points: &Each| points.map(&f);
-        let missed = |_: &Self, low, found: f64| (f(low) - found).abs();
-        Self::build_blocks(edges, before, values, missed, |rest, _| rest / tolerance)
+    ) -> Result<Self, TooManyPieces> {
+        let values = |points: &PerPoint| points.map(&f);
+        let start_error = |_: &Self, low, found: f64| (f(low) - found).abs();
+        Self::build_blocks(edges, before, values, start_error, |residual, _| residual / tolerance)
     }
 
-    /// The same for a density, for which the integral over each piece must be right.
+    /// Like [`Self::build`], for a density: the tolerance applies to the integral over each piece.
     pub(super) fn build_mass(
         edges: &[f64],
         tolerance: f64,
         f: impl Fn(f64) -> f64,
-    ) -> Result<Self, TooFine> {
-        let values = |points: &Each| points.map(&f);
-        let missed = |_: &Self, low, found: f64| (f(low) - found).abs();
-        Self::build_blocks(edges, 0.0, values, missed, |rest, half| rest * half / tolerance)
+    ) -> Result<Self, TooManyPieces> {
+        let values = |points: &PerPoint| points.map(&f);
+        let start_error = |_: &Self, low, found: f64| (f(low) - found).abs();
+        Self::build_blocks(edges, 0.0, values, start_error, |residual, half| {
+            residual * half / tolerance
+        })
     }
 
-    /// The same for a function that gets all points of a piece at once.
+    /// Like [`Self::build`], for a function that evaluates all points of a piece at once.
     ///
-    /// A steeply falling function may reach zero before the first point, and then only the start of
-    /// a piece shows it: `missed` returns the error of the value found there, after the pieces so
-    /// far. `excess` returns the ratio of an error to the tolerance, on a piece of a half width.
+    /// A steeply falling function may reach zero before the first quadrature point, so the start of
+    /// each piece is checked too: `start_error(curve, start, value)` returns the error there.
+    /// `excess(error, half_width)` returns the ratio of an error to the tolerance.
     pub(super) fn build_blocks(
         edges: &[f64],
         before: f64,
-        mut f: impl FnMut(&Each) -> Each,
-        missed: impl Fn(&Self, f64, f64) -> f64,
+        mut f: impl FnMut(&PerPoint) -> PerPoint,
+        start_error: impl Fn(&Self, f64, f64) -> f64,
         excess: impl Fn(f64, f64) -> f64,
-    ) -> Result<Self, TooFine> {
+    ) -> Result<Self, TooManyPieces> {
         let mut curve = Self { edges: Vec::new(), pieces: Vec::new(), before, error: 0.0 };
         curve.edges.extend(edges.first());
-        let mut march = March::new(edges);
-        while let Some((low, high)) = march.piece() {
+
+        let mut stepper = Stepper::new(edges);
+        while let Some((low, high)) = stepper.piece() {
             let coefficients = series(&f(&points(low, high)));
             let piece = Piece::new(low, high, &coefficients);
-            let rest = left_out(&coefficients).max(missed(&curve, low, piece.at(low)));
-            if march.accept(excess(rest, piece.half)) {
-                curve.error = curve.error.max(rest);
+            let residual =
+                truncation_error(&coefficients).max(start_error(&curve, low, piece.at(low)));
+
+            if stepper.accept(excess(residual, piece.half)) {
+                curve.error = curve.error.max(residual);
                 curve.edges.push(high);
                 curve.pieces.push(piece);
             }
-            if curve.pieces.len() > PANELS_MAX || march.tries > TRIES_MAX {
-                return Err(TooFine { panels: PANELS_MAX });
+            if curve.pieces.len() > PANELS_MAX || stepper.tries > TRIES_MAX {
+                return Err(TooManyPieces { panels: PANELS_MAX });
             }
         }
         Ok(curve)
@@ -342,29 +348,35 @@ impl Curve {
     }
 
     /// The values at ascending or descending points.
-    pub(super) fn at_each(&self, points: &Each) -> Each {
+    pub(super) fn at_each(&self, points: &PerPoint) -> PerPoint {
         self.piecewise(points, self.before, Piece::at_each)
     }
 
-    /// The slopes there.
-    pub(super) fn slope_each(&self, points: &Each) -> Each {
+    /// The slopes at ascending or descending points.
+    pub(super) fn slope_each(&self, points: &PerPoint) -> PerPoint {
         self.piecewise(points, 0.0, Piece::slope_each)
     }
 
-    /// The values of each piece at the points in it. Mostly one piece has all points.
+    /// Evaluates each point with the piece that contains it. Usually one piece contains them all.
     #[inline]
-    fn piecewise(&self, points: &Each, before: f64, of: impl Fn(&Piece, &Each) -> Each) -> Each {
+    fn piecewise(
+        &self,
+        points: &PerPoint,
+        before: f64,
+        evaluate: impl Fn(&Piece, &PerPoint) -> PerPoint,
+    ) -> PerPoint {
         let [first, .., last] = *points;
         let (low, high) = (first.min(last), first.max(last));
         let after = self.edges.partition_point(|&edge| edge <= low);
         let mut values = [if after == 0 { before } else { 0.0 }; ORDER];
+
         let pieces = self.pieces.iter().zip(self.edges.windows(2));
         for (piece, edges) in pieces.skip(after.saturating_sub(1)) {
             let [start, end] = *edges else { break };
             if start > high {
                 break;
             }
-            let found = of(piece, points);
+            let found = evaluate(piece, points);
             if start <= low && high < end {
                 return found;
             }
@@ -372,6 +384,7 @@ impl Curve {
                 *value = if x >= start { found } else { *value };
             }
         }
+
         let end = self.end();
         for (value, &x) in values.iter_mut().zip(points) {
             *value = if x < end { *value } else { 0.0 };
@@ -379,7 +392,7 @@ impl Curve {
         values
     }
 
-    fn place(&self, x: f64) -> Option<&Piece> {
+    fn piece_at(&self, x: f64) -> Option<&Piece> {
         let after = self.edges.partition_point(|&edge| edge <= x);
         self.pieces.get(after.checked_sub(1)?)
     }
@@ -387,14 +400,14 @@ impl Curve {
     /// The value, 0 beyond the end.
     pub(super) fn at(&self, x: f64) -> f64 {
         match self.edges.first() {
-            Some(&first) if x >= first => self.place(x).map_or(0.0, |piece| piece.at(x)),
+            Some(&first) if x >= first => self.piece_at(x).map_or(0.0, |piece| piece.at(x)),
             _ => self.before,
         }
     }
 }
 
 impl Piece {
-    fn new(low: f64, high: f64, coefficients: &Each) -> Self {
+    fn new(low: f64, high: f64, coefficients: &PerPoint) -> Self {
         let power = |i: usize| {
             let each = coefficients.iter().zip(&POWERS);
             each.map(|(c, row)| c * row[i]).sum()
@@ -418,8 +431,8 @@ impl Piece {
         even + y * odd
     }
 
-    /// The same sums, in parallel for as many points as fit into registers.
-    fn at_each(&self, points: &Each) -> Each {
+    /// Like [`Self::at`], vectorized over as many points as fit in registers.
+    fn at_each(&self, points: &PerPoint) -> PerPoint {
         const LANES: usize = ORDER / 2;
         let mut values = [0.0; ORDER];
         let blocks = values.as_chunks_mut::<LANES>().0.iter_mut();
@@ -438,7 +451,7 @@ impl Piece {
         values
     }
 
-    fn slope_each(&self, points: &Each) -> Each {
+    fn slope_each(&self, points: &PerPoint) -> PerPoint {
         let y = points.map(|x| (x - self.center) / self.half);
         let mut slopes = [0.0; ORDER];
         for (k, power) in self.powers.iter().enumerate().skip(1).rev() {
@@ -451,8 +464,8 @@ impl Piece {
     }
 }
 
-/// Sorts, and drops near duplicates: a distance below 10^-12 of the size.
-pub(super) fn tidy(edges: &mut Vec<f64>) {
+/// Sorts the edges, and merges those within a relative distance of 10^-12.
+pub(super) fn sort_and_dedup(edges: &mut Vec<f64>) {
     edges.sort_by(f64::total_cmp);
     edges.dedup_by(|later, first| *later - *first <= 1e-12 * later.abs());
 }
@@ -467,13 +480,13 @@ mod tests {
             let power = |x: f64| (0..degree).fold(1.0, |p, _| p * x);
             let found = integral(0.0, 2.0, |points| points.map(power));
             let n = f64::from(degree + 1);
-            let wanted = (0..=degree).fold(1.0, |p, _| p * 2.0) / n;
-            assert!((found / wanted - 1.0).abs() < 1e-14, "degree {degree}");
+            let expected = (0..=degree).fold(1.0, |p, _| p * 2.0) / n;
+            assert!((found / expected - 1.0).abs() < 1e-14, "degree {degree}");
         }
     }
 
     #[test]
-    fn a_curve_follows_its_function_and_its_slope() {
+    fn curve_matches_function_and_derivative() {
         let curve = Curve::build(&[1.0, 3.0, 40.0], 7.0, 1e-12, |x| 1.0 / x).unwrap();
         assert!(curve.error() <= 1e-12);
         for k in 0..1_000 {
@@ -486,7 +499,7 @@ mod tests {
     }
 
     #[test]
-    fn a_function_without_end_to_its_detail_is_refused() {
+    fn curve_rejects_noise() {
         let noise = |x: f64| (x.to_bits().wrapping_mul(6_364_136_223_846_793_005) >> 40) as f64;
         assert!(Curve::build(&[0.0, 1.0], 0.0, 1e-12, noise).is_err());
     }

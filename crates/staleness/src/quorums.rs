@@ -37,8 +37,8 @@ impl Quorums {
             let count = replicas as usize;
             return Err(StalenessError::TooMany { what, count, max });
         }
-        let fits = 1..=replicas;
-        if !fits.contains(&read) || !fits.contains(&write) {
+        let valid = 1..=replicas;
+        if !valid.contains(&read) || !valid.contains(&write) {
             return Err(StalenessError::NotQuorums { replicas, read, write });
         }
         Ok(Self { replicas, read, write })
@@ -80,10 +80,6 @@ impl fmt::Display for Quorums {
 ///
 /// The choice affects both latency and staleness. Dynamo and the PBS paper's simulator contact all
 /// replicas. Cassandra and its PBS predictor contact only R.
-///
-/// ```
-/// assert_eq!(staleness::Asks::default(), staleness::Asks::All);
-/// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum Asks {
     /// Contact all N replicas, and use the first R responses.

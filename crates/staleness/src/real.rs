@@ -6,7 +6,8 @@
 //! to 10^-290.
 
 const LN_2: f64 = core::f64::consts::LN_2;
-/// The first 32 bits of ln 2, so that a product with an exponent is exact, and the rest.
+/// ln 2, split into its first 32 bits and the remainder, so that the high part times an exponent is
+/// exact.
 const LN_2_HIGH: f64 = 6.931_471_803_691_238e-1;
 const LN_2_LOW: f64 = 1.908_214_929_270_587_7e-10;
 
@@ -20,6 +21,7 @@ pub(crate) fn ln(x: f64) -> f64 {
     if !x.is_finite() {
         return x;
     }
+
     // Subnormal numbers are scaled into the normal range.
     let (x, lift) =
         if x < f64::MIN_POSITIVE { (x * 18_014_398_509_481_984.0, -54) } else { (x, 0) };
@@ -31,6 +33,7 @@ pub(crate) fn ln(x: f64) -> f64 {
     } else {
         (mantissa, exponent)
     };
+
     let f = mantissa - 1.0;
     let s = f / (mantissa + 1.0);
     let z = s * s;
@@ -41,6 +44,7 @@ pub(crate) fn ln(x: f64) -> f64 {
     let odd =
         1.0 / 5.0 + z2 * (1.0 / 9.0 + z2 * (1.0 / 13.0 + z2 * (1.0 / 17.0 + z2 * (1.0 / 21.0))));
     let tail = 2.0 * z * (even + z * odd);
+
     // 2 artanh s = 2 s + s tail, and 2 s = f - s f, of which only the second term is rounded.
     let e = f64::from(exponent);
     e * LN_2_HIGH + (f - (s * (f - tail) - e * LN_2_LOW))
@@ -59,12 +63,14 @@ pub(crate) fn exp(x: f64) -> f64 {
     if x < -745.2 {
         return 0.0;
     }
+
     let half = if x < 0.0 { -0.5 } else { 0.5 };
     let k = (x / LN_2 + half) as i32;
     let e = f64::from(k);
     let high = x - e * LN_2_HIGH;
     let low = e * LN_2_LOW;
     let r = high - low;
+
     let r2 = r * r;
     let even = 1.0 / 2.0
         + r2 * (1.0 / 24.0
@@ -75,6 +81,7 @@ pub(crate) fn exp(x: f64) -> f64 {
             + r2 * (1.0 / 5_040.0
                 + r2 * (1.0 / 362_880.0 + r2 * (1.0 / 39_916_800.0 + r2 / 6_227_020_800.0))));
     let value = 1.0 + (high + (r2 * (even + r * odd) - low));
+
     // Two factors, because 2^k alone may be out of range although the product is not.
     let first = k / 2;
     value * two_to(first) * two_to(k - first)
@@ -104,7 +111,8 @@ pub fn whole_power(mut x: f64, mut n: u32) -> f64 {
     product
 }
 
-/// The square root, by Newton's steps from a guess that is right within 4 %; 0 below zero.
+/// The square root, by Newton's method from an initial guess within 4 %. Returns 0 for negative
+/// `x`.
 pub(crate) fn sqrt(x: f64) -> f64 {
     if x <= 0.0 || !x.is_finite() {
         return if x > 0.0 { x } else { 0.0 };
@@ -116,7 +124,7 @@ pub(crate) fn sqrt(x: f64) -> f64 {
     root
 }
 
-/// erfc(x) e^(x²) in Chebyshev polynomials of (x - 2) / (x + 2), for x not below zero.
+/// Chebyshev coefficients of erfc(x) e^(x²) in (x - 2) / (x + 2), for x ≥ 0.
 const ERFC: [f64; 24] = [
     0.377_376_099_625_859_44,
     -0.482_509_119_650_680_66,
@@ -150,12 +158,14 @@ pub(crate) fn erfc(x: f64) -> f64 {
     if size > 27.3 {
         return if x > 0.0 { 0.0 } else { 2.0 };
     }
+
     let y = (size - 2.0) / (size + 2.0);
     let (mut next, mut after) = (0.0, 0.0);
     for coefficient in ERFC.iter().skip(1).rev() {
         (next, after) = (coefficient + 2.0 * y * next - after, next);
     }
-    // The square is split, so that its rounding does not grow in the exponential.
+
+    // Split the square, so that the exponential does not amplify its rounding error.
     let head = f64::from_bits(size.to_bits() & 0xffff_ffff_f800_0000);
     let rest = (size - head) * (size + head);
     let value = (ERFC[0] + y * next - after) * exp(-head * head) * exp(-rest);
@@ -176,7 +186,7 @@ pub(crate) fn normal_density(z: f64) -> f64 {
 pub(crate) fn normal_tail_quantile(probability: f64) -> f64 {
     let (mut low, mut high) = (-38.0, 38.0);
     let mut z = 0.0;
-    // Newton's steps, kept in a bracket that shrinks with each.
+    // Newton's method, safeguarded by bisection.
     for _ in 0..100 {
         let excess = normal_survival(z) - probability;
         if excess > 0.0 {
@@ -184,6 +194,7 @@ pub(crate) fn normal_tail_quantile(probability: f64) -> f64 {
         } else {
             high = z;
         }
+
         let newton = z + excess / normal_density(z).max(1e-300);
         let next = if newton > low && newton < high { newton } else { 0.5 * (low + high) };
         if (next - z).abs() <= 1e-15 * (1.0 + z.abs()) {
@@ -198,15 +209,15 @@ pub(crate) fn normal_tail_quantile(probability: f64) -> f64 {
 mod tests {
     use super::*;
 
-    fn assert_close(found: f64, wanted: f64, relative: f64, what: &str) {
-        let error = ((found - wanted) / wanted).abs();
-        assert!(error <= relative, "{what}: {found:e}, not {wanted:e}: {error:e}");
+    fn assert_close(actual: f64, expected: f64, relative: f64, label: &str) {
+        let error = ((actual - expected) / expected).abs();
+        assert!(error <= relative, "{label}: {actual:e}, not {expected:e}: {error:e}");
     }
 
     /// The expected values were computed with 120 digits.
     #[test]
-    fn logarithms_and_exponentials_are_those_of_120_digits() {
-        for (x, wanted) in [
+    fn ln_and_exp_match_reference_values() {
+        for (x, expected) in [
             (1e-300, -690.775_527_898_213_7),
             (7.0, 1.945_910_149_055_313_3),
             (0.999_99, -1.000_005_000_028_782_4e-5),
@@ -215,9 +226,10 @@ mod tests {
             (1e10, 23.025_850_929_940_457),
             (1.7e308, 709.726_836_893_228_2),
         ] {
-            assert_close(ln(x), wanted, 4e-16, "ln");
+            assert_close(ln(x), expected, 4e-16, "ln");
         }
-        for (x, wanted) in [
+
+        for (x, expected) in [
             (-700.5, 5.980_196_118_639_791e-305),
             (-30.25, 7.287_724_095_819_692e-14),
             (-1.0, 0.367_879_441_171_442_33),
@@ -226,13 +238,14 @@ mod tests {
             (100.0, 2.688_117_141_816_135_6e43),
             (709.7, 1.654_984_027_680_264_4e308),
         ] {
-            assert_close(exp(x), wanted, 4e-16, "exp");
+            assert_close(exp(x), expected, 4e-16, "exp");
         }
+
         assert_eq!((ln(1.0), exp(0.0)), (0.0, 1.0));
     }
 
     #[test]
-    fn they_agree_with_the_platform_over_their_whole_range() {
+    fn ln_exp_and_sqrt_match_std() {
         for k in 1..200_000_u32 {
             let x = f64::from(k) * 0.003_7;
             assert_close(ln(x), x.ln(), if (x - 1.0).abs() < 0.1 { 4e-15 } else { 4e-16 }, "ln");
@@ -244,9 +257,10 @@ mod tests {
         }
     }
 
+    /// The expected values were computed with 120 digits.
     #[test]
-    fn the_error_function_is_that_of_120_digits() {
-        for (x, wanted) in [
+    fn erfc_matches_reference_values() {
+        for (x, expected) in [
             (0.1, 0.887_537_083_981_715_2),
             (0.5, 0.479_500_122_186_953_5),
             (1.0, 0.157_299_207_050_285_13),
@@ -256,9 +270,10 @@ mod tests {
             (10.0, 2.088_487_583_762_545e-45),
             (26.0, 5.663_192_408_856_143e-296),
         ] {
-            assert_close(erfc(x), wanted, 5e-14, "erfc");
-            assert_close(erfc(-x), 2.0 - wanted, 1e-15, "erfc");
+            assert_close(erfc(x), expected, 5e-14, "erfc");
+            assert_close(erfc(-x), 2.0 - expected, 1e-15, "erfc");
         }
+
         for p in [1e-12, 0.001, 0.025, 0.5, 0.8, 0.999_999] {
             assert_close(normal_survival(normal_tail_quantile(p)), p, 1e-13, "quantile");
         }
@@ -266,15 +281,15 @@ mod tests {
     }
 
     #[test]
-    fn hostile_arguments_end_and_do_not_panic() {
-        let hostile = [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, 0.0, -1.0, 5e-324, f64::MAX];
-        for x in hostile {
+    fn extreme_arguments_do_not_hang_or_panic() {
+        let extremes = [f64::NAN, f64::INFINITY, f64::NEG_INFINITY, 0.0, -1.0, 5e-324, f64::MAX];
+        for x in extremes {
             let _ = (ln(x), exp(x), sqrt(x), erfc(x), normal_tail_quantile(x));
-            for y in hostile {
+            for y in extremes {
                 let _ = power(x, y);
             }
         }
         assert_eq!((exp(f64::NEG_INFINITY), exp(800.0)), (0.0, f64::INFINITY));
-        assert_close(exp(-745.0), 5e-324, 1e-9, "the smallest");
+        assert_close(exp(-745.0), 5e-324, 1e-9, "smallest subnormal");
     }
 }

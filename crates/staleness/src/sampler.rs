@@ -83,7 +83,7 @@ impl Default for Plan {
 /// let pairs = [Quorums::new(3, 1, 1)?, Quorums::new(3, 2, 2)?];
 /// let plan = Plan { trials: 20_000, ..Plan::default() };
 /// let samples = Sampler::new(&network)?.run(&plan, &pairs)?;
-/// // In two of three trials the reader's replica is not the writer's, and the write is on its way.
+/// // In two of three trials, the reader is at another site, and the write is still in flight.
 /// let fresh = samples.consistent_at(pairs[0], 0.0)?;
 /// assert!(fresh.low > 0.3 && fresh.high < 0.5);
 /// assert!(samples.read_latency_ms(pairs[1], 0.5)?.low > 150.0);
@@ -146,6 +146,7 @@ impl Sampler {
         if let Some(table) = known {
             return Ok(Leg { table, shift_ms });
         }
+
         let (what, count, max) = ("distributions", self.tables.len() + 1, TABLES_MAX);
         if count > max {
             return Err(StalenessError::TooMany { what, count, max });
@@ -177,6 +178,7 @@ impl Sampler {
         if let Some(&quorums) = pairs.iter().find(other) {
             return Err(StalenessError::NotSampled { quorums });
         }
+
         let mut samples = Samples::new(plan, pairs);
         let (what, max) = ("numbers to keep", NUMBERS_MAX as usize);
         let count = samples.columns().saturating_mul(plan.trials as usize);
@@ -184,6 +186,7 @@ impl Sampler {
             return Err(StalenessError::TooMany { what, count, max });
         }
         samples.reserve(plan.trials as usize);
+
         match self.replicas {
             2 => self.fill::<2, true>(plan, &mut samples),
             3 => self.fill::<3, true>(plan, &mut samples),
@@ -193,60 +196,63 @@ impl Sampler {
         Ok(samples)
     }
 
-    /// For `M` replicas, or up to `M` if not `IS_ALL`.
-    fn fill<const M: usize, const IS_ALL: bool>(&self, plan: &Plan, samples: &mut Samples) {
-        let n = if IS_ALL { M } else { self.replicas.min(M) };
+    /// Runs the trials for exactly `M` replicas if `IS_EXACT`, and for up to `M` otherwise.
+    fn fill<const M: usize, const IS_EXACT: bool>(&self, plan: &Plan, samples: &mut Samples) {
+        let n = if IS_EXACT { M } else { self.replicas.min(M) };
         let mut random = SplitMix(mix(plan.seed));
         let mut block = Block::new(n);
         let mut repairs = plan.repair.map(|repair| Repairs::new(self, repair));
+
         let mut left = plan.trials;
         while left > 0 {
             block.trials = left.min(BLOCK as u64) as usize;
-            for place in 0..block.trials {
+            for index in 0..block.trials {
                 let (write, read) = self.homes_of(&mut random);
                 let mut trial =
                     Trial::<M> { writes: [0.0; M], reads: [0.0; M], stale_until: [0.0; M] };
-                let (mut there, mut looks) = ([0.0; M], [0.0; M]);
+                let (mut write_delays, mut read_delays) = ([0.0; M], [0.0; M]);
                 for (i, (to, from)) in write.legs.iter().zip(&read.legs).enumerate().take(n) {
                     let (first, second) = (random.next(), random.next());
                     let w = self.delay(to[0], (first >> 32) as u32);
                     let a = self.delay(to[1], first as u32);
                     let r = self.delay(from[2], (second >> 32) as u32);
                     let s = self.delay(from[3], second as u32);
-                    (there[i], looks[i]) = (w, r);
+                    (write_delays[i], read_delays[i]) = (w, r);
                     trial.writes[i] = w + a;
                     trial.reads[i] = r + s;
                     trial.stale_until[i] = w - r;
                 }
+
                 trial.sort_writes(n);
                 if let Some(repairs) = &mut repairs {
-                    let arrivals = repairs.trial(random.0, &there[..n]);
+                    let arrivals = repairs.trial(random.0, &write_delays[..n]);
                     for (i, arrival) in arrivals.iter().enumerate().take(n) {
-                        trial.stale_until[i] = arrival - looks[i];
+                        trial.stale_until[i] = arrival - read_delays[i];
                     }
                 }
                 match plan.asks {
                     Asks::All => trial.sort_reads(n),
                     Asks::Quorum => trial.shuffle_reads(n, &mut random),
                 }
-                block.keep(place, n, &trial);
+                block.store(index, n, &trial);
             }
+
             samples.extend(&block);
             left -= block.trials as u64;
         }
     }
 
-    /// The homes of the write's coordinator and of the read's.
+    /// Draws the coordinator locations of the write and the read.
     #[inline]
     fn homes_of(&self, random: &mut SplitMix) -> (&Links, &Links) {
         if let [only] = self.homes.as_slice() {
             return (only, only);
         }
         let mut draw = |up_to: fn(&Links) -> f64| {
-            let share = random.share();
-            let place = self.homes.partition_point(|home| up_to(home) <= share);
+            let uniform = random.uniform();
+            let index = self.homes.partition_point(|home| up_to(home) <= uniform);
             // The sum of the weights may be a little below one.
-            &self.homes[place.min(self.homes.len() - 1)]
+            &self.homes[index.min(self.homes.len() - 1)]
         };
         (draw(|home| home.writes_up_to), draw(|home| home.reads_up_to))
     }
@@ -269,7 +275,7 @@ impl SplitMix {
     }
 
     /// A number in [0, 1) with 53 bits.
-    fn share(&mut self) -> f64 {
+    fn uniform(&mut self) -> f64 {
         (self.next() >> 11) as f64 / 9_007_199_254_740_992.0
     }
 }
@@ -311,6 +317,7 @@ impl<const M: usize> Trial<M> {
                 self.stale_until[i + 1] = if is_ordered { y } else { x };
             }
         }
+
         for i in 1..n {
             self.stale_until[i] = self.stale_until[i].min(self.stale_until[i - 1]);
         }
@@ -335,7 +342,7 @@ impl<const M: usize> Trial<M> {
 /// The number of trials in a block.
 pub(super) const BLOCK: usize = 512;
 
-/// A block of trials, quantity by quantity.
+/// A block of trials, stored by column.
 pub(super) struct Block {
     pub(super) trials: usize,
     /// For each W, the time at which the write returns.
@@ -357,11 +364,11 @@ impl Block {
     }
 
     #[inline]
-    fn keep<const M: usize>(&mut self, place: usize, n: usize, trial: &Trial<M>) {
+    fn store<const M: usize>(&mut self, index: usize, n: usize, trial: &Trial<M>) {
         for i in 0..n {
-            self.writes[i][place] = trial.writes[i];
-            self.reads[i][place] = trial.reads[i];
-            self.stale_until[i][place] = trial.stale_until[i];
+            self.writes[i][index] = trial.writes[i];
+            self.reads[i][index] = trial.reads[i];
+            self.stale_until[i][index] = trial.stale_until[i];
         }
     }
 }

@@ -27,8 +27,8 @@ use crate::{Estimate, Plan, Quorums, StalenessError};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Samples {
     plan: Plan,
-    /// For each pair with stale reads, the time after the return of the write until which the read
-    /// is stale.
+    /// For each non-intersecting pair and each trial, how long reads stay stale after the write
+    /// completes.
     stale_until: BTreeMap<Quorums, Vec<f64>>,
     /// Pairs without stale reads.
     intersecting: Vec<Quorums>,
@@ -55,7 +55,7 @@ impl Samples {
         self.stale_until.len() + self.reads.len() + self.writes.len()
     }
 
-    /// Reserves memory for this number of trials, which the limit on numbers allows.
+    /// Reserves memory for `trials`, which the caller has checked against the limit.
     pub(super) fn reserve(&mut self, trials: usize) {
         let columns = self.stale_until.values_mut();
         let columns = columns.chain(self.reads.values_mut());
@@ -65,14 +65,14 @@ impl Samples {
 
     pub(super) fn extend(&mut self, block: &Block) {
         for (&read, column) in &mut self.reads {
-            column.extend_from_slice(kept(&block.reads, read, block.trials));
+            column.extend_from_slice(row_of_rank(&block.reads, read, block.trials));
         }
         for (&write, column) in &mut self.writes {
-            column.extend_from_slice(kept(&block.writes, write, block.trials));
+            column.extend_from_slice(row_of_rank(&block.writes, write, block.trials));
         }
         for (pair, column) in &mut self.stale_until {
-            let stale = kept(&block.stale_until, pair.read(), block.trials);
-            let returned = kept(&block.writes, pair.write(), block.trials);
+            let stale = row_of_rank(&block.stale_until, pair.read(), block.trials);
+            let returned = row_of_rank(&block.writes, pair.write(), block.trials);
             let each = stale.iter().zip(returned);
             column.extend(each.map(|(stale, returned)| (stale - returned).max(0.0)));
         }
@@ -115,30 +115,32 @@ impl Samples {
             ascending.push(within("time", time, 0.0, 1e12)?);
         }
         ascending.sort_by(f64::total_cmp);
+
         let Some(column) = self.stale(pair)? else {
             let certain = Estimate::certain(1.0, self.plan.confidence);
             return Ok(alloc::vec![certain; times_ms.len()]);
         };
-        // First the number of trials that are consistent at each time but not at the one before,
-        // then the cumulative number.
+
+        // Count the trials that first become consistent at each time, then take prefix sums.
         let mut fresh = alloc::vec![0_u64; ascending.len() + 1];
         for &until in column {
-            let place = ascending.partition_point(|&time| time < until);
-            if let Some(count) = fresh.get_mut(place) {
+            let index = ascending.partition_point(|&time| time < until);
+            if let Some(count) = fresh.get_mut(index) {
                 *count += 1;
             }
         }
-        let mut so_far = 0;
+        let mut total = 0;
         for count in &mut fresh {
-            so_far += *count;
-            *count = so_far;
+            total += *count;
+            *count = total;
         }
-        let of = |time: &f64| {
-            let place = ascending.partition_point(|other| other < time);
-            let fresh = fresh.get(place).copied().unwrap_or(so_far);
+
+        let estimate_at = |time: &f64| {
+            let index = ascending.partition_point(|other| other < time);
+            let fresh = fresh.get(index).copied().unwrap_or(total);
             Estimate::of_share(fresh, self.plan.trials, self.plan.confidence)
         };
-        times_ms.iter().map(of).collect()
+        times_ms.iter().map(estimate_at).collect()
     }
 
     /// Estimates the t-visibility: the time after a write from which reads are consistent with the
@@ -194,23 +196,23 @@ impl Samples {
     pub(super) fn read_quantiles(
         &self,
         pair: Quorums,
-        shares: &[f64],
+        probabilities: &[f64],
     ) -> Result<Vec<(f64, f64)>, StalenessError> {
         let column = self.reads.get(&pair.read());
-        quantiles(column.ok_or(StalenessError::NotSampled { quorums: pair })?, shares)
+        quantiles(column.ok_or(StalenessError::NotSampled { quorums: pair })?, probabilities)
     }
 
-    /// The same for writes.
+    /// The latency of writes at each of these ascending quantiles.
     pub(super) fn write_quantiles(
         &self,
         pair: Quorums,
-        shares: &[f64],
+        probabilities: &[f64],
     ) -> Result<Vec<(f64, f64)>, StalenessError> {
         let column = self.writes.get(&pair.write());
-        quantiles(column.ok_or(StalenessError::NotSampled { quorums: pair })?, shares)
+        quantiles(column.ok_or(StalenessError::NotSampled { quorums: pair })?, probabilities)
     }
 
-    /// The numbers kept for a pair; `None` if its quorums intersect.
+    /// The staleness samples of a pair, or `None` if its quorums intersect.
     fn stale(&self, pair: Quorums) -> Result<Option<&Vec<f64>>, StalenessError> {
         match self.stale_until.get(&pair) {
             Some(column) => Ok(Some(column)),
@@ -236,26 +238,28 @@ fn columns<K: Ord>(keys: impl Iterator<Item = K>) -> BTreeMap<K, Vec<f64>> {
     columns
 }
 
-/// The trials of one rank: ranks are in 1..=N, and there are N rows.
-fn kept(rows: &[[f64; BLOCK]], rank: u32, trials: usize) -> &[f64] {
+/// The samples for the quorum size `rank`, which is in 1..=N.
+fn row_of_rank(rows: &[[f64; BLOCK]], rank: u32, trials: usize) -> &[f64] {
     let row = rows.get(rank as usize - 1);
     row.and_then(|row| row.get(..trials)).unwrap_or_default()
 }
 
-/// The quantiles of ascending shares, by repeated selection.
-fn quantiles(column: &[f64], shares: &[f64]) -> Result<Vec<(f64, f64)>, StalenessError> {
+/// Computes the quantiles at ascending probabilities, by repeated selection.
+fn quantiles(column: &[f64], probabilities: &[f64]) -> Result<Vec<(f64, f64)>, StalenessError> {
     let mut values = column.to_vec();
     let mut found = Vec::new();
-    // The highest share first: each selection leaves the values below it, on average half of them.
+
+    // Start with the highest quantile, so that each selection only scans the values below the
+    // previous one.
     let mut rest = values.as_mut_slice();
-    for &share in shares.iter().rev() {
-        let rank = (column.len() as f64 * share) as usize;
+    for &probability in probabilities.iter().rev() {
+        let rank = (column.len() as f64 * probability) as usize;
         let rank = rank.min(rest.len().saturating_sub(1));
         if rest.is_empty() {
             break;
         }
         let (below, value, _) = rest.select_nth_unstable_by(rank, f64::total_cmp);
-        found.push((*value, share));
+        found.push((*value, probability));
         rest = below;
     }
     found.reverse();
@@ -265,8 +269,8 @@ fn quantiles(column: &[f64], shares: &[f64]) -> Result<Vec<(f64, f64)>, Stalenes
 /// The number of leading bits that sort numbers into bins.
 const BIN_BITS: u32 = 16;
 
-/// The values at these ascending ranks. One pass counts by leading bits, which order non-negative
-/// numbers; one gathers the relevant bins; a selection among those follows.
+/// Returns the values at these ascending ranks. Builds a histogram of the leading bits, which order
+/// non-negative floats, and then selects within the relevant bins only.
 fn order_statistics(column: &[f64], ranks: [u64; 3]) -> [f64; 3] {
     let bin_of = |value: &f64| (value.to_bits() >> (64 - BIN_BITS)) as usize;
     let mut counts = alloc::vec![0_u64; 1 << BIN_BITS];
@@ -275,6 +279,7 @@ fn order_statistics(column: &[f64], ranks: [u64; 3]) -> [f64; 3] {
             *count += 1;
         }
     }
+
     // The bins of the first and of the last rank, and the number of values before the first of
     // them.
     let (mut before, mut seen) = (0, 0);
@@ -289,13 +294,14 @@ fn order_statistics(column: &[f64], ranks: [u64; 3]) -> [f64; 3] {
             break;
         }
     }
+
     let bins = first.unwrap_or(0)..=last;
     let within = column.iter().filter(|value| bins.contains(&bin_of(value)));
     let mut within: Vec<f64> = within.copied().collect();
     ranks.map(|rank| {
-        let place = (rank - before) as usize;
-        if place < within.len() {
-            *within.select_nth_unstable_by(place, f64::total_cmp).1
+        let index = (rank - before) as usize;
+        if index < within.len() {
+            *within.select_nth_unstable_by(index, f64::total_cmp).1
         } else {
             f64::NAN
         }

@@ -163,6 +163,7 @@ impl Summary {
         if let Some(&quorums) = pairs.iter().find(other) {
             return Err(StalenessError::NotSampled { quorums });
         }
+
         let solve = |pair: Quorums| -> Result<Option<Self>, StalenessError> {
             let Some(wars) = network.only_wars() else {
                 return Ok(None);
@@ -173,20 +174,23 @@ impl Summary {
             }
             match Exact::new(wars, pair, plan.asks) {
                 Ok(exact) => exact.summary(questions).map(Some),
-                // The exact evaluator does not accept this case.
+                // The solver does not support this case, so fall back to sampling.
                 Err(_) => Ok(None),
             }
         };
+
         let mut found = Vec::new();
         for &pair in pairs {
             found.push((pair, solve(pair)?));
         }
-        let open = found.iter().filter(|(_, summary)| summary.is_none());
-        let open: Vec<Quorums> = open.map(|(pair, _)| *pair).collect();
-        let samples = match open.as_slice() {
+
+        let unsolved = found.iter().filter(|(_, summary)| summary.is_none());
+        let unsolved: Vec<Quorums> = unsolved.map(|(pair, _)| *pair).collect();
+        let samples = match unsolved.as_slice() {
             [] => None,
-            open => Some(Sampler::new(network)?.run(plan, open)?),
+            unsolved => Some(Sampler::new(network)?.run(plan, unsolved)?),
         };
+
         let mut summaries = Vec::new();
         for (pair, summary) in found {
             summaries.extend(match (summary, &samples) {
@@ -212,30 +216,32 @@ impl Questions {
         for &time in &self.times_ms {
             within("time", time, 0.0, 1e12)?;
         }
-        let own = if visibility_ms > 0.0 { (1.5 * visibility_ms).clamp(1e-6, 1e12) } else { 10.0 };
-        let end = within("end of the curve", self.curve_ms_max.unwrap_or(own), 1e-6, 1e12)?;
+
+        let default_end =
+            if visibility_ms > 0.0 { (1.5 * visibility_ms).clamp(1e-6, 1e12) } else { 10.0 };
+        let end = within("end of the curve", self.curve_ms_max.unwrap_or(default_end), 1e-6, 1e12)?;
         let last = f64::from(self.points.saturating_sub(1).max(1));
         // The points are denser near zero, where consistency changes most.
         let curve = (0..self.points).map(|k| {
-            let share = f64::from(k) / last;
-            end * share * share * share
+            let fraction = f64::from(k) / last;
+            end * fraction * fraction * fraction
         });
         Ok((self.times_ms.clone(), curve.collect()))
     }
 
     /// The probabilities at which CDFs are evaluated. They are evenly spaced, except that the last
     /// sixth approach 99.9 % to resolve the tail.
-    fn shares(&self) -> Vec<f64> {
+    fn probabilities(&self) -> Vec<f64> {
         let tail = self.points / 6;
         let even = self.points - tail;
-        let shares = (0..even).map(|k| f64::from(k) / f64::from(even));
-        let shares = shares.map(|share| share.max(0.001));
+        let probabilities = (0..even).map(|k| f64::from(k) / f64::from(even));
+        let probabilities = probabilities.map(|level| level.max(0.001));
         let last = 1.0 / f64::from(even.max(1));
         let ends = (1..=tail).map(|k| {
             let part = f64::from(k) / f64::from(tail);
             1.0 - last * power(0.001 / last.max(0.001), part)
         });
-        shares.chain(ends).collect()
+        probabilities.chain(ends).collect()
     }
 }
 
@@ -252,21 +258,23 @@ impl Exact {
         let visibility_ms = if self.quorums().intersect() {
             Estimate::certain(0.0, 1.0)
         } else {
-            spread(visibility, error, |p| self.visibility_ms(p))?
+            bounded_quantile(visibility, error, |p| self.visibility_ms(p))?
         };
+
         let (times, curve) = questions.times(visibility_ms.value)?;
         let consistent = |times: Vec<f64>| -> Result<Vec<(f64, Estimate)>, StalenessError> {
             let each = times.into_iter();
             each.map(|t| Ok((t, self.consistent(t)?))).collect()
         };
         let (read, write) = (|p: f64| self.read_latency_ms(p), |p: f64| self.write_latency_ms(p));
+
         Ok(Summary {
             method: Method::Exact,
             error,
             consistent_at: consistent(times)?,
             visibility_ms,
-            read_latency: percentiles(|p| spread(p, error, read))?,
-            write_latency: percentiles(|p| spread(p, error, write))?,
+            read_latency: percentiles(|p| bounded_quantile(p, error, read))?,
+            write_latency: percentiles(|p| bounded_quantile(p, error, write))?,
             read_cdf: curve_of(questions, read)?,
             write_cdf: curve_of(questions, write)?,
             consistency_curve: consistent(curve)?,
@@ -298,10 +306,12 @@ impl Samples {
         let (times, curve) = questions.times(visibility_ms.value)?;
         let consistent_at = self.consistent_at_each(pair, &times)?;
         let consistency_curve = self.consistent_at_each(pair, &curve)?;
+
         let all = consistent_at.iter().chain(&consistency_curve);
         let errors = all.map(|one| (one.high - one.value).max(one.value - one.low));
         let error = errors.fold(0.0, f64::max);
-        let shares = questions.shares();
+
+        let probabilities = questions.probabilities();
         let pairs = |times: Vec<f64>, values: Vec<Estimate>| times.into_iter().zip(values);
         Ok(Summary {
             method: Method::Sampled,
@@ -310,8 +320,8 @@ impl Samples {
             visibility_ms,
             read_latency: percentiles(|p| self.read_latency_ms(pair, p))?,
             write_latency: percentiles(|p| self.write_latency_ms(pair, p))?,
-            read_cdf: self.read_quantiles(pair, &shares)?,
-            write_cdf: self.write_quantiles(pair, &shares)?,
+            read_cdf: self.read_quantiles(pair, &probabilities)?,
+            write_cdf: self.write_quantiles(pair, &probabilities)?,
             consistency_curve: pairs(curve, consistency_curve).collect(),
         })
     }
@@ -323,8 +333,8 @@ fn percentiles(
     Ok(Percentiles { p50: quantile(0.5)?, p99: quantile(0.99)?, p999: quantile(0.999)? })
 }
 
-/// A quantile, with those at the ends of the interval of its probability.
-fn spread(
+/// Returns a quantile, bounded by the quantiles at `probability` ± `error`.
+fn bounded_quantile(
     probability: f64,
     error: f64,
     quantile: impl Fn(f64) -> Result<f64, StalenessError>,
@@ -337,16 +347,16 @@ fn spread(
     })
 }
 
-/// A distribution function by its quantiles; times that decrease in their last digits are raised.
+/// Builds a CDF from quantiles, and keeps it monotonic despite rounding errors.
 fn curve_of(
     questions: &Questions,
     quantile: impl Fn(f64) -> Result<f64, StalenessError>,
 ) -> Result<Vec<(f64, f64)>, StalenessError> {
     let mut last = 0.0_f64;
-    let each = questions.shares().into_iter();
-    each.map(|share| {
-        last = last.max(quantile(share)?);
-        Ok((last, share))
+    let each = questions.probabilities().into_iter();
+    each.map(|level| {
+        last = last.max(quantile(level)?);
+        Ok((last, level))
     })
     .collect()
 }

@@ -47,10 +47,11 @@ impl Fraction {
             let denominator = 1;
             return Some(Self { numerator, denominator });
         }
-        let own = divisor(numerator, denominator).max(1);
-        let (numerator, denominator) = (numerator / own, denominator / own);
-        let across = divisor(self.numerator, denominator).max(1);
-        let other = divisor(numerator, self.denominator).max(1);
+
+        let common = gcd(numerator, denominator).max(1);
+        let (numerator, denominator) = (numerator / common, denominator / common);
+        let across = gcd(self.numerator, denominator).max(1);
+        let other = gcd(numerator, self.denominator).max(1);
         Some(Self {
             numerator: (self.numerator / across).checked_mul(numerator / other)?,
             denominator: (self.denominator / other).checked_mul(denominator / across)?,
@@ -65,7 +66,7 @@ impl fmt::Display for Fraction {
 }
 
 /// The greatest common divisor.
-const fn divisor(mut a: u128, mut b: u128) -> u128 {
+const fn gcd(mut a: u128, mut b: u128) -> u128 {
     while b != 0 {
         (a, b) = (b, a % b);
     }
@@ -115,15 +116,16 @@ impl Versions {
     /// # Ok::<(), staleness::StalenessError>(())
     /// ```
     pub fn among(replicas: u64, read: u64, write: u64) -> Result<Self, StalenessError> {
-        let fits = 1..=replicas;
-        if !fits.contains(&read) || !fits.contains(&write) {
-            let small = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
+        let valid = 1..=replicas;
+        if !valid.contains(&read) || !valid.contains(&write) {
+            let saturate = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
             return Err(StalenessError::NotQuorums {
-                replicas: small(replicas),
-                read: small(read),
-                write: small(write),
+                replicas: saturate(replicas),
+                read: saturate(read),
+                write: saturate(write),
             });
         }
+
         let mut miss = Fraction { numerator: 1, denominator: 1 };
         // C(N-W, R) / C(N, R) = product of (N-W-i) / (N-i) over i < R; it is zero as soon as one
         // factor is. R and W can be swapped, and the smaller has fewer factors.

@@ -46,8 +46,8 @@ impl Wars {
         })
     }
 
-    /// The same delays, to and from a replica at this distance.
-    pub(super) fn apart(self, there_ms: f64, back_ms: f64) -> Result<Self, StalenessError> {
+    /// Adds `there_ms` to both requests, and `back_ms` to both responses.
+    pub(super) fn with_distance(self, there_ms: f64, back_ms: f64) -> Result<Self, StalenessError> {
         Ok(Self {
             write: self.write.plus(there_ms)?,
             ack: self.ack.plus(back_ms)?,

@@ -14,7 +14,7 @@ pub(super) enum Law {
     Empirical(Vec<Knot>),
 }
 
-/// A point of a piecewise linear distribution function. Both fields ascend.
+/// A point of a piecewise linear CDF. Knots are sorted by both fields.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Knot {
     pub(super) at: f64,
@@ -30,7 +30,7 @@ impl Law {
             Self::LogNormal { median, sigma } if x > 0.0 => normal_survival(ln(x / median) / sigma),
             Self::Uniform { width } if x > 0.0 => (1.0 - x / width).max(0.0),
             Self::Constant => f64::from(x < 0.0),
-            Self::Empirical(knots) => 1.0 - share(knots, x),
+            Self::Empirical(knots) => 1.0 - empirical_cdf(knots, x),
             _ => 1.0,
         }
     }
@@ -48,7 +48,7 @@ impl Law {
             Self::Empirical(knots) => {
                 let next = knots.partition_point(|knot| knot.at <= x);
                 let right = knots.get(next);
-                let left = next.checked_sub(1).and_then(|place| knots.get(place));
+                let left = next.checked_sub(1).and_then(|index| knots.get(index));
                 match (left, right) {
                     (Some(left), Some(right)) => (right.below - left.below) / (right.at - left.at),
                     _ => 0.0,
@@ -71,7 +71,7 @@ impl Law {
                 let below = 1.0 - tail;
                 let next = knots.partition_point(|knot| knot.below < below);
                 let right = knots.get(next).or(knots.last());
-                let left = next.checked_sub(1).and_then(|place| knots.get(place));
+                let left = next.checked_sub(1).and_then(|index| knots.get(index));
                 match (left, right) {
                     (Some(left), Some(right)) if right.below > left.below => {
                         let part = (below - left.below) / (right.below - left.below);
@@ -84,27 +84,27 @@ impl Law {
     }
 
     /// Reports each discontinuity of the density, and the scale of variation to its right.
-    pub(super) fn breakpoints(&self, mut tell: impl FnMut(f64, f64)) {
+    pub(super) fn breakpoints(&self, mut emit: impl FnMut(f64, f64)) {
         match self {
-            Self::Exponential { rate } => tell(0.0, 1.0 / rate),
-            Self::Pareto { minimum, exponent } => tell(*minimum, minimum / exponent),
-            Self::LogNormal { median, sigma } => tell(0.0, median * exp(-3.0 * sigma)),
+            Self::Exponential { rate } => emit(0.0, 1.0 / rate),
+            Self::Pareto { minimum, exponent } => emit(*minimum, minimum / exponent),
+            Self::LogNormal { median, sigma } => emit(0.0, median * exp(-3.0 * sigma)),
             Self::Uniform { width } => {
-                tell(0.0, *width);
-                tell(*width, *width);
+                emit(0.0, *width);
+                emit(*width, *width);
             }
-            Self::Constant => tell(0.0, 1.0),
+            Self::Constant => emit(0.0, 1.0),
             Self::Empirical(knots) => {
                 let pairs = knots.iter().zip(knots.iter().skip(1));
                 let mut last = knots.first().map(|knot| (knot.at, 1.0));
                 for (knot, next) in pairs.filter(|(knot, next)| knot.at < next.at) {
                     let gap = next.at - knot.at;
-                    tell(knot.at, gap);
+                    emit(knot.at, gap);
                     last = Some((next.at, gap));
                 }
-                // Beyond the last one nothing changes, so it gets the span before it.
+                // The density is zero past the last knot, so reuse the preceding gap as its scale.
                 if let Some((at, gap)) = last {
-                    tell(at, gap);
+                    emit(at, gap);
                 }
             }
         }
@@ -118,14 +118,14 @@ impl Law {
         }
     }
 
-    /// Reports each single value of positive probability, with its probability.
-    pub(super) fn atoms(&self, mut tell: impl FnMut(f64, f64)) {
+    /// Reports the position and probability of each point mass.
+    pub(super) fn atoms(&self, mut emit: impl FnMut(f64, f64)) {
         match self {
-            Self::Constant => tell(0.0, 1.0),
+            Self::Constant => emit(0.0, 1.0),
             Self::Empirical(knots) => {
                 for (knot, next) in knots.iter().zip(knots.iter().skip(1)) {
                     if knot.at == next.at && next.below > knot.below {
-                        tell(knot.at, next.below - knot.below);
+                        emit(knot.at, next.below - knot.below);
                     }
                 }
             }
@@ -135,9 +135,9 @@ impl Law {
 }
 
 /// The probability that a value is at most x.
-fn share(knots: &[Knot], x: f64) -> f64 {
+fn empirical_cdf(knots: &[Knot], x: f64) -> f64 {
     let next = knots.partition_point(|knot| knot.at <= x);
-    let left = next.checked_sub(1).and_then(|place| knots.get(place));
+    let left = next.checked_sub(1).and_then(|index| knots.get(index));
     match (left, knots.get(next)) {
         (None, _) => 0.0,
         (Some(left), None) => left.below,

@@ -8,13 +8,13 @@ use alloc::vec::Vec;
 
 use super::Resolution;
 use crate::distribution::{Atom, Breakpoint};
-use crate::quadrature::{Curve, Each, TooFine, tidy};
+use crate::quadrature::{Curve, PerPoint, TooManyPieces, sort_and_dedup};
 use crate::{Distribution, Wars};
 
 /// The probability left beyond the last piece.
 const TAIL: f64 = 1e-14;
 
-/// The four delays.
+/// Approximations of the four WARS delays.
 pub(super) struct Delays<'a> {
     pub(super) write: Delay<'a>,
     pub(super) ack: Delay<'a>,
@@ -23,18 +23,18 @@ pub(super) struct Delays<'a> {
 }
 
 impl<'a> Delays<'a> {
-    pub(super) fn new(wars: &'a Wars, resolution: Resolution) -> Result<Self, TooFine> {
+    pub(super) fn new(wars: &'a Wars, resolution: Resolution) -> Result<Self, TooManyPieces> {
         let write = Delay::new(&wars.write, resolution)?;
-        let ack = Delay::like(&wars.ack, &[&write], resolution)?;
-        let read = Delay::like(&wars.read, &[&ack, &write], resolution)?;
-        let response = Delay::like(&wars.response, &[&read, &ack, &write], resolution)?;
+        let ack = Delay::reuse_or_new(&wars.ack, &[&write], resolution)?;
+        let read = Delay::reuse_or_new(&wars.read, &[&ack, &write], resolution)?;
+        let response = Delay::reuse_or_new(&wars.response, &[&read, &ack, &write], resolution)?;
         Ok(Self { write, ack, read, response })
     }
 
-    /// The greatest error of a probability from an integral of these.
+    /// The maximum error that these approximations add to a probability.
     pub(super) fn error(&self) -> f64 {
-        let each = [&self.write, &self.ack, &self.read, &self.response];
-        each.map(|delay| delay.error).into_iter().fold(0.0, f64::max)
+        let delays = [&self.write, &self.ack, &self.read, &self.response];
+        delays.map(|delay| delay.error).into_iter().fold(0.0, f64::max)
     }
 }
 
@@ -50,22 +50,24 @@ pub(super) struct Delay<'a> {
 }
 
 impl<'a> Delay<'a> {
-    fn new(distribution: &'a Distribution, resolution: Resolution) -> Result<Self, TooFine> {
+    fn new(distribution: &'a Distribution, resolution: Resolution) -> Result<Self, TooManyPieces> {
         let breakpoints = distribution.breakpoints();
         // For a narrow distribution far from zero, rounding of its position limits the accuracy.
         let rounding = |at: &Breakpoint| 16.0 * f64::EPSILON * at.at_ms / at.scale_ms;
         let tolerance = (1e-3 * resolution.tolerance).max(1e-14);
         let tolerance = breakpoints.iter().map(rounding).fold(tolerance, f64::max);
+
         let minimum_ms = distribution.minimum_ms();
         let end = distribution.tail_quantile(TAIL);
-        let mut edges = decades(distribution, TAIL, resolution.parts);
+        let mut edges = initial_grid(distribution, TAIL, resolution.parts);
         edges.extend(breakpoints.iter().map(|at| at.at_ms));
         edges.extend([minimum_ms, end]);
         edges.retain(|&edge| edge >= minimum_ms && edge <= end);
-        tidy(&mut edges);
+        sort_and_dedup(&mut edges);
+
         let survival = Curve::build(&edges, 1.0, tolerance, |x| distribution.survival(x))?;
         let density = Curve::build_mass(&edges, tolerance, |x| distribution.density(x))?;
-        // A density has this error on each of its pieces.
+        // The density's error accumulates over its pieces.
         let pieces = density.edges().len();
         Ok(Self {
             distribution,
@@ -79,17 +81,17 @@ impl<'a> Delay<'a> {
     }
 
     /// Reuses a known delay, if the distribution is the same.
-    fn like(
+    fn reuse_or_new(
         distribution: &'a Distribution,
         known: &[&Self],
         resolution: Resolution,
-    ) -> Result<Self, TooFine> {
+    ) -> Result<Self, TooManyPieces> {
         let same = known.iter().find(|other| other.distribution == distribution);
         same.map_or_else(|| Self::new(distribution, resolution), |&other| Ok(other.clone()))
     }
 
     /// The survival function at ascending or descending points.
-    pub(super) fn survival(&self, points: &Each) -> Each {
+    pub(super) fn survival(&self, points: &PerPoint) -> PerPoint {
         let end = self.survival.end();
         if is_before(points, end) {
             return self.survival.at_each(points);
@@ -97,13 +99,13 @@ impl<'a> Delay<'a> {
         points.map(|x| if x < end { self.survival.at(x) } else { self.distribution.survival(x) })
     }
 
-    /// The distribution function at such points.
-    pub(super) fn cdf(&self, points: &Each) -> Each {
+    /// The CDF at ascending or descending points.
+    pub(super) fn cdf(&self, points: &PerPoint) -> PerPoint {
         self.survival(points).map(|survival| 1.0 - survival)
     }
 
-    /// The density at such points.
-    pub(super) fn density(&self, points: &Each) -> Each {
+    /// The density at ascending or descending points.
+    pub(super) fn density(&self, points: &PerPoint) -> PerPoint {
         let end = self.density.end();
         if is_before(points, end) {
             return self.density.at_each(points);
@@ -127,44 +129,46 @@ impl<'a> Delay<'a> {
         self.distribution.tail_quantile(tail)
     }
 
-    /// The points in the middle of its narrow parts, and on both sides.
+    /// The centre of each narrow peak, and a point on either side of it.
     pub(super) fn peaks(&self) -> Vec<f64> {
         let peaks = self.distribution.peaks();
-        peaks.flat_map(|peak| [-3.0, 0.0, 3.0].map(|z| peak.place(z))).collect()
+        peaks.flat_map(|peak| [-3.0, 0.0, 3.0].map(|z| peak.offset_by(z))).collect()
     }
 
-    /// The points at which its tail loses two more decades each, and the subdivisions between them.
-    pub(super) fn decades(&self, resolution: Resolution) -> Vec<f64> {
-        decades(self.distribution, resolution.tail, resolution.parts)
+    /// The initial grid for this delay. See [`initial_grid`].
+    pub(super) fn initial_grid(&self, resolution: Resolution) -> Vec<f64> {
+        initial_grid(self.distribution, resolution.tail, resolution.parts)
     }
 }
 
-/// Whether all of these ascending or descending points are below an end.
-fn is_before(points: &Each, end: f64) -> bool {
+/// Whether all of these ascending or descending points are below `end`.
+fn is_before(points: &PerPoint, end: f64) -> bool {
     let [first, .., last] = *points;
     first.max(last) < end
 }
 
-/// The points at which a distribution's tail loses two more decades each, and its peaks: a first
-/// division at the right scale.
-fn decades(distribution: &Distribution, least: f64, parts: u32) -> Vec<f64> {
-    let mut found = Vec::new();
+/// Returns an initial grid at the scale of the distribution: a point wherever the tail probability
+/// has fallen by another factor of 100, and points around each peak.
+fn initial_grid(distribution: &Distribution, least: f64, parts: u32) -> Vec<f64> {
+    let mut grid = Vec::new();
     let mut tail = 0.2;
     while tail > least {
-        found.push(distribution.tail_quantile(tail));
+        grid.push(distribution.tail_quantile(tail));
         tail *= 0.01;
     }
+
     let peaks = distribution.peaks();
-    found.extend(peaks.flat_map(|peak| [-5.0, -2.0, 0.0, 2.0, 5.0].map(|z| peak.place(z))));
-    // Finer pieces for a second evaluation.
-    found.sort_by(f64::total_cmp);
+    grid.extend(peaks.flat_map(|peak| [-5.0, -2.0, 0.0, 2.0, 5.0].map(|z| peak.offset_by(z))));
+
+    // Subdivide, so that results can be cross-checked at a finer resolution.
+    grid.sort_by(f64::total_cmp);
     let ends: Vec<f64> =
-        core::iter::once(distribution.minimum_ms()).chain(found.iter().copied()).collect();
+        core::iter::once(distribution.minimum_ms()).chain(grid.iter().copied()).collect();
     for pair in ends.windows(2) {
         if let [low, high] = *pair {
             let step = (high - low) / f64::from(parts);
-            found.extend((1..parts).map(|part| low + step * f64::from(part)));
+            grid.extend((1..parts).map(|part| low + step * f64::from(part)));
         }
     }
-    found
+    grid
 }

@@ -22,7 +22,7 @@ use super::{Links, Sampler, SplitMix};
 use crate::real::ln;
 use crate::splitmix::mix;
 
-/// The greatest number of repairing reads in a trial; later ones do not repair.
+/// The maximum number of repairing reads per trial. Later reads do not repair.
 const READS_MAX: usize = 1_000;
 
 /// The parameters of read repair: background reads that forward a write to stale replicas.
@@ -71,9 +71,9 @@ struct Event {
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Kind {
     /// The read reaches the replica. Holds the bits of the response delay.
-    Visit(u64),
+    Request(u64),
     /// The response arrives. Holds whether it is fresh.
-    Back(bool),
+    Response(bool),
 }
 
 struct Read<'a> {
@@ -99,28 +99,30 @@ impl<'a> Repairs<'a> {
     pub(super) fn trial(&mut self, state: u64, arrivals: &[f64]) -> &[f64] {
         self.arrivals.clear();
         self.arrivals.extend_from_slice(arrivals);
-        let hears = (self.repair.answers as usize).min(self.order.len());
-        if hears < 2 || self.repair.reads_per_ms <= 0.0 {
+        let fan_out = (self.repair.answers as usize).min(self.order.len());
+        if fan_out < 2 || self.repair.reads_per_ms <= 0.0 {
             return &self.arrivals;
         }
+
         let mut random = SplitMix(mix(state ^ 0x7265_7061_6972_7321));
         self.events.clear();
         self.reads.clear();
-        let mut next = Some(self.pause(&mut random));
+        let mut next = Some(self.interarrival_time(&mut random));
+
         loop {
             let event = self.events.peek().map(|event| event.0.time);
             let begins = next.filter(|next| event.is_none_or(|event| next.to_bits() <= event));
             if let Some(time) = begins {
                 let last = self.arrivals.iter().fold(0.0_f64, |a, &b| a.max(b));
                 next = if time < last && self.reads.len() < READS_MAX {
-                    self.begin(time, hears, &mut random);
-                    Some(time + self.pause(&mut random))
+                    self.start_read(time, fan_out, &mut random);
+                    Some(time + self.interarrival_time(&mut random))
                 } else {
                     // From now on every read finds the write.
                     None
                 };
             } else if let Some(Reverse(event)) = self.events.pop() {
-                self.take(event, &mut random);
+                self.handle(event, &mut random);
             } else {
                 return &self.arrivals;
             }
@@ -128,24 +130,26 @@ impl<'a> Repairs<'a> {
     }
 
     /// The time until the next read.
-    fn pause(&self, random: &mut SplitMix) -> f64 {
-        -ln(1.0 - random.share()) / self.repair.reads_per_ms
+    fn interarrival_time(&self, random: &mut SplitMix) -> f64 {
+        -ln(1.0 - random.uniform()) / self.repair.reads_per_ms
     }
 
-    fn begin(&mut self, time: f64, hears: usize, random: &mut SplitMix) {
+    fn start_read(&mut self, time: f64, fan_out: usize, random: &mut SplitMix) {
         let (_, home) = self.sampler.homes_of(random);
         let read = self.reads.len();
         self.reads.push(Read { home, has_fresh: false, stale: 0 });
+
         let count = self.order.len();
-        for place in 0..hears {
-            if hears < count {
-                let rest = (count - place) as u128;
-                let other = place + ((u128::from(random.next()) * rest) >> 64) as usize;
-                self.order.swap(place, other);
+        for index in 0..fan_out {
+            if fan_out < count {
+                let rest = (count - index) as u128;
+                let other = index + ((u128::from(random.next()) * rest) >> 64) as usize;
+                self.order.swap(index, other);
             }
-            let Some(&replica) = self.order.get(place) else {
+            let Some(&replica) = self.order.get(index) else {
                 continue;
             };
+
             let word = random.next();
             let delay = |leg: usize, word: u64| {
                 let legs = home.legs.get(replica);
@@ -156,25 +160,25 @@ impl<'a> Repairs<'a> {
                 time: (time + delay(2, word >> 32)).to_bits(),
                 read,
                 replica,
-                kind: Kind::Visit(delay(3, word).to_bits()),
+                kind: Kind::Request(delay(3, word).to_bits()),
             };
             self.events.push(Reverse(event));
         }
     }
 
-    fn take(&mut self, event: Event, random: &mut SplitMix) {
+    fn handle(&mut self, event: Event, random: &mut SplitMix) {
         let time = f64::from_bits(event.time);
         match event.kind {
-            Kind::Visit(delay) => {
+            Kind::Request(delay) => {
                 let arrival = self.arrivals.get(event.replica);
                 let is_fresh = arrival.is_some_and(|&arrival| arrival <= time);
                 self.events.push(Reverse(Event {
                     time: (time + f64::from_bits(delay)).to_bits(),
-                    kind: Kind::Back(is_fresh),
+                    kind: Kind::Response(is_fresh),
                     ..event
                 }));
             }
-            Kind::Back(is_fresh) => {
+            Kind::Response(is_fresh) => {
                 let Some(read) = self.reads.get_mut(event.read) else {
                     return;
                 };
@@ -184,6 +188,7 @@ impl<'a> Repairs<'a> {
                 if !read.has_fresh {
                     return;
                 }
+
                 let (home, mut stale) = (read.home, read.stale);
                 read.stale = 0;
                 while stale != 0 {

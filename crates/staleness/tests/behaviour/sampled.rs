@@ -1,33 +1,19 @@
-//! The sampler: reproducibility, agreement with the solver, monotonicity, and known bugs of other
-//! tools.
+//! Tests of the sampler: reproducibility, agreement with the solver, monotonicity, and regression
+//! tests for known bugs of Cassandra's PBS predictor (pbs-predictor).
 
 use staleness::{
-    Asks, Distribution, Estimate, Exact, Fit, Home, Network, Plan, Quorums, Sampler, Samples,
+    Asks, Distribution, Estimate, Exact, Fit, Home, Network, Plan, Quorums, Sampler,
     StalenessError, Wars,
 };
 
-const TRIALS: u64 = 50_000;
-
-fn quorums(replicas: u32, read: u32, write: u32) -> Quorums {
-    Quorums::new(replicas, read, write).unwrap()
-}
-
-fn sample(network: &Network, asks: Asks, pairs: &[Quorums]) -> Samples {
-    let plan = Plan {
-        trials: TRIALS,
-        asks,
-        // Four standard deviations to either side.
-        confidence: 0.999_936_66,
-        ..Plan::default()
-    };
-    Sampler::new(network).unwrap().run(&plan, pairs).unwrap()
-}
+use crate::common::{quorums, sample};
 
 /// A change to these values changes every seeded result that users have recorded.
 #[test]
-fn the_same_seed_gives_these_bits_in_every_build() {
+fn seeded_results_match_pinned_bits() {
     let pair = quorums(3, 1, 1);
     let plan = Plan { trials: 10_000, seed: 7, ..Plan::default() };
+
     let mut digest = Vec::new();
     for fit in Fit::ALL {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
@@ -41,6 +27,7 @@ fn the_same_seed_gives_these_bits_in_every_build() {
             assert_eq!(samples, sampler.run(&Plan { asks, ..plan }, &[pair]).unwrap());
         }
     }
+
     assert_eq!(digest, PINNED);
 }
 
@@ -57,10 +44,11 @@ const PINNED: [u64; 8] = [
 
 /// In every trial, increasing t, R or W never makes a read staler.
 #[test]
-fn staleness_falls_with_t_with_r_and_with_w() {
+fn staleness_decreases_with_time_and_quorum_size() {
     let network = Fit::LnkdDisk.network(4).unwrap();
     let each = (1..=4).flat_map(|r| (1..=4).map(move |w| quorums(4, r, w)));
     let pairs: Vec<Quorums> = each.collect();
+
     for asks in [Asks::All, Asks::Quorum] {
         let samples = sample(&network, asks, &pairs);
         let fresh = |r, w, t| samples.consistent_at(quorums(4, r, w), t).unwrap().value;
@@ -74,9 +62,9 @@ fn staleness_falls_with_t_with_r_and_with_w() {
     }
 }
 
-/// The paper's WAN latencies, of its own table, within 2.5 %.
+/// The WAN latencies are within 2.5 % of those in the PBS paper.
 #[test]
-fn a_wide_area_costs_what_the_paper_says() {
+fn wan_latency_matches_paper() {
     let pairs = [quorums(3, 2, 1), quorums(3, 1, 3)];
     let samples = sample(&Fit::Wan.network(3).unwrap(), Asks::All, &pairs);
     let write = samples.write_latency_ms(pairs[0], 0.999).unwrap();
@@ -85,9 +73,9 @@ fn a_wide_area_costs_what_the_paper_says() {
     assert!(write.low < 241.55 * 1.025 && write.high > 241.55 * 0.975, "{write}");
 }
 
-/// pbs-predictor, `doPrediction`: S is drawn from W again.
+/// In pbs-predictor, `doPrediction` draws the response delay S from the write distribution W.
 #[test]
-fn the_answer_takes_the_time_of_answers_and_not_that_of_writes() {
+fn responses_use_response_distribution() {
     let constant = |ms| Distribution::constant(ms).unwrap();
     let wars = Wars {
         write: constant(100.0),
@@ -97,13 +85,14 @@ fn the_answer_takes_the_time_of_answers_and_not_that_of_writes() {
     };
     let pair = quorums(3, 1, 1);
     let samples = sample(&Network::identical(3, &wars).unwrap(), Asks::All, &[pair]);
+
     assert_eq!(samples.read_latency_ms(pair, 0.5).unwrap().value, 1.25);
     assert_eq!(samples.write_latency_ms(pair, 0.5).unwrap().value, 110.0);
 }
 
 /// pbs-predictor: averages and latencies are truncated to integers.
 #[test]
-fn fractions_of_a_millisecond_are_not_lost() {
+fn latencies_keep_fractional_milliseconds() {
     let pair = quorums(3, 1, 1);
     let samples = sample(&Fit::LnkdSsd.network(3).unwrap(), Asks::All, &[pair]);
     let median = samples.read_latency_ms(pair, 0.5).unwrap();
@@ -112,12 +101,12 @@ fn fractions_of_a_millisecond_are_not_lost() {
 
 /// pbs-predictor: percentile 1.0 indexes past the end of the list.
 #[test]
-fn the_last_percentile_is_refused_and_does_not_panic() {
+fn extreme_quantiles_are_rejected() {
     let pair = quorums(3, 1, 1);
     let samples = sample(&Fit::LnkdSsd.network(3).unwrap(), Asks::All, &[pair]);
     for probability in [0.0, 1.0, 1.0 - 1e-9] {
-        let refused = samples.visibility_ms(pair, probability);
-        assert!(matches!(refused, Err(StalenessError::TooFewTrials { .. })));
+        let error = samples.visibility_ms(pair, probability);
+        assert!(matches!(error, Err(StalenessError::TooFewTrials { .. })));
     }
     let exact = Exact::new(&Fit::LnkdSsd.wars().unwrap(), pair, Asks::All).unwrap();
     assert!(exact.visibility_ms(1.0).is_err() && exact.read_latency_ms(1.0).is_err());
@@ -125,7 +114,7 @@ fn the_last_percentile_is_refused_and_does_not_panic() {
 
 /// pbs-predictor contacts R of N replicas, and the paper's simulator all N. `Asks` selects which.
 #[test]
-fn asking_a_quorum_is_not_asking_all() {
+fn read_fan_out_affects_latency_and_staleness() {
     let (pair, wars) = (quorums(3, 1, 1), Fit::LnkdDisk.wars().unwrap());
     let solve = |asks| Exact::new(&wars, pair, asks).unwrap();
     let (all, quorum) = (solve(Asks::All), solve(Asks::Quorum));
@@ -135,59 +124,66 @@ fn asking_a_quorum_is_not_asking_all() {
 }
 
 #[test]
-fn hostile_plans_are_refused_and_nothing_panics() {
+fn invalid_plans_are_rejected_without_panic() {
     let sampler = Sampler::new(&Fit::LnkdSsd.network(3).unwrap()).unwrap();
     let pair = quorums(3, 1, 1);
-    let few = Plan { trials: 10, ..Plan::default() };
-    assert!(sampler.run(&few, &[]).is_err());
+    let small_plan = Plan { trials: 10, ..Plan::default() };
+
+    assert!(sampler.run(&small_plan, &[]).is_err());
     let quorums_of_5 = quorums(5, 1, 1);
-    let refused = Err(StalenessError::NotSampled { quorums: quorums_of_5 });
-    assert_eq!(sampler.run(&few, &[quorums_of_5]), refused);
+    let error = Err(StalenessError::NotSampled { quorums: quorums_of_5 });
+    assert_eq!(sampler.run(&small_plan, &[quorums_of_5]), error);
     for trials in [0, u64::MAX, 1 << 27] {
-        assert!(sampler.run(&Plan { trials, ..few }, &[pair]).is_err());
+        assert!(sampler.run(&Plan { trials, ..small_plan }, &[pair]).is_err());
     }
     for confidence in [f64::NAN, 0.0, 1.0] {
-        assert!(sampler.run(&Plan { confidence, ..few }, &[pair]).is_err());
+        assert!(sampler.run(&Plan { confidence, ..small_plan }, &[pair]).is_err());
     }
-    let samples = sampler.run(&few, &[pair]).unwrap();
+
+    let samples = sampler.run(&small_plan, &[pair]).unwrap();
     for t in [f64::NAN, -1.0, f64::INFINITY] {
         assert!(samples.consistent_at(pair, t).is_err());
     }
     assert!(samples.visibility_ms(pair, f64::NAN).is_err());
     assert!(samples.consistent_at(quorums(3, 2, 1), 0.0).is_err());
     assert!(Estimate::of_share(3, 2, 0.95).is_err() && Estimate::of_share(0, 0, 0.95).is_err());
-    // Extremes of every law, with a tail that reaches 10^190 ms.
-    let wild = Distribution::mixture(&[
+
+    // Extreme parameters, with a tail that reaches 10^190 ms.
+    let extreme = Distribution::mixture(&[
         (0.5, Distribution::pareto(1e9, 0.1).unwrap()),
         (0.5, Distribution::log_normal(1e-9, 8.0).unwrap()),
     ]);
-    let wild = Wars::all(wild.unwrap());
-    let network = Network::identical(64, &wild).unwrap();
+    let extreme = Wars::all(extreme.unwrap());
+    let network = Network::identical(64, &extreme).unwrap();
     let pair = quorums(64, 3, 5);
-    let few = Plan { trials: 100, ..few };
-    let samples = Sampler::new(&network).unwrap().run(&few, &[pair]).unwrap();
+    let small_plan = Plan { trials: 100, ..small_plan };
+    let samples = Sampler::new(&network).unwrap().run(&small_plan, &[pair]).unwrap();
     assert!(samples.read_latency_ms(pair, 0.5).unwrap().value.is_finite());
+
     // Either solved within the error bound, or rejected.
-    if let Ok(exact) = Exact::new(&wild, quorums(3, 1, 1), Asks::All) {
+    if let Ok(exact) = Exact::new(&extreme, quorums(3, 1, 1), Asks::All) {
         assert!(exact.error_bound() <= 1e-8);
     }
 }
 
 #[test]
-fn networks_that_cannot_be_are_refused() {
+fn invalid_networks_are_rejected() {
     let wars = Fit::LnkdSsd.wars().unwrap();
     let home = |write_weight, links: usize| Home {
         write_weight,
         read_weight: 1.0,
         links: vec![wars.clone(); links],
     };
+
     assert!(Network::new(vec![]).is_err() && Network::identical(0, &wars).is_err());
     assert!(Network::identical(65, &wars).is_err() && Network::identical(64, &wars).is_ok());
     assert!(Network::new(vec![home(0.5, 3)]).is_err() && Network::new(vec![home(1.0, 0)]).is_err());
     assert!(Network::new(vec![home(1.0, 3), home(0.0, 2)]).is_err());
+
     assert!(Network::zones(&wars, &[0, 1], &[vec![0.0]]).is_err());
     assert!(Network::zones(&wars, &[0], &[vec![0.0, 1.0]]).is_err());
     assert!(Network::zones(&wars, &[0], &[vec![f64::NAN]]).is_err());
+
     let row = |ms| vec![0.0, ms];
     assert!(Network::matrix(&wars, &[row(1.0)], &[row(2.0)]).is_ok());
     assert!(Network::matrix(&wars, &[], &[]).is_err());
@@ -195,18 +191,19 @@ fn networks_that_cannot_be_are_refused() {
     assert!(Network::matrix(&wars, &[row(1.0)], &[vec![0.0]]).is_err());
     assert!(Network::matrix(&wars, &[row(1.0), vec![0.0]], &[row(1.0), vec![0.0]]).is_err());
     assert!(Network::matrix(&wars, &[vec![0.0; 65]], &[vec![0.0; 65]]).is_err());
-    let refused = Network::matrix(&wars, &[row(-7.0)], &[row(1.0)]).unwrap_err();
-    assert_eq!(refused.to_string(), "shift: -7 is not in 0..=1000000000");
+    let error = Network::matrix(&wars, &[row(-7.0)], &[row(1.0)]).unwrap_err();
+    assert_eq!(error.to_string(), "shift: -7 is not in 0..=1000000000");
 }
 
-/// The exact evaluator against 10^8 trials of each published fit: all pairs of three replicas, at three
-/// moments.
+/// Compares the solver with 10^8 trials of each published fit, for six (R, W) pairs of three
+/// replicas, at three times.
 #[test]
 #[ignore = "300,000,000 trials: a minute, in a release build"]
-fn what_is_solved_is_what_a_hundred_million_trials_show() {
+fn solver_matches_hundred_million_trials() {
     let pairs = [(1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (1, 3)].map(|(r, w)| quorums(3, r, w));
     let times = [0.0, 1.0, 10.0];
     let (rounds, trials) = (50_u64, 2_000_000_u64);
+
     for fit in [Fit::LnkdSsd, Fit::LnkdDisk, Fit::Ymmr] {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
         for asks in [Asks::All, Asks::Quorum] {
@@ -221,6 +218,7 @@ fn what_is_solved_is_what_a_hundred_million_trials_show() {
                     }
                 }
             }
+
             let n = (rounds * trials) as f64;
             for (pair, counts) in pairs.iter().zip(&fresh) {
                 let exact = Exact::new(&fit.wars().unwrap(), *pair, asks).unwrap();
@@ -241,16 +239,17 @@ fn what_is_solved_is_what_a_hundred_million_trials_show() {
 
 /// Zones are a special case of a delay matrix.
 #[test]
-fn zones_are_a_matrix_and_measured_delays_are_drawn() {
+fn zones_with_measured_delays_match_matrix() {
     let measured = Distribution::measured(&[9.0, 1.0, 3.0, 2.0, 2.5]).unwrap();
     let wars = Wars::all(measured);
     let zones = Network::zones(&wars, &[0, 0, 1], &[vec![0.0, 30.0], vec![20.0, 0.0]]).unwrap();
     let there = [vec![0.0, 0.0, 30.0], vec![20.0, 20.0, 0.0]];
     let back = [vec![0.0, 0.0, 20.0], vec![30.0, 30.0, 0.0]];
     assert_eq!(Network::matrix(&wars, &there, &back).unwrap(), zones);
+
     let pair = quorums(3, 3, 3);
     let samples = sample(&zones, Asks::All, &[pair]);
-    // The furthest replica is fifty milliseconds away and back, and its delays between 2 and 18.
+    // A round trip to the furthest replica takes 50 ms, plus 2 to 18 ms of measured delay.
     let median = samples.read_latency_ms(pair, 0.5).unwrap();
     assert!(median.low > 52.0 && median.high < 68.0, "{median}");
 }

@@ -1,24 +1,13 @@
-//! Staleness solved exactly, against ten million trials.
+//! Compares the numerical solver with reference simulations and with the PBS paper.
 
-use staleness::{Asks, Exact, Fit, Quorums};
+use staleness::{Asks, Exact, Fit};
 
-fn quorums(replicas: u32, read: u32, write: u32) -> Quorums {
-    Quorums::new(replicas, read, write).unwrap()
-}
+use crate::common::{assert_near, exact, quorums};
 
-fn exact(fit: Fit, replicas: u32, read: u32, write: u32) -> Exact {
-    let wars = fit.wars().unwrap();
-    Exact::new(&wars, quorums(replicas, read, write), Asks::All).unwrap()
-}
-
-fn assert_near(found: f64, wanted: f64, error: f64, what: &str) {
-    assert!((found - wanted).abs() <= error, "{what}: {found}, not {wanted}");
-}
-
-/// Of 10 million trials, with a standard deviation of 1.6e-4 at the worst.
+/// The expected values come from ten million trials, with a standard deviation of at most 1.6e-4.
 #[test]
-fn consistency_is_that_of_ten_million_trials() {
-    for (fit, n, r, w, t, wanted) in [
+fn consistency_matches_reference_simulation() {
+    for (fit, n, r, w, t, expected) in [
         (Fit::LnkdSsd, 3, 1, 1, 0.0, 0.973_63),
         (Fit::LnkdSsd, 3, 1, 2, 0.0, 0.978_33),
         (Fit::LnkdSsd, 3, 2, 1, 0.0, 0.999_35),
@@ -30,15 +19,17 @@ fn consistency_is_that_of_ten_million_trials() {
         (Fit::LnkdDisk, 3, 2, 1, 0.0, 0.762_89),
         (Fit::Ymmr, 3, 1, 1, 0.0, 0.893_03),
     ] {
-        let found = exact(fit, n, r, w).consistent_at(t).unwrap();
-        assert_near(found, wanted, 5e-4, &format!("{} {n} {r} {w} at {t}", fit.name()));
+        let actual = exact(fit, n, r, w).consistent_at(t).unwrap();
+        assert_near(actual, expected, 5e-4, &format!("{} {n} {r} {w} at {t}", fit.name()));
     }
+
     assert!(exact(Fit::LnkdSsd, 3, 1, 1).consistent_at(5.0).unwrap() > 0.999_99);
 }
 
-/// The 95 % intervals of ten million trials, and the first-order integration's numbers.
+/// The bounds come from the 95 % confidence intervals of ten million trials, and from first-order
+/// numerical integration.
 #[test]
-fn visibility_is_within_the_intervals_of_ten_million_trials() {
+fn visibility_is_within_reference_intervals() {
     for (fit, n, r, w, low, high) in [
         (Fit::LnkdSsd, 3, 1, 1, 1.95, 1.98),
         (Fit::LnkdSsd, 3, 1, 2, 1.84, 1.87),
@@ -49,14 +40,14 @@ fn visibility_is_within_the_intervals_of_ten_million_trials() {
         (Fit::LnkdDisk, 10, 1, 1, 52.6, 54.0),
         (Fit::Ymmr, 3, 1, 1, 1_458.0, 1_463.0),
     ] {
-        let found = exact(fit, n, r, w).visibility_ms(0.999).unwrap();
-        assert!(found > low && found < high, "{} {n} {r} {w}: {found}", fit.name());
+        let actual = exact(fit, n, r, w).visibility_ms(0.999).unwrap();
+        assert!(actual > low && actual < high, "{} {n} {r} {w}: {actual}", fit.name());
     }
 }
 
-/// The table of the paper: the 99.9th percentiles of reads and writes, N = 3.
+/// The 99.9th percentiles of read and write latency for N = 3 are within 2.5 % of the paper's.
 #[test]
-fn latencies_are_the_papers_within_two_and_a_half_percent() {
+fn latencies_match_paper() {
     for (fit, r, w, read, write) in [
         (Fit::LnkdSsd, 1, 1, 0.66, 0.66),
         (Fit::LnkdSsd, 1, 2, 0.66, 1.63),
@@ -75,8 +66,8 @@ fn latencies_are_the_papers_within_two_and_a_half_percent() {
         (Fit::Ymmr, 3, 1, 219.27, 10.83),
         (Fit::Ymmr, 1, 3, 5.58, 1_870.86),
     ] {
-        // The paper's coordinator asks everybody and takes the first R; latencies do not depend on
-        // whether anything is stale.
+        // The paper's coordinator contacts all replicas, and uses the first R responses. Latency
+        // does not depend on staleness.
         let exact = Exact::new(&fit.wars().unwrap(), quorums(3, r, w), Asks::All);
         let exact = exact.unwrap_or_else(|_| panic!("{}", fit.name()));
         let write_found = exact.write_latency_ms(0.999).unwrap();
@@ -84,6 +75,7 @@ fn latencies_are_the_papers_within_two_and_a_half_percent() {
         let read_found = exact.read_latency_ms(0.999).unwrap();
         assert_near(read_found / read, 1.0, 0.025, fit.name());
     }
+
     let ssd = exact(Fit::LnkdSsd, 3, 1, 1);
     assert_near(ssd.read_latency_ms(0.5).unwrap(), 0.489, 1e-3, "median read");
     let disk = exact(Fit::LnkdDisk, 3, 1, 1);

@@ -5,40 +5,27 @@ use staleness::{
     Samples, Wars,
 };
 
-const TRIALS: u64 = 50_000;
-
-fn quorums(replicas: u32, read: u32, write: u32) -> Quorums {
-    Quorums::new(replicas, read, write).unwrap()
-}
-
-fn sample(network: &Network, asks: Asks, pairs: &[Quorums]) -> Samples {
-    let plan = Plan {
-        trials: TRIALS,
-        asks,
-        // Four standard deviations to either side.
-        confidence: 0.999_936_66,
-        ..Plan::default()
-    };
-    Sampler::new(network).unwrap().run(&plan, pairs).unwrap()
-}
+use crate::common::{TRIALS, quorums, sample};
 
 /// Asserts that the solver and the sampler agree within four standard deviations.
 fn assert_agree(wars: &Wars, pair: Quorums, asks: Asks) {
     let exact = Exact::new(wars, pair, asks).unwrap();
     let network = Network::identical(pair.replicas(), wars).unwrap();
     let samples = sample(&network, asks, &[pair]);
+
     for t in [0.0, 0.5, 3.0, 10.0] {
         let (solved, sampled) = (exact.consistent_at(t), samples.consistent_at(pair, t));
         let (solved, sampled) = (solved.unwrap(), sampled.unwrap());
         assert!(sampled.covers(solved), "{pair} {asks:?} at {t}: {solved}, {sampled}");
     }
+
     for p in [0.5, 0.99, 0.999] {
-        let told = [
+        let quantiles = [
             (exact.visibility_ms(p), samples.visibility_ms(pair, p)),
             (exact.read_latency_ms(p), samples.read_latency_ms(pair, p)),
             (exact.write_latency_ms(p), samples.write_latency_ms(pair, p)),
         ];
-        for (solved, sampled) in told {
+        for (solved, sampled) in quantiles {
             let (solved, sampled) = (solved.unwrap(), sampled.unwrap());
             assert!(sampled.covers(solved), "{pair} {asks:?} {p}: {solved}, {sampled}");
         }
@@ -46,7 +33,7 @@ fn assert_agree(wars: &Wars, pair: Quorums, asks: Asks) {
 }
 
 #[test]
-fn what_is_solved_is_what_is_sampled_for_the_published_fits() {
+fn sampler_matches_solver_on_published_fits() {
     for fit in [Fit::LnkdSsd, Fit::LnkdDisk, Fit::Ymmr] {
         let wars = fit.wars().unwrap();
         for asks in [Asks::All, Asks::Quorum] {
@@ -61,7 +48,7 @@ fn what_is_solved_is_what_is_sampled_for_the_published_fits() {
 }
 
 #[test]
-fn what_is_solved_is_what_is_sampled_for_every_kind_of_distribution() {
+fn sampler_matches_solver_on_all_distribution_types() {
     let wars = Wars {
         write: Distribution::log_normal(3.0, 1.2).unwrap(),
         ack: Distribution::uniform(0.5, 1.5).unwrap(),
@@ -72,6 +59,7 @@ fn what_is_solved_is_what_is_sampled_for_every_kind_of_distribution() {
         assert_agree(&wars, quorums(3, 1, 1), asks);
     }
     assert_agree(&wars, quorums(4, 2, 1), Asks::All);
+
     let constant = Wars {
         ack: Distribution::constant(2.0).unwrap(),
         response: Distribution::constant(0.0).unwrap(),
@@ -81,11 +69,12 @@ fn what_is_solved_is_what_is_sampled_for_every_kind_of_distribution() {
 }
 
 #[test]
-fn a_pair_is_the_same_alone_and_among_others() {
+fn batching_quorum_pairs_does_not_change_results() {
     let network = Fit::Wan.network(3).unwrap();
     let pairs = [(1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (1, 3)];
     let pairs = pairs.map(|(r, w)| quorums(3, r, w));
     let together = sample(&network, Asks::All, &pairs);
+
     for pair in pairs {
         let alone = sample(&network, Asks::All, &[pair]);
         for p in [0.5, 0.999] {
@@ -95,9 +84,9 @@ fn a_pair_is_the_same_alone_and_among_others() {
     }
 }
 
-/// The paper's t-visibilities are what its procedure reports, and are too low.
+/// The t-visibilities in the PBS paper match its stepwise search, which underestimates them.
 #[test]
-fn the_papers_procedure_reports_the_papers_numbers_and_these_are_biased() {
+fn passage_reproduces_biased_published_visibility() {
     for (fit, r, w, step_ms, paper) in [
         (Fit::LnkdSsd, 1, 1, 0.01, 1.85),
         (Fit::LnkdSsd, 1, 2, 0.01, 1.79),
@@ -108,20 +97,23 @@ fn the_papers_procedure_reports_the_papers_numbers_and_these_are_biased() {
         let exact = Exact::new(&fit.wars().unwrap(), quorums(3, r, w), Asks::All).unwrap();
         let procedure = Procedure { step_ms, ..Procedure::default() };
         let passage = Passage::of(&exact, &procedure).unwrap();
+
         let (low, high) = (passage.quantile_ms(0.005), passage.quantile_ms(0.995));
         let (low, high) = (low.unwrap(), high.unwrap());
-        let what = format!("{} {r} {w}: {paper} in {low}..{high}", fit.name());
-        assert!(low <= paper && paper <= high, "{what}");
+        let label = format!("{} {r} {w}: {paper} in {low}..{high}", fit.name());
+        assert!(low <= paper && paper <= high, "{label}");
+
         let truth = exact.visibility_ms(0.999).unwrap();
         let median = passage.quantile_ms(0.5).unwrap();
-        assert!(median < 0.98 * truth, "{what}: {median}, {truth}");
+        assert!(median < 0.98 * truth, "{label}: {median}, {truth}");
     }
 }
 
-/// Two replicas; a write arrives at once or after 100 ms, and nothing else takes time. A read is stale for
-/// those 100 ms with probability one quarter. Each other read repairs with probability one half.
+/// A write reaches each of two replicas immediately or after 100 ms, and all other delays are
+/// negligible. During those 100 ms, a read is stale with probability 1/4. Each background read
+/// repairs the stale replica with probability 1/2.
 #[test]
-fn repair_is_as_quick_as_its_closed_form() {
+fn read_repair_matches_closed_form() {
     let constant = |ms| Distribution::constant(ms).unwrap();
     let wars = Wars {
         write: Distribution::mixture(&[(0.5, constant(0.0)), (0.5, constant(100.0))]).unwrap(),
@@ -131,6 +123,7 @@ fn repair_is_as_quick_as_its_closed_form() {
     };
     let sampler = Sampler::new(&Network::identical(2, &wars).unwrap()).unwrap();
     let pair = quorums(2, 1, 1);
+
     for reads_per_ms in [0.0, 0.01, 0.05, 0.3] {
         let plan = Plan {
             trials: 4 * TRIALS,
@@ -140,17 +133,18 @@ fn repair_is_as_quick_as_its_closed_form() {
         };
         let samples = sampler.run(&plan, &[pair]).unwrap();
         for t in [0.0, 1.0, 20.0, 99.0_f64] {
-            let wanted = 1.0 - 0.25 * (-0.5 * reads_per_ms * t).exp();
-            let found = samples.consistent_at(pair, t).unwrap();
-            assert!(found.covers(wanted), "{reads_per_ms} {t}: {found}, {wanted}");
+            let expected = 1.0 - 0.25 * (-0.5 * reads_per_ms * t).exp();
+            let actual = samples.consistent_at(pair, t).unwrap();
+            assert!(actual.covers(expected), "{reads_per_ms} {t}: {actual}, {expected}");
         }
         assert_eq!(samples.consistent_at(pair, 100.0).unwrap().value, 1.0);
     }
 }
 
-/// Trial by trial, and so for every pair and every moment.
+/// This holds in every trial, and therefore for all quorum sizes and times. Repair with a rate of
+/// zero or a fan-out of one has no effect.
 #[test]
-fn repair_never_makes_staler_and_none_changes_nothing() {
+fn read_repair_never_increases_staleness() {
     let pairs = [quorums(3, 1, 1), quorums(3, 1, 2), quorums(3, 2, 1)];
     for fit in [Fit::LnkdDisk, Fit::Wan] {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
@@ -163,27 +157,31 @@ fn repair_never_makes_staler_and_none_changes_nothing() {
             let without = run(None);
             let fresh = |samples: &Samples, pair| {
                 let each = samples.consistent_at_each(pair, &[0.0, 1.0, 5.0, 20.0, 80.0, 160.0]);
-                each.unwrap().into_iter().map(|one| one.value).collect::<Vec<_>>()
+                each.unwrap().into_iter().map(|estimate| estimate.value).collect::<Vec<_>>()
             };
-            for (none, some) in
+
+            for (disabled, enabled) in
                 [(repair(0.0, 3), repair(1.0, 2)), (repair(1.0, 1), repair(0.1, 99))]
             {
-                let (none, some) = (run(none), run(some));
+                let (disabled, enabled) = (run(disabled), run(enabled));
                 for pair in pairs {
                     let before = fresh(&without, pair);
-                    assert_eq!(fresh(&none, pair), before);
-                    let after = fresh(&some, pair);
+                    assert_eq!(fresh(&disabled, pair), before);
+                    let after = fresh(&enabled, pair);
                     assert!(before.iter().zip(&after).all(|(b, a)| b <= a), "{pair}");
                     let is_weakest = pair == pairs[0];
-                    assert!(before != after || !is_weakest, "something is repaired");
+                    assert!(before != after || !is_weakest, "repair had no effect for R = W = 1");
+
                     let read = |samples: &Samples| samples.read_latency_ms(pair, 0.99);
-                    assert_eq!(read(&some), read(&without));
+                    assert_eq!(read(&enabled), read(&without));
                     let write = |samples: &Samples| samples.write_latency_ms(pair, 0.99);
-                    assert_eq!(write(&some), write(&without));
+                    assert_eq!(write(&enabled), write(&without));
                 }
             }
         }
     }
+
+    // Invalid rates are rejected.
     let sampler = Sampler::new(&Fit::Ymmr.network(3).unwrap()).unwrap();
     for reads_per_ms in [f64::NAN, -1.0, f64::INFINITY, 1_001.0] {
         let answers = 3;
