@@ -82,9 +82,9 @@ impl Calls {
     #[doc(hidden)]
     #[inline]
     pub fn replies_len(&self) -> usize {
-        // A transaction has one reply, and so has a blocking command.
-        let is_one = matches!(self.first_name(), Some(b"EXEC" | b"AWAIT"));
-        if is_one { 1 } else { self.names().count() }
+        // A transaction or a blocking command produces a single reply.
+        let is_single = matches!(self.first_name(), Some(b"EXEC" | b"AWAIT"));
+        if is_single { 1 } else { self.names().count() }
     }
 
     /// The name of each call.
@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_the_first_arguments_and_end_where_calls_end() {
+    fn names_match_calls_even_when_malformed() {
         let calls = Calls::new([&["SET", "k", "v"][..], &["PING"]]);
         assert!(calls.names().eq([&b"SET"[..], b"PING"]));
         assert_eq!(calls.replies_len(), 2);

@@ -1,4 +1,4 @@
-//! The addresses of a member as text, which may have host names.
+//! Member endpoints: client and peer addresses that may contain host names.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -7,7 +7,7 @@ use transport::NodeId;
 
 use crate::{Calls, Member};
 
-/// The ID and the addresses of a cluster member. Unlike in a [`Member`], they may have host names.
+/// The ID and addresses of a cluster member. Unlike [`Member`], it allows host names.
 ///
 /// ```
 /// use redis_commands::Endpoint;
@@ -23,7 +23,7 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// Takes the `HOST:PORT` for clients, and that for peers. `None`: one has another form.
+    /// Creates an endpoint from two `HOST:PORT` addresses. Returns `None` if either is malformed.
     #[must_use]
     pub fn new(id: NodeId, client: &str, peer: &str) -> Option<Self> {
         Some(Self { id, client: canonical(client)?, peer: canonical(peer)? })
@@ -60,21 +60,21 @@ impl Endpoint {
         self.client.rsplit_once(':').map_or("", |(host, _)| host.trim_matches(['[', ']']))
     }
 
-    /// Returns the port for clients, and that for peers. A peer port of 0 means unknown.
+    /// Returns the client port and the peer port. A peer port of 0 means unknown.
     #[must_use]
     pub fn ports(&self) -> (u16, u16) {
         let port = |address: &str| address.rsplit(':').next().and_then(|port| port.parse().ok());
         (port(&self.client).unwrap_or(0), port(&self.peer).unwrap_or(0))
     }
 
-    /// Returns the same as a member, unless it has a host name.
+    /// Converts the endpoint to a [`Member`]. Returns `None` if it has a host name.
     #[must_use]
     pub fn member(&self) -> Option<Member> {
         let (client_address, peer_address) = (self.client.parse().ok()?, self.peer.parse().ok()?);
         Some(Member { id: self.id, peer_address, client_address })
     }
 
-    /// Encodes it as a `MEMBER` call.
+    /// Encodes the endpoint as a `MEMBER` call.
     #[doc(hidden)]
     pub fn call(&self) -> Calls {
         Calls::new([&["MEMBER", &self.id.0.to_string(), &self.client, &self.peer][..]])
@@ -104,7 +104,7 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// One spelling for each address. Which texts are valid is a replicated result.
+/// Normalizes an address. Validation affects replicated results, so all builds must agree on it.
 fn canonical(address: &str) -> Option<String> {
     if let Ok(address) = address.parse::<SocketAddr>() {
         return Some(address.to_string());

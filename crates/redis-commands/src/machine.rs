@@ -127,7 +127,7 @@ pub const NEWEST: u32 = V7;
 /// The error reply to a command that needs a later cluster version than the one in force.
 pub const NOT_BEGUN: Error =
     "ERR unknown command: all members must run this release before it begins";
-/// The name of the command follows.
+/// A prefix of the error reply, to which the command name is appended.
 const WRONG_COUNT: Error = "ERR wrong number of arguments";
 const NOT_AN_INTEGER: Error = "ERR value is not an integer or out of range";
 const SYNTAX: Error = "ERR syntax error";
@@ -168,8 +168,8 @@ impl Machine {
         self.applied = index;
         self.keys.advance(command.time_ms, index.0);
         self.keys.read_from(command.calls.bytes());
-        let mut unwanted = Vec::new();
-        self.execute(&command.calls, replies.unwrap_or(&mut unwanted));
+        let mut discarded = Vec::new();
+        self.execute(&command.calls, replies.unwrap_or(&mut discarded));
     }
 
     /// Executes read-only calls; any other call gets an error. The work is bounded as in
@@ -198,7 +198,7 @@ impl Machine {
                         self.keys.begin_command(spec, &call)?;
                         run(&self.keys, &call, &mut out)
                     });
-                    settle(outcome, &call, &mut out);
+                    reply_if_error(outcome, &call, &mut out);
                 }
                 _ => out.error("ERR not a command that reads"),
             }
@@ -309,7 +309,8 @@ impl Machine {
         self.keys.take_news()
     }
 
-    /// Rewrites a blocking command that must queue behind earlier clients. `None`: it need not.
+    /// Rewrites a blocking command that must queue behind earlier clients. Otherwise returns
+    /// `None`.
     #[doc(hidden)]
     pub fn in_turn(&self, calls: &Calls) -> Option<Calls> {
         self.keys.in_turn(calls)
@@ -335,7 +336,7 @@ impl Machine {
         self.keys.expires_by(time_ms)
     }
 
-    /// Whether the call was `CLOCK`.
+    /// Applies a `CLOCK` call. Returns `false` for any other call.
     fn set_clock(&mut self, call: &[&[u8]]) -> bool {
         let [b"CLOCK", ahead_ms] = call else {
             return false;
@@ -357,24 +358,24 @@ fn call(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
         return out.error("ERR not a command of the log");
     };
     let outcome = check(spec, call, keys).and_then(|()| {
-        // Earlier builds compare some names as the client wrote them, and take `ExpireAt` for `EXPIRE`.
+        // Earlier builds compare some names case-sensitively, and treat `ExpireAt` as `EXPIRE`.
         if keys.rules() >= V3 {
             call[0] = spec.name.as_bytes();
         }
         keys.begin_command(spec, call)?;
-        keys.note_use(spec, call);
+        keys.record_access(spec, call);
         match spec.run {
             Run::Read(run) => run(keys, call, out),
             Run::Write(run) => {
                 let outcome = run(keys, call, out);
                 keys.void_receipts(spec, call);
-                keys.follow_up(spec, call);
+                keys.signal_touched(spec, call);
                 outcome
             }
             Run::Connection => Err("ERR not a command of the log"),
         }
     });
-    settle(outcome, call, out);
+    reply_if_error(outcome, call, out);
 }
 
 /// Checks the arity, and that the cluster version has the command. Until it does, every node
@@ -387,16 +388,16 @@ const fn check(spec: &CommandSpec, call: Args<'_>, keys: &Keyspace) -> Done {
     }
 }
 
-/// A command writes its reply only when nothing can fail any more.
-fn settle(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
+/// Writes the error reply, if any. A command writes its own reply only once it cannot fail.
+fn reply_if_error(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
     match outcome {
         Ok(()) => {}
-        Err(fault @ (strings::INVALID_EXPIRY | WRONG_COUNT)) => {
+        Err(error @ (strings::INVALID_EXPIRY | WRONG_COUNT)) => {
             let name = String::from_utf8_lossy(call[0]).to_lowercase();
-            let word = if fault == WRONG_COUNT { "for" } else { "in" };
-            out.error(&format!("{fault} {word} '{name}' command"));
+            let word = if error == WRONG_COUNT { "for" } else { "in" };
+            out.error(&format!("{error} {word} '{name}' command"));
         }
-        Err(fault) => out.error(fault),
+        Err(error) => out.error(error),
     }
 }
 
@@ -407,8 +408,8 @@ fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
     args[1..].split_at_checked(count).ok_or(SYNTAX)
 }
 
-/// The number after `COUNT`, or one. Redis looks at it before it looks at what follows.
-fn counted(options: Args<'_>) -> Result<usize, Error> {
+/// Parses `[COUNT count]`, default 1. Redis validates the count before any trailing arguments.
+fn parse_count(options: Args<'_>) -> Result<usize, Error> {
     let (count, rest) = match options {
         [] => return Ok(1),
         [word, count, rest @ ..] if is(word, "COUNT") => (count, rest),
@@ -419,18 +420,18 @@ fn counted(options: Args<'_>) -> Result<usize, Error> {
     if rest.is_empty() { Ok(count) } else { Err(SYNTAX) }
 }
 
-/// A count or an index, saturated: nothing in memory is that long, so a command has the same result
-/// with every pointer width.
+/// Converts a count or an index, saturating. No collection has `usize::MAX` elements, so results do
+/// not depend on the pointer width.
 fn saturated(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// The same for a signed number. `None`: it is negative.
+/// Like [`saturated`], but returns `None` for a negative number.
 fn natural(number: i64) -> Option<usize> {
     u64::try_from(number).ok().map(saturated)
 }
 
-/// A number of elements.
+/// Parses a non-negative element count.
 fn positive(argument: &[u8]) -> Result<usize, Error> {
     let count = number(argument).ok().and_then(natural);
     count.ok_or("ERR value is out of range, must be positive")
@@ -438,7 +439,7 @@ fn positive(argument: &[u8]) -> Result<usize, Error> {
 
 /// Parses an integer as Redis does: an optional minus sign and digits, without leading zeros.
 fn number(bytes: &[u8]) -> Result<i64, Error> {
-    // Checking a long string for UTF-8 would be work that nobody pays for.
+    // Validating a long string as UTF-8 would be unmetered work.
     if bytes.len() > "-9223372036854775808".len() {
         return Err(NOT_AN_INTEGER);
     }

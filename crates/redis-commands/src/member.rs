@@ -8,7 +8,7 @@ use transport::NodeId;
 use crate::machine::{V5, V7};
 use crate::{Calls, Command, Endpoint};
 
-/// How many retired IDs are listed. A full list also stands for all lower IDs.
+/// The maximum number of retired IDs stored. Once the list is full, lower IDs count as retired too.
 const RETIRED_MAX: usize = 1_024;
 
 /// The ID and the addresses of a cluster member.
@@ -51,7 +51,7 @@ impl Member {
 /// | call | effect |
 /// |---|---|
 /// | `MEET client peer last` | assigns these addresses a node ID above `last` and above all IDs assigned before |
-/// | `MEMBER id client peer` | restores such a node from a snapshot. From cluster version 5 on also an entry, with which a node records its own addresses |
+/// | `MEMBER id client peer` | restores such a node from a snapshot. From cluster version 5 on, a node also logs it to record its own addresses |
 /// | `RETIRED id` | only in a snapshot, from cluster version 7 on: this node was removed |
 /// | `KNOWS id version` | none here: the node supports this cluster version |
 /// | `RULES version random` | activates a cluster version. The first random number becomes the cluster ID |
@@ -60,15 +60,15 @@ impl Member {
 /// From cluster version 5 on, the addresses may have host names.
 ///
 /// An ID is assigned once, and an address that joins again gets a new one: a node that lost its
-/// disk has forgotten its votes, and must not return under its old ID. The ID is reserved for its
-/// node until that is removed, and *retired* from then on.
+/// disk has lost its votes, and must not return under its old ID. The ID is reserved until its node
+/// is removed, and *retired* from then on.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct AddressBook {
     members: BTreeMap<NodeId, Member>,
     /// The members with a host name, in the order of their IDs. They are not in `members`.
     named: Vec<Endpoint>,
     retired: BTreeSet<NodeId>,
-    /// A hash of all addresses, which tells cheaply that one has changed. Zero without any.
+    /// A hash of all addresses, for cheap change detection. Zero if there are none.
     pub fingerprint: u64,
     /// The cluster version in force.
     pub rules: u32,
@@ -101,7 +101,8 @@ impl AddressBook {
         }
     }
 
-    /// Executes a call, if it is one of these, and returns its number. `None`: it is not.
+    /// Executes a metadata call, and returns its node ID or cluster version. Returns `None` for an
+    /// invalid or unrelated call.
     pub fn apply(&mut self, call: &[&[u8]]) -> Option<u32> {
         let (id, client, peer) = match call {
             [b"MEET", client, peer, last] => {
@@ -125,6 +126,7 @@ impl AddressBook {
             }
             _ => return None,
         };
+
         let id = NodeId(id);
         let endpoint = Endpoint::new(id, str::from_utf8(client).ok()?, str::from_utf8(peer).ok()?)?;
         let member = endpoint.member();
@@ -138,6 +140,7 @@ impl AddressBook {
             self.members.remove(&id);
             self.named.insert(self.named.partition_point(|other| other.id() < id), endpoint);
         }
+
         self.fingerprint = 0;
         for endpoint in self.endpoints() {
             // FNV-1a's step.
@@ -158,13 +161,13 @@ impl AddressBook {
         }
     }
 
-    /// Whether an entry can change it.
+    /// Whether an entry can change the address book.
     #[must_use]
     pub fn is_changed_by(command: &Command) -> bool {
         matches!(command.calls.first_name(), Some(b"MEET" | b"MEMBER" | b"RULES"))
     }
 
-    /// The calls that rebuild it.
+    /// The snapshot calls that rebuild the address book.
     pub fn calls(&self, wall_ahead_ms: i64) -> Option<Calls> {
         let mut builder = crate::CallsBuilder::default();
         for member in self.members() {
@@ -175,7 +178,7 @@ impl AddressBook {
             let (rules, cluster) = (self.rules.to_string(), self.cluster.to_string());
             builder.push([&b"RULES"[..], rules.as_bytes(), cluster.as_bytes()]);
         }
-        // After the version that allows them.
+        // Host names must follow the `RULES` call that enables them.
         for endpoint in &self.named {
             let id = endpoint.id().0.to_string();
             builder.push(["MEMBER", &id, endpoint.client(), endpoint.peer()].map(str::as_bytes));
@@ -199,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_is_given_once() {
+    fn node_ids_are_never_reused() {
         let mut book = AddressBook::default();
         let mut meet = |port: &str, last: &str| {
             let client = format!("10.0.0.1:{port}");
@@ -208,7 +211,7 @@ mod tests {
         };
         assert_eq!(meet("1", "3"), Some(4));
         assert_eq!(meet("2", "3"), Some(5));
-        assert_eq!(meet("1", "3"), Some(6), "a node without its disk");
+        assert_eq!(meet("1", "3"), Some(6), "a rejoining address gets a new ID");
         assert_eq!(meet("3", "9"), Some(10));
         assert_eq!(meet("4", "4294967295"), None);
         assert_eq!(meet("x", "9"), None);
@@ -229,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_recorded_from_cluster_version_5_on() {
+    fn host_names_require_cluster_version_5() {
         let mut book = AddressBook { rules: V5 - 1, cluster: 9, ..AddressBook::default() };
         let meet: [&[u8]; 4] = [b"MEET", b"Store-3:1", b"store-3:2", b"3"];
         assert_eq!(book.apply(&meet), None);

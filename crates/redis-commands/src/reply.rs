@@ -33,7 +33,7 @@ impl<'a> Replies<'a> {
         self.out.get(begin) == Some(&b'*') && !self.is_null_from(begin)
     }
 
-    /// Takes back all that follows the first `len` bytes.
+    /// Discards everything after the first `len` bytes.
     #[doc(hidden)]
     pub fn truncate(&mut self, len: usize) {
         self.out.truncate(len);
@@ -122,13 +122,13 @@ impl<'a> Replies<'a> {
         }
     }
 
-    /// The beginning of a map whose values are arrays; [`pair_of_map`](Self::pair_of_map) stands before each pair. Protocol 2 has an
-    /// array of pairs.
+    /// Writes the header of a map whose values are arrays; in RESP2, of an array of pairs. Call
+    /// [`pair_of_map`](Self::pair_of_map) before each pair.
     pub(crate) fn map_of_arrays(&mut self, len: usize) {
         self.number(if self.protocol > 2 { b'%' } else { b'*' }, len as i64);
     }
 
-    /// The beginning of a pair in a [`map_of_arrays`](Self::map_of_arrays).
+    /// Writes the header of one pair of [`map_of_arrays`](Self::map_of_arrays).
     pub(crate) fn pair_of_map(&mut self) {
         if self.protocol == 2 {
             self.array(2);
@@ -153,17 +153,17 @@ impl<'a> Replies<'a> {
         self.protocol
     }
 
-    /// Replies that are written already.
+    /// Appends already encoded replies.
     pub(crate) fn raw(&mut self, replies: &[u8]) {
         self.out.extend_from_slice(replies);
     }
 
     /// Writes a boolean; in RESP2, 1 or 0.
-    pub(crate) fn boolean(&mut self, is: bool) {
+    pub(crate) fn boolean(&mut self, value: bool) {
         match self.protocol {
-            3.. if is => self.out.extend_from_slice(b"#t\r\n"),
+            3.. if value => self.out.extend_from_slice(b"#t\r\n"),
             3.. => self.out.extend_from_slice(b"#f\r\n"),
-            _ => self.integer(is.into()),
+            _ => self.integer(value.into()),
         }
     }
 
@@ -221,7 +221,7 @@ pub fn first_len(replies: &[u8]) -> Option<usize> {
             b'$' | b'=' | b'!' => at += len().map_or(0, |len| len + 2),
             b'*' | b'~' | b'>' => missing += len().unwrap_or(0),
             b'%' => missing += 2 * len().unwrap_or(0),
-            // Attributes stand before their reply.
+            // Attributes precede the reply that they describe.
             b'|' => missing += 2 * len().unwrap_or(0) + 1,
             _ => {}
         }
@@ -234,7 +234,7 @@ mod tests {
     use super::first_len;
 
     #[test]
-    fn a_reply_ends_after_its_last_element() {
+    fn first_len_covers_nested_elements() {
         for reply in [
             "+OK\r\n",
             ":7\r\n",

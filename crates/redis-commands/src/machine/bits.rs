@@ -16,9 +16,9 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SETBIT", 4, ONE, setbit).growing().since(V3),
 ];
 
-const NO_OFFSET: Error = "ERR bit offset is not an integer or out of range";
-const NO_BIT: Error = "ERR bit is not an integer or out of range";
-const NO_TYPE: Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
+const INVALID_OFFSET: Error = "ERR bit offset is not an integer or out of range";
+const INVALID_BIT: Error = "ERR bit is not an integer or out of range";
+const INVALID_TYPE: Error = "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.";
 
 /// Parses a bit offset. `#3` means three times the field width.
 fn offset(argument: &[u8], width: Option<u32>) -> Result<usize, Error> {
@@ -28,7 +28,7 @@ fn offset(argument: &[u8], width: Option<u32>) -> Result<usize, Error> {
     };
     let offset = number(digits).ok().and_then(|offset| usize::try_from(offset).ok());
     let offset = offset.and_then(|offset| offset.checked_mul(scale));
-    offset.filter(|offset| offset / 8 < VALUE_BYTES_MAX).ok_or(NO_OFFSET)
+    offset.filter(|offset| offset / 8 < VALUE_BYTES_MAX).ok_or(INVALID_OFFSET)
 }
 
 fn bit(text: &[u8], at: usize) -> bool {
@@ -53,11 +53,11 @@ fn setbit(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let is_set = match number(args[3]) {
         Ok(0) => false,
         Ok(1) => true,
-        _ => return Err(NO_BIT),
+        _ => return Err(INVALID_BIT),
     };
     let text = keys.text(args[1])?.unwrap_or_default();
-    let (old, is_long) = (bit(text, at), at / 8 < text.len());
-    if old != is_set || !is_long {
+    let (old, is_in_range) = (bit(text, at), at / 8 < text.len());
+    if old != is_set || !is_in_range {
         keys.charge_growth(args[1], at / 8 + 1)?;
         keys.change_range(args[1], at / 8..at / 8 + 1, |text| {
             text.resize(text.len().max(at / 8 + 1), 0);
@@ -70,16 +70,16 @@ fn setbit(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// The bits from `start` to `end`, both included, in bytes or in bits. Negative ones count from the end.
+/// Converts inclusive byte or bit offsets to a bit range. Negative offsets count from the end.
 fn bits(start: i64, end: i64, is_bits: bool, len: usize) -> std::ops::Range<usize> {
     let scale = if is_bits { 1 } else { 8 };
     let units = (len * 8 / scale) as i64;
-    let place = |at: i64| if at < 0 { units.saturating_add(at).max(0) } else { at };
-    let (start, end) = (place(start), place(end).min(units - 1));
+    let resolve = |at: i64| if at < 0 { units.saturating_add(at).max(0) } else { at };
+    let (start, end) = (resolve(start), resolve(end).min(units - 1));
     if start > end { 0..0 } else { start as usize * scale..(end as usize + 1) * scale }
 }
 
-/// Whether a word says that a range counts bits.
+/// Parses the unit of a range: `true` for `BIT`, `false` for `BYTE`.
 fn is_bits(word: &[u8]) -> Result<bool, Error> {
     match () {
         () if is(word, "BIT") => Ok(true),
@@ -144,27 +144,29 @@ fn bitpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         }
         _ => return Err(SYNTAX),
     };
+
     let range = bits(start, end.unwrap_or(-1), unit, text.len());
     let mut at = range.start;
     let unwanted = if wanted { 0 } else { u8::MAX };
     while at < range.end && bit(text, at) != wanted {
-        // Whole bytes without such a bit are skipped at once.
+        // Skip whole bytes that do not contain the wanted bit.
         let bytes = if at.is_multiple_of(8) { &text[at / 8..range.end / 8] } else { &[] };
         at += (8 * run_len(bytes, unwanted)).max(1);
     }
     keys.meter.scan((at - range.start) / 8)?;
     let is_found = at < range.end;
-    // Without an end, the text goes on with zeros.
-    let is_behind = !wanted && end.is_none() && !range.is_empty();
+
+    // Without an explicit end, the string is treated as padded with zeros.
+    let is_in_padding = !wanted && end.is_none() && !range.is_empty();
     out.integer(match () {
         () if is_found => at as i64,
-        () if is_behind => range.end as i64,
+        () if is_in_padding => range.end as i64,
         () => -1,
     });
     Ok(())
 }
 
-/// How many bytes at the beginning are equal to `byte`.
+/// Counts the leading bytes that equal `byte`.
 fn run_len(bytes: &[u8], byte: u8) -> usize {
     let blocks = bytes.as_chunks::<32>().0.iter();
     let whole = 32 * blocks.take_while(|block| **block == [byte; 32]).count();
@@ -180,7 +182,7 @@ enum Operator {
 }
 
 impl Operator {
-    /// The result, which has `len` bytes. A shorter source continues with zeros.
+    /// Computes a result of `len` bytes. Shorter sources are padded with zeros.
     fn apply(self, first: &[u8], others: &[&[u8]], len: usize) -> Vec<u8> {
         if self == Self::Not {
             return first.iter().map(|byte| !byte).collect();
@@ -218,6 +220,7 @@ fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if operator == Operator::Not && args.len() > 4 {
         return Err("ERR BITOP NOT must be called with a single source key.");
     }
+
     let sources = args[3..].iter().map(|key| Ok(keys.text(key)?.unwrap_or_default()));
     let sources: Vec<&[u8]> = sources.collect::<Result<_, Error>>()?;
     let len = sources.iter().map(|source| source.len()).max().unwrap_or_default();
@@ -226,13 +229,15 @@ fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         keys.delete(args[2]);
         return Ok(());
     }
+
     let replaced = keys.text(args[2]).ok().flatten().map_or(0, <[u8]>::len).min(len);
     sources.iter().try_for_each(|source| keys.meter.scan(source.len()))?;
     keys.meter.copy(replaced)?;
     keys.meter.grow(len - replaced)?;
     let result = operator.apply(sources[0], &sources[1..], len);
     if keys.rules() >= V5 {
-        // The value takes the buffer over. Under older versions, that would change the cost of a later script.
+        // Move the buffer into the value. In older cluster versions, this would change the cost of
+        // a later script.
         keys.put_text(args[2], b"", None);
         keys.change_text(args[2], |text| {
             *text = result;
@@ -245,7 +250,7 @@ fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// An integer of some bits, such as `i16` or `u8`.
+/// A bit field: an integer type such as `i16` or `u8`, and a bit offset.
 #[derive(Clone, Copy, Debug)]
 struct Field {
     is_signed: bool,
@@ -254,18 +259,18 @@ struct Field {
 }
 
 impl Field {
-    fn new(kind: &[u8], place: &[u8]) -> Result<Self, Error> {
+    fn new(kind: &[u8], position: &[u8]) -> Result<Self, Error> {
         let (is_signed, digits) = match kind {
             [b'i', digits @ ..] => (true, digits),
             [b'u', digits @ ..] => (false, digits),
-            _ => return Err(NO_TYPE),
+            _ => return Err(INVALID_TYPE),
         };
-        let most = if is_signed { 64 } else { 63 };
-        let width = number(digits).ok().filter(|width| (1..=most).contains(width));
-        let width = width.ok_or(NO_TYPE)? as u32;
-        let at = offset(place, Some(width))?;
+        let max = if is_signed { 64 } else { 63 };
+        let width = number(digits).ok().filter(|width| (1..=max).contains(width));
+        let width = width.ok_or(INVALID_TYPE)? as u32;
+        let at = offset(position, Some(width))?;
         if (at + width as usize - 1) / 8 >= VALUE_BYTES_MAX {
-            return Err(NO_OFFSET);
+            return Err(INVALID_OFFSET);
         }
         Ok(Self { is_signed, width, at })
     }
@@ -287,20 +292,20 @@ impl Field {
         }
     }
 
-    /// A number as the field can hold it. `None`: it does not fit, and `overflow` is an error.
+    /// Applies the overflow policy. Returns `None` if the number overflows under `FAIL`.
     fn fit(self, number: i128, overflow: Overflow) -> Option<i64> {
-        let (least, most) = match self.is_signed {
+        let (min, max) = match self.is_signed {
             true => (-(1_i128 << (self.width - 1)), (1_i128 << (self.width - 1)) - 1),
             false => (0, (1_i128 << self.width) - 1),
         };
         match overflow {
-            _ if (least..=most).contains(&number) => Some(number as i64),
+            _ if (min..=max).contains(&number) => Some(number as i64),
             Overflow::Wrap => {
                 let unused = 64 - self.width;
                 let bits = (number as u64) << unused;
                 Some(if self.is_signed { bits as i64 >> unused } else { (bits >> unused) as i64 })
             }
-            Overflow::Saturate => Some(number.clamp(least, most) as i64),
+            Overflow::Saturate => Some(number.clamp(min, max) as i64),
             Overflow::Fail => None,
         }
     }
@@ -320,23 +325,23 @@ enum Step {
     Add(i64),
 }
 
-/// The steps of `BITFIELD`, each with what happens when a number does not fit.
+/// Parses the subcommands of `BITFIELD`, each with its overflow policy.
 fn steps(args: Args<'_>) -> Result<Vec<(Field, Step, Overflow)>, Error> {
     let (mut steps, mut overflow, mut rest) = (Vec::new(), Overflow::Wrap, args);
     loop {
         rest = match rest {
             [] => return Ok(steps),
-            [word, kind, place, rest @ ..] if is(word, "GET") => {
-                steps.push((Field::new(kind, place)?, Step::Get, overflow));
+            [word, kind, position, rest @ ..] if is(word, "GET") => {
+                steps.push((Field::new(kind, position)?, Step::Get, overflow));
                 rest
             }
-            [word, kind, place, value, rest @ ..] if is(word, "SET") => {
-                let field = Field::new(kind, place)?;
+            [word, kind, position, value, rest @ ..] if is(word, "SET") => {
+                let field = Field::new(kind, position)?;
                 steps.push((field, Step::Set(number(value)?), overflow));
                 rest
             }
-            [word, kind, place, value, rest @ ..] if is(word, "INCRBY") => {
-                let field = Field::new(kind, place)?;
+            [word, kind, position, value, rest @ ..] if is(word, "INCRBY") => {
+                let field = Field::new(kind, position)?;
                 steps.push((field, Step::Add(number(value)?), overflow));
                 rest
             }

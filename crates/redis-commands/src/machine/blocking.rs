@@ -26,7 +26,7 @@ fn pop_one(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     take(keys, key, args[0] == b"BLPOP", 1, out)
 }
 
-/// `BLMPOP`, whose time stands before the arguments of `LMPOP`.
+/// `BLMPOP`: a timeout, followed by the arguments of `LMPOP`.
 fn pop_many(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     lmpop(keys, &args[1..], out)
 }

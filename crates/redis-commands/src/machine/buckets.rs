@@ -22,30 +22,30 @@ use super::number;
 use super::values::{Elements, Typed};
 use leaf::{Head, Leaf};
 
-/// The entries that one change copies at most.
+/// The maximum number of entries in a leaf, which bounds how much a write copies.
 const LEAF_MAX: usize = 32;
 
 /// The weight of an [`Entry`] itself. Weights decide replicated results, so it must not follow the
 /// size of the type, which depends on the platform and the build.
 const ENTRY_BYTES: usize = 56;
 
-/// The bytes of a command besides its key and its text, nearly.
+/// The approximate size of a command, excluding its key and value.
 const COMMAND_BYTES: usize = 24;
 
-/// No log has more entries.
+/// The largest revision. No log index reaches it.
 const REVISION_MAX: u64 = (1 << 56) - 1;
 
-/// Redis keeps a text of so many bytes beside its key.
+/// The maximum length of a string with Redis' `embstr` encoding.
 const EMBEDDED_MAX: usize = 44;
 
-/// `None`: it is empty, which a walk through the table sees without following a pointer.
+/// A list of leaves. An empty bucket is `None`, so a scan skips it without following a pointer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Bucket(Option<Arc<Vec<Leaf>>>);
 
 /// A key with its value.
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
-    /// The command that holds the key, and the text if it is [`Value::Text`].
+    /// The command that holds the key, and also the value if it is a [`Value::Text`].
     source: Bytes,
     key: Span,
     pub(super) value: Value,
@@ -57,15 +57,15 @@ pub(super) struct Entry {
 
 #[derive(Clone, Debug)]
 pub(super) enum Value {
-    /// A text as it was written.
+    /// An unmodified string, stored in the command that wrote it.
     Text(Span),
-    /// A text that has changed since. Copies of the entry share it.
+    /// A string that was modified in place. Clones of the entry share it.
     Changed(Arc<Vec<u8>>),
     /// A value of another type.
     Elements(Elements),
 }
 
-/// A part of a command.
+/// A byte range within a command.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Span {
     start: u32,
@@ -73,7 +73,7 @@ pub(super) struct Span {
 }
 
 impl Span {
-    /// Where a part of `source` lies in it. `None`: it is no part of it.
+    /// Returns the range of `part` within `source`, or `None` if it is not a subslice.
     fn of(source: &Bytes, part: &[u8]) -> Option<Self> {
         let start = part.as_ptr().addr().checked_sub(source.as_ptr().addr())?;
         let is_inside = start.checked_add(part.len())? <= source.len();
@@ -87,7 +87,7 @@ impl Span {
 }
 
 impl Entry {
-    /// An entry for a text. Both may be parts of `command`, the command that is being applied.
+    /// Creates a string entry, without copying if `key` and `text` are subslices of `command`.
     pub(super) fn text(command: &Bytes, key: &[u8], text: &[u8]) -> Self {
         let spans = Span::of(command, key).zip(Span::of(command, text));
         let (source, (key, text)) = match spans {
@@ -115,12 +115,12 @@ impl Entry {
         if let Value::Elements(elements) = &self.value { T::of(elements) } else { None }
     }
 
-    /// The value, to be changed in its place.
+    /// Returns the value mutably, if it has this type.
     pub(super) fn of_mut<T: Typed>(&mut self) -> Option<&mut T> {
         if let Value::Elements(elements) = &mut self.value { T::of_mut(elements) } else { None }
     }
 
-    /// The text; `None`: it has another type.
+    /// Returns the value, if it is a string.
     pub(super) fn as_text(&self) -> Option<&[u8]> {
         match &self.value {
             Value::Text(text) => Some(text.bytes(&self.source)),
@@ -129,7 +129,7 @@ impl Entry {
         }
     }
 
-    /// The text, to be changed in its place.
+    /// Returns a string value mutably, first copying it if it is shared.
     pub(super) fn text_mut(&mut self) -> Option<&mut Vec<u8>> {
         if let Value::Text(text) = &self.value {
             self.value = Value::Changed(Arc::new(text.bytes(&self.source).to_vec()));
@@ -140,7 +140,8 @@ impl Entry {
         }
     }
 
-    /// The memory that the entry needs, with its share of the commands that Raft keeps: those of a snapshot, and as many after it.
+    /// The entry's memory, including its share of the commands that Raft retains: the snapshot, and
+    /// a log of the same size.
     pub(super) fn weight_bytes(&self) -> usize {
         let (value, own) = match &self.value {
             Value::Text(text) => (text.len as usize, 0),
@@ -154,12 +155,12 @@ impl Entry {
         if let Value::Elements(elements) = &self.value { elements.type_name() } else { "string" }
     }
 
-    /// The elements that `SORT` takes, if the value has any.
+    /// The input of `SORT`, if the type is sortable.
     pub(super) fn sortable(&self) -> Option<Vec<Cow<'_, [u8]>>> {
         if let Value::Elements(elements) = &self.value { elements.sortable() } else { None }
     }
 
-    /// The arguments of the command that makes its elements, and how many elements there are.
+    /// Returns the arguments of the command that recreates the elements, and the element count.
     pub(super) fn arguments(&self) -> (Vec<Cow<'_, [u8]>>, usize) {
         let mut arguments = Vec::new();
         let len = match &self.value {
@@ -169,7 +170,7 @@ impl Entry {
         (arguments, len)
     }
 
-    /// The elements of the value, none for a string, and its bytes: see [`Elements::bytes`].
+    /// Returns the element count (0 for a string) and the size in bytes: see [`Elements::bytes`].
     pub(super) fn size(&self) -> (usize, usize) {
         match &self.value {
             Value::Elements(elements) => (elements.len(), elements.bytes()),
@@ -177,7 +178,7 @@ impl Entry {
         }
     }
 
-    /// The answer of `MEMORY USAGE`.
+    /// The reply to `MEMORY USAGE`.
     pub(super) fn own_bytes(&self) -> usize {
         let value = match &self.value {
             Value::Elements(elements) => elements.weight_bytes(),
@@ -186,7 +187,7 @@ impl Entry {
         ENTRY_BYTES + self.key.len as usize + value
     }
 
-    /// The answer of `OBJECT ENCODING`.
+    /// The reply to `OBJECT ENCODING`.
     pub(super) fn encoding(&self) -> &'static str {
         match (&self.value, self.as_text()) {
             (Value::Elements(elements), _) => elements.encoding(),
@@ -209,16 +210,16 @@ impl Entry {
     }
 
     pub(super) fn set_deadline(&mut self, deadline: Option<u64>) {
-        // Every deadline of 1970 has passed.
+        // A deadline of 0 is stored as 1. Both are in the past.
         self.deadline =
             deadline.map(|deadline| NonZeroU64::MIN.saturating_add(deadline.saturating_sub(1)));
     }
 
-    /// Uses the copy of its key and text in `command`.
+    /// Points the entry at the copies of its key and value in `command`.
     pub(super) fn adopt(&mut self, command: &Bytes, key: &[u8], text: &[u8]) {
         let copy = Self::text(command, key, text);
         (self.source, self.key) = (copy.source, copy.key);
-        // Elements have memory of their own.
+        // Collections own their memory.
         if !matches!(self.value, Value::Elements(_)) {
             self.value = copy.value;
         }
@@ -256,19 +257,19 @@ impl Bucket {
         Some(&self.leaves()[leaf].entries()[at])
     }
 
-    /// An entry, to be changed. A snapshot keeps the old one.
+    /// Returns an entry mutably. Snapshots keep the old version.
     pub(super) fn get_mut(&mut self, key: &[u8]) -> Option<&mut Entry> {
         let (leaf, at) = self.find(key).ok()?;
         Some(Arc::make_mut(self.0.get_or_insert_default())[leaf].entry_mut(at))
     }
 
-    /// Puts an entry in the place of the one with its key, and returns that.
+    /// Inserts an entry, and returns the one that it replaces.
     pub(super) fn insert(&mut self, entry: Entry) -> Option<Entry> {
-        let place = self.find(entry.key());
+        let position = self.find(entry.key());
         let leaves = Arc::make_mut(self.0.get_or_insert_default());
-        let (at_leaf, at) = match place {
+        let (at_leaf, at) = match position {
             Ok((leaf, at)) => return Some(std::mem::replace(leaves[leaf].entry_mut(at), entry)),
-            Err(place) => place,
+            Err(position) => position,
         };
         if leaves.is_empty() {
             *leaves = vec![Leaf::default()];
@@ -287,7 +288,7 @@ impl Bucket {
         if len(at_leaf) == 0 {
             leaves.remove(at_leaf);
         } else if at_leaf > 0 && len(at_leaf - 1) + len(at_leaf) <= LEAF_MAX / 2 {
-            // Two leaves that are nearly empty become one.
+            // Merge two nearly empty leaves.
             let second = leaves.remove(at_leaf);
             leaves[at_leaf - 1].append(&second);
         }
@@ -310,9 +311,9 @@ impl Bucket {
         self.leaves().iter().flat_map(Leaf::entries)
     }
 
-    /// The entries from this key on.
+    /// Iterates over the entries, starting at the key `first`.
     pub(super) fn range(&self, first: &[u8]) -> impl Iterator<Item = &Entry> {
-        let (leaf, at) = self.find(first).unwrap_or_else(|place| place);
+        let (leaf, at) = self.find(first).unwrap_or_else(|position| position);
         let rest = self.leaves().get(leaf..).unwrap_or_default();
         rest.iter().flat_map(Leaf::entries).skip(at)
     }
@@ -321,7 +322,7 @@ impl Bucket {
         self.0.as_deref().map_or(&[], Vec::as_slice)
     }
 
-    /// The leaf of a key and its place there, or where it belongs.
+    /// Returns a key's leaf and its index there, or `Err` with the insertion point.
     fn find(&self, key: &[u8]) -> Result<(usize, usize), (usize, usize)> {
         let leaf = match self.leaves() {
             [] => return Err((0, 0)),
@@ -363,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_revision_keeps_the_tag_of_the_key() {
+    fn set_revision_preserves_key_tag() {
         let mut bucket = Bucket::default();
         for key in 0..200 {
             bucket.insert(entry(key, b"text"));
@@ -377,9 +378,9 @@ mod tests {
     }
 
     quickcheck! {
-        fn a_bucket_is_a_sorted_map(changes: Vec<(u16, Option<u8>)>) -> bool {
+        fn bucket_matches_btree_map(changes: Vec<(u16, Option<u8>)>) -> bool {
             let (mut bucket, mut map) = (Bucket::default(), BTreeMap::new());
-            // Many keys come again, and most of them go.
+            // Use few distinct keys, so that many are overwritten or removed.
             for (key, change) in changes.iter().chain(&changes).map(|&(key, text)| (key % 300, text)) {
                 let (old, expected) = match change {
                     Some(text) => (bucket.insert(entry(key, &[text])), map.insert(key, text)),
@@ -397,9 +398,10 @@ mod tests {
         }
     }
 
-    /// Keys that abbreviations tell apart badly: prefixes of each other, with zeros at their end, and with common parts of any length.
+    /// Uses keys whose abbreviations collide: prefixes of each other, keys with trailing zeros, and
+    /// shared prefixes of various lengths.
     #[test]
-    fn abbreviations_never_change_the_order_of_keys() {
+    fn abbreviations_preserve_key_order() {
         let mut random = 1_u64;
         let mut draw = |end: u64| {
             random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
@@ -412,7 +414,7 @@ mod tests {
                 key.extend((0..draw(8)).map(|_| [0, 1, 255][draw(3)]));
                 let from = bucket.range(&key).next().map(Entry::key);
                 assert_eq!(from, keys.range(key.clone()..).next().map(Vec::as_slice));
-                // The bucket grows and shrinks in turns, so that leaves split and merge.
+                // The bucket alternately grows and shrinks, so that leaves split and merge.
                 if turn / 1_000 % 2 == 0 || draw(8) == 0 {
                     let old = bucket.insert(Entry::text(&Bytes::default(), &key, b""));
                     assert_eq!(old.is_none(), keys.insert(key));
@@ -426,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_copies_one_leaf_however_many_keys_there_are() {
+    fn write_copies_only_one_leaf() {
         for keys in [100, 10_000] {
             let mut bucket = Bucket::default();
             (0..keys).for_each(|key| drop(bucket.insert(entry(key, b"x"))));
@@ -446,7 +448,7 @@ mod tests {
     }
 
     #[test]
-    fn an_entry_keeps_no_command_but_that_of_the_last_snapshot() {
+    fn adopt_redirects_entry_to_snapshot_command() {
         let command = Bytes::from(&b"key text"[..]);
         let mut entry = Entry::text(&command, &command[..3], &command[4..]);
         assert_eq!((entry.key(), entry.as_text()), (&b"key"[..], Some(&b"text"[..])));
@@ -455,7 +457,7 @@ mod tests {
         entry.adopt(&copy, &copy[5..8], &copy[9..]);
         assert_eq!((entry.key(), entry.as_text()), (&b"key"[..], Some(&b"text"[..])));
         assert_eq!(entry.source.as_ptr(), copy.as_ptr());
-        // A text that changes gets memory of its own.
+        // Modifying the string copies it out of the command.
         entry.text_mut().unwrap().push(b's');
         assert_eq!(entry.as_text(), Some(&b"texts"[..]));
         entry.adopt(&copy, &copy[5..8], &copy[9..]);

@@ -27,7 +27,7 @@ impl raft_core::Command for Command {
     }
 }
 
-/// Commands that can do much work with short arguments, by the beginning of their names.
+/// Name prefixes of the commands that can be expensive even with short arguments.
 const SLOW: [&str; 28] = [
     "BITOP",
     "COPY",

@@ -25,23 +25,23 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("RESTORE", -4, ONE, restore).growing().since(V3),
 ];
 
-const NOT_WHOLE: Error = "ERR DUMP payload version or checksum are wrong";
+const BAD_FOOTER: Error = "ERR DUMP payload version or checksum are wrong";
 const BAD_DATA: Error = "ERR Bad data format";
 
-/// The version of the format that `DUMP` names, and the newest that `RESTORE` takes: those of Redis 5.0 and 7.0.
+/// The RDB version that `DUMP` writes (Redis 5.0), and the newest that `RESTORE` accepts (7.0).
 const VERSION_WRITTEN: u16 = 9;
 const VERSION_MAX: u16 = 10;
 
-/// The numbers of the forms that `DUMP` writes.
+/// The RDB type bytes that `DUMP` writes.
 const STRING: u8 = 0;
 const LIST: u8 = 1;
 const SET: u8 = 2;
 const HASH: u8 = 4;
 const SORTED_SET: u8 = 5;
-/// That of a library of functions.
+/// The RDB opcode of a function library.
 const LIBRARY: u8 = 245;
 
-/// A restored value is added in commands of so many arguments.
+/// The maximum number of arguments per command when a restored value is inserted.
 const ARGUMENTS_MAX: usize = 1_024;
 
 fn dump(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -65,15 +65,15 @@ fn payload(entry: &Entry, wall_ahead_ms: i64) -> Vec<u8> {
         write_text(text, &mut bytes);
     } else {
         let (arguments, len) = entry.arguments();
-        let form = match entry.type_name() {
+        let rdb_type = match entry.type_name() {
             "list" => LIST,
             "set" => SET,
             "hash" => HASH,
             _ => SORTED_SET,
         };
-        bytes.push(form);
+        bytes.push(rdb_type);
         write_len(len as u64, &mut bytes);
-        if form == SORTED_SET {
+        if rdb_type == SORTED_SET {
             for pair in arguments.chunks_exact(2) {
                 write_text(&pair[1], &mut bytes);
                 let score = std::str::from_utf8(&pair[0]).ok().and_then(|score| score.parse().ok());
@@ -83,41 +83,41 @@ fn payload(entry: &Entry, wall_ahead_ms: i64) -> Vec<u8> {
             arguments.iter().for_each(|argument| write_text(argument, &mut bytes));
         }
     }
-    closed(bytes, version)
+    append_footer(bytes, version)
 }
 
 /// Appends the version and the checksum.
-fn closed(mut bytes: Vec<u8>, version: u16) -> Vec<u8> {
+fn append_footer(mut bytes: Vec<u8>, version: u16) -> Vec<u8> {
     bytes.extend_from_slice(&version.to_le_bytes());
     let sum = checksum(&bytes);
     bytes.extend_from_slice(&sum.to_le_bytes());
     bytes
 }
 
-/// The content of a payload without its version and checksum, unless it is damaged.
-fn opened(payload: &[u8]) -> Result<&[u8], Error> {
-    let (content, sum) = payload.split_last_chunk().ok_or(NOT_WHOLE)?;
+/// Verifies and strips the version and the checksum.
+fn strip_footer(payload: &[u8]) -> Result<&[u8], Error> {
+    let (content, sum) = payload.split_last_chunk().ok_or(BAD_FOOTER)?;
     let version = content.last_chunk().map_or(u16::MAX, |version| u16::from_le_bytes(*version));
     if version > VERSION_MAX || checksum(content) != u64::from_le_bytes(*sum) {
-        return Err(NOT_WHOLE);
+        return Err(BAD_FOOTER);
     }
     Ok(&content[..content.len() - 2])
 }
 
-/// The answer of `FUNCTION DUMP`: the texts of libraries.
+/// Encodes library sources as the reply to `FUNCTION DUMP`.
 pub(super) fn libraries<'a>(texts: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
     let mut bytes = Vec::new();
     for text in texts {
         bytes.push(LIBRARY);
         write_text(text, &mut bytes);
     }
-    // Libraries came with Redis 7.0.
-    closed(bytes, VERSION_MAX)
+    // Libraries were introduced in Redis 7.0.
+    append_footer(bytes, VERSION_MAX)
 }
 
-/// The texts of libraries.
+/// Decodes the library sources in a `FUNCTION DUMP` payload.
 pub(super) fn read_libraries(payload: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
-    read::libraries(opened(payload)?).ok_or("ERR given type is not a function")
+    read::libraries(strip_footer(payload)?).ok_or("ERR given type is not a function")
 }
 
 pub(super) fn write_len(len: u64, out: &mut Vec<u8>) {
@@ -140,7 +140,7 @@ pub(super) fn write_text(text: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(text);
 }
 
-/// CRC-64 with the polynomial of Jones.
+/// CRC-64 with the Jones polynomial.
 fn checksum(bytes: &[u8]) -> u64 {
     const TABLE: [u64; 256] = {
         let (mut table, mut byte) = ([0; 256], 0);
@@ -163,9 +163,9 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (key, payload) = (args[1], args[3]);
     let (mut replaces, mut is_relative, mut options) = (false, true, args[4..].iter());
     while let Some(option) = options.next() {
-        let mut amount = |most, fault| {
+        let mut amount = |max, error| {
             let amount = number(options.next().ok_or(SYNTAX)?)?;
-            if (0..=most).contains(&amount) { Ok(()) } else { Err(fault) }
+            if (0..=max).contains(&amount) { Ok(()) } else { Err(error) }
         };
         match () {
             () if is(option, "REPLACE") => replaces = true,
@@ -179,6 +179,7 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             () => return Err(SYNTAX),
         }
     }
+
     if !replaces && keys.get(key).is_some() {
         return Err("BUSYKEY Target key name already exists.");
     }
@@ -186,16 +187,18 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if ttl < 0 {
         return Err("ERR Invalid TTL value, must be >= 0");
     }
+
     // The checksum takes about as long as storing the bytes.
     keys.meter.grow(payload.len())?;
-    let value = Restored::read(opened(payload)?, keys);
-    // An exhausted meter takes precedence over the payload's apparent damage.
+    let value = Restored::read(strip_footer(payload)?, keys);
+    // An exhausted meter also makes decoding fail, so report that error first.
     keys.meter.charge(0)?;
     let value = value.ok_or(BAD_DATA)?;
     let deadline = match ttl {
         0 => None,
         _ => Some(strings::deadline(ttl, 1, is_relative, keys)?),
     };
+
     let existed = keys.remove(key).is_some();
     if deadline.is_none_or(|deadline| keys.due_ms(deadline) > keys.now_ms()) {
         keys.without_events(|keys| match value {
@@ -214,10 +217,10 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// A value that was read.
+/// A decoded value.
 enum Restored<'a> {
     Stream(Box<Stream>),
-    /// The command that makes it, and its arguments behind the key.
+    /// The command that creates the value, and its arguments after the key.
     Call((&'static str, Vec<Text<'a>>)),
 }
 
@@ -232,7 +235,7 @@ impl<'a> Restored<'a> {
     }
 }
 
-/// Gives an absent key a value, by the command that clients use.
+/// Creates an absent key by executing the ordinary client command.
 fn add(keys: &mut Keyspace, key: &[u8], (name, arguments): &(&str, Vec<Cow<'_, [u8]>>)) {
     let mut replies = Vec::new();
     for part in arguments.chunks(ARGUMENTS_MAX) {
@@ -250,15 +253,15 @@ mod tests {
     use super::*;
 
     quickcheck::quickcheck! {
-        /// The checksum stops accidents only.
-        fn any_bytes_are_a_value_or_none(form: u8, bytes: Vec<u8>) -> bool {
-            let content = [&[form % 21], &bytes[..]].concat();
+        /// The checksum only detects accidental corruption, so the decoder must handle any input.
+        fn arbitrary_bytes_decode_or_are_rejected(rdb_type: u8, bytes: Vec<u8>) -> bool {
+            let content = [&[rdb_type % 21], &bytes[..]].concat();
             read::value(&content, NEWEST, &Meter::default()).is_none_or(|(_, arguments)| !arguments.is_empty())
         }
     }
 
     #[test]
-    fn the_checksum_is_that_of_redis() {
+    fn checksum_matches_redis() {
         // The check value in `crc64.c`.
         assert_eq!(checksum(b"123456789"), 0xe9c6_d914_c4b8_d9ca);
     }

@@ -1,6 +1,6 @@
 //! Execution of one log entry: a pipeline, a transaction, or internal commands.
 //!
-//! From cluster version 5 on, each command of a pipeline has the result that it would have in an entry of its own:
+//! From cluster version 5 on, each command of a pipeline behaves as if it had its own entry:
 //!
 //! - The memory limit is checked before each command that can need more memory.
 //! - Each script has its own budget.
@@ -13,21 +13,22 @@ use super::transaction::{self, Transaction};
 use super::{Machine, V4, V5};
 use crate::{Calls, Replies};
 
-/// One or two seconds. An entry takes at most this and one more command.
+/// The work budget of an entry, about one or two seconds. The last command may overrun it.
 pub(super) const ENTRY_STEPS: u64 = 50_000_000;
 
-/// The reply to a command that was not executed, because those before it took too long. No executed command has this reply.
+/// The reply to a command that was skipped because the entry's budget was exhausted. No executed
+/// command has this reply.
 pub const POSTPONED: &[u8] =
     b"-TRYAGAIN not executed: the commands before it have used up their log entry\r\n";
 
 /// The error reply to a command that could need memory beyond the limit.
 pub const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
 
-/// The memory limit within one entry.
+/// Admission control: enforces the memory limit within one entry.
 #[derive(Debug, Default)]
 pub(super) struct Admission<'a> {
-    room: Evictor<'a>,
-    /// The leader has written `FULL`.
+    evictor: Evictor<'a>,
+    /// Whether the leader put a `FULL` call into the entry.
     is_declared_full: bool,
 }
 
@@ -55,12 +56,12 @@ impl Machine {
                     Some(_) => out.ok(),
                     None => out.error("ERR not two addresses"),
                 },
-                // These four stand before other calls, and have no replies.
+                // These four calls are prefixes, and have no replies.
                 b"EVICT" if rules >= V4 => self.keys.evict(&call[1..]),
                 b"FULL" if rules >= V4 => {
                     (admission.is_declared_full, self.keys.scripts.is_memory_full) = (true, true);
                 }
-                b"CANDIDATES" if rules >= V5 => admission.room.offer(&call[1..]),
+                b"CANDIDATES" if rules >= V5 => admission.evictor.offer(&call[1..]),
                 b"LIMIT" if rules >= V5 => self.keys.settings.load(&call),
                 b"RETURN" if rules >= V5 => self.keys.return_elements(&call, &mut out),
                 b"LEAVE" => {
@@ -68,7 +69,7 @@ impl Machine {
                     out.ok();
                 }
                 b"AWAIT" => {
-                    // As in Redis, a command that is blocked already is not rejected for memory.
+                    // As in Redis, the memory limit does not reject an already blocked command.
                     let has_waited = call.get(4).is_some_and(|mode| mode == b"1");
                     if let Some(mut next) = calls.next()
                         && (has_waited || admission.admits(&mut self.keys, next[0], &mut out))
@@ -87,7 +88,7 @@ impl Machine {
                     if admission.admits(&mut self.keys, name, &mut out) {
                         call_metered(&mut self.keys, &mut call, &mut out);
                     }
-                    // A script can return any error, and must not be executed twice for it.
+                    // A script can return this very error. Alter it, or the server would retry.
                     if replies[begin..] == *POSTPONED {
                         replies.insert(replies.len() - 2, b'.');
                     }
@@ -98,9 +99,10 @@ impl Machine {
 }
 
 impl Admission<'_> {
-    /// Makes room for commands that can need memory, and tells scripts the outcome. `false`: memory is full.
+    /// Evicts keys if necessary, and records the outcome for scripts. Returns `false` if memory is
+    /// still full.
     pub(super) fn make_room(&mut self, keys: &mut Keyspace) -> bool {
-        let has_room = keys.make_room(&mut self.room);
+        let has_room = keys.make_room(&mut self.evictor);
         keys.scripts.is_memory_full = !has_room || self.is_declared_full;
         has_room
     }
@@ -120,12 +122,12 @@ impl Admission<'_> {
     }
 }
 
-/// Whether a command can need more memory, itself or by the commands of a script.
+/// Whether a command can allocate memory, directly or through a script.
 pub fn needs_memory(spec: &CommandSpec) -> bool {
     spec.grows() || spec.runs_scripts()
 }
 
-/// Executes a command, and adds its work to that of the entry. It is cut short at `spent_max`.
+/// Executes a command and charges its work to the entry. Aborts the command at `spent_max`.
 pub(super) fn call_metered(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
     // A script restarts the meter for each of its commands, and adds its own steps. A meter without a limit would skip charges.
     keys.meter.start(keys.scripts.spent_max.saturating_sub(keys.scripts.spent).min(u64::MAX - 1));

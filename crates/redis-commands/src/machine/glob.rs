@@ -5,9 +5,9 @@ use std::convert::Infallible;
 use super::Error;
 use super::meter::Meter;
 
-/// One step compares so many bytes of a pattern.
+/// The number of pattern bytes compared per metered step.
 const STEP_BYTES: usize = 4;
-/// Work is reported after so many of them.
+/// The number of pattern bytes compared between two charges.
 const BATCH_BYTES: usize = 1 << 10;
 
 /// Returns `true` if the whole text matches the pattern, in O(pattern × text) time.
@@ -16,19 +16,19 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
     is_match
 }
 
-/// The same, charging as it goes.
+/// Like [`matches()`], but charges the work to `meter` incrementally.
 pub(super) fn matches_metered(pattern: &[u8], text: &[u8], meter: &Meter) -> Result<bool, Error> {
     search(pattern, text, |bytes| meter.charge((bytes / STEP_BYTES) as u64))
 }
 
-/// `report` gets the bytes of the pattern that were compared since its last call, and can end the search.
+/// `report` receives the number of pattern bytes compared since its last call, and can abort.
 fn search<E>(
     pattern: &[u8],
     text: &[u8],
     report: impl Fn(usize) -> Result<(), E>,
 ) -> Result<bool, E> {
     let (mut at, mut from, mut compared) = (0, 0, 0);
-    // Where to go on if the text after the last star does not fit.
+    // The backtracking position, for a mismatch after the last star.
     let mut star = None;
     while from < text.len() {
         if compared >= BATCH_BYTES {
@@ -42,9 +42,9 @@ fn search<E>(
             star = Some((at, from));
             continue;
         }
-        let (fits, next) = one(pattern, at, text[from]);
+        let (is_match, next) = match_token(pattern, at, text[from]);
         compared += next - at;
-        if fits {
+        if is_match {
             (at, from) = (next, from + 1);
         } else if let Some((after, begin)) = star {
             star = Some((after, begin + 1));
@@ -57,13 +57,13 @@ fn search<E>(
     report(compared + stars).map(|()| at + stars == pattern.len())
 }
 
-/// Whether the part of the pattern at `at` fits this byte, and where the part ends.
-fn one(pattern: &[u8], at: usize, byte: u8) -> (bool, usize) {
+/// Returns whether the pattern token at `at` matches `byte`, and where the token ends.
+fn match_token(pattern: &[u8], at: usize, byte: u8) -> (bool, usize) {
     match pattern.get(at) {
         Some(b'?') => (true, at + 1),
         Some(b'[') => class(pattern, at + 1, byte),
         Some(b'\\') if at + 1 < pattern.len() => (pattern[at + 1] == byte, at + 2),
-        own => (own == Some(&byte), at + 1),
+        literal => (literal == Some(&byte), at + 1),
     }
 }
 
@@ -87,7 +87,7 @@ fn class(pattern: &[u8], mut at: usize, byte: u8) -> (bool, usize) {
             at += 1;
         }
     }
-    // A class without an end reaches to the end of the pattern.
+    // An unterminated class extends to the end of the pattern.
     (is_in != is_negated, at)
 }
 
@@ -96,8 +96,8 @@ mod tests {
     use super::matches;
 
     #[test]
-    fn patterns_fit_as_in_redis() {
-        let fits = [
+    fn patterns_match_as_in_redis() {
+        let hits = [
             ("*", ""),
             ("h?llo", "hello"),
             ("h*llo", "hllo"),
@@ -116,7 +116,7 @@ mod tests {
             ("*a", "ab"),
             ("a?", "a"),
         ];
-        for (pattern, text) in fits {
+        for (pattern, text) in hits {
             assert!(matches(pattern.as_bytes(), text.as_bytes()), "{pattern} {text}");
         }
         for (pattern, text) in misses {

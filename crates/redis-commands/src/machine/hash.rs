@@ -33,8 +33,8 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("HVALS", 2, ONE, hvals).since(V3),
 ];
 
-/// A hash with more fields, or with a longer field or value, has the order of a large map for ever: `hash-max-listpack-entries` and
-/// `hash-max-listpack-value` of Redis.
+/// Redis' `hash-max-listpack-entries` and `hash-max-listpack-value`. A hash that exceeds either
+/// permanently switches to the large encoding and its iteration order.
 const SMALL_LEN_MAX: usize = 128;
 const SMALL_BYTES_MAX: usize = 64;
 
@@ -179,8 +179,8 @@ fn hrandfield(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         out.array(0);
         return Ok(());
     };
-    let chosen = random::elements(keys, count, hash.len(), |place| {
-        let (field, value) = hash.0.at(place).unwrap_or_default();
+    let chosen = random::elements(keys, count, hash.len(), |index| {
+        let (field, value) = hash.0.at(index).unwrap_or_default();
         ((field, value), field.len() + value.len())
     })?;
     if has_values {

@@ -17,21 +17,21 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("PFMERGE", -2, ALL, pfmerge).growing().since(V4),
 ];
 
-/// The bits of a hash that choose its register, and the others.
+/// The number of hash bits that select the register. The remaining bits determine its value.
 const INDEX_BITS: u32 = 14;
 const REST_BITS: u32 = 64 - INDEX_BITS;
 
 /// The cost of a pass through all registers.
 const PASS_STEPS: u64 = 1_500;
 
-/// The register of an element, and its value.
-fn place(element: &[u8]) -> (usize, u8) {
+/// Hashes an element to a register index and a value.
+fn register_for(element: &[u8]) -> (usize, u8) {
     let hash = murmur(element);
     let rest = hash >> INDEX_BITS | 1 << REST_BITS;
     (hash as usize % REGISTERS, rest.trailing_zeros() as u8 + 1)
 }
 
-/// MurmurHash64A, with the seed of Redis.
+/// MurmurHash64A with Redis' seed.
 fn murmur(bytes: &[u8]) -> u64 {
     const FACTOR: u64 = 0xc6a4_a793_5bd1_e995;
     let mut hash = 0xadc8_3b19 ^ (bytes.len() as u64).wrapping_mul(FACTOR);
@@ -48,7 +48,7 @@ fn murmur(bytes: &[u8]) -> u64 {
     hash ^ hash >> 47
 }
 
-/// How many different elements have these registers, nearly.
+/// Estimates the cardinality from the registers.
 fn estimate(registers: &[u8]) -> u64 {
     let mut counts = [0_u32; REST_BITS as usize + 2];
     registers.iter().for_each(|&value| counts[usize::from(value).min(counts.len() - 1)] += 1);
@@ -64,7 +64,7 @@ fn estimate(registers: &[u8]) -> u64 {
     libm::round(0.721_347_520_444_481_7 * all * all / sum) as u64
 }
 
-/// The part of the registers that are full.
+/// Ertl's correction term for saturated registers.
 fn tau(mut x: f64) -> f64 {
     if x == 0.0 || x == 1.0 {
         return 0.0;
@@ -81,7 +81,7 @@ fn tau(mut x: f64) -> f64 {
     }
 }
 
-/// The part of the registers that are zero.
+/// Ertl's correction term for zero registers.
 fn sigma(mut x: f64) -> f64 {
     if x == 1.0 {
         return f64::INFINITY;
@@ -98,18 +98,18 @@ fn sigma(mut x: f64) -> f64 {
 }
 
 fn pfadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let known = keys.text(args[1])?.map(registers::check).transpose()?;
-    let places = args[2..].iter().map(|element| place(element));
-    keys.meter.charge(registers::steps(known.unwrap_or_default(), places.len()))?;
-    let is_changed = match known {
+    let existing = keys.text(args[1])?.map(registers::check).transpose()?;
+    let updates = args[2..].iter().map(|element| register_for(element));
+    keys.meter.charge(registers::steps(existing.unwrap_or_default(), updates.len()))?;
+    let is_changed = match existing {
         Some(text) if !registers::is_intact(text) => return Err(DAMAGED),
         Some(text) => {
-            places.clone().any(|(register, value)| registers::get(text, register) < value)
+            updates.clone().any(|(register, value)| registers::get(text, register) < value)
         }
         None => true,
     };
     if is_changed {
-        raise(keys, args[1], places, false)?;
+        raise(keys, args[1], updates, false)?;
     }
     out.integer(is_changed.into());
     Ok(())
@@ -137,11 +137,11 @@ fn raise(
         Ok(text.len().saturating_sub(len))
     })?;
     keys.notify(STRING, "pfadd", key);
-    // Only the change shows whether a text becomes dense, which takes 12 KiB.
+    // Charged afterwards, because only the update reveals whether the value becomes dense (12 KiB).
     keys.meter.grow(grown_bytes)
 }
 
-/// The greatest registers of some keys, and whether one of them is dense.
+/// Returns the register-wise maximum of the keys, and whether any of them is dense.
 fn union(keys: &Keyspace, names: Args<'_>) -> Result<(Vec<u8>, bool), Error> {
     keys.meter.charge(PASS_STEPS)?;
     let (mut union, mut is_dense) = (vec![0; REGISTERS], false);
@@ -157,11 +157,11 @@ fn union(keys: &Keyspace, names: Args<'_>) -> Result<(Vec<u8>, bool), Error> {
 
 /// Unlike Redis, this does not cache the estimate in the value, so it is a read.
 fn pfcount(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let known = match args[1..] {
+    let cached = match args[1..] {
         [key] => keys.text(key)?.map(registers::check).transpose()?.and_then(registers::estimate),
         _ => None,
     };
-    let count = match known {
+    let count = match cached {
         Some(count) => count,
         None => estimate(&union(keys, &args[1..])?.0),
     };

@@ -2,7 +2,7 @@
 
 use super::{CommandSpec, is, saturated, stream};
 
-/// Commands that say how many keys they have, and where they say so. `EVAL script 2 a b` has its keys after the number.
+/// Commands with a `numkeys` argument, and its index. The keys follow it: `EVAL script 2 a b`.
 const COUNTED: &[(&str, usize)] = &[
     ("BLMPOP", 2),
     ("BZMPOP", 2),
@@ -43,19 +43,19 @@ impl CommandSpec {
         let last =
             if last < 0 { len.saturating_sub(last.unsigned_abs().into()) } else { last as usize };
         let (first, step) = (first.unsigned_abs().into(), step.unsigned_abs().max(1).into());
-        let plain = (first..=last.min(len - 1)).step_by(step).filter(|&place| place > 0);
-        let counted = COUNTED.iter().find(|(name, _)| *name == self.name);
-        let counted = counted.and_then(|&(_, at)| {
+        let plain = (first..=last.min(len - 1)).step_by(step).filter(|&index| index > 0);
+        let variadic = COUNTED.iter().find(|(name, _)| *name == self.name);
+        let variadic = variadic.and_then(|&(_, at)| {
             let count = saturated(std::str::from_utf8(call.get(at)?).ok()?.parse().ok()?);
             Some(at + 1..len.min(at.saturating_add(1).saturating_add(count)))
         });
         let read = self.name.starts_with("XREAD").then(|| stream::first_key(call)).flatten();
-        // As many ids follow.
+        // The keys are followed by the same number of IDs.
         let read = read.map(|first| first..first + (len - first) / 2);
-        plain.chain(counted.or(read).unwrap_or_default()).chain(self.targets(call)).collect()
+        plain.chain(variadic.or(read).unwrap_or_default()).chain(self.targets(call)).collect()
     }
 
-    /// The places of the keys behind `STORE` and `STOREDIST`. `SORT` uses only the last one.
+    /// The indices of the keys after `STORE` and `STOREDIST`. `SORT` uses only the last one.
     fn targets(&self, call: &[&[u8]]) -> Vec<usize> {
         let mut targets = Vec::new();
         if !STORING.contains(&self.name) {

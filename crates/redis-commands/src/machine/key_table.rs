@@ -1,7 +1,7 @@
 //! The hash table of the keyspace: a fixed number of buckets, allocated in pages.
 //!
-//! A page exists once a key has entered one of its buckets. Creating, copying, comparing and
-//! walking a table with few keys therefore touches little of it.
+//! A page is allocated on the first insertion into one of its buckets. A table with few keys is
+//! therefore cheap to create, clone, compare and scan.
 
 use std::ops::{Index, IndexMut};
 
@@ -10,7 +10,7 @@ use super::buckets::Bucket;
 /// `SCAN` returns whole buckets, and its cursor is the number of the next one.
 pub(super) const BUCKETS: usize = 1 << 14;
 
-/// The buckets of one page.
+/// The number of buckets per page.
 const PAGE: usize = 32;
 
 const PAGES: usize = BUCKETS / PAGE;
@@ -23,7 +23,7 @@ pub(super) struct KeyTable {
 }
 
 impl KeyTable {
-    /// The buckets that have keys, from the bucket `first` on, each with its number.
+    /// Iterates over the non-empty buckets and their numbers, starting at `first`.
     pub(super) fn occupied(&self, first: usize) -> impl Iterator<Item = (usize, &Bucket)> {
         let pages = self.pages.iter().enumerate().skip(first / PAGE);
         let pages = pages.filter_map(|(number, page)| Some((number, page.as_deref()?)));
@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn a_walk_may_begin_at_any_bucket() {
+    fn iteration_starts_at_any_bucket() {
         let numbers = [0, PAGE - 1, PAGE, 5 * PAGE + 3, BUCKETS - 1];
         let table = table_with(&numbers);
         for first in [0, 1, PAGE - 1, PAGE, PAGE + 1, BUCKETS - 1, BUCKETS, usize::MAX] {

@@ -20,7 +20,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("EXPIRETIME", 2, ONE, ttl),
     write("FLUSHALL", -1, NONE, flush),
     write("FLUSHDB", -1, NONE, flush),
-    read("KEYS", 2, NONE, all),
+    read("KEYS", 2, NONE, list_keys),
     read("MEMORY", -2, SECOND, memory).since(V3),
     read("OBJECT", -2, SECOND, object).since(V3),
     write("PERSIST", 2, ONE, persist),
@@ -42,16 +42,16 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
 const NO_FREQUENCY: Error = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when \
                              switching between policies at runtime LRU and LFU data will take some time to adjust.";
 
-/// One step passes so many empty buckets.
+/// The number of empty buckets skipped per step.
 const STEP_BUCKETS: usize = 32;
-/// The steps of reading a key in a walk through the table, which misses the processor's cache.
+/// The cost in steps of reading a key during a table scan, which is a CPU cache miss.
 const KEY_STEPS: u64 = 4;
-/// With more keys than this, drawing buckets finds one sooner than a walk through the table.
+/// Above this many keys, probing random buckets finds a key faster than a table scan.
 const SPARSE_KEYS_MAX: usize = 64;
 const DRAWS_MAX: usize = 4_096;
 
 impl Keyspace {
-    /// Removes a key, publishes `del`, and returns whether the key was there.
+    /// Removes a key, publishes `del`, and returns whether the key existed.
     pub(super) fn delete(&mut self, key: &[u8]) -> bool {
         let was_present = self.remove(key).is_some();
         if was_present {
@@ -67,9 +67,11 @@ impl Keyspace {
         self.meter.grow(bytes)
     }
 
-    /// The keys of some buckets from `cursor` on, at least `count` if there are so many, and the next cursor.
+    /// Scans whole buckets from `cursor` until at least `count` keys are found or the table ends.
+    /// Returns the keys and the next cursor.
     ///
-    /// Expired keys are charged too. Entries of the log remove them and snapshots keep them, so all nodes have the same ones.
+    /// Expired keys are charged too. This is deterministic, because only log entries remove them
+    /// and snapshots preserve them.
     fn walk(&self, cursor: usize, count: usize) -> Result<(Vec<&Entry>, usize), Error> {
         let (mut found, mut next) = (Vec::new(), BUCKETS);
         for (at, bucket) in self.table().occupied(cursor) {
@@ -116,7 +118,7 @@ fn random_key(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.meter.optional(found.map(Entry::key), out)
 }
 
-/// `MEMORY USAGE key [SAMPLES count]`: our own memory, which does not depend on samples.
+/// `MEMORY USAGE key [SAMPLES count]`. Reports this server's own estimate, and ignores `SAMPLES`.
 fn memory(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if !is(args[1], "USAGE") {
         return Err("ERR unknown subcommand of MEMORY: there is MEMORY USAGE key");
@@ -145,12 +147,12 @@ fn object(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     match () {
         () if is(subcommand, "ENCODING") => out.bulk(entry.encoding().as_bytes()),
         () if is(subcommand, "REFCOUNT") => {
-            // Redis keeps one copy of each of these numbers, and counts so.
+            // Redis shares small integers, and reports a fixed reference count for them.
             let number = entry.as_text().and_then(|text| number(text).ok());
             let is_shared = number.is_some_and(|number| (0..10_000).contains(&number));
             out.integer(if is_shared && keys.rules() >= V4 { i32::MAX.into() } else { 1 });
         }
-        // It increases with every change, so it can serve as a fencing token.
+        // The revision increases with every change, so it can serve as a fencing token.
         () if is(subcommand, "REVISION") => out.integer(entry.revision() as i64),
         () if is(subcommand, "IDLETIME") => return Err("ERR idle time is not tracked"),
         () if is(subcommand, "FREQ") => return Err(NO_FREQUENCY),
@@ -163,7 +165,7 @@ fn object(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn ttl(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let in_ms = matches!(args[0].first(), Some(b'P' | b'p'));
     let is_relative = args[0].len() <= 4;
-    // The last moments of all would not fit.
+    // The largest deadlines would overflow an `i64`.
     let origin = i128::from(strings::origin(is_relative, keys));
     let left = |deadline: u64| keys.exact_due_ms(deadline) - origin;
     out.integer(match keys.deadline(args[1]) {
@@ -180,7 +182,7 @@ fn dbsize(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-fn all(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
+fn list_keys(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (found, _) = keys.walk(0, usize::MAX)?;
     let found = Scan::all(args[1]).filter(found, |entry| entry.key(), &keys.meter)?;
     out.array(found.len());
@@ -197,7 +199,7 @@ fn scan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     found.iter().try_for_each(|entry| keys.meter.bulk(entry.key(), out))
 }
 
-/// The revisions of keys, for a connection that watches them.
+/// `WATCH`: replies with the revision of each key, which the connection records.
 fn watch(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     out.array(args.len() - 1);
     for key in &args[1..] {
@@ -221,6 +223,7 @@ fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         out.error(&format!("ERR Unsupported option {option}"));
         return Ok(());
     }
+
     let has = |word| options.iter().any(|option| is(option, word));
     let (is_new, is_old, is_later, is_earlier) = (has("NX"), has("XX"), has("GT"), has("LT"));
     if keys.rules() >= V3 {
@@ -231,25 +234,27 @@ fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             return Err("ERR GT and LT options at the same time are not compatible");
         }
     }
+
     let scale = if matches!(args[0].first(), Some(b'P' | b'p')) { 1 } else { 1_000 };
     let is_relative = !args[0].ends_with(b"AT") && !args[0].ends_with(b"at");
     let deadline = strings::deadline(number(args[2])?, scale, is_relative, keys)?;
     let old = keys.deadline(args[1]);
-    // A key without a deadline lives longer than any with one.
+    // A key without a deadline counts as having an infinite TTL.
     let current = old.flatten().map_or(u64::MAX, |old| keys.due_ms(old));
     let due_ms = keys.due_ms(deadline);
-    let is_wanted = old.is_some()
+    let should_apply = old.is_some()
         && (!is_new || current == u64::MAX)
         && (!is_old || current < u64::MAX)
         && (!is_later || due_ms > current)
         && (!is_earlier || due_ms < current);
-    if is_wanted && due_ms <= keys.now_ms() {
+
+    if should_apply && due_ms <= keys.now_ms() {
         keys.delete(args[1]);
-    } else if is_wanted {
+    } else if should_apply {
         keys.set_deadline(args[1], Some(deadline));
         keys.notify(GENERIC, "expire", args[1]);
     }
-    out.integer(is_wanted.into());
+    out.integer(should_apply.into());
     Ok(())
 }
 
@@ -278,18 +283,19 @@ fn copy(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             () => return Err(SYNTAX),
         }
     }
+
     if source == target {
         return Err("ERR source and destination objects are the same");
     }
-    let is_wanted = keys.get(source).is_some() && (replaces || keys.get(target).is_none());
-    if is_wanted {
+    let should_apply = keys.get(source).is_some() && (replaces || keys.get(target).is_none());
+    if should_apply {
         // A copy shares the elements, but each key counts in the memory limit and in snapshots.
         keys.meter.grow(keys.get(source).map_or(0, |entry| entry.size().1))?;
         keys.notify_replaced(target);
         keys.copy(source, target);
         keys.notify(GENERIC, "copy_to", target);
     }
-    out.integer(is_wanted.into());
+    out.integer(should_apply.into());
     Ok(())
 }
 
@@ -298,9 +304,9 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (source, target) = (args[1], args[2]);
     keys.get(source).ok_or("ERR no such key")?;
     let only_new = is(args[0], "RENAMENX");
-    let is_wanted = !only_new || keys.get(target).is_none();
-    // Renaming a key to itself is no change, but counts as one before cluster version 3.
-    if is_wanted && (source != target || keys.rules() < V3) {
+    let should_apply = !only_new || keys.get(target).is_none();
+    // Renaming a key to itself is a no-op, but counts as a change before cluster version 3.
+    if should_apply && (source != target || keys.rules() < V3) {
         // A string is stored with its key.
         keys.meter.copy(keys.text(source).ok().flatten().map_or(0, <[u8]>::len))?;
         keys.notify_replaced(target);
@@ -309,7 +315,7 @@ fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         keys.notify(GENERIC, "rename_to", target);
     }
     if only_new {
-        out.integer(is_wanted.into());
+        out.integer(should_apply.into());
     } else {
         out.ok();
     }

@@ -40,13 +40,13 @@ pub(super) struct Keyspace {
     len: usize,
     deadlines: BTreeSet<(Deadline, Box<[u8]>)>,
     now_ms: u64,
-    /// By how much wall clocks are ahead of that.
+    /// The wall clock's offset from `now_ms`.
     wall_ahead_ms: i64,
-    /// The number of the entry being applied.
+    /// The index of the log entry being applied.
     revision: u64,
-    /// The memory that all entries need.
+    /// The total weight of all entries.
     weight_bytes: usize,
-    /// The command being applied. Entries use the bytes of its arguments.
+    /// The command being applied. New entries point into its bytes.
     command: Bytes,
     /// The cluster version in force.
     rules: u32,
@@ -55,20 +55,20 @@ pub(super) struct Keyspace {
     pub(super) listening: Listening,
     pub(super) waits: Waits,
     pub(super) receipts: Receipts,
-    /// The keys that the present command has changed, if that matters to anybody.
+    /// The keys that the current command has changed. Recorded only while clients are blocked.
     pub(super) touched: Vec<Touched>,
     pub(super) scripts: Scripts,
     pub(super) functions: Functions,
     pub(super) settings: Settings,
     pub(super) meter: Meter,
     pub(super) statistics: Statistics,
-    /// The hashes of the keys that scripts have used, if this node wants to know.
+    /// The hashes of the keys that scripts have accessed, if this node collects them.
     pub(super) used_by_scripts: Option<Vec<u64>>,
-    /// The open levels, the innermost one last.
+    /// The stack of undo levels, innermost last.
     undo: Vec<Undo>,
 }
 
-/// How many random numbers were drawn since the last entry of the log began.
+/// The count of random numbers drawn since the last log entry began.
 #[derive(Debug, Default)]
 struct Draws(AtomicU64);
 
@@ -78,7 +78,7 @@ impl Clone for Draws {
     }
 }
 
-/// The same keys, whatever commands hold them.
+/// Compares the logical state, regardless of which command buffers store the keys.
 impl PartialEq for Keyspace {
     fn eq(&self, other: &Self) -> bool {
         let rest = |keys: &Self| {
@@ -99,22 +99,22 @@ impl PartialEq for Keyspace {
 impl Eq for Keyspace {}
 
 impl Keyspace {
-    /// Names the command whose arguments come next.
+    /// Sets the command buffer that new entries may point into.
     pub(super) fn read_from(&mut self, command: &Bytes) {
         self.command = command.clone();
     }
 
-    /// Begins an entry of the log.
+    /// Starts applying a log entry.
     pub(super) fn advance(&mut self, time_ms: u64, revision: u64) {
         self.now_ms = self.now_ms.max(time_ms);
         self.revision = revision;
         self.draws = Draws::default();
-        self.forget_news();
+        self.clear_notifications();
         self.scripts.begin();
         self.remove_expired();
     }
 
-    /// The buckets that have keys, as they are now.
+    /// Returns copy-on-write clones of the non-empty buckets.
     pub(super) fn buckets(&self) -> Vec<Bucket> {
         self.buckets.occupied(0).map(|(_, bucket)| bucket.clone()).collect()
     }
@@ -124,7 +124,7 @@ impl Keyspace {
         &self.buckets
     }
 
-    /// Puts a text of a snapshot back.
+    /// Restores a string from a snapshot.
     pub(super) fn load_text(
         &mut self,
         key: &[u8],
@@ -136,7 +136,7 @@ impl Keyspace {
         self.with(key, |entry| entry.set_revision(revision));
     }
 
-    /// Puts elements of a value back. A large value comes in parts.
+    /// Restores a collection from a snapshot. A large one is loaded in several parts.
     pub(super) fn load_elements(
         &mut self,
         key: &[u8],
@@ -145,29 +145,29 @@ impl Keyspace {
         deadline: Option<Deadline>,
         revision: u64,
     ) {
-        let is_more = self.with(key, |entry| match &mut entry.value {
-            Value::Elements(known) => {
-                known.load(arguments);
+        let is_appended = self.with(key, |entry| match &mut entry.value {
+            Value::Elements(existing) => {
+                existing.load(arguments);
                 true
             }
             _ => false,
         });
-        if is_more != Some(true) {
+        if is_appended != Some(true) {
             value.load(arguments);
             self.put(key, Entry::elements(&self.command, key, value), deadline);
         }
         self.with(key, |entry| entry.set_revision(revision));
     }
 
-    /// Lets the entry of a key use its copy in a command of a snapshot, unless it has changed since.
+    /// Points an entry at its copy in a snapshot command, unless it changed after the snapshot.
     pub(super) fn adopt(&mut self, command: &Bytes, key: &[u8], text: &[u8], revision: u64) {
-        let known = self.buckets[bucket(key)].get(key);
-        if known.is_some_and(|entry| entry.revision() == revision) {
+        let existing = self.buckets[bucket(key)].get(key);
+        if existing.is_some_and(|entry| entry.revision() == revision) {
             self.with(key, |entry| entry.adopt(command, key, text));
         }
     }
 
-    /// The memory that all keys need, with the commands that Raft keeps.
+    /// The memory of all keys, including the commands that Raft retains.
     pub(super) const fn weight_bytes(&self) -> usize {
         self.weight_bytes
     }
@@ -176,12 +176,12 @@ impl Keyspace {
         self.revision = revision;
     }
 
-    /// Begins to load a snapshot of this time.
+    /// Sets the clock to the timestamp of a snapshot that is about to be loaded.
     pub(super) const fn set_now_ms(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
     }
 
-    /// The number of the entry being applied.
+    /// The index of the log entry being applied.
     pub(super) const fn entry(&self) -> u64 {
         self.revision
     }
@@ -199,7 +199,7 @@ impl Keyspace {
         self.wall_ahead_ms
     }
 
-    /// The cluster version in force. A command whose result was corrected depends on it.
+    /// The cluster version in force, which selects between old and corrected command behavior.
     pub(super) const fn rules(&self) -> u32 {
         self.rules
     }
@@ -208,8 +208,8 @@ impl Keyspace {
         self.rules = rules;
     }
 
-    /// A random number below `end`. It depends on the entry of the log and the draws before it, so all nodes that apply a command draw
-    /// the same. Reads between two entries draw new ones each time.
+    /// Returns a random number below `end`. It is derived from the log entry and a counter, so all
+    /// nodes that apply a command get the same numbers. Reads also advance the counter.
     pub(super) fn draw(&self, end: usize) -> usize {
         ((u128::from(self.draw_bits()) * end as u128) >> 64) as usize
     }
@@ -246,13 +246,13 @@ impl Keyspace {
         entry.map(|entry| entry.as_text().ok_or(WRONG_TYPE)).transpose()
     }
 
-    /// The value of a key, which must have this type if it is there.
+    /// Returns the value of a key, or `WRONGTYPE` if it has another type.
     pub(super) fn value<T: Typed>(&self, key: &[u8]) -> Result<Option<&T>, Error> {
         let entry = self.get(key);
         entry.map(|entry| entry.of().ok_or(WRONG_TYPE)).transpose()
     }
 
-    /// How long it takes to look at a whole value: its elements, or some bytes of a text for each.
+    /// The cost of reading a whole value: its element count, or one per 8 bytes of a string.
     pub(super) fn elements_len(&self, key: &[u8]) -> usize {
         let entry = self.get(key);
         entry.map_or(0, |entry| match &entry.value {
@@ -261,7 +261,7 @@ impl Keyspace {
         })
     }
 
-    /// The deadline of a key; the outer `None`: there is no such key.
+    /// Returns the deadline of a key. The outer `None` means that the key does not exist.
     pub(super) fn deadline(&self, key: &[u8]) -> Option<Option<Deadline>> {
         self.get(key).map(Entry::deadline)
     }
@@ -270,17 +270,17 @@ impl Keyspace {
     /// is not positive, and it changes when the key is created and deleted; before cluster version
     /// 3 it is 0.
     pub(super) fn revision(&self, key: &[u8]) -> i64 {
-        let place = bucket(key);
-        let entry = self.buckets[place].get(key);
+        let index = bucket(key);
+        let entry = self.buckets[index].get(key);
         match entry.map(|entry| (self.is_live(entry), entry.revision() as i64)) {
             Some((true, revision)) => revision,
             _ if self.rules < V3 => 0,
-            // An expired key may have left the memory or not.
-            expired => -expired.map_or(0, |entry| entry.1).max(self.removals.latest(place) as i64),
+            // The result must not depend on whether an expired key has been freed yet.
+            expired => -expired.map_or(0, |entry| entry.1).max(self.removals.latest(index) as i64),
         }
     }
 
-    /// Sets a text and its deadline, whatever there was.
+    /// Sets a string and its deadline, replacing any existing value.
     pub(super) fn put_text(&mut self, key: &[u8], text: &[u8], deadline: Option<Deadline>) {
         self.put(key, Entry::text(&self.command, key, text), deadline);
     }
@@ -295,7 +295,7 @@ impl Keyspace {
         self.touch(key);
     }
 
-    /// Changes the text of a key in place; an absent one is empty.
+    /// Modifies a string in place. An absent key is treated as an empty string.
     pub(super) fn change_text<R>(
         &mut self,
         key: &[u8],
@@ -304,7 +304,8 @@ impl Keyspace {
         self.edit_text(key, None, change)
     }
 
-    /// The same, for a change that only overwrites these bytes and appends others. The undo log then copies no more.
+    /// Like `change_text`, for a change that only overwrites `range` or appends. The undo log then
+    /// copies only that range.
     pub(super) fn change_range<R>(
         &mut self,
         key: &[u8],
@@ -314,7 +315,7 @@ impl Keyspace {
         self.change_ranges(key, std::slice::from_ref(&range), change)
     }
 
-    /// The same for several ranges, of which there is at least one.
+    /// Like `change_range`, for one or more ranges.
     pub(super) fn change_ranges<R>(
         &mut self,
         key: &[u8],
@@ -344,7 +345,7 @@ impl Keyspace {
         Ok(result)
     }
 
-    /// Changes the value of a key in place; an absent one is empty, and an empty one goes.
+    /// Modifies a collection in place. An absent key starts empty, and an empty result is removed.
     pub(super) fn change_value<T: Typed, R>(
         &mut self,
         key: &[u8],
@@ -353,7 +354,8 @@ impl Keyspace {
         self.change_if(key, |value| (change(value), true))
     }
 
-    /// The same, for a change that may not happen: then `change` returns `false`, and transactions that watch the key go on.
+    /// Like `change_value`, but `change` also returns whether it modified the value. If it did not,
+    /// transactions that watch the key are not aborted.
     pub(super) fn change_if<T: Typed, R>(
         &mut self,
         key: &[u8],
@@ -367,7 +369,9 @@ impl Keyspace {
             }
             return Ok(result);
         }
-        // An undo record would share a string, whose next change would then be copied without a charge.
+
+        // Check the type first: an undo record would share a string, and its next change would then
+        // make an unmetered copy.
         if self.rules >= V5 {
             self.value::<T>(key)?;
         }
@@ -387,7 +391,7 @@ impl Keyspace {
         result
     }
 
-    /// Sets a value and its deadline, whatever there was. An empty value removes the key.
+    /// Sets a value and its deadline, replacing any existing value. An empty value removes the key.
     pub(super) fn put_value<T: Typed>(&mut self, key: &[u8], value: T, deadline: Option<Deadline>) {
         if value.is_absent() {
             self.remove(key);
@@ -396,7 +400,7 @@ impl Keyspace {
         }
     }
 
-    /// Changes the deadline of a key that is there.
+    /// Changes the deadline of an existing key.
     pub(super) fn set_deadline(&mut self, key: &[u8], deadline: Option<Deadline>) {
         self.save_deadline(key);
         let revision = self.revision;
@@ -421,14 +425,14 @@ impl Keyspace {
         }
         if !self.is_live(&entry) {
             self.statistics.expired_keys.add(1);
-            self.tell_event("expired", key);
+            self.notify_dropped("expired", key);
             return None;
         }
         self.touch(key);
         Some(entry)
     }
 
-    /// Gives a value another key, and removes whatever that had.
+    /// Renames a key, overwriting `target`.
     pub(super) fn rename(&mut self, source: &[u8], target: &[u8]) {
         if let Some(entry) = self.remove(source) {
             let deadline = entry.deadline();
@@ -436,7 +440,7 @@ impl Keyspace {
         }
     }
 
-    /// Gives another key the same value and deadline.
+    /// Copies a value and its deadline to `target`.
     pub(super) fn copy(&mut self, source: &[u8], target: &[u8]) {
         if let Some(entry) = self.get(source) {
             let (deadline, copy) = (entry.deadline(), entry.clone());
@@ -444,22 +448,23 @@ impl Keyspace {
         }
     }
 
-    /// Any key.
+    /// Returns a random key.
     pub(super) fn any(&self) -> Option<&Entry> {
-        // Most buckets of a large store have some keys. One of them is taken with the chance that its length deserves.
+        // In a large store most buckets are occupied, so use rejection sampling, which picks a
+        // bucket in proportion to its length.
         let longest = 4 * (self.len / BUCKETS + 4);
         for _ in 0..if self.len > BUCKETS { 256 } else { 0 } {
-            let (place, at) = (self.draw(BUCKETS), self.draw(longest));
-            let found = self.live(place).nth(at);
+            let (index, at) = (self.draw(BUCKETS), self.draw(longest));
+            let found = self.live(index).nth(at);
             if found.is_some() {
                 return found;
             }
         }
-        let all = || self.buckets.occupied(0).flat_map(|(place, _)| self.live(place));
+        let all = || self.buckets.occupied(0).flat_map(|(index, _)| self.live(index));
         all().nth(self.draw(all().count()))
     }
 
-    /// The keys of a bucket that are present.
+    /// The unexpired entries of a bucket.
     fn live(&self, bucket: usize) -> impl Iterator<Item = &Entry> {
         self.buckets[bucket].iter().filter(|entry| self.is_live(entry))
     }
@@ -467,8 +472,8 @@ impl Keyspace {
     pub(super) fn clear(&mut self) {
         let removals = (!self.undo.is_empty()).then(|| self.removals.clone());
         if self.rules >= V3 {
-            for (place, _) in self.buckets.occupied(0) {
-                self.removals.note(place, self.revision);
+            for (index, _) in self.buckets.occupied(0) {
+                self.removals.note(index, self.revision);
             }
         }
         if let Some(removals) = removals {
@@ -480,7 +485,7 @@ impl Keyspace {
         self.waits.signal_streams();
     }
 
-    /// Whether a key is there. An expired one is removed.
+    /// Returns whether a key exists, and frees it if it has expired.
     fn is_present(&mut self, key: &[u8]) -> bool {
         let is_present = self.get(key).is_some();
         if !is_present {
@@ -489,7 +494,7 @@ impl Keyspace {
         is_present
     }
 
-    /// Changes an entry in its place. `change` says whether it did.
+    /// Modifies an entry in place. `change` also returns whether it modified the entry.
     fn edit<R>(
         &mut self,
         key: &[u8],
@@ -512,7 +517,8 @@ impl Keyspace {
         result.unwrap_or(Err(WRONG_TYPE))
     }
 
-    /// Gives an entry to `change`, if it is there, and weighs it again. The caller has told the undo log.
+    /// Applies `change` to an entry, if it exists, and updates the weight. The caller is
+    /// responsible for the undo log.
     fn with<R>(&mut self, key: &[u8], change: impl FnOnce(&mut Entry) -> R) -> Option<R> {
         let entry = self.buckets[bucket(key)].get_mut(key)?;
         let before = entry.weight_bytes();
@@ -521,7 +527,7 @@ impl Keyspace {
         Some(result)
     }
 
-    /// Sets or removes an entry and returns the old one. It updates the indexes, and nothing else.
+    /// Sets or removes an entry and returns the old one. Updates only the indexes and totals.
     fn replace(&mut self, key: &[u8], new: Option<Entry>) -> Option<Entry> {
         let deadline = new.as_ref().and_then(Entry::deadline);
         self.weight_bytes += new.as_ref().map_or(0, Entry::weight_bytes);

@@ -8,7 +8,7 @@ use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[read("LCS", -3, TWO, lcs).since(V3)];
 
-/// A part that both strings have: where it begins in each, and its length.
+/// A common substring: its offset in each string, and its length.
 type Match = (usize, usize, usize);
 
 /// `LCS key key [LEN] [IDX] [MINMATCHLEN len] [WITHMATCHLEN]`.
@@ -16,6 +16,7 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let text =
         |key| keys.text(key).map_err(|_| "ERR The specified keys must contain string values");
     let (first, second) = (text(args[1])?.unwrap_or_default(), text(args[2])?.unwrap_or_default());
+
     let (mut wants_len, mut wants_matches, mut has_lens, mut len_min) = (false, false, false, 0);
     let mut options = args[3..].iter();
     while let Some(option) = options.next() {
@@ -32,6 +33,7 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if wants_len && wants_matches {
         return Err("ERR If you want both the length and indexes, please just use IDX.");
     }
+
     // Redis needs four bytes of memory for each pair of bytes.
     let cells = (first.len() + 1).saturating_mul(second.len() + 1);
     if cells > VALUE_BYTES_MAX / 4 {
@@ -40,6 +42,7 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     keys.meter.charge(
         (first.len() * second.len().div_ceil(64) / 4 + first.len() + second.len()) as u64,
     )?;
+
     let (common, mut matches) = common(first, second);
     if wants_len {
         out.integer(common.len() as i64);
@@ -74,7 +77,7 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 /// H. Hyyrö, "Bit-parallel LCS-length computation revisited", 2004.
 fn rows(first: &[u8], second: &[u8]) -> Vec<u64> {
     let words = second.len().div_ceil(64);
-    // Where `second` has a byte. Only the bytes of `first` get a mask.
+    // For each byte value in `first`, a bit mask of its positions in `second`.
     let (mut starts, mut masks) = ([None; 256], Vec::new());
     for &byte in first {
         starts[usize::from(byte)].get_or_insert_with(|| {
@@ -87,6 +90,7 @@ fn rows(first: &[u8], second: &[u8]) -> Vec<u64> {
             masks[start + column / 64] |= 1 << (column % 64);
         }
     }
+
     let mut rows = vec![u64::MAX; (first.len() + 1) * words];
     for (row, &byte) in first.iter().enumerate() {
         let (start, mut carry) = (starts[usize::from(byte)].unwrap_or_default(), 0);
@@ -99,7 +103,7 @@ fn rows(first: &[u8], second: &[u8]) -> Vec<u64> {
     rows
 }
 
-/// The subsequence, and the parts of it, the last one first. Redis chooses the same one of several.
+/// Returns the subsequence and its contiguous matches, last match first. Ties break as in Redis.
 fn common(first: &[u8], second: &[u8]) -> (Vec<u8>, Vec<Match>) {
     let (rows, words) = (rows(first, second), second.len().div_ceil(64));
     let (mut common, mut matches, mut is_open) = (Vec::new(), Vec::<Match>::new(), false);
@@ -131,8 +135,8 @@ mod tests {
     use super::*;
 
     quickcheck::quickcheck! {
-        fn rows_agree_with_the_table_of_lengths(first: Vec<u8>, second: Vec<u8>) -> bool {
-            // Few letters, and several words in a row.
+        fn bit_parallel_rows_match_dynamic_programming(first: Vec<u8>, second: Vec<u8>) -> bool {
+            // Use a small alphabet, and rows that span several machine words.
             let first: Vec<u8> = first.iter().map(|byte| byte % 5).collect();
             let second: Vec<u8> = second.iter().flat_map(|byte| [byte % 4, byte >> 6]).collect();
             let (rows, words) = (rows(&first, &second), second.len().div_ceil(64));

@@ -83,7 +83,7 @@ impl List {
         self.0.insert(if is_left { 0 } else { self.0.len() }, element);
     }
 
-    /// The first or the last elements, from the end on.
+    /// Iterates over `count` elements, starting at the left or right end.
     fn ends(&self, is_left: bool, count: usize) -> impl Iterator<Item = &[u8]> {
         let (first, last) = match is_left {
             true => (Some(self.0.iter()), None),
@@ -101,15 +101,15 @@ impl List {
         }
     }
 
-    /// Up to `count` places of an element among the first or the last `len_max` elements, from that end on.
-    fn places(
+    /// Finds up to `count` indices of `element`, searching at most `len_max` elements from one end.
+    fn positions(
         &self,
         element: &[u8],
         is_left: bool,
         (count, len_max): (usize, usize),
         meter: &Meter,
     ) -> Result<Vec<usize>, Error> {
-        let mut places = Vec::new();
+        let mut positions = Vec::new();
         for (at, found) in self.ends(is_left, len_max).enumerate() {
             meter.charge(VISIT)?;
             if found.len() != element.len() {
@@ -117,13 +117,13 @@ impl List {
             }
             meter.scan(element.len())?;
             if found == element {
-                places.push(if is_left { at } else { self.0.len() - 1 - at });
-                if places.len() == count {
+                positions.push(if is_left { at } else { self.0.len() - 1 - at });
+                if positions.len() == count {
                     break;
                 }
             }
         }
-        Ok(places)
+        Ok(positions)
     }
 }
 
@@ -154,7 +154,7 @@ fn lrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn lindex(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let element = match keys.value::<List>(args[1])? {
-        Some(list) => place(number(args[2])?, list.len()).and_then(|at| list.0.get(at)),
+        Some(list) => resolve_index(number(args[2])?, list.len()).and_then(|at| list.0.get(at)),
         None => None,
     };
     keys.meter.optional(element, out)
@@ -181,23 +181,24 @@ fn lpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             return Err(RANK_ZERO);
         }
     }
-    let most = if len_max == 0 { usize::MAX } else { len_max };
+
+    let limit = if len_max == 0 { usize::MAX } else { len_max };
     let wanted = count.map_or(1, |count| if count == 0 { usize::MAX } else { count });
     let skipped = saturated(rank.unsigned_abs() - 1);
-    let places = match keys.value::<List>(args[1])? {
+    let positions = match keys.value::<List>(args[1])? {
         Some(list) => {
-            list.places(args[2], rank > 0, (skipped.saturating_add(wanted), most), &keys.meter)?
+            list.positions(args[2], rank > 0, (skipped.saturating_add(wanted), limit), &keys.meter)?
         }
         None => Vec::new(),
     };
-    let found = places.get(skipped..).unwrap_or_default();
+    let found = positions.get(skipped..).unwrap_or_default();
     keys.meter.each(found.len(), REPLY)?;
     match (count, found.first()) {
         (Some(_), _) => {
             out.array(found.len());
-            found.iter().for_each(|&place| out.integer(place as i64));
+            found.iter().for_each(|&index| out.integer(index as i64));
         }
-        (None, Some(&place)) => out.integer(place as i64),
+        (None, Some(&index)) => out.integer(index as i64),
         (None, None) => out.null(),
     }
     Ok(())
@@ -232,13 +233,13 @@ fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         out.integer(0);
         return Ok(());
     };
-    let pivot = list.places(args[3], true, (1, usize::MAX), &keys.meter)?;
-    let Some(&place) = pivot.first() else {
+    let pivot = list.positions(args[3], true, (1, usize::MAX), &keys.meter)?;
+    let Some(&index) = pivot.first() else {
         out.integer(-1);
         return Ok(());
     };
     let len = keys.change_value(args[1], |list: &mut List| {
-        list.0.insert(place + usize::from(is_after), args[4]);
+        list.0.insert(index + usize::from(is_after), args[4]);
         list.len()
     })?;
     keys.notify(LIST, "linsert", args[1]);
@@ -266,7 +267,7 @@ fn pop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     take(keys, args[1], is_left(args[0]), count.unwrap_or(1), out)
 }
 
-/// Moves elements of a list that is there to the reply.
+/// Pops elements from an existing list and writes them to the reply.
 pub(super) fn take(
     keys: &mut Keyspace,
     key: &[u8],
@@ -292,7 +293,7 @@ pub(super) fn take(
 pub(super) fn lmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (names, options) = super::numbered_keys(&args[1..])?;
     let (end, options) = options.split_first().ok_or(SYNTAX)?;
-    let (is_left, count) = (side(end)?, super::counted(options)?);
+    let (is_left, count) = (side(end)?, super::parse_count(options)?);
     let Some(key) = keys.first_of::<List>(names)? else {
         out.null_array();
         return Ok(());
@@ -306,7 +307,7 @@ pub(super) fn lmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
 
 fn lset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let len = keys.value::<List>(args[1])?.ok_or("ERR no such key")?.len();
-    let at = place(number(args[2])?, len).ok_or(OUT_OF_RANGE)?;
+    let at = resolve_index(number(args[2])?, len).ok_or(OUT_OF_RANGE)?;
     keys.change_value(args[1], |list: &mut List| list.0.replace(at, args[3]))?;
     keys.notify(LIST, "lset", args[1]);
     out.ok();
@@ -330,17 +331,17 @@ fn ltrim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn lrem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = number(args[2])?;
-    let most = if count == 0 { usize::MAX } else { saturated(count.unsigned_abs()) };
+    let limit = if count == 0 { usize::MAX } else { saturated(count.unsigned_abs()) };
     let removed = match keys.value::<List>(args[1])? {
         Some(_) => keys.change_metered(args[1], |list: &mut List, meter| {
-            let mut places = list.places(args[3], count >= 0, (most, usize::MAX), meter)?;
-            // The last one first, so that the others stay in their places.
-            places.sort_unstable_by(|a, b| b.cmp(a));
-            for run in places.chunk_by(|later, earlier| later - 1 == *earlier) {
+            let mut positions = list.positions(args[3], count >= 0, (limit, usize::MAX), meter)?;
+            // Remove from the back, so that the remaining indices stay valid.
+            positions.sort_unstable_by(|a, b| b.cmp(a));
+            for run in positions.chunk_by(|later, earlier| later - 1 == *earlier) {
                 meter.charge(CHANGE)?;
                 list.0.remove_range(run[run.len() - 1], run[0] + 1);
             }
-            Ok((places.len(), !places.is_empty()))
+            Ok((positions.len(), !positions.is_empty()))
         })?,
         None => 0,
     };
@@ -366,7 +367,8 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
     keys.meter.element(CHANGE, element)?;
     keys.meter.bulk(element, out)?;
     let element = element.to_vec();
-    // A list of one element that is rotated stays, with its deadline. Earlier builds made a new one.
+
+    // Rotating a one-element list keeps the key and its deadline. Earlier builds recreated the key.
     let is_rotated = args[1] == args[2] && keys.rules() >= V3;
     keys.change_value(args[1], |list: &mut List| {
         list.remove_ends(from_left, 1);
@@ -394,7 +396,7 @@ fn is_left(name: &[u8]) -> bool {
     matches!(name.first(), Some(b'L' | b'l'))
 }
 
-fn place(at: i64, len: usize) -> Option<usize> {
+fn resolve_index(at: i64, len: usize) -> Option<usize> {
     let at = if at < 0 { (len as i64).checked_add(at)? } else { at };
     usize::try_from(at).ok().filter(|&at| at < len)
 }

@@ -1,7 +1,8 @@
 //! Work meter: the cost of the command that a script is calling, in steps.
 //!
-//! A step takes about as long as one Lua instruction. Every command pays for its arguments before it runs, at the rate in its row of the
-//! table. Work that depends on the state is charged where it is done. Outside scripts the meter has no limit.
+//! A step takes about as long as one Lua instruction. Every command is charged for its arguments
+//! before it runs, at the rate given in the command table. Work that depends on the state is
+//! charged where it is done. Outside scripts the meter has no limit.
 //!
 //! # Invariants
 //!
@@ -25,22 +26,22 @@ use crate::Replies;
 /// The error of a command that would exceed the rest of its script's budget. No client sees it: the script is rolled back.
 pub(super) const EXHAUSTED: Error = "ERR script budget exhausted";
 
-/// The steps of moving to the next element of a sequence.
+/// The cost of advancing to the next element of a sequence.
 pub(super) const VISIT: u64 = 1;
-/// The steps of writing one element of a reply.
+/// The cost of writing one element of a reply.
 pub(super) const REPLY: u64 = 3;
-/// The steps of finding a key, or an element by its name or position.
+/// The cost of looking up a key, or an element by name or position.
 pub(super) const SEARCH: u64 = 12;
-/// The steps of inserting or removing a key or an element.
+/// The cost of inserting or removing a key or an element.
 pub(super) const CHANGE: u64 = 30;
 
-/// The elements of a range that one step removes.
+/// Elements removed per step in a range deletion.
 const DISCARDED_ELEMENTS: usize = 8;
-/// The bytes that one step compares or combines.
+/// Bytes compared or combined per step.
 const SCANNED_BYTES: usize = 64;
-/// The bytes that one step copies or hashes.
+/// Bytes copied or hashed per step.
 const COPIED_BYTES: usize = 16;
-/// The bytes that one step adds to the store. This rate bounds the memory of a script, not its time.
+/// Bytes added to the store per step. This rate bounds the memory of a script, not its time.
 const GROWN_BYTES: usize = 4;
 
 /// Counts the steps of one command. Read commands charge through a shared reference.
@@ -68,7 +69,8 @@ impl Meter {
         *self = Self { used: AtomicU64::new(0), limit };
     }
 
-    /// Ends the command and returns its steps. More than the limit means that it was cut short and must be rolled back.
+    /// Ends the command and returns its cost. Above the limit, the command was aborted and must be
+    /// rolled back.
     pub(super) fn finish(&mut self) -> u64 {
         std::mem::take(self).used.into_inner()
     }
@@ -148,7 +150,7 @@ impl Keyspace {
         let before = meter.used();
         let result = self.change_if(key, |value| match change(value, &meter) {
             Ok((result, is_changed)) => (Ok(result), is_changed),
-            Err(fault) => (Err(fault), false),
+            Err(error) => (Err(error), false),
         });
         self.meter.charge(meter.used() - before)?;
         result?

@@ -25,14 +25,6 @@ pub(super) const COMMANDS: &[CommandSpec] =
 /// A Pub/Sub message for the subscribers of a node.
 ///
 /// Keyspace events are messages too, on the same channels as in Redis.
-///
-/// ```
-/// # use redis_commands as redis_machine;
-/// use redis_machine::News;
-/// fn texts(news: &[News]) -> Vec<&[u8]> {
-///     news.iter().map(|News { text, .. }| &**text).collect()
-/// }
-/// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct News {
     /// The index of the log entry that published it.
@@ -71,7 +63,7 @@ fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     // The message stays in memory until the entry ends. Its cost is the same whether or not this node has subscribers.
     keys.meter.grow(args[1].len() + args[2].len())?;
     if keys.listening.messages {
-        keys.tell(args[0] == b"SPUBLISH", args[1], args[2]);
+        keys.push_message(args[0] == b"SPUBLISH", args[1], args[2]);
     }
     out.integer(0);
     Ok(())
@@ -81,12 +73,12 @@ fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 pub(super) type Touched = Box<[u8]>;
 
 impl Keyspace {
-    fn tell(&mut self, is_shard: bool, channel: &[u8], text: &[u8]) {
+    fn push_message(&mut self, is_shard: bool, channel: &[u8], text: &[u8]) {
         let (entry, channel, text) = (self.entry(), channel.into(), text.into());
         self.listening.news.push(News { entry, is_shard, channel, text });
     }
 
-    /// Takes note of a change, if clients are blocked.
+    /// Records a changed key, if any clients are blocked.
     pub(super) fn touch(&mut self, key: &[u8]) {
         if !self.waits.is_empty() {
             self.touched.push(key.into());
@@ -94,7 +86,7 @@ impl Keyspace {
     }
 
     /// Signals the keys that a command has changed to the clients that are blocked on them.
-    pub(super) fn follow_up(&mut self, spec: &CommandSpec, _: Args<'_>) {
+    pub(super) fn signal_touched(&mut self, spec: &CommandSpec, _: Args<'_>) {
         if self.touched.is_empty() {
             return;
         }
@@ -110,7 +102,7 @@ impl Keyspace {
         (news, std::mem::take(&mut self.waits.ready))
     }
 
-    pub(super) fn forget_news(&mut self) {
+    pub(super) fn clear_notifications(&mut self) {
         self.touched.clear();
         self.listening.news.clear();
         self.waits.ready.clear();
@@ -123,24 +115,25 @@ impl Keyspace {
             return;
         }
         if enabled & classes::KEYSPACE != 0 {
-            self.tell(false, &[b"__keyspace@0__:", key].concat(), event.as_bytes());
+            self.push_message(false, &[b"__keyspace@0__:", key].concat(), event.as_bytes());
         }
         if enabled & classes::KEYEVENT != 0 {
-            self.tell(false, format!("__keyevent@0__:{event}").as_bytes(), key);
+            self.push_message(false, format!("__keyevent@0__:{event}").as_bytes(), key);
         }
     }
 
-    /// Publishes the events of a key that was set. `was_live`: whether the entry that it replaces, if any, had not expired.
+    /// Publishes the events for a key that was set. `was_live` is `None` if there was no previous
+    /// entry, and `Some(false)` if it had expired.
     pub(super) fn notify_put(&mut self, key: &[u8], was_live: Option<bool>) {
         if was_live == Some(false) {
-            self.tell_event("expired", key);
+            self.notify_dropped("expired", key);
         }
         if was_live != Some(true) {
             self.notify(classes::NEW, "new", key);
         }
     }
 
-    /// Runs the commands with which `RESTORE` builds a value. Only the creation of the key is an event.
+    /// Runs `build` with all events except `new` suppressed. `RESTORE` uses this to build a value.
     pub(super) fn without_events<R>(&mut self, build: impl FnOnce(&mut Self) -> R) -> R {
         self.listening.muted = !classes::NEW;
         let result = build(self);
@@ -148,8 +141,8 @@ impl Keyspace {
         result
     }
 
-    /// Publishes `expired` or `evicted`, which no command causes.
-    pub(super) fn tell_event(&mut self, event: &str, key: &[u8]) {
+    /// Publishes an `expired` or `evicted` event.
+    pub(super) fn notify_dropped(&mut self, event: &str, key: &[u8]) {
         let class = if event == "expired" { classes::EXPIRED } else { classes::EVICTED };
         self.notify(class, event, key);
     }
@@ -162,14 +155,16 @@ impl Keyspace {
         }
     }
 
-    /// Publishes `new` for a key that `RENAME` or `COPY` is about to replace. Redis deletes it, and creates it again.
+    /// Publishes `new` for a key that `RENAME` or `COPY` is about to replace, because Redis deletes
+    /// and recreates it.
     pub(super) fn notify_replaced(&mut self, key: &[u8]) {
         if self.listening.events && self.get(key).is_some() {
             self.notify(classes::NEW, "new", key);
         }
     }
 
-    /// Stores the result of a command, whose name in lower case is the event. An empty result deletes the key.
+    /// Stores a command's result, and publishes the lowercase command name as the event. An empty
+    /// result deletes the key.
     pub(super) fn store<T: Typed>(&mut self, key: &[u8], value: T, class: u16, name: &[u8]) {
         if value.is_absent() {
             self.delete(key);

@@ -9,12 +9,12 @@ use super::keyspace::Keyspace;
 use super::meter::SEARCH;
 use super::{Error, number, saturated};
 
-/// Elements that may come again have so many bytes together at most.
+/// The maximum total size of a sample with replacement.
 const REPEATED_BYTES_MAX: usize = 64 << 20;
-/// And there are so many of them at most.
+/// The maximum number of elements in a sample with replacement.
 const REPEATED_MAX: u64 = 1 << 20;
 
-/// A count of elements. A negative one allows repetitions.
+/// Parses a sample size. A negative size allows repetitions.
 pub(super) fn count(argument: &[u8]) -> Result<i64, Error> {
     let count = number(argument)?;
     if count == i64::MIN {
@@ -25,7 +25,8 @@ pub(super) fn count(argument: &[u8]) -> Result<i64, Error> {
     Ok(count)
 }
 
-/// So many elements of `len`, which `get` returns with their bytes. A negative count allows repetitions.
+/// Samples `count` of `len` elements, with replacement if `count` is negative. `get` returns the
+/// element at an index and its size in bytes.
 pub(super) fn elements<T>(
     keys: &Keyspace,
     count: i64,
@@ -33,9 +34,9 @@ pub(super) fn elements<T>(
     get: impl Fn(usize) -> (T, usize),
 ) -> Result<Vec<T>, Error> {
     if count >= 0 {
-        return Ok(places(keys, saturated(count as u64), len)?
+        return Ok(indices(keys, saturated(count as u64), len)?
             .into_iter()
-            .map(|place| get(place).0)
+            .map(|index| get(index).0)
             .collect());
     }
     let mut bytes = 0;
@@ -53,16 +54,16 @@ pub(super) fn elements<T>(
 
 const TOO_MANY: Error = "ERR value is out of range: too many repetitions for one reply";
 
-/// So many different places below `len`, or all, in their order.
-pub(super) fn places(keys: &Keyspace, count: usize, len: usize) -> Result<BTreeSet<usize>, Error> {
+/// Samples `min(count, len)` distinct indices below `len`.
+pub(super) fn indices(keys: &Keyspace, count: usize, len: usize) -> Result<BTreeSet<usize>, Error> {
     keys.meter.each(count.min(len), 2 * SEARCH)?;
-    let mut places = BTreeSet::new();
-    // Robert Floyd's algorithm: one draw for each place.
+    let mut indices = BTreeSet::new();
+    // Robert Floyd's algorithm: one random number per index.
     for last in len - count.min(len)..len {
-        let place = keys.draw(last + 1);
-        if !places.insert(place) {
-            places.insert(last);
+        let index = keys.draw(last + 1);
+        if !indices.insert(index) {
+            indices.insert(last);
         }
     }
-    Ok(places)
+    Ok(indices)
 }

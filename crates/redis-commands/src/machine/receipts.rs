@@ -3,14 +3,14 @@
 //!
 //! | event | effect |
 //! |---|---|
-//! | a blocking pop takes elements | it gets a receipt, with the key's deadline |
-//! | a push, a pop or `ZADD` names the key | none |
-//! | any other write names the key, even if it is absent; `FLUSHALL` | the receipt is void |
-//! | [`VALID_MS`] or [`RECEIPTS_MAX`] further pops pass | the receipt is void |
-//! | `RETURN node client LPUSH key element…`, or with `RPUSH` or `ZADD` | with a receipt the elements return, once, whatever memory is left |
+//! | a blocking pop takes elements | a receipt is issued, which records the key's deadline |
+//! | a push, a pop or `ZADD` on the key | none |
+//! | any other write on the key, even if it is absent; `FLUSHALL` | the receipt is void |
+//! | [`VALID_MS`] elapses, or [`RECEIPTS_MAX`] further pops occur | the receipt is void |
+//! | `RETURN node client LPUSH key element…`, or with `RPUSH` or `ZADD` | consumes the receipt and restores the elements, ignoring the memory limit |
 //!
-//! So a return neither revives a key that was deleted or has expired, nor changes a score. Receipts are part of the state: a snapshot has a
-//! call `RECEIPT` for each.
+//! `RETURN` therefore never recreates a deleted or expired key, and never changes a score. Receipts
+//! are replicated state: a snapshot has one `RECEIPT` call for each.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,16 +19,17 @@ use super::waits::{self, Client, unsigned};
 use super::{Args, V5, hash};
 use crate::{Calls, CallsBuilder, CommandSpec, Replies, find_command};
 
-/// How long a receipt is valid: longer than a long step on the leader and one on a follower.
+/// How long a receipt is valid. It outlasts a slow step on the leader plus one on a follower.
 pub const VALID_MS: u64 = 30_000;
 
 /// The maximum number of receipts that the machine keeps.
 pub const RECEIPTS_MAX: usize = 1_024;
 
-/// The commands whose elements can return. The others leave theirs in a list, or pending in a group.
+/// The commands that get receipts. Other blocking commands leave their elements in a list, or
+/// pending in a consumer group.
 const POPS: &[&str] = &["BLMPOP", "BLPOP", "BRPOP", "BZMPOP", "BZPOPMAX", "BZPOPMIN"];
 
-/// Further writes that a return cannot undo.
+/// Other writes that keep receipts valid, because `RETURN` cannot undo their effect.
 const COMPATIBLE: &[&str] = &[
     "BLMOVE",
     "BRPOPLPUSH",
@@ -49,11 +50,12 @@ const COMPATIBLE: &[&str] = &[
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Receipts {
-    /// By the entry of the pop.
+    /// The receipts, keyed by the log index of the pop.
     all: BTreeMap<u64, Receipt>,
-    /// The hash of each one's key, and its entry. A collision only voids a receipt too many.
+    /// An index of `(key hash, log index)`. A hash collision only voids an extra receipt.
     by_key: BTreeSet<(u64, u64)>,
-    /// The hashes of the keys whose receipts the present top-level command voids, unless it is rolled back. `None`: all keys.
+    /// The hashes of the keys whose receipts the current top-level command voids, unless it is
+    /// rolled back. `None` means all keys.
     pub(super) voided: Vec<Option<u64>>,
 }
 
@@ -88,18 +90,18 @@ impl Receipts {
         for (&entry, &Receipt { client, key_hash, time_ms, deadline }) in &self.all {
             let numbers =
                 [entry, client.0, client.1, key_hash, time_ms].into_iter().chain(deadline);
-            let words: Vec<String> = ["RECEIPT".to_owned()]
+            let args: Vec<String> = ["RECEIPT".to_owned()]
                 .into_iter()
                 .chain(numbers.map(|it| it.to_string()))
                 .collect();
-            builder.push(words.iter().map(String::as_bytes));
+            builder.push(args.iter().map(String::as_bytes));
         }
         (!builder.is_empty()).then(|| builder.finish(2))
     }
 
-    /// Loads the arguments of a call `RECEIPT`.
-    pub(super) fn load(&mut self, words: Args<'_>) {
-        let numbers: Vec<u64> = words.iter().map_while(|word| unsigned(word)).collect();
+    /// Loads the arguments of a `RECEIPT` call.
+    pub(super) fn load(&mut self, args: Args<'_>) {
+        let numbers: Vec<u64> = args.iter().map_while(|word| unsigned(word)).collect();
         if let [entry, node, client, key_hash, time_ms, ref deadline @ ..] = numbers[..] {
             let deadline = deadline.first().copied();
             self.insert(entry, Receipt { client: (node, client), key_hash, time_ms, deadline });
@@ -158,9 +160,9 @@ impl Keyspace {
         }
     }
 
-    /// `RETURN`. The reply says whether the receipt was valid.
-    pub(super) fn return_elements(&mut self, order: Args<'_>, out: &mut Replies<'_>) {
-        let (Some(client), [_, _, _, name, key, elements @ ..]) = (waits::client(order), order)
+    /// Executes `RETURN`. Replies with 1 if the receipt was valid, and 0 otherwise.
+    pub(super) fn return_elements(&mut self, request: Args<'_>, out: &mut Replies<'_>) {
+        let (Some(client), [_, _, _, name, key, elements @ ..]) = (waits::client(request), request)
         else {
             return out.error("ERR not a command of the log");
         };
@@ -175,6 +177,7 @@ impl Keyspace {
         let Some(receipt) = receipt.filter(is_valid) else {
             return out.integer(0);
         };
+
         let was_absent = self.get(key).is_none();
         let mut call = vec![*name, *key];
         call.extend((*name == b"ZADD").then_some(&b"NX"[..]));

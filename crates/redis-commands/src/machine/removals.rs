@@ -8,10 +8,10 @@ use redis_types::varint::{read_number, write_number};
 
 use super::key_table::BUCKETS;
 
-/// The buckets of one page.
+/// The number of buckets per page.
 const PAGE: usize = 64;
 
-/// For each bucket the greatest revision that left it, in pages that exist once a key has left one of their buckets.
+/// The greatest deleted revision of each bucket, in lazily allocated pages.
 #[derive(Clone, Debug, Default, Eq)]
 pub(super) struct Removals(Vec<Option<Box<[u64; PAGE]>>>);
 
@@ -23,7 +23,7 @@ impl PartialEq for Removals {
 }
 
 impl Removals {
-    /// The greatest revision that left a bucket, or zero.
+    /// The greatest revision deleted from a bucket, or zero.
     pub(super) fn latest(&self, bucket: usize) -> u64 {
         self.0.get(bucket / PAGE).and_then(Option::as_ref).map_or(0, |page| page[bucket % PAGE])
     }
@@ -36,14 +36,14 @@ impl Removals {
         }
     }
 
-    /// Forgets what left a bucket since it had this latest revision.
+    /// Rolls a bucket back to an earlier value of [`Self::latest`].
     pub(super) fn rewind(&mut self, bucket: usize, revision: u64) {
         if let Some(Some(page)) = self.0.get_mut(bucket / PAGE) {
             page[bucket % PAGE] = revision.min(page[bucket % PAGE]);
         }
     }
 
-    /// For each bucket with a revision: the distance from the one before, and the revision.
+    /// Encodes each nonzero bucket as the gap from the previous one, followed by its revision.
     pub(super) fn bytes(&self) -> Vec<u8> {
         let (mut bytes, mut next) = (Vec::new(), 0);
         let pages =
@@ -51,7 +51,7 @@ impl Removals {
         let revisions = pages.flat_map(|(first, page)| (first..).zip(page.iter()));
         for (bucket, &revision) in revisions.filter(|(_, revision)| **revision > 0) {
             write_number(bucket - next, &mut bytes);
-            // Two parts, because a number has 35 bits at most.
+            // Written in two halves, because a varint holds at most 35 bits.
             write_number(revision as u32 as usize, &mut bytes);
             write_number((revision >> 32) as usize, &mut bytes);
             next = bucket + 1;
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_snapshot_keeps_what_left() {
+    fn encoding_round_trips() {
         let mut removals = Removals::default();
         for (bucket, revision) in [(0, 5), (7, 6), (BUCKETS - 1, 1 << 40), (7, 3)] {
             removals.note(bucket, revision);

@@ -1,4 +1,4 @@
-//! The arguments and the reply of `SCAN` and its relatives.
+//! Argument parsing and replies for the `SCAN` family of commands.
 
 use super::meter::{Meter, VISIT};
 use super::{Args, Error, SYNTAX, glob, is, natural, number};
@@ -6,19 +6,19 @@ use crate::Replies;
 
 pub(super) struct Scan<'a> {
     pattern: &'a [u8],
-    /// At least so many elements are looked at.
+    /// The minimum number of elements to examine.
     pub(super) count: usize,
-    /// The name of a type.
+    /// The argument of the `TYPE` option.
     pub(super) kind: Option<&'a [u8]>,
 }
 
 impl<'a> Scan<'a> {
-    /// Looks at all elements.
+    /// Creates a scan that examines all elements.
     pub(super) const fn all(pattern: &'a [u8]) -> Self {
         Self { pattern, count: usize::MAX, kind: None }
     }
 
-    /// Reads the options `MATCH` and `COUNT`, and `TYPE` if there are types.
+    /// Parses the options `MATCH` and `COUNT`, and also `TYPE` if `has_types` is set.
     pub(super) fn new(options: Args<'a>, has_types: bool) -> Result<Self, Error> {
         let mut scan = Self { pattern: b"*", count: 10, kind: None };
         let options = options.chunks_exact(2);
@@ -59,7 +59,7 @@ pub(super) fn cursor(argument: &[u8]) -> Result<u64, Error> {
     number(argument).map(|cursor| cursor as u64).map_err(|_| "ERR invalid cursor")
 }
 
-/// The beginning of the reply: the next cursor, and an array of `len` elements that follow.
+/// Writes the reply header: the next cursor, and the start of an array of `len` elements.
 pub(super) fn reply(next: u64, len: usize, out: &mut Replies<'_>) {
     out.array(2);
     out.bulk(next.to_string().as_bytes());

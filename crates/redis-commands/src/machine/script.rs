@@ -1,12 +1,12 @@
-//! Scripts: `EVAL`, `EVALSHA` and `SCRIPT`; `functions` has `FCALL` and `FUNCTION`.
+//! Script commands: `EVAL`, `EVALSHA` and `SCRIPT`. See `functions` for `FCALL` and `FUNCTION`.
 //!
 //! Every node executes a script when it applies the script's log entry. A script ends in one of three ways:
 //!
 //! | outcome | its writes |
 //! |---|---|
-//! | it returns, or raises an error | stay, as in Redis |
+//! | it returns, or raises an error | are kept, as in Redis |
 //! | it exceeds a limit of `budget` | are rolled back, as is its entry in the script cache |
-//! | its flags forbid it to start | there are none |
+//! | its flags prevent it from starting | there are none |
 
 mod api;
 mod budget;
@@ -62,8 +62,8 @@ fn eval(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         admit(keys, flags, is_read_only)?;
         flags.is_read_only |= is_read_only;
         run(keys, budget, (&sha1, CHUNK), (&chunk, flags), out, |vm, _| {
-            for (name, words) in [("KEYS", names), ("ARGV", values)] {
-                let table = texts(vm, words)?;
+            for (name, strings) in [("KEYS", names), ("ARGV", values)] {
+                let table = string_table(vm, strings)?;
                 vm.set_global(name, table);
             }
             vm.run()
@@ -76,10 +76,10 @@ const fn dialect(version: u32) -> Dialect {
     if version >= V5 { Dialect::Current } else { Dialect::Legacy }
 }
 
-/// How many forms a compiled source can have: see [`form`].
+/// The number of compiled variants of a source: see [`form`].
 const FORMS: usize = 4;
 
-/// Cluster versions with the same form compile a source alike, and may share its chunk.
+/// The compiled variant for a cluster version. Versions with the same variant can share a chunk.
 const fn form(version: u32) -> usize {
     match version {
         ..V5 => 0,
@@ -101,7 +101,7 @@ fn split_keys(count: i64, args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error>
     args.split_at_checked(count).ok_or("ERR Number of keys can't be greater than number of args")
 }
 
-/// Adds a text to the script cache. Only a text that is new to the replicated cache pays for being compiled.
+/// Adds a script to the cache. Compilation is charged only if it is new to the replicated cache.
 fn load(
     keys: &mut Keyspace,
     budget: &mut Budget,
@@ -116,7 +116,7 @@ fn load(
     Ok((sha1, keys.scripts.add(&sha1, text, usage)?))
 }
 
-/// Rejects a script that declares itself a writer before it starts, if it could not write.
+/// Rejects a script up front if its flags declare writes that are currently not allowed.
 fn admit(keys: &mut Keyspace, flags: Flags, is_read_only: bool) -> Done {
     if keys.rules() < V5 || !flags.is_declared || flags.is_read_only {
         return Ok(());
@@ -128,15 +128,15 @@ fn admit(keys: &mut Keyspace, flags: Flags, is_read_only: bool) -> Done {
     if is_read_only { Err(MAY_WRITE) } else { Ok(()) }
 }
 
-/// Runs a script or a function, and writes its result. Its errors carry its name, and the name of its source.
-/// `act` gets the seed of the random numbers.
+/// Runs a script or a function, and writes its result. Error replies include `name` and `source`.
+/// `body` receives the random seed.
 fn run(
     keys: &mut Keyspace,
     budget: &mut Budget,
     (name, source): (&[u8], &'static str),
     (chunk, flags): (&Chunk, Flags),
     out: &mut Replies<'_>,
-    act: impl FnOnce(&mut Vm<'_>, u32) -> Run<Value>,
+    body: impl FnOnce(&mut Vm<'_>, u32) -> Run<Value>,
 ) -> Result<(), Failure> {
     keys.begin_undoable();
     keys.scripts.is_running = true;
@@ -145,30 +145,32 @@ fn run(
     let mut vm = Vm::begin(&api::LIBRARY, &mut commands, chunk, budget.allowance());
     vm.place = source;
     vm.seed(seed);
+
     let begin = out.len();
-    let outcome = match act(&mut vm, seed).and_then(|result| reply::write(&mut vm, result, out, 0))
+    let outcome = match body(&mut vm, seed).and_then(|result| reply::write(&mut vm, result, out, 0))
     {
         Err(Stop::Error(error)) => reply::error_text(&mut vm, error).map(|text| {
-            let place = format!(", on @{source}:{}.", vm.line());
+            let location = format!(", on @{source}:{}.", vm.line());
             out.truncate(begin);
             reply::write_line(
                 b'-',
-                &[&text, &b" script: "[..], name, place.as_bytes()].concat(),
+                &[&text, &b" script: "[..], name, location.as_bytes()].concat(),
                 out,
             );
         }),
         outcome => outcome,
     };
+
     let outcome = budget.settle(vm, outcome).inspect_err(|_| out.truncate(begin));
     keys.scripts.is_running = false;
     keys.end_undoable(outcome.is_err());
     outcome
 }
 
-/// A table with the keys or the arguments of a script.
-fn texts(vm: &mut Vm<'_>, words: Args<'_>) -> Run<Value> {
+/// Builds the Lua table of a script's keys or arguments.
+fn string_table(vm: &mut Vm<'_>, strings: Args<'_>) -> Run<Value> {
     let table = vm.new_table()?;
-    for (number, word) in (1..).zip(words) {
+    for (number, word) in (1..).zip(strings) {
         let text = vm.new_text(word)?;
         vm.set(table, Value::Number(f64::from(number)), text)?;
     }
@@ -195,7 +197,7 @@ fn script(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             keys.scripts.clear();
             out.ok();
         }
-        // A script has ended before any other command is executed.
+        // Scripts run to completion, so none can be running now.
         [word] if is(word, "KILL") => return Err("NOTBUSY No scripts in execution right now."),
         [word, ..] if ["LOAD", "EXISTS", "FLUSH", "KILL"].iter().any(|own| is(word, own)) => {
             return Err(SYNTAX);

@@ -34,12 +34,13 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SUNIONSTORE", -3, ALL, store).growing().since(V3),
 ];
 
-/// A set of integers has their order until it has more members, or another one: `set-max-intset-entries` of Redis.
+/// Redis' `set-max-intset-entries`. A set stays in numeric order until it exceeds this size or gets
+/// a member that is not an integer.
 const INTEGERS_MAX: usize = 512;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Set {
-    /// Integers in 8 bytes whose order is that of the numbers.
+    /// Integers in an order-preserving 8-byte encoding.
     Integers(Packed),
     Members(Map),
 }
@@ -122,18 +123,18 @@ impl Set {
         if let Self::Integers(integers) = self {
             if let Ok(number) = number(member) {
                 let code = encode(number);
-                let (place, found) = integers.search(&code);
+                let (index, found) = integers.search(&code);
                 let is_new = found != Some(&code);
                 if is_new {
-                    integers.insert(place, &code);
+                    integers.insert(index, &code);
                 }
                 if integers.len() <= INTEGERS_MAX {
                     return is_new;
                 }
-                self.enlarge();
+                self.convert_to_map();
                 return is_new;
             }
-            self.enlarge();
+            self.convert_to_map();
         }
         match self {
             Self::Members(members) => members.insert(member, b""),
@@ -141,8 +142,8 @@ impl Set {
         }
     }
 
-    /// Takes the form that has room for any members.
-    fn enlarge(&mut self) {
+    /// Converts an integer set to the general encoding.
+    fn convert_to_map(&mut self) {
         let mut members = Map::sorted();
         for member in self.iter() {
             members.insert(&member, b"");
@@ -154,10 +155,10 @@ impl Set {
         match self {
             Self::Integers(integers) => {
                 let Ok(code) = number(member).map(encode) else { return false };
-                let (place, found) = integers.search(&code);
+                let (index, found) = integers.search(&code);
                 let is_found = found == Some(&code);
                 if is_found {
-                    integers.remove(place);
+                    integers.remove(index);
                 }
                 is_found
             }
@@ -183,17 +184,17 @@ impl Set {
         integers.chain(members.map(|(member, _)| Cow::Borrowed(member)))
     }
 
-    fn at(&self, place: usize) -> Cow<'_, [u8]> {
+    fn at(&self, index: usize) -> Cow<'_, [u8]> {
         match self {
-            Self::Integers(integers) => decode(integers.get(place).unwrap_or_default()),
-            Self::Members(members) => Cow::Borrowed(members.at(place).unwrap_or_default().0),
+            Self::Integers(integers) => decode(integers.get(index).unwrap_or_default()),
+            Self::Members(members) => Cow::Borrowed(members.at(index).unwrap_or_default().0),
         }
     }
 
-    fn remove_at(&mut self, place: usize) {
+    fn remove_at(&mut self, index: usize) {
         match self {
-            Self::Integers(integers) => integers.remove(place),
-            Self::Members(members) => members.remove_at(place),
+            Self::Integers(integers) => integers.remove(index),
+            Self::Members(members) => members.remove_at(index),
         }
     }
 }
@@ -246,8 +247,8 @@ fn srandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         (None, Some(set)) => keys.meter.bulk(&set.at(keys.draw(set.len())), out)?,
         (Some(_), None) => out.array(0),
         (Some(count), Some(set)) => {
-            let chosen = random::elements(keys, count, set.len(), |place| {
-                let member = set.at(place);
+            let chosen = random::elements(keys, count, set.len(), |index| {
+                let member = set.at(index);
                 let len = member.len();
                 (member, len)
             })?;
@@ -303,14 +304,14 @@ fn srem(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn smove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (source, target, member) = (args[1], args[2], args[3]);
-    let is_there = match keys.value::<Set>(source)? {
+    let exists = match keys.value::<Set>(source)? {
         Some(set) => {
             keys.value::<Set>(target)?;
             set.contains(member)
         }
         None => false,
     };
-    if is_there && source != target {
+    if exists && source != target {
         keys.change_value(source, |set: &mut Set| set.remove(member))?;
         keys.notify_removal(SET, "srem", source);
         let is_new = keys.change_if(target, |set: &mut Set| {
@@ -321,11 +322,11 @@ fn smove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             keys.notify(SET, "sadd", target);
         }
     }
-    out.integer(is_there.into());
+    out.integer(exists.into());
     Ok(())
 }
 
-/// `SPOP key [count]`. The entry of the log decides which members.
+/// `SPOP key [count]`. The random choice is seeded by the log entry.
 fn spop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = match args[2..] {
         [] => None,
@@ -340,22 +341,23 @@ fn spop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         }
         return Ok(());
     };
-    let places = random::places(keys, count.unwrap_or(1), set.len())?;
-    keys.meter.each(places.len(), SEARCH)?;
+
+    let indices = random::indices(keys, count.unwrap_or(1), set.len())?;
+    keys.meter.each(indices.len(), SEARCH)?;
     if count.is_some() {
-        out.set(places.len());
+        out.set(indices.len());
     }
-    places.iter().try_for_each(|&place| keys.meter.bulk(&set.at(place), out))?;
+    indices.iter().try_for_each(|&index| keys.meter.bulk(&set.at(index), out))?;
     keys.change_if(args[1], |set: &mut Set| {
-        if places.len() == set.len() {
+        if indices.len() == set.len() {
             *set = Set::default();
         } else {
-            // The last one first, so that the others stay in their places.
-            places.iter().rev().for_each(|&place| set.remove_at(place));
+            // Remove from the back, so that the remaining indices stay valid.
+            indices.iter().rev().for_each(|&index| set.remove_at(index));
         }
-        ((), !places.is_empty())
+        ((), !indices.is_empty())
     })?;
-    if !places.is_empty() {
+    if !indices.is_empty() {
         keys.notify_removal(SET, "spop", args[1]);
     }
     Ok(())
@@ -376,20 +378,22 @@ fn store(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// The set that a command with this name makes of others.
+/// Computes the intersection, union or difference, depending on the command name.
 fn combine(keys: &Keyspace, name: &[u8], sources: Args<'_>) -> Result<Set, Error> {
     if name.starts_with(b"SI") {
         let mut common = Set::default();
         intersect(keys, sources, usize::MAX, |member| add(keys, &mut common, member))?;
         return Ok(common);
     }
+
     let sets = sources.iter().map(|key| keys.value::<Set>(key));
     let sets: Vec<Option<&Set>> = sets.collect::<Result<_, Error>>()?;
     let (first, others) =
         sets.split_first().map_or((None, &[][..]), |(first, rest)| (*first, rest));
     let others: Vec<&Set> = others.iter().flatten().copied().collect();
     if name.starts_with(b"SU") {
-        // A large set is shared until members are added. A small one may become one of integers.
+        // Share a large first set (copy-on-write). Rebuild a small one, because the result may fit
+        // the integer encoding.
         let shared = first.filter(|set| set.len() > INTEGERS_MAX);
         let small = first.filter(|_| shared.is_none());
         keys.meter.grow(shared.map_or(0, Set::bytes))?;
@@ -399,6 +403,7 @@ fn combine(keys: &Keyspace, name: &[u8], sources: Args<'_>) -> Result<Set, Error
         }
         return Ok(union);
     }
+
     let mut rest = Set::default();
     for member in first.into_iter().flat_map(Set::iter) {
         if all_agree(keys, &others, &member, false)? {
@@ -415,7 +420,7 @@ fn add(keys: &Keyspace, set: &mut Set, member: &[u8]) -> Done {
     Ok(())
 }
 
-/// Whether all these sets have a member, if `is_member`, or else whether all lack it.
+/// Whether `member` is in all of `sets` (if `is_member`), or in none of them (otherwise).
 fn all_agree(
     keys: &Keyspace,
     sets: &[&Set],
@@ -432,7 +437,7 @@ fn all_agree(
     Ok(true)
 }
 
-/// Passes the members that all sets have to `found`, `len_max` at most, and counts them.
+/// Passes up to `len_max` members of the intersection to `found`, and returns their count.
 fn intersect(
     keys: &Keyspace,
     sources: Args<'_>,
@@ -459,21 +464,21 @@ fn intersect(
 
 /// `SINTERCARD numkeys key ... [LIMIT limit]`.
 fn sintercard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let (sources, options) = super::numbered_keys(&args[1..]).map_err(|fault| match fault {
+    let (sources, options) = super::numbered_keys(&args[1..]).map_err(|error| match error {
         SYNTAX => "ERR Number of keys can't be greater than number of args",
-        fault => fault,
+        error => error,
     })?;
     let mut limit = 0;
     for option in options.chunks(2) {
         match option {
-            [word, most] if is(word, "LIMIT") => {
-                let most = number(most).ok().and_then(natural);
-                limit = most.ok_or("ERR LIMIT can't be negative")?;
+            [word, len_max] if is(word, "LIMIT") => {
+                let len_max = number(len_max).ok().and_then(natural);
+                limit = len_max.ok_or("ERR LIMIT can't be negative")?;
             }
             _ => return Err(SYNTAX),
         }
     }
-    let most = if limit == 0 { usize::MAX } else { limit };
-    out.integer(intersect(keys, sources, most, |_| Ok(()))? as i64);
+    let len_max = if limit == 0 { usize::MAX } else { limit };
+    out.integer(intersect(keys, sources, len_max, |_| Ok(()))? as i64);
     Ok(())
 }

@@ -4,8 +4,8 @@
 //!
 //! | call | effect | reply |
 //! |---|---|---|
-//! | `SETTINGS name value ...` | sets all of these, or none | `OK` |
-//! | `SETTINGS` | none | one line with the name and the value of each setting that has one |
+//! | `SETTINGS name value ...` | sets the values atomically | `OK` |
+//! | `SETTINGS` | none | one line with `name=value` for each setting that has a value |
 //! | `LIMIT bytes policy` | records the leader's options, which apply until `maxmemory` and `maxmemory-policy` are set | none |
 
 use std::ops::RangeInclusive;
@@ -20,16 +20,16 @@ pub const SETTINGS: &[u8] = b"SETTINGS";
 
 const SCRIPT_STEPS: RangeInclusive<i64> = 1_000..=10_000_000_000;
 
-/// The settings in force. They are part of the state.
+/// The settings in force. They are replicated state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Settings {
     /// The budget of one script.
     pub script_steps: u64,
-    /// The classes of `notify-keyspace-events`. `None`: never set, and all events are sent.
+    /// The classes of `notify-keyspace-events`. If it was never set, the default classes apply.
     pub(crate) event_classes: Option<u16>,
-    /// `maxmemory`. `None`: never set.
+    /// `maxmemory`, if it was ever set.
     bytes_max: Option<u64>,
-    /// `maxmemory-policy`. `None`: never set.
+    /// `maxmemory-policy`, if it was ever set.
     eviction: Option<Eviction>,
     /// The options of the last leader that wrote `LIMIT`.
     leader_bytes_max: u64,
@@ -54,7 +54,7 @@ impl Settings {
     pub const NAMES: [&str; 4] =
         ["maxmemory", "maxmemory-policy", "notify-keyspace-events", "script-max-steps"];
 
-    /// Sets one value. The error is the reason in the words of Redis.
+    /// Sets one value. Errors use Redis' wording.
     pub fn set(&mut self, name: &[u8], value: &[u8]) -> Result<(), String> {
         match name {
             b"maxmemory" => {
@@ -69,8 +69,8 @@ impl Settings {
                 let steps =
                     number(value).map_err(|_| "argument couldn't be parsed into an integer")?;
                 if !SCRIPT_STEPS.contains(&steps) {
-                    let (least, most) = SCRIPT_STEPS.into_inner();
-                    return Err(format!("argument must be between {least} and {most} inclusive"));
+                    let (min, max) = SCRIPT_STEPS.into_inner();
+                    return Err(format!("argument must be between {min} and {max} inclusive"));
                 }
                 self.script_steps = steps as u64;
             }
@@ -98,7 +98,8 @@ impl Settings {
         }
     }
 
-    /// Executes a `LIMIT` of an entry, or any call that [`write`](Self::write) has put into a snapshot. Ignores other calls.
+    /// Applies a `LIMIT` call from the log, or a snapshot call from [`write`](Self::write). Ignores
+    /// other calls.
     pub(super) fn load(&mut self, call: Args<'_>) {
         match call {
             [b"LIMIT", bytes, name] => {
@@ -115,7 +116,7 @@ impl Settings {
         }
     }
 
-    /// The memory limit under a leader with these options.
+    /// The effective memory limit, given the leader's options as defaults.
     pub fn memory(&self, options: Memory) -> Memory {
         Memory {
             bytes_max: self.bytes_max.map_or(options.bytes_max, saturated),
@@ -129,15 +130,15 @@ impl Settings {
         self.memory(Memory { bytes_max, eviction: self.leader_eviction })
     }
 
-    /// Appends the call with which a leader puts its options in force.
+    /// Appends the `LIMIT` call that replicates the leader's options.
     pub fn write_limit(options: Memory, calls: &mut CallsBuilder) {
         push_limit(options.bytes_max as u64, options.eviction, calls);
     }
 
-    /// Appends the calls of a snapshot. They include defaults, so that a later release may change those.
+    /// Appends the snapshot calls. Defaults are included, so that a later release can change them.
     pub(super) fn write(&self, calls: &mut CallsBuilder) {
         push_limit(self.leader_bytes_max, self.leader_eviction, calls);
-        // The letters of `CONFIG GET` omit a class.
+        // Store the bits, because the `CONFIG GET` format can omit a class.
         let classes = self.event_classes.map(|bits| ("event-classes", bits.to_string()));
         for (name, value) in self.limits().chain(classes) {
             calls.push([&b"SETTING"[..], name.as_bytes(), value.as_bytes()]);
@@ -172,7 +173,7 @@ fn policy(name: &[u8]) -> Result<Eviction, String> {
     })
 }
 
-/// Bytes as Redis reads them: `100`, `5k`, `5kb`, `2gb`.
+/// Parses a size in Redis' notation: `100`, `5k`, `5kb`, `2gb`.
 fn size(value: &[u8]) -> Option<u64> {
     let text = std::str::from_utf8(value).ok()?.to_lowercase();
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
@@ -194,7 +195,7 @@ mod tests {
     use super::size;
 
     #[test]
-    fn sizes_are_read_as_in_redis() {
+    fn sizes_parse_as_in_redis() {
         let sizes = ["100", "5k", "5KB", "1gb", "-1", "mb", "5x", "99999999999gb"];
         let read = sizes.map(|text| size(text.as_bytes()));
         assert_eq!(read[..4], [Some(100), Some(5_000), Some(5_120), Some(1 << 30)]);

@@ -60,45 +60,46 @@ pub const LIMIT_NOTE: &str = "concord:maxmemory=";
 /// ```
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// The buckets that have keys.
+    /// The non-empty buckets.
     buckets: Vec<Bucket>,
-    /// The first bucket that is not written, or not whole.
+    /// The first bucket that is not fully written.
     next: usize,
     layout: Layout,
-    place: Place,
+    cursor: Cursor,
     now_ms: u64,
     index: Index,
-    /// The command that names the nodes that joined.
+    /// The command that lists the nodes that have joined.
     members: Option<Calls>,
     wall_ahead_ms: i64,
-    /// The command about keys that left.
+    /// The `GONE` command, with the revisions of deleted keys.
     removals: Option<Calls>,
     /// The command with the receipts of blocking pops.
     receipts: Option<Calls>,
     scripts: Vec<(u64, Arc<[u8]>)>,
-    /// The earlier parts of a stream, as far as its later requests need them.
+    /// The state for converting a stream that spans several commands into backup requests.
     streams: Requests,
     libraries: Vec<Vec<Arc<[u8]>>>,
     /// Whether the cluster version has `PIECE`.
-    can_cut: bool,
-    /// The remaining pieces of a long command, the next one last.
+    can_split: bool,
+    /// The remaining pieces of a split command, in reverse order.
     pieces: Vec<Calls>,
-    /// The memory limit, if the keys exceed it and a backup has not said so yet.
+    /// The memory limit, if the keys exceed it and [`LIMIT_NOTE`] has not been emitted yet.
     exceeded_limit_bytes: Option<usize>,
 }
 
-/// Where a bucket goes on: the first key that is not written whole, and how many elements of its value are written.
-type Place = (Box<[u8]>, usize);
+/// Resume position in a bucket: the first key that is not fully written, and how many of its
+/// elements are written.
+type Cursor = (Box<[u8]>, usize);
 
-/// How a snapshot is cut into commands. Any layout loads into the same state.
+/// How a snapshot is divided into commands. Every layout loads into the same state.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Layout {
-    /// A command ends with the text or the element that fills so many bytes.
+    /// The target size of a command, which ends with the string or element that reaches it.
     pub command_bytes: usize,
-    /// A command of more than nine quarters of this is cut into pieces. A key, a field and a value can each have 8 MiB, and Raft accepts
-    /// less than 16 MiB.
+    /// The size of a piece. A command larger than 2.25 times this size is split: a key, a field and
+    /// a value can each be 8 MiB, but Raft accepts less than 16 MiB.
     pub piece_bytes: usize,
-    /// The bucket that is written first, counted among those that have keys.
+    /// The index of the bucket to write first, among the non-empty buckets.
     pub first_bucket: usize,
 }
 
@@ -117,7 +118,7 @@ impl Machine {
             buckets: self.keys.buckets(),
             next: 0,
             layout: Layout::STANDARD,
-            place: Place::default(),
+            cursor: Cursor::default(),
             now_ms: self.keys.now_ms(),
             index: self.applied,
             members: self.members.calls(self.keys.wall_ahead_ms()),
@@ -134,7 +135,7 @@ impl Machine {
             scripts: self.keys.scripts.all(),
             streams: Requests::default(),
             libraries: self.keys.functions.all(),
-            can_cut: self.keys.rules() >= V5,
+            can_split: self.keys.rules() >= V5,
             pieces: Vec::new(),
             exceeded_limit_bytes: (1..self.weight_bytes())
                 .contains(&limit_bytes)
@@ -164,11 +165,11 @@ impl Machine {
             if let [b"SCRIPT", used, text] = &call[..] {
                 self.keys.scripts.restore(text, number(used).unwrap_or_default() as u64);
             }
-            if let [b"RECEIPT", words @ ..] = &call[..] {
-                self.keys.receipts.load(words);
+            if let [b"RECEIPT", args @ ..] = &call[..] {
+                self.keys.receipts.load(args);
             }
-            if let [b"LIBRARY", words @ ..] = &call[..] {
-                self.keys.functions.restore(words);
+            if let [b"LIBRARY", args @ ..] = &call[..] {
+                self.keys.functions.restore(args);
             }
             if let [b"LOAD", key, kind, deadline, revision, elements @ ..] = &call[..] {
                 let deadline = parse_deadline(deadline);
@@ -257,22 +258,23 @@ impl Snapshot {
 
         loop {
             let mut out = Vec::new();
-            let command = self.next_whole()?;
+            let command = self.next_unsplit()?;
             requests(&command, self.wall_ahead_ms, &mut self.streams, &mut out);
-            // The addresses of members are no keys.
+            // Commands without keys, such as the member list, produce no requests.
             if !out.is_empty() {
                 return Some(out);
             }
         }
     }
 
-    fn next_whole(&mut self) -> Option<Command> {
+    fn next_unsplit(&mut self) -> Option<Command> {
         let calls = self.members.take().or_else(|| self.fill()).or_else(|| self.receipts.take());
         let calls = calls.or_else(|| self.removals.take())?;
         Some(Command { time_ms: self.now_ms, calls })
     }
 
-    /// The next command with keys. Its cost does not depend on the number of keys, nor on the sizes of values.
+    /// Builds the next command of scripts, libraries and keys. Its cost is independent of the
+    /// number of keys and the size of values.
     fn fill(&mut self) -> Option<Calls> {
         let mut builder = CallsBuilder::default();
         while builder.bytes_len() < self.layout.command_bytes
@@ -281,19 +283,19 @@ impl Snapshot {
             builder.push([&b"SCRIPT"[..], used.to_string().as_bytes(), &text]);
         }
         while builder.bytes_len() < self.layout.command_bytes
-            && let Some(words) = self.libraries.pop()
+            && let Some(args) = self.libraries.pop()
         {
-            let words = words.iter().map(|word| &**word);
-            builder.push([&b"LIBRARY"[..]].into_iter().chain(words).collect::<Vec<_>>());
+            let args = args.iter().map(|arg| &**arg);
+            builder.push([&b"LIBRARY"[..]].into_iter().chain(args).collect::<Vec<_>>());
         }
         while builder.bytes_len() < self.layout.command_bytes && self.next < self.buckets.len() {
-            let place = std::mem::take(&mut self.place);
-            if let Some(place) =
-                write(&self.buckets[self.next], place, self.layout.command_bytes, &mut builder)
+            let cursor = std::mem::take(&mut self.cursor);
+            if let Some(cursor) =
+                write(&self.buckets[self.next], cursor, self.layout.command_bytes, &mut builder)
             {
-                self.place = place;
+                self.cursor = cursor;
             } else {
-                // The copies of entries changed since then can go.
+                // Release the bucket, which frees the old versions of modified entries.
                 self.buckets[self.next] = Bucket::default();
                 self.next += 1;
             }
@@ -308,8 +310,8 @@ impl Iterator for Snapshot {
 
     fn next(&mut self) -> Option<Command> {
         if self.pieces.is_empty() {
-            let whole = self.next_whole()?;
-            if !self.can_cut || whole.calls.bytes_len() <= self.layout.piece_bytes / 4 * 9 {
+            let whole = self.next_unsplit()?;
+            if !self.can_split || whole.calls.bytes_len() <= self.layout.piece_bytes / 4 * 9 {
                 return Some(whole);
             }
             for bytes in whole.calls.bytes().chunks(self.layout.piece_bytes).rev() {
@@ -323,13 +325,13 @@ impl Iterator for Snapshot {
     }
 }
 
-/// Writes the entries of a bucket from a place on, and returns the place where the command was full.
+/// Writes a bucket's entries from a cursor. Returns the resume position if the command fills up.
 fn write(
     bucket: &Bucket,
-    (first, mut done): Place,
+    (first, mut done): Cursor,
     command_bytes: usize,
     builder: &mut CallsBuilder,
-) -> Option<Place> {
+) -> Option<Cursor> {
     for entry in bucket.range(&first) {
         if builder.bytes_len() >= command_bytes {
             return Some((entry.key().into(), 0));
@@ -343,7 +345,7 @@ fn write(
         done = elements.part(done, room, &mut part);
         let part: Vec<&[u8]> = part.iter().map(Cow::as_ref).collect();
         push(builder, entry, elements.form(), &part);
-        if done < elements.places() {
+        if done < elements.item_count() {
             return Some((entry.key().into(), done));
         }
         done = 0;
@@ -354,7 +356,7 @@ fn write(
 fn push(builder: &mut CallsBuilder, entry: &Entry, form: &str, elements: &[&[u8]]) {
     let deadline = match entry.deadline() {
         Some(wall @ WALL..) => format!("@{}", wall - WALL),
-        steady => steady.map(|deadline| deadline.to_string()).unwrap_or_default(),
+        monotonic => monotonic.map(|deadline| deadline.to_string()).unwrap_or_default(),
     };
     let revision = entry.revision().to_string();
     let head = [b"LOAD", entry.key(), form.as_bytes(), deadline.as_bytes(), revision.as_bytes()];
@@ -391,9 +393,9 @@ fn requests(command: &Command, wall_ahead_ms: i64, streams: &mut Requests, out: 
 
 fn request(call: &[&[u8]], out: &mut Vec<u8>) {
     out.extend_from_slice(format!("*{}\r\n", call.len()).as_bytes());
-    for word in call {
-        out.extend_from_slice(format!("${}\r\n", word.len()).as_bytes());
-        out.extend_from_slice(word);
+    for arg in call {
+        out.extend_from_slice(format!("${}\r\n", arg.len()).as_bytes());
+        out.extend_from_slice(arg);
         out.extend_from_slice(b"\r\n");
     }
 }
@@ -402,7 +404,7 @@ fn request(call: &[&[u8]], out: &mut Vec<u8>) {
 mod tests {
     use super::*;
 
-    /// Texts, and elements of lists, that a step has written at most.
+    /// The largest number of strings and list elements that one snapshot step writes.
     fn longest_step(machine: &Machine) -> usize {
         let mut snapshot = machine.snapshot();
         let left = |snapshot: &Snapshot| -> usize {
@@ -414,10 +416,10 @@ mod tests {
                     _ => 1,
                 })
                 .sum();
-            all - snapshot.place.1
+            all - snapshot.cursor.1
         };
         let (mut before, mut longest) = (left(&snapshot), 0);
-        // The first steps tell enough: the counting takes longer than they do.
+        // A few steps suffice, and counting is slower than the steps themselves.
         for _ in 0..3 {
             snapshot.next();
             let after = left(&snapshot);
@@ -428,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_writes_no_more_of_a_large_store_than_of_a_small_one() {
+    fn step_size_is_independent_of_key_count() {
         for keys in [5_000, 50_000] {
             let mut machine = Machine::default();
             let value = [b'x'; 100];
@@ -441,7 +443,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_has_the_greatest_deadline_whatever_the_clocks_say() {
+    fn backup_deadline_saturates_with_clock_offset() {
         let mut machine = Machine::default();
         machine.keys.load_text(b"k", b"v", Some(i64::MAX as u64), 1);
         let calls = Calls::new([&["CLOCK", "1000"][..]]);
@@ -452,7 +454,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_writes_no_more_of_a_long_list_than_of_a_short_one() {
+    fn step_size_is_independent_of_list_length() {
         for len in [10_000, 40_000] {
             let mut machine = Machine::default();
             let elements = vec![&b"element"[..]; len];

@@ -23,15 +23,15 @@ const NOT_NUMBERS: Error = "ERR One or more scores can't be converted into doubl
 
 type Text<'a> = Cow<'a, [u8]>;
 
-/// The options of a call.
+/// The parsed options of `SORT`.
 #[derive(Clone, Debug)]
 struct Order<'a> {
     by: Option<&'a [u8]>,
-    /// The patterns of the values to return.
-    wanted: Vec<&'a [u8]>,
+    /// The `GET` patterns.
+    get_patterns: Vec<&'a [u8]>,
     limit: Option<(i64, i64)>,
     is_descending: bool,
-    is_text: bool,
+    is_alpha: bool,
     target: Option<&'a [u8]>,
 }
 
@@ -39,10 +39,10 @@ impl<'a> Order<'a> {
     fn new(options: Args<'a>) -> Result<Self, Error> {
         let mut order = Self {
             by: None,
-            wanted: Vec::new(),
+            get_patterns: Vec::new(),
             limit: None,
             is_descending: false,
-            is_text: false,
+            is_alpha: false,
             target: None,
         };
         let mut options = options.iter();
@@ -51,26 +51,26 @@ impl<'a> Order<'a> {
             match () {
                 () if is(option, "ASC") => order.is_descending = false,
                 () if is(option, "DESC") => order.is_descending = true,
-                () if is(option, "ALPHA") => order.is_text = true,
+                () if is(option, "ALPHA") => order.is_alpha = true,
                 () if is(option, "LIMIT") => {
                     let (start, count) = (next()?, next()?);
                     order.limit = Some((number(start)?, number(count)?));
                 }
                 () if is(option, "STORE") => order.target = Some(next()?),
                 () if is(option, "BY") => order.by = Some(next()?),
-                () if is(option, "GET") => order.wanted.push(next()?),
+                () if is(option, "GET") => order.get_patterns.push(next()?),
                 () => return Err(SYNTAX),
             }
         }
         Ok(order)
     }
 
-    /// A pattern that names one key for all elements means that their order is wanted as it is.
+    /// Whether sorting is skipped, which a `BY` pattern without `*` requests.
     fn keeps_order(&self) -> bool {
         self.by.is_some_and(|by| !by.contains(&b'*'))
     }
 
-    /// Sorts the elements and cuts them to the limit.
+    /// Sorts the elements and applies `LIMIT`.
     fn apply<'b>(&self, keys: &'b Keyspace, elements: &mut Vec<Text<'b>>) -> Done {
         if self.keeps_order() {
             if self.is_descending {
@@ -84,21 +84,22 @@ impl<'a> Order<'a> {
                 charge_sorting(len, element.len() + weight_len, &keys.meter)?;
                 Ok(weight)
             };
-            if self.is_text {
-                let weighed = elements.drain(..).map(|one| Ok((by(&one)?, one)));
-                let mut weighed: Vec<_> = weighed.collect::<Result<_, Error>>()?;
-                let is_whole = self.target.is_some() || keys.rules() < V4;
-                weighed.sort_by(|a, b| {
-                    self.directed(compared(&a.0, is_whole).cmp(&compared(&b.0, is_whole)))
+            if self.is_alpha {
+                let weighted = elements.drain(..).map(|item| Ok((by(&item)?, item)));
+                let mut weighted: Vec<_> = weighted.collect::<Result<_, Error>>()?;
+                let is_binary = self.target.is_some() || keys.rules() < V4;
+                weighted.sort_by(|a, b| {
+                    self.directed(sort_key(&a.0, is_binary).cmp(&sort_key(&b.0, is_binary)))
                 });
-                elements.extend(weighed.into_iter().map(|(_, element)| element));
+                elements.extend(weighted.into_iter().map(|(_, element)| element));
             } else {
-                let weigh = |one: Text<'b>| Ok((by(&one)?.map_or(Ok(0.0), |by| score(&by))?, one));
-                let weighed = elements.drain(..).map(weigh);
-                let mut weighed: Vec<(f64, Text<'b>)> = weighed.collect::<Result<_, Error>>()?;
-                weighed
+                let weigh =
+                    |item: Text<'b>| Ok((by(&item)?.map_or(Ok(0.0), |by| score(&by))?, item));
+                let weighted = elements.drain(..).map(weigh);
+                let mut weighted: Vec<(f64, Text<'b>)> = weighted.collect::<Result<_, Error>>()?;
+                weighted
                     .sort_by(|a, b| self.directed(a.0.total_cmp(&b.0).then_with(|| a.1.cmp(&b.1))));
-                elements.extend(weighed.into_iter().map(|(_, element)| element));
+                elements.extend(weighted.into_iter().map(|(_, element)| element));
             }
         }
         if let Some((start, count)) = self.limit {
@@ -114,29 +115,30 @@ impl<'a> Order<'a> {
     }
 }
 
-/// Charges for the comparisons of one of `len` elements that are sorted, which has so many bytes.
+/// Charges for the comparisons of one element of size `bytes` in a sort of `len` elements.
 pub(super) fn charge_sorting(len: usize, bytes: usize, meter: &Meter) -> Done {
     let comparisons = len.max(2).ilog2() as usize;
     meter.each(comparisons, VISIT)?;
     meter.copy(bytes.saturating_mul(comparisons))
 }
 
-/// The part of a text that decides its place. Redis compares texts that it stores whole, and others up to their first zero.
-fn compared<'a>(text: &'a Option<Text<'_>>, is_whole: bool) -> Option<&'a [u8]> {
+/// The bytes to compare. Redis uses the whole string with `STORE`, and otherwise stops at a NUL.
+fn sort_key<'a>(text: &'a Option<Text<'_>>, is_binary: bool) -> Option<&'a [u8]> {
     let text = text.as_deref()?;
-    let zero = text.iter().position(|&byte| byte == 0).filter(|_| !is_whole);
+    let zero = text.iter().position(|&byte| byte == 0).filter(|_| !is_binary);
     Some(&text[..zero.unwrap_or(text.len())])
 }
 
-/// The number that an element is sorted by. An empty text is zero, as in C.
+/// Parses a numeric sort key. An empty string is zero, as in C.
 fn score(text: &[u8]) -> Result<f64, Error> {
     let text = std::str::from_utf8(text).map_err(|_| NOT_NUMBERS)?.trim_start();
     let score: f64 = if text.is_empty() { 0.0 } else { text.parse().map_err(|_| NOT_NUMBERS)? };
-    // Both zeros are equal.
+    // Adding zero normalizes -0.0 to 0.0.
     if score.is_nan() { Err(NOT_NUMBERS) } else { Ok(score + 0.0) }
 }
 
-/// The value of a key, or of the field of a hash, whose name a pattern makes of an element. `#` is the element itself.
+/// Substitutes `element` into `pattern`, and reads that key or hash field. `#` is the element
+/// itself.
 fn look_up<'a>(
     keys: &'a Keyspace,
     pattern: &[u8],
@@ -162,7 +164,7 @@ fn look_up<'a>(
     Ok(value.map(Cow::Borrowed))
 }
 
-/// The sorted elements, and the values that are wanted for each.
+/// Returns the sorted elements, or the values of the `GET` patterns for each of them.
 fn sorted<'a>(
     keys: &'a Keyspace,
     key: &[u8],
@@ -173,7 +175,8 @@ fn sorted<'a>(
         None => Vec::new(),
     };
     keys.meter.each(elements.len(), VISIT)?;
-    // A set has no order that a stored list could keep, or on which a script could rely.
+
+    // Sets are unordered, so stored results and scripts get a sorted order.
     let is_set = keys.value::<Set>(key).is_ok();
     if is_set && order.target.is_some() {
         let len = elements.len();
@@ -182,16 +185,17 @@ fn sorted<'a>(
     }
     let is_in_script = keys.scripts.is_running && keys.rules() >= V5;
     if is_set && is_in_script && order.keeps_order() {
-        Order { by: None, is_text: true, ..order.clone() }.apply(keys, &mut elements)?;
+        Order { by: None, is_alpha: true, ..order.clone() }.apply(keys, &mut elements)?;
     } else {
         order.apply(keys, &mut elements)?;
     }
-    if order.wanted.is_empty() {
+
+    if order.get_patterns.is_empty() {
         return Ok(elements.into_iter().map(Some).collect());
     }
     let mut values = Vec::new();
     for element in &elements {
-        for pattern in &order.wanted {
+        for pattern in &order.get_patterns {
             values.push(look_up(keys, pattern, element)?);
         }
     }

@@ -1,17 +1,17 @@
-//! Counters for `INFO` and `/metrics`, and the calls of scripts for `MONITOR`. They belong to one node and are no part of the
-//! replicated state. The node collects them after each step.
+//! Counters for `INFO` and `/metrics`, and a trace of script calls for `MONITOR`. They are local to
+//! one node and not replicated. The node collects them after each step.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, PoisonError};
 
 use crate::{Calls, CallsBuilder};
 
-/// How much of the calls of one step `MONITOR` can show, and how much of one argument.
+/// The size limit of the `MONITOR` trace of one step.
 const TRACE_BYTES_MAX: usize = 1 << 20;
 /// The length at which `MONITOR` truncates an argument of a call from a script.
 pub const TRACED_ARGUMENT_BYTES_MAX: usize = 1 << 10;
 
-/// What this node's machine has done since the counters were last collected.
+/// The counters of this node's machine since they were last collected.
 #[derive(Clone, Debug, Default)]
 pub struct Statistics {
     pub hits: Counter,
@@ -34,13 +34,13 @@ pub struct CallCount {
 
 #[derive(Debug, Default)]
 struct ScriptCalls {
-    /// Spares steps without scripts the lock.
+    /// Avoids taking the lock in steps that ran no script.
     is_pending: AtomicBool,
     is_traced: AtomicBool,
     pending: Mutex<(Vec<(&'static str, CallCount)>, CallsBuilder)>,
 }
 
-/// A copy of a machine has made no calls yet.
+/// A cloned machine starts with no recorded calls.
 impl Clone for ScriptCalls {
     fn clone(&self) -> Self {
         Self::default()
@@ -64,7 +64,7 @@ impl Statistics {
         }
     }
 
-    /// Sets whether the arguments of the calls of scripts are kept too.
+    /// Sets whether the arguments of script calls are recorded too.
     pub fn trace_scripts(&self, is_traced: bool) {
         self.script_calls.is_traced.store(is_traced, Relaxed);
     }
@@ -82,7 +82,7 @@ impl Statistics {
     }
 }
 
-/// A number that read commands can raise through a shared reference.
+/// A counter that read commands can increment through a shared reference.
 #[derive(Debug, Default)]
 pub struct Counter(AtomicU64);
 

@@ -12,7 +12,7 @@
 //! | `dump.rs` | the RDB encoding |
 //!
 //! Generated IDs use the wall clock as recorded in the log, so they are the same on all nodes.
-//! Delivery times use log time, so a correction of the wall clock makes no entry idle.
+//! Delivery times use log time, so wall clock corrections do not affect idle times.
 
 use redis_types::stream::entries::Entry;
 use redis_types::stream::id::{self, Id};
@@ -62,7 +62,7 @@ const SMALLER_THAN_TOP: Error =
 
 /// The cost of recording that an entry is pending.
 const DELIVERY_STEPS: u64 = 2 * CHANGE;
-/// What a group without consumers counts for in the size of its stream.
+/// The fixed size that each consumer group adds to its stream.
 const GROUP_BYTES: usize = 256;
 
 impl Stream {
@@ -72,41 +72,42 @@ impl Stream {
     }
 }
 
-/// Publishes an event. The key counts as touched even if its revision stays, so that blocked readers hear of a destroyed group.
+/// Publishes an event. The key is marked as touched even if its revision is unchanged, so that
+/// destroying a group wakes its blocked readers.
 fn notify(keys: &mut Keyspace, event: &str, key: &[u8]) {
     keys.touch(key);
     keys.notify(STREAM, event, key);
 }
 
-/// The time of wall clocks, as the log says it.
+/// The current Unix time, as recorded in the log.
 fn wall_ms(keys: &Keyspace) -> u64 {
     keys.now_ms().saturating_add_signed(keys.wall_ahead_ms())
 }
 
-/// A number that counts from zero on: a lower one is zero.
+/// Parses a count, clamping negative values to zero.
 fn count(argument: &[u8]) -> Result<usize, Error> {
     number(argument).map(|count| usize::try_from(count.max(0)).unwrap_or(usize::MAX))
 }
 
-/// The id that a client wants for its entry.
+/// The ID argument of `XADD`.
 #[derive(Clone, Copy)]
-enum Wanted {
+enum IdSpec {
     /// `*`
-    Any,
+    Auto,
     /// `5-*`
-    Of(u64),
+    AutoSequence(u64),
     /// `5-1`
-    Exactly(Id),
+    Explicit(Id),
 }
 
-impl Wanted {
+impl IdSpec {
     fn parse(argument: &[u8]) -> Result<Self, Error> {
         match argument {
-            b"*" => Ok(Self::Any),
+            b"*" => Ok(Self::Auto),
             [ms @ .., b'-', b'*'] => Id::parse(ms, 0).and_then(|id| {
-                if ms.contains(&b'-') { Err(id::INVALID) } else { Ok(Self::Of(id.ms)) }
+                if ms.contains(&b'-') { Err(id::INVALID) } else { Ok(Self::AutoSequence(id.ms)) }
             }),
-            _ => Id::parse(argument, 0).map(Self::Exactly),
+            _ => Id::parse(argument, 0).map(Self::Explicit),
         }
     }
 
@@ -115,11 +116,11 @@ impl Wanted {
             .next()
             .ok_or("ERR The stream has exhausted the last possible ID, unable to add more items")?;
         let id = match self {
-            Self::Any if now_ms > last.ms => Id { ms: now_ms, number: 0 },
-            Self::Any => next,
-            Self::Of(ms) if ms == last.ms && next.ms == ms => next,
-            Self::Of(ms) => Id { ms, number: 0 },
-            Self::Exactly(id) => id,
+            Self::Auto if now_ms > last.ms => Id { ms: now_ms, number: 0 },
+            Self::Auto => next,
+            Self::AutoSequence(ms) if ms == last.ms && next.ms == ms => next,
+            Self::AutoSequence(ms) => Id { ms, number: 0 },
+            Self::Explicit(id) => id,
         };
         if id > last { Ok(id) } else { Err(SMALLER_THAN_TOP) }
     }
@@ -128,10 +129,10 @@ impl Wanted {
 /// `XADD key [NOMKSTREAM] [MAXLEN | MINID [= | ~] threshold [LIMIT count]] id name value ...`.
 fn xadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (mut trim, mut must_exist, mut at) = (Trim::default(), false, 2);
-    let wanted = loop {
+    let id_spec = loop {
         let argument = args.get(at).ok_or(super::WRONG_COUNT)?;
         if *argument == b"*" {
-            break Wanted::Any;
+            break IdSpec::Auto;
         }
         let read = trim.option(&args[at..])?;
         if read > 0 {
@@ -139,23 +140,25 @@ fn xadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         } else if is(argument, "NOMKSTREAM") {
             (must_exist, at) = (true, at + 1);
         } else {
-            break Wanted::parse(argument)?;
+            break IdSpec::parse(argument)?;
         }
     };
+
     let trim = trim.finish()?;
     let fields = &args[at + 1..];
     if fields.is_empty() || !fields.len().is_multiple_of(2) {
         return Err(super::WRONG_COUNT);
     }
-    if matches!(wanted, Wanted::Exactly(Id::MIN)) {
+    if matches!(id_spec, IdSpec::Explicit(Id::MIN)) {
         return Err("ERR The ID specified in XADD must be greater than 0-0");
     }
+
     let stream = keys.value::<Stream>(args[1])?;
     if must_exist && stream.is_none() {
         out.null();
         return Ok(());
     }
-    let id = wanted.id(stream.map_or(Id::MIN, |stream| stream.last), wall_ms(keys))?;
+    let id = id_spec.id(stream.map_or(Id::MIN, |stream| stream.last), wall_ms(keys))?;
     let removed = keys.change_value(args[1], |stream: &mut Stream| {
         stream.push(id, fields);
         trim.map_or(0, |trim| trim.apply(stream))
@@ -189,7 +192,7 @@ fn xtrim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// Changes a stream that is there.
+/// Modifies a stream, if it exists.
 fn change<R>(
     keys: &mut Keyspace,
     key: &[u8],
@@ -234,27 +237,28 @@ fn xrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let is_reversed = args[0] == b"XREVRANGE";
     let (first, last) = if is_reversed { (args[3], args[2]) } else { (args[2], args[3]) };
     let (first, last) = (Id::first(first)?, Id::last(last)?);
-    let (mut most, mut options) = (usize::MAX, &args[4..]);
+    let (mut limit, mut options) = (usize::MAX, &args[4..]);
     while let [word, count, rest @ ..] = options
         && is(word, "COUNT")
     {
-        (most, options) = (self::count(count)?, rest);
+        (limit, options) = (self::count(count)?, rest);
     }
     if !options.is_empty() {
         return Err(SYNTAX);
     }
+
     let Some(stream) = keys.value::<Stream>(args[1])? else {
         out.array(0);
         return Ok(());
     };
-    if most == 0 {
+    if limit == 0 {
         out.null_array();
         return Ok(());
     }
     let entries = &stream.entries;
     let start = entries.place(first);
     let end = last.next().map_or(entries.len(), |next| entries.place(next)).max(start);
-    let len = most.min(end - start);
+    let len = limit.min(end - start);
     out.array(len);
     let write = |entry| write_entry(entry, &keys.meter, out);
     if is_reversed {
@@ -264,7 +268,7 @@ fn xrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     }
 }
 
-/// An entry as an array of its id and its fields.
+/// Writes an entry as an array of its ID and its fields.
 fn write_entry(entry: Entry<'_>, meter: &Meter, out: &mut Replies<'_>) -> Done {
     meter.charge(SEARCH + REPLY)?;
     out.array(2);
@@ -302,6 +306,7 @@ fn xsetid(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if !options.is_empty() {
         return Err(SYNTAX);
     }
+
     let stream = keys.value::<Stream>(args[1])?.ok_or("ERR no such key")?;
     if stream.entries.last().is_some_and(|top| last < top.id) {
         return Err("ERR The ID specified in XSETID is smaller than the target stream top item");
@@ -311,7 +316,8 @@ fn xsetid(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             "ERR The entries_added specified in XSETID is smaller than the target stream length",
         );
     }
-    // Transactions that watch the key go on, as in Redis.
+
+    // As in Redis, this does not abort transactions that watch the key.
     keys.change_if(args[1], |stream: &mut Stream| {
         stream.last = last;
         stream.added = added.unwrap_or(stream.added);

@@ -60,80 +60,81 @@ fn mget(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn getrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (start, end) = (number(args[2])?, number(args[3])?);
     let text = keys.text(args[1])?.unwrap_or_default();
-    // An end before the text means its first byte, unless the start is behind the end.
+    // An end before the start of the string is clamped to 0, unless the range is reversed.
     let is_reversed = start < 0 && end < 0 && start > end;
     let end = if is_reversed { end } else { end.max(-(text.len() as i64)) };
     keys.meter.bulk(&text[range(start, end, text.len())], out)
 }
 
-/// The elements from `start` to `end`, both included; negative ones count from the end.
+/// Converts inclusive indices to a range. Negative indices count from the end.
 pub(super) fn range(start: i64, end: i64, len: usize) -> std::ops::Range<usize> {
-    let place = |at: i64| {
+    let resolve = |at: i64| {
         let from_end = (len as i64).saturating_add(at);
         if at < 0 { from_end.max(0) } else { at }
     };
     let is_before_all = end < 0 && (len as i64).saturating_add(end) < 0;
-    let end = if is_before_all { 0 } else { place(end).saturating_add(1).min(len as i64) };
-    let start = place(start).min(end);
+    let end = if is_before_all { 0 } else { resolve(end).saturating_add(1).min(len as i64) };
+    let start = resolve(start).min(end);
     start as usize..end as usize
 }
 
 /// `SET` and its options.
 fn set(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (key, value) = (args[1], args[2]);
-    let (mut must_be, mut wants_old, mut keeps_deadline) = (None, false, false);
-    let mut lifetime = Lifetime::default();
+    let (mut must_exist, mut wants_old, mut keeps_deadline) = (None, false, false);
+    let mut expiry = Expiry::default();
     let mut options = args[3..].iter();
     while let Some(option) = options.next() {
-        if is(option, "NX") && must_be != Some(true) {
-            must_be = Some(false);
-        } else if is(option, "XX") && must_be != Some(false) {
-            must_be = Some(true);
+        if is(option, "NX") && must_exist != Some(true) {
+            must_exist = Some(false);
+        } else if is(option, "XX") && must_exist != Some(false) {
+            must_exist = Some(true);
         } else if is(option, "GET") {
             wants_old = true;
-        } else if is(option, "KEEPTTL") && lifetime.unit.is_none() {
+        } else if is(option, "KEEPTTL") && expiry.unit.is_none() {
             keeps_deadline = true;
         } else if !keeps_deadline {
-            lifetime.take(option, options.next(), keys)?;
+            expiry.take(option, options.next(), keys)?;
         } else {
             return Err(SYNTAX);
         }
     }
-    let mut deadline = lifetime.deadline(keys)?;
-    let is_wanted = must_be.is_none_or(|must| must == keys.get(key).is_some());
+
+    let mut deadline = expiry.deadline(keys)?;
+    let should_set = must_exist.is_none_or(|must| must == keys.get(key).is_some());
     if wants_old {
         keys.meter.optional(keys.text(key)?, out)?;
-    } else if is_wanted {
+    } else if should_set {
         out.ok();
     } else {
         out.null();
     }
-    if is_wanted {
+    if should_set {
         if keeps_deadline {
             deadline = keys.deadline(key).flatten();
         }
         keys.put_text(key, value, deadline);
-        notify_set(keys, key, lifetime.unit.is_some());
+        notify_set(keys, key, expiry.unit.is_some());
     }
     Ok(())
 }
 
-fn notify_set(keys: &mut Keyspace, key: &[u8], has_lifetime: bool) {
+fn notify_set(keys: &mut Keyspace, key: &[u8], has_expiry: bool) {
     keys.notify(STRING, "set", key);
-    if has_lifetime {
+    if has_expiry {
         keys.notify(GENERIC, "expire", key);
     }
 }
 
-/// The deadline that an option such as `EX 10` means.
+/// An expiry option, such as `EX 10`.
 #[derive(Debug, Default)]
-struct Lifetime<'a> {
-    /// Its milliseconds, and whether it counts from now.
+struct Expiry<'a> {
+    /// The milliseconds per unit, and whether the time is relative.
     unit: Option<(i64, bool)>,
     amount: &'a [u8],
 }
 
-impl<'a> Lifetime<'a> {
+impl<'a> Expiry<'a> {
     fn new(option: &[u8], amount: &'a [u8]) -> Self {
         let unit = match () {
             () if is(option, "EX") => Some((1_000, true)),
@@ -154,8 +155,8 @@ impl<'a> Lifetime<'a> {
         keys: &Keyspace,
     ) -> Result<(), Error> {
         let next = Self::new(option, amount.ok_or(SYNTAX)?);
-        let is_free = self.unit.is_none() || self.unit == next.unit && keys.rules() >= V3;
-        if next.unit.is_none() || !is_free {
+        let is_allowed = self.unit.is_none() || self.unit == next.unit && keys.rules() >= V3;
+        if next.unit.is_none() || !is_allowed {
             return Err(SYNTAX);
         }
         *self = next;
@@ -174,7 +175,7 @@ impl<'a> Lifetime<'a> {
     }
 }
 
-/// What a deadline counts from, in the time of the log: now, or the year 1970 of wall clocks.
+/// The log time that an expiry is relative to: now, or the Unix epoch.
 pub(super) const fn origin(is_relative: bool, keys: &Keyspace) -> i64 {
     if is_relative { keys.now_ms() as i64 } else { -keys.wall_ahead_ms() }
 }
@@ -191,7 +192,7 @@ pub(super) fn deadline(
         return Ok(wall_deadline(amount));
     }
     let deadline = match amount.checked_add(origin) {
-        // The last moments of wall clocks may have no time in the log.
+        // The largest Unix times can overflow when converted to log time.
         None if !is_relative && keys.rules() >= V3 => amount.saturating_add(origin),
         deadline => deadline.ok_or(INVALID_EXPIRY)?,
     };
@@ -201,7 +202,7 @@ pub(super) fn deadline(
 /// `SETEX` and `PSETEX`.
 fn setex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let unit: &[u8] = if is(args[0], "SETEX") { b"EX" } else { b"PX" };
-    let deadline = Lifetime::new(unit, args[2]).deadline(keys)?;
+    let deadline = Expiry::new(unit, args[2]).deadline(keys)?;
     keys.put_text(args[1], args[3], deadline);
     notify_set(keys, args[1], true);
     out.ok();
@@ -232,25 +233,26 @@ fn getdel(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let (mut lifetime, mut persists) = (Lifetime::default(), false);
+    let (mut expiry, mut persists) = (Expiry::default(), false);
     let mut options = args[2..].iter();
     while let Some(option) = options.next() {
-        if is(option, "PERSIST") && lifetime.unit.is_none() {
+        if is(option, "PERSIST") && expiry.unit.is_none() {
             persists = true;
         } else if persists {
             return Err(SYNTAX);
         } else {
-            lifetime.take(option, options.next(), keys)?;
+            expiry.take(option, options.next(), keys)?;
         }
     }
     if persists && args.len() > 3 && keys.rules() < V3 {
         return Err(SYNTAX);
     }
+
     let Some(text) = keys.text(args[1])? else {
         out.null();
         return Ok(());
     };
-    let deadline = lifetime.deadline(keys)?;
+    let deadline = expiry.deadline(keys)?;
     keys.meter.bulk(text, out)?;
     if keys.rules() >= V5 && deadline.is_some_and(|deadline| keys.due_ms(deadline) <= keys.now_ms())
     {
@@ -308,7 +310,7 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
     }
     let end = offset.saturating_add(args[3].len());
     if end <= VALUE_BYTES_MAX {
-        // The argument has paid for its own bytes.
+        // The argument's bytes are already charged, so charge only for the padding.
         keys.charge_growth(args[1], offset)?;
     }
     let len = keys.change_range(args[1], offset..end, |text| {

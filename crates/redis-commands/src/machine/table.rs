@@ -31,11 +31,11 @@ pub struct CommandSpec {
     pub(super) run: Run,
     rules: u32,
     grows: bool,
-    /// The cost of each argument, besides its bytes.
+    /// The fixed cost per argument, in addition to the cost of its bytes.
     argument_steps: u64,
 }
 
-/// The tables of the types.
+/// The command tables of all modules.
 const TABLES: &[&[CommandSpec]] = &[
     connection::COMMANDS,
     keys::COMMANDS,
@@ -58,7 +58,7 @@ const TABLES: &[&[CommandSpec]] = &[
 /// The state that a command accesses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Access {
-    /// Only the connection or its node, which answers the command locally.
+    /// Only the connection or its node, which handles the command locally.
     Connection,
     /// It reads the keyspace.
     Read,
@@ -113,7 +113,7 @@ impl CommandSpec {
         self.grows
     }
 
-    /// Its type, as the categories of `ACL CAT` name it.
+    /// The command's category, as listed by `ACL CAT`.
     #[doc(hidden)]
     pub fn group(&self) -> &'static str {
         const GROUPS: &[(&str, &[CommandSpec])] = &[
@@ -167,24 +167,24 @@ pub const fn commands() -> &'static [CommandSpec] {
 /// Looks up a command by name, ignoring case.
 #[must_use]
 pub fn find_command(name: &[u8]) -> Option<&'static CommandSpec> {
-    let mut capitals = [0; NAME_MAX];
-    let capitals = capitals.get_mut(..name.len())?;
-    capitals.copy_from_slice(name);
-    capitals.make_ascii_uppercase();
-    // Every request looks for its command several times, and a letter leaves few of them.
-    let letter = usize::from(capitals.first()?.checked_sub(b'A')?);
+    let mut uppercase = [0; NAME_MAX];
+    let uppercase = uppercase.get_mut(..name.len())?;
+    uppercase.copy_from_slice(name);
+    uppercase.make_ascii_uppercase();
+    // Each request is looked up several times, so narrow the search by the first letter.
+    let letter = usize::from(uppercase.first()?.checked_sub(b'A')?);
     let (begin, end) = (*LETTERS.get(letter)?, *LETTERS.get(letter + 1)?);
-    let alike = COMMANDS.get(begin..end)?;
-    let found = alike.binary_search_by(|spec| spec.name.as_bytes().cmp(capitals));
-    found.ok().map(|at| &alike[at])
+    let candidates = COMMANDS.get(begin..end)?;
+    let found = candidates.binary_search_by(|spec| spec.name.as_bytes().cmp(uppercase));
+    found.ok().map(|at| &candidates[at])
 }
 
-/// The place of the first command with each letter from `A` on, or where it would be.
+/// For each letter from `A`, the index at which its commands start.
 const LETTERS: [usize; 27] = {
     let mut letters = [0; 27];
     let mut at = 0;
     while at < COMMANDS_LEN {
-        // The letters after it begin behind this command at the earliest.
+        // All later letters start after this command.
         let mut after = (COMMANDS[at].name.as_bytes()[0] - b'A') as usize + 1;
         at += 1;
         while after < letters.len() {
@@ -197,7 +197,7 @@ const LETTERS: [usize; 27] = {
 
 const NAME_MAX: usize = 24;
 
-/// A command of the connection.
+/// A command that the server handles locally.
 pub(super) const fn local(name: &'static str, arity: i8, keys: (i8, i8, i8)) -> CommandSpec {
     CommandSpec {
         name,
@@ -220,7 +220,7 @@ pub(super) const fn read(
     CommandSpec { run: Run::Read(run), ..local(name, arity, keys) }
 }
 
-/// A command of the log.
+/// A command that is replicated through the log.
 pub(super) const fn write(
     name: &'static str,
     arity: i8,
@@ -230,7 +230,7 @@ pub(super) const fn write(
     CommandSpec { run: Run::Write(run), argument_steps: CHANGE, ..local(name, arity, keys) }
 }
 
-/// How the places of keys look.
+/// Key positions as `(first, last, step)`: see [`CommandSpec::keys`].
 pub(super) const NONE: (i8, i8, i8) = (0, 0, 0);
 pub(super) const ONE: (i8, i8, i8) = (1, 1, 1);
 pub(super) const SECOND: (i8, i8, i8) = (2, 2, 1);
@@ -246,12 +246,13 @@ impl CommandSpec {
         Self { rules, ..self }
     }
 
-    /// The command can need more memory.
+    /// Marks a command that can need more memory.
     pub(super) const fn growing(self) -> Self {
         Self { grows: true, ..self }
     }
 
-    /// Each argument costs more than the one search of a read, or the one change of a write.
+    /// Overrides the cost per argument, which defaults to `SEARCH` for reads and `CHANGE` for
+    /// writes.
     pub(super) const fn costing(self, argument_steps: u64) -> Self {
         Self { argument_steps, ..self }
     }
@@ -278,7 +279,7 @@ const COMMANDS_LEN: usize = {
     len
 };
 
-/// All tables as one, sorted while the crate is compiled.
+/// Merges and sorts all tables at compile time.
 const fn joined() -> [CommandSpec; COMMANDS_LEN] {
     let mut all = [TABLES[0][0]; COMMANDS_LEN];
     let (mut len, mut table) = (0, 0);
@@ -316,7 +317,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_is_found_by_its_name() {
+    fn lookup_finds_every_command_ignoring_case() {
         assert!(COMMANDS.is_sorted_by(|a, b| a.name < b.name));
         for spec in COMMANDS {
             let found = find_command(spec.name.to_lowercase().as_bytes());

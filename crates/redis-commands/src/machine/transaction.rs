@@ -1,15 +1,15 @@
 //! Transactions: `EXEC count key revision ...`, followed by `count` calls.
 //!
-//! | the first row that applies | reply | effect |
+//! | condition (first match wins) | reply | effect |
 //! |---|---|---|
 //! | memory is full, and a command can need more | `EXECABORT` | none |
-//! | a watched key has another revision | null | none |
+//! | a watched key has changed | null | none |
 //! | no command runs or loads Lua | an array | all commands, without a limit and without an undo log |
 //! | a script is rejected or lacks memory, or all commands together exceed [`BUDGETS`] | `EXECABORT` | none: it is rolled back |
 //! | otherwise | an array | all commands |
 //!
-//! As in Redis, any other error of a command is an element of the array, and the memory limit is checked once. Before cluster version 5
-//! only the second and the last row exist.
+//! As in Redis, any other command error becomes an element of the array, and the memory limit is
+//! checked only once. Before cluster version 5, only the second and the last row apply.
 
 use super::entry::{Admission, OUT_OF_MEMORY, call_metered};
 use super::keyspace::Keyspace;
@@ -17,7 +17,7 @@ use super::table::find_command;
 use super::{Args, V5, call, natural, number};
 use crate::Replies;
 
-/// A transaction that runs scripts may take so many times the steps of one script.
+/// The step limit of a transaction that runs scripts, as a multiple of one script's budget.
 const BUDGETS: u64 = 2;
 
 const DISCARDED: &str = "EXECABORT Transaction discarded because of:";
@@ -50,6 +50,7 @@ impl Transaction<'_> {
                 loads_scripts |= matches!(spec.name, "FUNCTION" | "SCRIPT");
             }
         }
+
         let is_full = (grows || runs_scripts || loads_scripts) && !admission.make_room(keys);
         if is_full && grows {
             return out.error(&format!("{DISCARDED} {OUT_OF_MEMORY}"));
@@ -57,6 +58,7 @@ impl Transaction<'_> {
         if self.has_changed(keys) {
             return out.null_array();
         }
+
         let begin = out.len();
         out.array(len(self.exec));
         if !runs_scripts && !loads_scripts {
@@ -80,6 +82,7 @@ impl Transaction<'_> {
         let total = if runs_scripts { BUDGETS * budget } else { u64::MAX };
         keys.scripts.spent_max = keys.scripts.spent.saturating_add(total);
         (keys.scripts.has_rejected, keys.scripts.lacked_memory) = (false, false);
+
         keys.begin_undoable();
         let outcome = (1..).zip(&mut self.queued).try_for_each(|(position, queued)| {
             call_metered(keys, queued, out);
@@ -94,6 +97,7 @@ impl Transaction<'_> {
                 _ => Ok(()),
             }
         });
+
         keys.end_undoable(outcome.is_err());
         keys.scripts.spent_max = u64::MAX;
         if outcome.is_err() {
@@ -103,7 +107,7 @@ impl Transaction<'_> {
         outcome
     }
 
-    /// Whether a watched key has another revision.
+    /// Whether any watched key has changed since `WATCH`.
     fn has_changed(&self, keys: &Keyspace) -> bool {
         let watched = self.exec.get(2..).unwrap_or_default();
         watched.chunks(2).any(|pair| {

@@ -1,7 +1,7 @@
 //! The collection types: their common trait, and the enum over them.
 //!
-//! To add a type, name it in `kinds!`, add its commands to `table`, and put its data, handlers and
-//! snapshot encoding in a file of its own.
+//! To add a type, list it in `kinds!`, add its commands to `table`, and put its data, handlers and
+//! snapshot encoding in a new module.
 
 use std::borrow::Cow;
 
@@ -11,53 +11,53 @@ use super::set::Set;
 use super::stream::Stream;
 use super::zset::SortedSet;
 
-/// A value that has elements.
+/// A collection type.
 ///
-/// Its clone shares the elements: a snapshot holds one while the value changes.
+/// Clones must share their elements, because a snapshot holds a clone while the value changes.
 pub(super) trait Kind: Clone + Default {
-    /// The words for its forms in snapshots. The first is the answer of `TYPE`.
+    /// The names of its in-memory representations in snapshots. The first is the reply to `TYPE`.
     const FORMS: &'static [&'static str];
-    /// The command that gives any Redis server the arguments of [`part`](Self::part).
+    /// The Redis command that recreates the value from the arguments of [`part`](Self::part).
     const REQUEST: &'static str;
     /// Whether a key can have a value without elements.
     const CAN_BE_EMPTY: bool = false;
 
-    /// An empty value of a form, by its place in [`FORMS`](Self::FORMS).
+    /// Creates an empty value, with the representation at this index of [`FORMS`](Self::FORMS).
     fn new(_form: usize) -> Self {
         Self::default()
     }
 
-    /// Its form.
+    /// The index of the current representation in [`FORMS`](Self::FORMS).
     fn form(&self) -> usize {
         0
     }
 
-    /// The answer of `OBJECT ENCODING`.
+    /// The reply to `OBJECT ENCODING`.
     fn encoding(&self) -> &'static str;
 
-    /// How many elements it has. A key with none does not exist, unless it [can be empty](Self::CAN_BE_EMPTY).
+    /// The number of elements.
     fn len(&self) -> usize;
 
-    /// How many places its parts of snapshots have.
-    fn places(&self) -> usize {
+    /// The number of items that [`part`](Self::part) iterates over.
+    fn item_count(&self) -> usize {
         self.len()
     }
 
-    /// Whether its key has to go.
+    /// Whether the value is empty and its key must therefore be removed.
     fn is_absent(&self) -> bool {
         !Self::CAN_BE_EMPTY && self.len() == 0
     }
 
-    /// What `SORT` takes; `None`: it sorts no values of this type.
+    /// The input of `SORT`, or `None` if the type is not sortable.
     fn sortable(&self) -> Option<Vec<Cow<'_, [u8]>>> {
         None
     }
 
-    /// The memory of the elements, nearly. It is asked for with every change, so it takes no time.
+    /// The approximate memory of the elements. It is called on every change, so it must be O(1).
     fn weight_bytes(&self) -> usize;
 
-    /// The elements from `first` on as arguments, until these have `bytes_max` bytes: at least one element. Returns the place of
-    /// the next one.
+    /// Serializes items from index `first` into `arguments` until they reach `bytes_max`, but at
+    /// least one item. Returns the index of the next item.
     fn part<'a>(
         &'a self,
         first: usize,
@@ -65,11 +65,11 @@ pub(super) trait Kind: Clone + Default {
         arguments: &mut Vec<Cow<'a, [u8]>>,
     ) -> usize;
 
-    /// Appends the elements that a part of a snapshot has.
+    /// Appends the items that [`part`](Self::part) serialized.
     fn load(&mut self, arguments: &[&[u8]]);
 }
 
-/// A type in the table, which tells its values from others.
+/// Conversions between a collection type and [`Elements`].
 pub(super) trait Typed: Kind {
     fn wrap(self) -> Elements;
     fn of(elements: &Elements) -> Option<&Self>;
@@ -78,7 +78,7 @@ pub(super) trait Typed: Kind {
 
 macro_rules! kinds {
     ($($kind:ident),*) => {
-        /// A value of any of these types.
+        /// A collection of any type.
         #[derive(Clone, Debug, PartialEq)]
         pub(super) enum Elements {
             $($kind(Box<$kind>)),*
@@ -89,7 +89,7 @@ macro_rules! kinds {
                 Elements::$kind(Box::new(self))
             }
 
-            #[allow(unreachable_patterns, reason = "the table may have one line")]
+            #[allow(unreachable_patterns, reason = "the macro may be given a single type")]
             fn of(elements: &Elements) -> Option<&Self> {
                 match elements {
                     Elements::$kind(value) => Some(value),
@@ -97,7 +97,7 @@ macro_rules! kinds {
                 }
             }
 
-            #[allow(unreachable_patterns, reason = "the table may have one line")]
+            #[allow(unreachable_patterns, reason = "the macro may be given a single type")]
             fn of_mut(elements: &mut Elements) -> Option<&mut Self> {
                 match elements {
                     Elements::$kind(value) => Some(value),
@@ -107,16 +107,16 @@ macro_rules! kinds {
         })*
 
         impl Elements {
-            /// An empty value, by the word of its form.
+            /// Creates an empty value from the name of its representation.
             pub(super) fn new(form: &[u8]) -> Option<Self> {
-                let place = |forms: &[&str]| forms.iter().position(|word| word.as_bytes() == form);
-                $(if let Some(form) = place($kind::FORMS) {
+                let index_in = |forms: &[&str]| forms.iter().position(|name| name.as_bytes() == form);
+                $(if let Some(form) = index_in($kind::FORMS) {
                     return Some($kind::new(form).wrap());
                 })*
                 None
             }
 
-            /// The word of its form.
+            /// The name of the value's representation.
             pub(super) fn form(&self) -> &'static str {
                 match self { $(Self::$kind(value) => $kind::FORMS[value.form()]),* }
             }
@@ -125,9 +125,9 @@ macro_rules! kinds {
                 match self { $(Self::$kind(_) => $kind::FORMS[0]),* }
             }
 
-            /// The command that gives a value of this form to any Redis server.
+            /// The Redis command that recreates a value with this representation.
             pub(super) fn request(form: &[u8]) -> Option<&'static str> {
-                $(if $kind::FORMS.iter().any(|word| word.as_bytes() == form) {
+                $(if $kind::FORMS.iter().any(|name| name.as_bytes() == form) {
                     return Some($kind::REQUEST);
                 })*
                 None
@@ -141,15 +141,15 @@ macro_rules! kinds {
                 match self { $(Self::$kind(value) => Kind::len(&**value)),* }
             }
 
-            pub(super) fn places(&self) -> usize {
-                match self { $(Self::$kind(value) => value.places()),* }
+            pub(super) fn item_count(&self) -> usize {
+                match self { $(Self::$kind(value) => value.item_count()),* }
             }
 
             pub(super) fn sortable(&self) -> Option<Vec<Cow<'_, [u8]>>> {
                 match self { $(Self::$kind(value) => value.sortable()),* }
             }
 
-            /// The size for which a copy is charged. It has none of the overheads that the weight includes.
+            /// The size that a copy is charged for. Unlike the weight, it excludes overheads.
             pub(super) fn bytes(&self) -> usize {
                 match self { $(Self::$kind(value) => value.bytes()),* }
             }
@@ -174,5 +174,4 @@ macro_rules! kinds {
     };
 }
 
-// One line for each type.
 kinds!(List, Hash, Set, SortedSet, Stream);

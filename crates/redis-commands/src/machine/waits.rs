@@ -16,7 +16,7 @@
 //! | an attempt finds nothing | its client joins the queue of each key, in the position of its first attempt |
 //! | a key has unreserved elements | the first clients without a turn get one, which reserves as many elements as they take |
 //! | a client with a turn makes its attempt, or leaves | the turns of all its keys are assigned again |
-//! | a turn is not used in time | the client is dropped, and the other clients of its node reserve nothing until that node is heard |
+//! | a turn is not used in time | the client is dropped, and the other clients of its node reserve nothing until that node's next `AWAIT` or `LEAVE` |
 //! | a stream gets an entry | each `XREAD` that waits for it is executed at once, by its own node |
 //!
 //! The queues are derived from the log but are not replicated state: no reply in the log depends on
@@ -41,22 +41,22 @@ pub const TURN_MS: u64 = 1_000;
 /// The start of the reply to an `XREAD` that waits for entries after `$`. The IDs that stand for `$` follow.
 pub const READ_FROM: &str = "READFROM ";
 
-/// The most clients in all queues. One more, and the queues start empty.
+/// The maximum number of queued clients. Exceeding it clears all queues.
 const CLIENTS_MAX: usize = 1 << 18;
 
-/// The random number of a node, and the number of one of its clients.
+/// A blocked client: its node's random number, and its client ID on that node.
 pub type Client = (u64, u64);
 
-/// What a node tells its machine about itself.
+/// Parameters of the local node, which are not replicated.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LocalNode {
-    /// Its random number, once it has had a blocked client.
+    /// The node's random number, once it has had a blocked client.
     pub number: Option<u64>,
-    /// By how much turns are longer, because of a recent long step.
+    /// The extra duration of turns after a recent slow step.
     pub extension_ms: u64,
 }
 
-/// A key that has something for a blocking command.
+/// A key with elements available for a blocking command.
 #[derive(Debug)]
 pub struct Offer {
     pub key: Box<[u8]>,
@@ -71,24 +71,25 @@ pub(super) struct Waits {
     queues: BTreeMap<Box<[u8]>, Queue>,
     timeouts: BTreeSet<(u64, Client)>,
     /// Nodes that have missed a turn.
-    silent: BTreeSet<u64>,
+    unresponsive: BTreeSet<u64>,
     local: LocalNode,
-    /// Whether the present command is a later attempt.
-    is_repeated: bool,
-    /// Keys with a queue that the present top-level command has changed.
+    /// Whether the current command is a retry.
+    is_retry: bool,
+    /// Keys with a queue that the current top-level command has changed.
     changed: Vec<Box<[u8]>>,
-    /// The turns that the present entry has assigned.
+    /// The turns that the current entry has assigned.
     pub(super) ready: Vec<Ready>,
-    /// The replies that it has for readers of this node.
+    /// Replies for the blocked `XREAD` clients of this node.
     served: Vec<(u64, Bytes)>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Queue {
-    /// By the entry of their first attempt, with the index of this key in their demands.
+    /// The clients, ordered by the log index of their first attempt, each with the index of this
+    /// key in its demands.
     clients: BTreeMap<u64, (Client, usize)>,
-    /// How many of them wait for a stream.
-    of_streams: usize,
+    /// The number of clients that wait for a stream.
+    stream_waiters: usize,
 }
 
 #[derive(Clone, Debug)]
@@ -96,9 +97,9 @@ struct Wait {
     order: u64,
     demands: Vec<(Box<[u8]>, Demand)>,
     until_ms: u64,
-    /// When it got its turn, and for which of its demands.
+    /// When the client got its turn, and the index of the demand that the turn is for.
     turn: Option<(u64, usize)>,
-    /// The command of a reader of this node.
+    /// The `XREAD` command, if the client is connected to this node.
     read: Option<Calls>,
 }
 
@@ -107,9 +108,9 @@ impl Waits {
         self.clients.is_empty()
     }
 
-    /// Records that all keys are gone, which ends the waits of consumer groups.
+    /// Signals all stream queues after a flush, which unblocks the readers of consumer groups.
     pub(super) fn signal_streams(&mut self) {
-        let streams = self.queues.iter().filter(|(_, queue)| queue.of_streams > 0);
+        let streams = self.queues.iter().filter(|(_, queue)| queue.stream_waiters > 0);
         self.changed = streams.map(|(key, _)| key.clone()).collect();
     }
 
@@ -120,7 +121,7 @@ impl Waits {
         for (index, (key, demand)) in wait.demands.iter().enumerate() {
             let queue = self.queues.entry(key.clone()).or_default();
             queue.clients.insert(wait.order, (client, index));
-            queue.of_streams += usize::from(demand.is_of_stream());
+            queue.stream_waiters += usize::from(demand.is_stream());
         }
         self.timeouts.insert((wait.until_ms, client));
         self.clients.insert(client, wait);
@@ -132,13 +133,13 @@ impl Waits {
         for (key, demand) in &wait.demands {
             let Some(queue) = self.queues.get_mut(key) else { continue };
             queue.clients.remove(&wait.order);
-            queue.of_streams -= usize::from(demand.is_of_stream());
+            queue.stream_waiters -= usize::from(demand.is_stream());
             if queue.clients.is_empty() {
                 self.queues.remove(key);
             }
         }
         if self.clients.is_empty() {
-            self.silent.clear();
+            self.unresponsive.clear();
         }
         Some(wait)
     }
@@ -157,16 +158,16 @@ impl Waits {
     /// How many elements of one of its keys a client reserves.
     fn reserves(&self, client: Client, wait: &Wait, index: usize) -> usize {
         let is_for_other_key = wait.turn.is_some_and(|(_, own)| own != index);
-        if is_for_other_key || self.silent.contains(&client.0) {
+        if is_for_other_key || self.unresponsive.contains(&client.0) {
             return 0;
         }
         wait.demands[index].1.takes()
     }
 }
 
-/// The client that `AWAIT`, `LEAVE` or `RETURN` names.
-pub(super) fn client(order: Args<'_>) -> Option<Client> {
-    Some((unsigned(order.get(1)?)?, unsigned(order.get(2)?)?))
+/// Parses the client from an `AWAIT`, `LEAVE` or `RETURN` call.
+pub(super) fn client(header: Args<'_>) -> Option<Client> {
+    Some((unsigned(header.get(1)?)?, unsigned(header.get(2)?)?))
 }
 
 /// Parses a decimal argument of an internal command.
@@ -178,17 +179,18 @@ impl Keyspace {
     /// Executes an attempt of a blocking command.
     pub(super) fn take_or_wait(
         &mut self,
-        order: Args<'_>,
+        header: Args<'_>,
         call: &mut [&[u8]],
         out: &mut Replies<'_>,
     ) {
         let (Some(client), Some(left_ms)) =
-            (client(order), order.get(3).and_then(|it| unsigned(it)))
+            (client(header), header.get(3).and_then(|it| unsigned(it)))
         else {
             return out.error("ERR not a command of the log");
         };
-        let (mode, begin) = (order.get(4).copied(), out.len());
-        self.waits.silent.remove(&client.0);
+
+        let (mode, begin) = (header.get(4).copied(), out.len());
+        self.waits.unresponsive.remove(&client.0);
         let before = self.waits.remove(client);
         let mut wanted = demands(call);
         if mode == Some(b"2") {
@@ -196,13 +198,14 @@ impl Keyspace {
         } else {
             let source = wanted.iter().find(|(key, demand)| demand.supply(self, key) > 0);
             let receipt = source.and_then(|(key, _)| self.draft_receipt(client, call[0], key));
-            self.waits.is_repeated = mode == Some(b"1");
+            self.waits.is_retry = mode == Some(b"1");
             super::call(self, call, out);
-            self.waits.is_repeated = false;
+            self.waits.is_retry = false;
             if let Some(receipt) = receipt.filter(|_| out.is_array_from(begin)) {
                 self.keep_receipt(receipt);
             }
         }
+
         let keys: Vec<Box<[u8]>> = wanted.iter().map(|(key, _)| key.clone()).collect();
         if out.is_null_from(begin) {
             let mut call = call.to_vec();
@@ -227,21 +230,22 @@ impl Keyspace {
         self.assign_turns(keys);
     }
 
-    /// Ends a wait early.
-    pub(super) fn leave(&mut self, order: Args<'_>) {
-        let Some(client) = client(order) else { return };
-        self.waits.silent.remove(&client.0);
+    /// Executes `LEAVE`, which cancels a wait.
+    pub(super) fn leave(&mut self, header: Args<'_>) {
+        let Some(client) = client(header) else { return };
+        self.waits.unresponsive.remove(&client.0);
         self.drop_waits([client]);
     }
 
-    /// Removes clients from the queues, and passes on what they have reserved.
+    /// Removes clients from the queues, and reassigns the elements that they had reserved.
     fn drop_waits(&mut self, clients: impl IntoIterator<Item = Client>) {
         let waits = clients.into_iter().filter_map(|client| self.waits.remove(client));
         let keys = waits.flat_map(|wait| wait.demands).map(|(key, _)| key).collect();
         self.assign_turns(keys);
     }
 
-    /// The first of these keys that has a value of this type. To a later attempt, others are absent.
+    /// Returns the first existing key. A key of another type is an error, but is skipped on a
+    /// retry.
     pub(super) fn first_of<'a, T: Typed>(
         &self,
         names: &[&'a [u8]],
@@ -250,16 +254,16 @@ impl Keyspace {
             match self.value::<T>(name) {
                 Ok(None) => {}
                 Ok(Some(_)) => return Ok(Some(name)),
-                Err(_) if self.waits.is_repeated => {}
-                Err(fault) => return Err(fault),
+                Err(_) if self.waits.is_retry => {}
+                Err(error) => return Err(error),
             }
         }
         Ok(None)
     }
 
-    /// Whether the present command is a later attempt of a blocked client.
+    /// Whether the current command is a retry of a blocked client.
     pub(super) const fn has_waited(&self) -> bool {
-        self.waits.is_repeated
+        self.waits.is_retry
     }
 
     /// Records that a command has changed a key. Its queue is served when the top-level command has ended.
@@ -278,9 +282,11 @@ impl Keyspace {
         if self.waits.is_empty() {
             return self.waits.changed.clear();
         }
+
         let now_ms = self.now_ms();
         let late = self.waits.timeouts.iter().take_while(|(until_ms, _)| *until_ms <= now_ms);
         self.drop_waits(late.map(|&(_, client)| client).collect::<Vec<_>>());
+
         let mut changed = std::mem::take(&mut self.waits.changed);
         changed.sort_unstable();
         changed.dedup();
@@ -290,9 +296,10 @@ impl Keyspace {
         self.assign_turns(changed);
     }
 
-    /// Executes the `XREAD`s for which a stream has entries. They change nothing, so they need no entry of the log.
+    /// Executes the blocked `XREAD`s for which a stream has entries. As reads, they need no log
+    /// entry.
     fn serve_readers(&mut self, key: &[u8]) {
-        if self.waits.queues.get(key).is_none_or(|queue| queue.of_streams == 0) {
+        if self.waits.queues.get(key).is_none_or(|queue| queue.stream_waiters == 0) {
             return;
         }
         let readers = self.waits.queue(key).filter_map(|(client, wait, index)| {
@@ -306,7 +313,7 @@ impl Keyspace {
             if let Some(read) = wait.and_then(|wait| wait.read) {
                 self.waits.served.push((client.1, stream::read_now(self, &read)));
             } else if has_entries || self.waits.local.number != Some(client.0) {
-                // A program that sends `AWAIT` itself makes its own attempts.
+                // An application that sends `AWAIT` itself also sends its own retries.
                 others.push(client);
             }
         }
@@ -315,14 +322,14 @@ impl Keyspace {
         }
     }
 
-    /// Gives turns until the elements of these keys are reserved.
+    /// Assigns turns until the elements of these keys are reserved.
     fn assign_turns(&mut self, mut keys: Vec<Box<[u8]>>) {
         let now_ms = self.now_ms();
         while let Some(key) = keys.pop() {
             let (turns, missed) = self.next_turns(&key);
             if !missed.is_empty() {
                 for client in missed {
-                    self.waits.silent.insert(client.0);
+                    self.waits.unresponsive.insert(client.0);
                     let demands = self.waits.remove(client).into_iter().flat_map(|it| it.demands);
                     keys.extend(demands.map(|(key, _)| key));
                 }
@@ -337,15 +344,15 @@ impl Keyspace {
         }
     }
 
-    /// The clients that are due a turn for a key, and those among the first that have missed one.
+    /// Returns the clients that get a turn for a key, and those at the front that missed theirs.
     fn next_turns(&self, key: &[u8]) -> (Vec<(Client, usize)>, Vec<Client>) {
         let (mut turns, mut missed) = (Vec::new(), Vec::new());
-        let of_streams = self.waits.queues.get(key).map_or(0, |queue| queue.of_streams);
+        let stream_waiters = self.waits.queues.get(key).map_or(0, |queue| queue.stream_waiters);
         let mut elements = demand::elements(self, key);
-        // Each group of a stream has all its entries.
+        // Each consumer group reads the stream independently, so track the supply per group.
         let mut groups = BTreeMap::new();
         for (client, wait, index) in self.waits.queue(key) {
-            if elements == 0 && of_streams == 0 {
+            if elements == 0 && stream_waiters == 0 {
                 break;
             }
             let demand = &wait.demands[index].1;
@@ -361,7 +368,7 @@ impl Keyspace {
                 missed.push(client);
                 continue;
             }
-            // An error is for all.
+            // `usize::MAX` stands for an error, which wakes every client.
             if *left != usize::MAX {
                 *left = left.saturating_sub(self.waits.reserves(client, wait, index));
             }
@@ -379,7 +386,7 @@ impl Keyspace {
             return false;
         };
         let mut left = demand.supply(self, &key);
-        if left == 0 || demand.is_of_stream() {
+        if left == 0 || demand.is_stream() {
             return false;
         }
         self.waits.queue(&key).any(|(client, wait, index)| {
@@ -391,20 +398,20 @@ impl Keyspace {
         })
     }
 
-    /// The calls of a first attempt that has to wait for its turn, as they should stand in the log.
+    /// Rewrites a first attempt to mode `2` if its elements are reserved for earlier clients.
     pub(super) fn in_turn(&self, calls: &Calls) -> Option<Calls> {
         if self.waits.is_empty() || calls.first_name() != Some(b"AWAIT") {
             return None;
         }
         let mut each = calls.iter();
-        let (mut order, call) = (each.next()?, each.next()?);
-        let mode = order.get_mut(4).filter(|mode| **mode == b"0")?;
+        let (mut header, call) = (each.next()?, each.next()?);
+        let mode = header.get_mut(4).filter(|mode| **mode == b"0")?;
         if !self.is_reserved(&call) {
             return None;
         }
         *mode = b"2";
         let mut builder = CallsBuilder::default();
-        builder.push(order);
+        builder.push(header);
         builder.push(call);
         Some(builder.finish(calls.protocol()))
     }
@@ -416,20 +423,20 @@ impl Machine {
         self.keys.waits.local = local;
     }
 
-    /// The replies that the last entries had for blocked readers of this node, by their numbers.
+    /// Takes the replies for this node's blocked `XREAD` clients, each with its client ID.
     #[doc(hidden)]
     pub fn take_served(&mut self) -> Vec<(u64, Bytes)> {
         std::mem::take(&mut self.keys.waits.served)
     }
 
-    /// What an attempt of a blocked client would find, whoever has reserved it.
+    /// The elements available to a blocked client, ignoring reservations.
     #[doc(hidden)]
     pub fn offer(&self, client: Client, call: Args<'_>) -> Option<Offer> {
         demands(call).into_iter().find_map(|(key, demand)| {
             let elements = demand.supply(&self.keys, &key);
             let is_queued = self.keys.waits.clients.contains_key(&client);
             // Trimming a stream assigns no turns, so it must not restart the wait for a missed one.
-            let assigns_turns = is_queued && !demand.is_of_stream();
+            let assigns_turns = is_queued && !demand.is_stream();
             let revision = assigns_turns.then(|| self.keys.revision(&key));
             (elements > 0).then_some(Offer { key, elements, revision })
         })

@@ -16,7 +16,7 @@ use super::notifications::classes::ZSET;
 use super::scan::{self, Scan};
 use super::table::{BUT_LAST, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, V4, counted, is, numbered_keys, positive, random};
+use super::{Args, Done, Error, SYNTAX, V3, V4, is, numbered_keys, parse_count, positive, random};
 use crate::Replies;
 
 mod combine;
@@ -78,22 +78,22 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
 const NOT_A_FLOAT: Error = "ERR value is not a valid float";
 const NOT_A_NUMBER: Error = "ERR resulting score is not a number (NaN)";
 
-/// Redis keeps a smaller integer as one: 2^62.
+/// 2^62. Redis stores integral scores below this magnitude as integers.
 const INTEGER_MAX: f64 = 4_611_686_018_427_387_904.0;
 
-/// When `ZADD` gives a member its score.
+/// The `NX`, `XX`, `GT`, `LT` and `INCR` options of `ZADD`.
 #[derive(Clone, Copy)]
-struct Rule {
-    must_be: Option<bool>,
-    must_rise: bool,
-    must_fall: bool,
+struct AddOptions {
+    must_exist: Option<bool>,
+    only_greater: bool,
+    only_less: bool,
     is_increment: bool,
 }
 
-impl Rule {
-    /// The new score of a member; `None`: it stays as it is.
+impl AddOptions {
+    /// Returns the new score of a member, or `None` if the options prevent the update.
     fn score(self, old: Option<f64>, score: f64) -> Result<Option<f64>, Error> {
-        if self.must_be.is_some_and(|must| must != old.is_some()) {
+        if self.must_exist.is_some_and(|must| must != old.is_some()) {
             return Ok(None);
         }
         let Some(old) = old else {
@@ -103,21 +103,22 @@ impl Rule {
         if score.is_nan() {
             return Err(NOT_A_NUMBER);
         }
-        let is_wanted = !(self.must_rise && score <= old || self.must_fall && score >= old);
-        Ok(is_wanted.then_some(score))
+        let is_allowed = !(self.only_greater && score <= old || self.only_less && score >= old);
+        Ok(is_allowed.then_some(score))
     }
 }
 
 /// `ZADD` and `ZINCRBY`.
 fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    const WORDS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
-    let word = |argument: &&[u8]| WORDS.iter().position(|word| is(argument, word));
-    let (mut has, mut first) = ([false; WORDS.len()], 2);
+    const OPTIONS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
+    let word = |argument: &&[u8]| OPTIONS.iter().position(|word| is(argument, word));
+    let (mut has, mut first) = ([false; OPTIONS.len()], 2);
     while let Some(word) = args.get(first).and_then(word) {
         (has[word], first) = (true, first + 1);
     }
     let [nx, xx, gt, lt, ch, incr] = has;
     let incr = incr || args[0] == b"ZINCRBY";
+
     let pairs = args.get(first..).unwrap_or_default().chunks_exact(2);
     if pairs.len() == 0 || !pairs.remainder().is_empty() {
         return Err(SYNTAX);
@@ -131,47 +132,49 @@ fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if incr && pairs.len() > 1 {
         return Err("ERR INCR option supports a single increment-element pair");
     }
+
     let pairs = pairs.map(|pair| Ok((score::parse(pair[0]).ok_or(NOT_A_FLOAT)?, pair[1])));
     let pairs = pairs.collect::<Result<Vec<_>, Error>>()?;
-    let must_be = (nx || xx).then_some(xx);
-    let rule = Rule { must_be, must_rise: gt, must_fall: lt, is_increment: incr };
-    put(keys, args[1], &pairs, rule, ch, out)
+    let must_exist = (nx || xx).then_some(xx);
+    let add_options =
+        AddOptions { must_exist, only_greater: gt, only_less: lt, is_increment: incr };
+    put(keys, args[1], &pairs, add_options, ch, out)
 }
 
-/// Gives members their scores, and replies how many are new, perhaps with those that have another score.
+/// Sets scores, and replies with the number of added members, plus updated ones for `CH`.
 fn put(
     keys: &mut Keyspace,
     key: &[u8],
     pairs: &[(f64, &[u8])],
-    rule: Rule,
+    add_options: AddOptions,
     counts_changed: bool,
     out: &mut Replies<'_>,
 ) -> Done {
     let (added, changed, last) = keys.change_if(key, |set| {
-        let outcome = add(set, pairs, rule);
+        let outcome = add(set, pairs, add_options);
         (outcome, outcome.is_ok_and(|(added, changed, _)| added + changed > 0))
     })??;
     if added + changed > 0 {
-        keys.notify(ZSET, if rule.is_increment { "zincr" } else { "zadd" }, key);
+        keys.notify(ZSET, if add_options.is_increment { "zincr" } else { "zadd" }, key);
     }
     match last {
-        Some(score) if rule.is_increment => write_score(score, &keys.meter, out)?,
-        None if rule.is_increment => out.null(),
+        Some(score) if add_options.is_increment => write_score(score, &keys.meter, out)?,
+        None if add_options.is_increment => out.null(),
         _ => out.integer(added + if counts_changed { changed } else { 0 }),
     }
     Ok(())
 }
 
-/// Returns how many members are new, how many have another score, and the score of the last one if it was set.
+/// Returns the counts of added and updated members, and the last member's score if it was set.
 fn add(
     set: &mut SortedSet,
     pairs: &[(f64, &[u8])],
-    rule: Rule,
+    add_options: AddOptions,
 ) -> Result<(i64, i64, Option<f64>), Error> {
     let (mut added, mut changed, mut last) = (0, 0, None);
     for &(score, member) in pairs {
         let old = set.score(member);
-        last = rule.score(old, score)?;
+        last = add_options.score(old, score)?;
         let Some(score) = last.filter(|&score| old != Some(score)) else {
             continue;
         };
@@ -258,17 +261,17 @@ fn zpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 fn zmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (names, options) = numbered_keys(&args[1..])?;
-    let is_first = match options.first() {
+    let is_min = match options.first() {
         Some(side) if is(side, "MIN") => true,
         Some(side) if is(side, "MAX") => false,
         _ => return Err(SYNTAX),
     };
-    let count = counted(&options[1..])?;
+    let count = parse_count(&options[1..])?;
     let Some(name) = keys.first_of::<SortedSet>(names)? else {
         out.null_array();
         return Ok(());
     };
-    let popped = pop(keys, name, is_first, count)?;
+    let popped = pop(keys, name, is_min, count)?;
     out.array(2);
     out.bulk(name);
     out.array(popped.len());
@@ -279,12 +282,12 @@ fn zmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// `BZMPOP`, whose time stands before the arguments of `ZMPOP`.
+/// `BZMPOP`: a timeout, followed by the arguments of `ZMPOP`.
 fn bzmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     zmpop(keys, &args[1..], out)
 }
 
-/// `BZPOPMIN` and `BZPOPMAX`, which may wait. Here they take a member, or find none.
+/// One attempt of `BZPOPMIN` or `BZPOPMAX`. The blocking itself is in `waits`.
 fn bzpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let Some(name) = keys.first_of::<SortedSet>(&args[1..args.len() - 1])? else {
         out.null_array();
@@ -313,8 +316,8 @@ fn zrandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Err("ERR value is out of range");
     }
     let chosen = match keys.value::<SortedSet>(args[1])? {
-        Some(set) => random::elements(keys, count, set.len(), |place| {
-            let found = set.at(place).unwrap_or_default();
+        Some(set) => random::elements(keys, count, set.len(), |index| {
+            let found = set.at(index).unwrap_or_default();
             (found, found.0.len())
         })?,
         None => Vec::new(),
@@ -335,38 +338,38 @@ fn zscan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     for (member, score) in found {
         keys.meter.bulk(member, out)?;
         keys.meter.charge(score::steps(score))?;
-        // Both protocols have a text here, and a small set has its integers whole.
-        let is_whole = set.form() == 0 && score.fract() == 0.0 && score.abs() < INTEGER_MAX;
-        out.bulk(&if is_whole { format!("{score:.0}").into_bytes() } else { score::text(score) });
+        // The score is a bulk string even in RESP3, and a small set prints all digits of integers.
+        let is_integer = set.form() == 0 && score.fract() == 0.0 && score.abs() < INTEGER_MAX;
+        out.bulk(&if is_integer { format!("{score:.0}").into_bytes() } else { score::text(score) });
     }
     Ok(())
 }
 
-/// Removes the first members or the last ones, and returns them from the end on.
+/// Pops the lowest or highest members, and returns them in pop order.
 fn pop(
     keys: &mut Keyspace,
     key: &[u8],
-    is_first: bool,
+    is_min: bool,
     count: usize,
 ) -> Result<Vec<(Vec<u8>, f64)>, Error> {
     let popped = keys.change_metered(key, |set: &mut SortedSet, meter| {
         let len = count.min(set.len());
-        let ranks = if is_first { 0..len } else { set.len() - len..set.len() };
+        let ranks = if is_min { 0..len } else { set.len() - len..set.len() };
         let owned = |(member, score): Scored<'_>| {
             meter.element(REPLY, member).map(|()| (member.to_vec(), score))
         };
-        let popped = set.range(ranks.clone(), !is_first).map(owned);
+        let popped = set.range(ranks.clone(), !is_min).map(owned);
         let popped: Vec<_> = popped.collect::<Result<_, Error>>()?;
         set.remove_range(ranks, meter)?;
         Ok((popped, len > 0))
     })?;
     if !popped.is_empty() {
-        keys.notify_removal(ZSET, if is_first { "zpopmin" } else { "zpopmax" }, key);
+        keys.notify_removal(ZSET, if is_min { "zpopmin" } else { "zpopmax" }, key);
     }
     Ok(popped)
 }
 
-/// Members, perhaps with their scores. Protocol 3 has pairs.
+/// Writes members, optionally with scores. RESP3 nests each member and its score in a pair.
 fn scored<'a>(
     mut members: impl ExactSizeIterator<Item = Scored<'a>>,
     with_scores: bool,

@@ -1,12 +1,12 @@
-//! Leaves of the key table: sorted entries, with abbreviated keys to search them by.
+//! Leaves of the key table: sorted entries, with abbreviated keys for fast search.
 //!
-//! A key lies in the command that wrote it, so in a large store each comparison of keys is a cache
-//! miss. Abbreviations are stored in place, and decide most comparisons. They affect no order.
+//! A key is stored in the command that wrote it, so in a large store each key comparison is a cache
+//! miss. Abbreviations are stored inline and decide most comparisons without changing the order.
 //!
 //! # Invariants
 //!
-//! - *Separator*: a leaf's [`Head`] is at most that of its first key, and at least that of the last
-//!   key of the leaf before. The first leaf's is unused.
+//! - *Separator*: a leaf's [`Head`] lies between the heads of the previous leaf's last key and its
+//!   own first key, inclusive. The first leaf's head is unused.
 //! - *Prefix*: all keys of a leaf begin with the same `prefix_len` bytes.
 //! - *Abbreviations*: each is the next four bytes of its entry's key, so they are sorted too.
 
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use super::{Entry, LEAF_MAX, REVISION_MAX, tag};
 
-/// The first bytes of a key, padded with zeros. Different heads are ordered as their keys are.
+/// The first bytes of a key, zero-padded. Unequal heads compare like their keys.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Head([u64; 3]);
 
@@ -44,20 +44,20 @@ impl Leaf {
         &mut Arc::make_mut(&mut self.content).entries[at]
     }
 
-    /// Inserts an entry at the place that [`find`](Self::find) has named. Returns the second part
-    /// of a leaf that has become too long.
+    /// Inserts an entry at the index returned by [`find`](Self::find). If the leaf splits, returns
+    /// the upper part.
     pub(super) fn insert(&mut self, at: usize, entry: Entry) -> Option<Self> {
         let content = Arc::make_mut(&mut self.content);
         let len = content.entries.len();
         if len == content.entries.capacity() {
-            // Most of the memory of small keys is here.
+            // Grow slowly: for small keys, this vector accounts for most of the memory.
             content.entries.reserve_exact(4);
         }
         content.abbreviations.copy_within(at..len, at + 1);
         content.abbreviations[at] = abbreviation(entry.key(), content.prefix_len);
         content.entries.insert(at, entry);
         if len == LEAF_MAX {
-            // A snapshot is loaded in order, and would leave all leaves half empty.
+            // A snapshot is loaded in key order, so even splits would leave all leaves half empty.
             let kept = if at == len { LEAF_MAX / 4 * 3 } else { LEAF_MAX / 2 };
             let mut second = Content { entries: content.entries.split_off(kept), ..*content };
             content.entries.shrink_to_fit();
@@ -78,7 +78,7 @@ impl Leaf {
         content.entries.remove(at)
     }
 
-    /// Takes the entries of the next leaf. Both together must fit into one.
+    /// Appends the entries of the next leaf, which must fit.
     pub(super) fn append(&mut self, next: &Self) {
         let content = Arc::make_mut(&mut self.content);
         content.entries.extend_from_slice(next.entries());
@@ -97,15 +97,15 @@ impl Leaf {
         }
     }
 
-    /// The place of a key, or where it belongs.
+    /// Returns the index of a key, or `Err` with the insertion point.
     pub(super) fn find(&self, key: &[u8]) -> Result<usize, usize> {
         let Content { entries, prefix_len, abbreviations } = &*self.content;
         let (wanted, known) = (abbreviation(key, *prefix_len), &abbreviations[..entries.len()]);
         let begin = known.iter().filter(|&&it| it < wanted).count();
         let end = known.iter().filter(|&&it| it <= wanted).count();
         let (tied, tag) = (&entries[begin..end], tag(key));
-        let is_it = |entry: &Entry| entry.revision & !REVISION_MAX == tag && entry.key() == key;
-        if let Some(at) = tied.iter().position(is_it) {
+        let is_match = |entry: &Entry| entry.revision & !REVISION_MAX == tag && entry.key() == key;
+        if let Some(at) = tied.iter().position(is_match) {
             return Ok(begin + at);
         }
         let Some(near) = entries.get(begin).or(entries.last()) else {
@@ -131,7 +131,7 @@ impl Default for Content {
 }
 
 impl Content {
-    /// Chooses the longest prefix, and abbreviates all keys again.
+    /// Recomputes the common prefix and all abbreviations.
     fn abbreviate(&mut self) {
         self.prefix_len = self.common_len();
         for (short, entry) in self.abbreviations.iter_mut().zip(&self.entries) {
@@ -139,7 +139,7 @@ impl Content {
         }
     }
 
-    /// How many first bytes all keys share.
+    /// The length of the prefix that all keys share.
     fn common_len(&self) -> usize {
         let [first, last] = [self.entries.first(), self.entries.last()];
         let [first, last] = [first, last].map(|entry| entry.map_or(&[][..], Entry::key));
@@ -151,7 +151,7 @@ fn abbreviation(key: &[u8], prefix_len: usize) -> u32 {
     u32::from_be_bytes(padded(key, prefix_len))
 }
 
-/// The bytes of a key from `start` on, and zeros after its end.
+/// Returns `N` bytes of a key from `start`, zero-padded.
 #[inline]
 fn padded<const N: usize>(key: &[u8], start: usize) -> [u8; N] {
     let rest = key.get(start..).unwrap_or_default();

@@ -5,14 +5,14 @@ use std::borrow::Cow;
 use super::super::meter::Meter;
 use super::read::Text;
 
-/// The steps of decoding one element into a string of its own.
+/// The cost in steps of decoding one element into an owned string.
 pub(super) const ELEMENT: u64 = 8;
 
 pub(super) fn text(number: i64) -> Text<'static> {
     Cow::Owned(number.to_string().into_bytes())
 }
 
-/// An `intset`: the width of its integers in 4 bytes, their number in 4, and the integers, lowest bytes first.
+/// Decodes an `intset`: integer width (4 bytes), count (4 bytes) and integers, all little-endian.
 pub(super) fn integers(bytes: &[u8], meter: &Meter) -> Option<Vec<Text<'static>>> {
     let (width, rest) = bytes.split_first_chunk()?;
     let (count, rest) = rest.split_first_chunk()?;
@@ -24,14 +24,14 @@ pub(super) fn integers(bytes: &[u8], meter: &Meter) -> Option<Vec<Text<'static>>
     Some(rest.chunks_exact(width).map(|bytes| text(signed(bytes))).collect())
 }
 
-/// An integer of up to 8 bytes, the lowest first.
+/// Decodes a little-endian signed integer of up to 8 bytes.
 pub(super) fn signed(bytes: &[u8]) -> i64 {
     let bits = bytes.iter().rev().fold(0_u64, |bits, &byte| bits << 8 | u64::from(byte));
     let unused = 64 - 8 * bytes.len();
     (bits << unused) as i64 >> unused
 }
 
-/// A `listpack`: its bytes in 4 bytes, the number of its elements in 2, elements, and the byte 255.
+/// Decodes a `listpack`: total size (4 bytes), count (2 bytes), elements, and the byte 255.
 pub(in super::super) fn listpack(
     bytes: &[u8],
     is_exact: bool,
@@ -65,7 +65,7 @@ fn back_len(size: usize, is_exact: bool) -> usize {
     }
 }
 
-/// A `listpack` that is being written.
+/// A `listpack` encoder.
 pub(in super::super) struct Listpack {
     bytes: Vec<u8>,
     len: usize,
@@ -112,13 +112,13 @@ impl Listpack {
         self.end(begin);
     }
 
-    /// Writes the size of the element that begins there.
+    /// Appends the size of the element that starts at `begin`.
     fn end(&mut self, begin: usize) {
         let size = self.bytes.len() - begin;
         let back = back_len(size, true);
-        for place in (0..back).rev() {
-            let more = if place + 1 < back { 128 } else { 0 };
-            self.bytes.push((size >> (7 * place)) as u8 & 127 | more);
+        for index in (0..back).rev() {
+            let more = if index + 1 < back { 128 } else { 0 };
+            self.bytes.push((size >> (7 * index)) as u8 & 127 | more);
         }
         self.len += 1;
     }
@@ -127,14 +127,14 @@ impl Listpack {
         self.bytes.push(255);
         let size = self.bytes.len() as u32;
         self.bytes[..4].copy_from_slice(&size.to_le_bytes());
-        // The greatest number means that the elements have to be counted.
+        // `u16::MAX` means that the reader must count the elements.
         let len = u16::try_from(self.len).unwrap_or(u16::MAX);
         self.bytes[4..6].copy_from_slice(&len.to_le_bytes());
         self.bytes
     }
 }
 
-/// The first element, and its size.
+/// Decodes the first element, and returns it with its encoded size.
 fn element(bytes: &[u8]) -> Option<(Text<'_>, usize)> {
     let first = *bytes.first()?;
     let string = |head: usize, len: usize| {
@@ -162,7 +162,7 @@ fn element(bytes: &[u8]) -> Option<(Text<'_>, usize)> {
     }
 }
 
-/// Undoes the compression LZF.
+/// Decompresses LZF data.
 pub(super) fn unpack(mut packed: &[u8], len: usize) -> Option<Vec<u8>> {
     let mut bytes = Vec::new();
     while let Some((&control, rest)) = packed.split_first() {
@@ -182,7 +182,7 @@ pub(super) fn unpack(mut packed: &[u8], len: usize) -> Option<Vec<u8>> {
             packed = rest;
             let distance = (usize::from(control & 31) << 8 | usize::from(low)) + 1;
             let start = bytes.len().checked_sub(distance)?;
-            // The copy may reach into itself.
+            // The source and target ranges may overlap.
             for at in start..start + count {
                 bytes.push(bytes[at]);
             }
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn an_element_of_any_size_is_found_from_new_rules_on() {
+    fn boundary_sized_elements_decode_from_version_4() {
         for len in [100, 120, 125, 16_377, 16_378, 16_379, 2_097_145, 2_097_146, 2_097_147] {
             let mut list = Listpack::default();
             list.text(&vec![b'x'; len]);
@@ -230,9 +230,9 @@ mod tests {
             write_text(&list.finish(), &mut content);
             let meter = Meter::default();
             let len_at = |rules| read::value(&content, rules, &meter).map(|value| value.1.len());
-            let is_odd = matches!(len, 16_378 | 2_097_146);
+            let is_boundary = matches!(len, 16_378 | 2_097_146);
             assert_eq!(len_at(V4), Some(2), "{len}");
-            assert_eq!(len_at(V3).is_none(), is_odd, "{len}");
+            assert_eq!(len_at(V3).is_none(), is_boundary, "{len}");
         }
     }
 }

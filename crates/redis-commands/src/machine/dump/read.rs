@@ -3,13 +3,13 @@
 //! | type byte | encoding |
 //! |---|---|
 //! | 0 | a string |
-//! | 1, 2, 4 | a list, a set, a hash: their number, and strings |
+//! | 1, 2, 4 | a list, a set, a hash: the element count, then strings |
 //! | 3, 5 | a sorted set: members with scores as text, or as 8 bytes |
 //! | 10, 12, 13 | a list, a sorted set and a hash as a `ziplist`; from cluster version 5 on |
 //! | 11 | a set of integers |
-//! | 14 | a list in nodes, each a `ziplist`; from cluster version 5 on |
+//! | 14 | a quicklist of `ziplist` nodes; from cluster version 5 on |
 //! | 16, 17 | a hash and a sorted set as a `listpack` |
-//! | 18 | a list in nodes, each a string or a `listpack` |
+//! | 18 | a quicklist of string or `listpack` nodes |
 //! | 20 | a set as a `listpack` |
 
 use std::borrow::Cow;
@@ -20,30 +20,30 @@ use super::super::{V4, V5, VALUE_BYTES_MAX, saturated};
 use super::lists::{self, ELEMENT};
 use super::ziplist::ziplist;
 
-/// Compressed strings of one value have so many bytes together at most.
+/// The maximum total decompressed size of the strings in one value.
 const BYTES_MAX: usize = 8 * VALUE_BYTES_MAX;
 
-/// The steps of converting a score to text.
+/// The cost in steps of converting a score to text.
 const SCORE: u64 = 8;
 
 pub(in super::super) type Text<'a> = Cow<'a, [u8]>;
 
-/// The command that makes the value, and its arguments behind the key. `None`: the bytes are no value at this cluster version, or the
-/// meter is exhausted.
+/// Decodes a value into the command that creates it, and the arguments after the key. Returns
+/// `None` if the bytes are invalid at this cluster version, or the meter is exhausted.
 pub(super) fn value<'a>(
     content: &'a [u8],
     rules: u32,
     meter: &Meter,
 ) -> Option<(&'static str, Vec<Text<'a>>)> {
-    let (&form, rest) = content.split_first()?;
+    let (&rdb_type, rest) = content.split_first()?;
     let mut reader = Reader::new(rest, meter);
     let is_exact = rules >= V4;
-    let (name, mut arguments) = match form {
+    let (name, mut arguments) = match rdb_type {
         0 => ("SET", vec![reader.text()?]),
         1 => ("RPUSH", reader.texts(1)?),
         2 => ("SADD", reader.texts(1)?),
         4 => ("HSET", reader.texts(2)?),
-        3 | 5 => ("ZADD", reader.scored(form == 5)?),
+        3 | 5 => ("ZADD", reader.scored(rdb_type == 5)?),
         11 => ("SADD", lists::integers(&reader.text()?, meter)?),
         16 => ("HSET", lists::listpack(&reader.text()?, is_exact, meter)?),
         17 => ("ZADD", swapped(lists::listpack(&reader.text()?, is_exact, meter)?)),
@@ -66,7 +66,7 @@ pub(super) fn value<'a>(
     Some((name, arguments))
 }
 
-/// Ensures that the command succeeds, and that each of its elements is added.
+/// Rejects arguments that would make the command fail, and duplicate elements.
 fn validate(name: &str, arguments: &mut [Text<'_>], meter: &Meter) -> Option<()> {
     if arguments.iter().any(|argument| argument.len() > VALUE_BYTES_MAX) {
         return None;
@@ -92,7 +92,7 @@ fn score_text(score: f64) -> Text<'static> {
     Cow::Owned(format!("{score:e}").into_bytes())
 }
 
-/// The texts of libraries of functions.
+/// Decodes the sources of function libraries.
 pub(super) fn libraries(content: &[u8]) -> Option<Vec<Vec<u8>>> {
     let meter = Meter::default();
     let mut reader = Reader::new(content, &meter);
@@ -106,16 +106,16 @@ pub(super) fn libraries(content: &[u8]) -> Option<Vec<Vec<u8>>> {
     Some(texts)
 }
 
-/// Scores stand before their members in commands.
+/// Swaps each member with its score, because `ZADD` takes the score first.
 fn swapped(mut pairs: Vec<Text<'_>>) -> Vec<Text<'_>> {
     pairs.chunks_exact_mut(2).for_each(|pair| pair.swap(0, 1));
     pairs
 }
 
-/// The parts of a value, one after the other.
+/// A cursor over an encoded value.
 pub(in super::super) struct Reader<'a, 'm> {
     rest: &'a [u8],
-    /// The bytes of all compressed strings so far.
+    /// The total number of bytes decompressed so far.
     unpacked: usize,
     /// Charged before each allocation. When it is exhausted, every read fails.
     pub(in super::super) meter: &'m Meter,
@@ -130,7 +130,7 @@ impl<'a, 'm> Reader<'a, 'm> {
         self.rest.is_empty()
     }
 
-    /// A number that is written as a length.
+    /// Reads a length-encoded integer.
     pub(in super::super) fn number(&mut self) -> Option<u64> {
         self.long_len()?.ok()
     }
@@ -145,7 +145,7 @@ impl<'a, 'm> Reader<'a, 'm> {
         self.take(N)?.try_into().ok()
     }
 
-    /// A length, or the number of an encoding.
+    /// Reads a length, or `Err` with the ID of a special encoding.
     fn len(&mut self) -> Option<Result<usize, u8>> {
         Some(self.long_len()?.map(saturated))
     }
@@ -180,7 +180,7 @@ impl<'a, 'm> Reader<'a, 'm> {
         Some(Cow::Owned(number.to_string().into_bytes()))
     }
 
-    /// Elements of so many strings each, after their number.
+    /// Reads a count, and then that many elements of `width` strings each.
     fn texts(&mut self, width: usize) -> Option<Vec<Text<'a>>> {
         let count = self.number()?.checked_mul(width as u64)?;
         (0..count).map(|_| self.text()).collect()
@@ -207,7 +207,7 @@ impl<'a, 'm> Reader<'a, 'm> {
         Some(pairs)
     }
 
-    /// The elements of a list whose nodes are of the type `ziplist`.
+    /// Reads a quicklist of `ziplist` nodes.
     fn ziplist_nodes(&mut self) -> Option<Vec<Text<'a>>> {
         let mut elements = Vec::new();
         for _ in 0..self.len()?.ok()? {
@@ -216,7 +216,7 @@ impl<'a, 'm> Reader<'a, 'm> {
         Some(elements)
     }
 
-    /// The elements of a list in nodes.
+    /// Reads a quicklist of string or `listpack` nodes.
     fn nodes(&mut self, is_exact: bool) -> Option<Vec<Text<'a>>> {
         let mut elements = Vec::new();
         for _ in 0..self.len()?.ok()? {

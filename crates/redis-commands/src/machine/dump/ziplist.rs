@@ -16,7 +16,7 @@ const HEADER_BYTES: usize = 10;
 const END: u8 = 255;
 const WIDE_SIZE: u8 = 254;
 
-/// The elements of a `ziplist`. `None`: it is malformed, or the meter is exhausted.
+/// Decodes a `ziplist`. Returns `None` if it is malformed, or the meter is exhausted.
 pub(super) fn ziplist(bytes: &[u8], meter: &Meter) -> Option<Vec<Text<'static>>> {
     let (size, rest) = word(bytes)?;
     let (tail, rest) = word(rest)?;
@@ -46,7 +46,8 @@ fn word(bytes: &[u8]) -> Option<(usize, &[u8])> {
     Some((u32::from_le_bytes(*word) as usize, rest))
 }
 
-/// The element that begins with a type byte, and the bytes after it. Lengths of strings are big-endian.
+/// Decodes one element, starting at its type byte, and returns it with the remaining input. String
+/// lengths are big-endian.
 fn element(bytes: &[u8]) -> Option<(Text<'_>, &[u8])> {
     let (&kind, rest) = bytes.split_first()?;
     let string = |start: usize, len: usize| {
@@ -90,20 +91,20 @@ mod tests {
     }
 
     #[test]
-    fn strings_of_every_length_encoding_are_read() {
+    fn decodes_every_string_length_encoding() {
         let elements = ziplist(&long_strings(), &Meter::default()).unwrap();
         assert_eq!(elements, [&[b'a'; 300][..], &[b'b'; 16_384], b"c"]);
     }
 
     #[test]
-    fn a_change_outside_the_strings_is_rejected() {
-        let whole = long_strings();
+    fn corrupt_or_truncated_ziplist_is_rejected() {
+        let intact = long_strings();
         // The low bits of the type byte 0x80 are unused.
-        for at in (0..whole.len()).filter(|&at| !b"abc\x80".contains(&whole[at])) {
-            let mut damaged = whole.clone();
+        for at in (0..intact.len()).filter(|&at| !b"abc\x80".contains(&intact[at])) {
+            let mut damaged = intact.clone();
             damaged[at] ^= 1;
             assert_eq!(ziplist(&damaged, &Meter::default()), None, "byte {at}");
-            assert_eq!(ziplist(&whole[..at], &Meter::default()), None, "{at} bytes");
+            assert_eq!(ziplist(&intact[..at], &Meter::default()), None, "{at} bytes");
         }
     }
 }

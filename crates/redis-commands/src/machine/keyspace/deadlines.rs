@@ -6,17 +6,17 @@
 //! | wall | a Unix time, such as `EXAT` | log time plus the offset of the last `CLOCK` reaches it |
 //!
 //! One sorted index holds both kinds, monotonic deadlines first. An expired key never reappears:
-//! before `CLOCK` sets the wall clock back, the keys that have expired by it are removed.
+//! before `CLOCK` sets the wall clock back, keys whose wall deadline has passed are removed.
 
 use super::{Entry, Keyspace};
 
 /// Milliseconds, with the kind in the highest bit. Compare two of them by [`Keyspace::due_ms`].
 pub(in crate::machine) type Deadline = u64;
 
-/// Marks a wall deadline. No time has this bit, since commands compute times as `i64`.
+/// Marks a wall deadline. The bit is free because commands compute times as `i64`.
 pub(in crate::machine) const WALL: Deadline = 1 << 63;
 
-/// How many expired keys an entry of the log removes at most.
+/// The maximum number of expired keys that one log entry frees.
 const REMOVED_MAX: usize = 512;
 
 /// The deadline at a Unix time.
@@ -25,13 +25,13 @@ pub(in crate::machine) fn wall_deadline(unix_ms: i64) -> Deadline {
 }
 
 impl Keyspace {
-    /// The log time at which a deadline passes, unless the wall clock is corrected before.
+    /// The log time at which a deadline passes, given the current wall clock offset.
     pub(in crate::machine) fn exact_due_ms(&self, deadline: Deadline) -> i128 {
         let ahead_ms = if deadline < WALL { 0 } else { self.wall_ahead_ms };
         i128::from(deadline & !WALL) - i128::from(ahead_ms)
     }
 
-    /// The same, or zero if that is before the log's time begins.
+    /// Like `exact_due_ms`, but clamps negative times to zero.
     pub(in crate::machine) fn due_ms(&self, deadline: Deadline) -> u64 {
         u64::try_from(self.exact_due_ms(deadline)).unwrap_or(0)
     }
@@ -79,7 +79,7 @@ impl Keyspace {
         self.earliest().filter(|first| first.0 <= self.now_ms).map(|first| first.1.into())
     }
 
-    /// The key whose deadline passes first, after its log time.
+    /// The earliest deadline in log time, and its key.
     pub(super) fn earliest(&self) -> Option<(u64, &[u8])> {
         let (deadline, key) = self.deadlines.first()?;
         let first = (self.due_ms(*deadline), &**key);

@@ -1,5 +1,5 @@
-//! Differences between two states, for reports. They follow the fields that `PartialEq` compares,
-//! and not a snapshot, which may be what has lost a field.
+//! Field-by-field diff of two machines, for failure reports. It compares the same fields as
+//! `PartialEq`. Comparing snapshots would miss a field that the snapshot code omits.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -8,7 +8,7 @@ use super::super::Machine;
 use super::super::buckets::{Entry, Value};
 use super::{BUCKETS, Keyspace};
 
-/// The characters of a field that are shown, and those among them before the first difference.
+/// The length of an excerpt, and how much of it precedes the first difference.
 const SHOWN_CHARS: usize = 120;
 const CONTEXT_CHARS: usize = 40;
 
@@ -30,66 +30,71 @@ impl Machine {
 }
 
 impl Differences {
-    fn keyspace(&mut self, own: &Keyspace, right: &Keyspace) {
-        let buckets = (0..BUCKETS).map(|bucket| (&own.buckets[bucket], &right.buckets[bucket]));
-        for (own, right) in buckets.filter(|(own, right)| own != right) {
-            let keys: BTreeSet<&[u8]> = own.iter().chain(right.iter()).map(Entry::key).collect();
+    fn keyspace(&mut self, actual: &Keyspace, expected: &Keyspace) {
+        let buckets =
+            (0..BUCKETS).map(|bucket| (&actual.buckets[bucket], &expected.buckets[bucket]));
+        for (actual, expected) in buckets.filter(|(actual, expected)| actual != expected) {
+            let keys: BTreeSet<&[u8]> =
+                actual.iter().chain(expected.iter()).map(Entry::key).collect();
             for key in keys {
-                self.key(&key.escape_ascii().to_string(), own.get(key), right.get(key));
+                self.key(&key.escape_ascii().to_string(), actual.get(key), expected.get(key));
             }
         }
         for bucket in 0..BUCKETS {
-            let [own, right] = [own, right].map(|keys| keys.removals.latest(bucket));
-            if own != right {
-                self.field(&format!("the last deletion in bucket {bucket}"), &own, &right);
+            let [actual, expected] = [actual, expected].map(|keys| keys.removals.latest(bucket));
+            if actual != expected {
+                self.field(&format!("the last deletion in bucket {bucket}"), &actual, &expected);
             }
         }
 
-        self.field("the script cache", &own.scripts.digests(), &right.scripts.digests());
-        self.field("the function registry", &own.functions, &right.functions);
-        self.field("the table of receipts", &own.receipts, &right.receipts);
-        self.field("the table of settings", &own.settings, &right.settings);
-        self.field("the log time", &own.now_ms, &right.now_ms);
-        self.field("the wall clock's offset", &own.wall_ahead_ms, &right.wall_ahead_ms);
-        self.field("the current revision", &own.revision, &right.revision);
-        self.field("the cluster version", &own.rules, &right.rules);
+        self.field("the script cache", &actual.scripts.digests(), &expected.scripts.digests());
+        self.field("the function registry", &actual.functions, &expected.functions);
+        self.field("the table of receipts", &actual.receipts, &expected.receipts);
+        self.field("the table of settings", &actual.settings, &expected.settings);
+        self.field("the log time", &actual.now_ms, &expected.now_ms);
+        self.field("the wall clock's offset", &actual.wall_ahead_ms, &expected.wall_ahead_ms);
+        self.field("the current revision", &actual.revision, &expected.revision);
+        self.field("the cluster version", &actual.rules, &expected.rules);
 
-        // These follow from the keys, so they are news only if nothing else differs.
+        // These are derived from the keys, so report them only if nothing else differs.
         if self.0.is_empty() {
-            self.field("the number of keys", &own.len, &right.len);
-            self.field("the index of deadlines", &own.deadlines, &right.deadlines);
-            self.field("the weight", &own.weight_bytes, &right.weight_bytes);
+            self.field("the number of keys", &actual.len, &expected.len);
+            self.field("the index of deadlines", &actual.deadlines, &expected.deadlines);
+            self.field("the weight", &actual.weight_bytes, &expected.weight_bytes);
         }
     }
 
-    fn key(&mut self, key: &str, own: Option<&Entry>, right: Option<&Entry>) {
-        let (Some(own), Some(right)) = (own, right) else {
-            let state = if own.is_some() { "present, not absent" } else { "absent, not present" };
+    fn key(&mut self, key: &str, actual: Option<&Entry>, expected: Option<&Entry>) {
+        let (Some(actual), Some(expected)) = (actual, expected) else {
+            let state =
+                if actual.is_some() { "present, not absent" } else { "absent, not present" };
             return self.0.push(format!("{key} is {state}"));
         };
 
-        self.field(&format!("the deadline of {key}"), &own.deadline(), &right.deadline());
-        self.field(&format!("the revision of {key}"), &own.revision(), &right.revision());
+        self.field(&format!("the deadline of {key}"), &actual.deadline(), &expected.deadline());
+        self.field(&format!("the revision of {key}"), &actual.revision(), &expected.revision());
         let name = format!("the value of {key}");
-        if let (Value::Elements(own), Value::Elements(right)) = (&own.value, &right.value) {
-            return self.field(&name, own, right);
+        if let (Value::Elements(actual), Value::Elements(expected)) =
+            (&actual.value, &expected.value)
+        {
+            return self.field(&name, actual, expected);
         }
         let text = |entry: &Entry| match entry.as_text() {
             Some(text) => text.escape_ascii().to_string(),
             None => format!("a {}", entry.type_name()),
         };
-        self.field(&name, &text(own), &text(right));
+        self.field(&name, &text(actual), &text(expected));
     }
 
-    fn field<T: Debug + PartialEq>(&mut self, name: &str, own: &T, right: &T) {
-        if own == right {
+    fn field<T: Debug + PartialEq>(&mut self, name: &str, actual: &T, expected: &T) {
+        if actual == expected {
             return;
         }
-        let [own, right] = [own, right].map(|value| format!("{value:?}"));
-        let common = own.chars().zip(right.chars()).take_while(|(a, b)| a == b).count();
+        let [actual, expected] = [actual, expected].map(|value| format!("{value:?}"));
+        let common = actual.chars().zip(expected.chars()).take_while(|(a, b)| a == b).count();
         let skipped = common.saturating_sub(CONTEXT_CHARS);
-        let [own, right] = [own, right].map(|text| excerpt(&text, skipped));
-        self.0.push(format!("{name} is `{own}`, not `{right}`"));
+        let [actual, expected] = [actual, expected].map(|text| excerpt(&text, skipped));
+        self.0.push(format!("{name} is `{actual}`, not `{expected}`"));
     }
 }
 
@@ -114,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_difference_names_the_field() {
+    fn differences_name_each_field() {
         let plain = after(&["SET", "k", "v"]);
         assert_eq!(plain.differences(&plain), [""; 0]);
         assert_eq!(

@@ -6,9 +6,9 @@
 //! removed in this order:
 //!
 //! 1. Keys that have expired.
-//! 2. The candidates of the entry. Only the leader knows which keys were read, so under an LRU policy it writes
-//!    `CANDIDATES index backlog key...` before the commands. A candidate that changed after the entry `index` is spared. `backlog` is
-//!    the excess in bytes that the leader leaves to later entries.
+//! 2. The candidates in the log entry. Only the leader tracks reads, so under an LRU policy it puts
+//!    `CANDIDATES index backlog key...` before the commands. A candidate that changed after the
+//!    entry `index` is skipped. `backlog` is the excess in bytes that is deferred to later entries.
 //! 3. The key that expires first under `volatile-ttl`, and otherwise random keys among those that the policy allows.
 //!
 //! Memory is full if no such key is left. Before version 5 the leader decides alone, with the calls `EVICT key...` and `FULL`.
@@ -18,22 +18,23 @@ use super::super::{Args, hash, number, saturated};
 use super::{BUCKETS, Entry, Keyspace, WALL, bucket};
 use crate::Eviction;
 
-/// An entry evicts so many keys at most, in some tenths of a second. Its remaining commands then run above the limit.
+/// The maximum number of evictions per entry, which take a few hundred milliseconds. The entry's
+/// remaining commands then run above the memory limit.
 const EVICTED_MAX: usize = 100_000;
 
 /// The state of eviction within one entry.
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Evictor<'a> {
-    /// The least recently used one last.
+    /// Eviction candidates, least recently used last.
     candidates: Vec<&'a [u8]>,
-    /// The last entry that the leader had applied when it chose them.
+    /// The leader's applied index when it chose the candidates.
     chosen_at: u64,
     backlog_bytes: usize,
     evicted: usize,
 }
 
 impl<'a> Evictor<'a> {
-    /// Takes the arguments of `CANDIDATES`.
+    /// Parses the arguments of `CANDIDATES`.
     pub(in crate::machine) fn offer(&mut self, arguments: &[&'a [u8]]) {
         if let [index, backlog, keys @ ..] = arguments {
             self.chosen_at = number(index).unwrap_or_default() as u64;
@@ -44,25 +45,25 @@ impl<'a> Evictor<'a> {
 }
 
 impl Keyspace {
-    /// Evicts keys while the weight exceeds the limit. `false`: memory is full.
-    pub(in crate::machine) fn make_room(&mut self, room: &mut Evictor<'_>) -> bool {
+    /// Evicts keys while the weight exceeds the limit. Returns `false` if memory is still full.
+    pub(in crate::machine) fn make_room(&mut self, evictor: &mut Evictor<'_>) -> bool {
         let limit = self.settings.memory_in_force();
         while limit.bytes_max > 0 && self.weight_bytes > limit.bytes_max {
-            if room.evicted == EVICTED_MAX {
+            if evictor.evicted == EVICTED_MAX {
                 return limit.eviction != Eviction::None;
             }
             if let Some(key) = self.first_expired() {
                 self.remove(&key);
-            } else if let Some(key) = self.next_candidate(limit.eviction, room) {
+            } else if let Some(key) = self.next_candidate(limit.eviction, evictor) {
                 self.evict(&[key]);
             } else {
                 let Some(key) = self.victim(limit.eviction) else { return false };
-                if self.weight_bytes - limit.bytes_max <= room.backlog_bytes {
+                if self.weight_bytes - limit.bytes_max <= evictor.backlog_bytes {
                     break;
                 }
                 self.evict(&[&key]);
             }
-            room.evicted += 1;
+            evictor.evicted += 1;
         }
         true
     }
@@ -72,23 +73,23 @@ impl Keyspace {
         for key in keys {
             if self.remove(key).is_some() {
                 self.statistics.evicted_keys.add(1);
-                self.tell_event("evicted", key);
+                self.notify_dropped("evicted", key);
             }
         }
-        // No command has changed them.
+        // Do not attribute the evictions to the next command.
         self.touched.clear();
     }
 
-    /// Records the keys that a script uses, if this node wants to know.
-    pub(in crate::machine) fn note_use(&mut self, spec: &CommandSpec, call: Args<'_>) {
+    /// Records the keys that a script accesses, if this node collects them.
+    pub(in crate::machine) fn record_access(&mut self, spec: &CommandSpec, call: Args<'_>) {
         if let Some(used) = &mut self.used_by_scripts
             && self.scripts.is_running
         {
-            used.extend(spec.keys_of(call).into_iter().map(|place| hash(call[place])));
+            used.extend(spec.keys_of(call).into_iter().map(|position| hash(call[position])));
         }
     }
 
-    /// Up to `count` entries that a policy allows to evict, from a place that `draw` selects.
+    /// Samples up to `count` evictable entries, starting at a position derived from `draw`.
     pub(in crate::machine) fn sample(
         &self,
         policy: Eviction,
@@ -98,15 +99,16 @@ impl Keyspace {
         if matches!(policy, Eviction::AllLru | Eviction::AllRandom) {
             let (start, skipped) = (draw as usize % BUCKETS, (draw >> 32) as usize);
             let skipped = skipped % self.buckets[start].len().max(1);
-            // The first bucket comes again at the end, for the entries that were skipped.
-            let wrapped = self.buckets.occupied(0).take_while(|(place, _)| *place <= start);
+            // Wrap around to the first bucket, to cover the entries that were skipped.
+            let wrapped = self.buckets.occupied(0).take_while(|(position, _)| *position <= start);
             let buckets = self.buckets.occupied(start).chain(wrapped);
             let entries = buckets.flat_map(|(_, bucket)| bucket.iter());
             return entries.skip(skipped).take(count).collect();
         }
-        let steady = self.deadlines.range(..(WALL, Box::default()));
+
+        let monotonic = self.deadlines.range(..(WALL, Box::default()));
         let wall = self.deadlines.range((WALL, Box::default())..);
-        let bounds = [steady, wall].map(|kind| Some((kind.clone().next()?.0, kind.last()?.0)));
+        let bounds = [monotonic, wall].map(|kind| Some((kind.clone().next()?.0, kind.last()?.0)));
         let kind = (draw >> 63) as usize;
         let Some((first, last)) = bounds[kind].or(bounds[1 - kind]) else {
             return Vec::new();
@@ -119,19 +121,19 @@ impl Keyspace {
         found.take(count).filter_map(|(_, key)| self.buckets[bucket(key)].get(key)).collect()
     }
 
-    fn next_candidate<'a>(&self, policy: Eviction, room: &mut Evictor<'a>) -> Option<&'a [u8]> {
-        // The policy may have changed since the leader chose them.
+    fn next_candidate<'a>(&self, policy: Eviction, evictor: &mut Evictor<'a>) -> Option<&'a [u8]> {
+        // The policy may have changed since the leader chose the candidates.
         let is_allowed = |entry: &Entry| match policy {
             Eviction::AllLru => true,
             Eviction::VolatileLru => entry.deadline().is_some(),
             _ => false,
         };
-        let is_unchanged = |entry: &Entry| entry.revision() <= room.chosen_at;
-        let mut rest = std::iter::from_fn(|| room.candidates.pop());
+        let is_unchanged = |entry: &Entry| entry.revision() <= evictor.chosen_at;
+        let mut rest = std::iter::from_fn(|| evictor.candidates.pop());
         rest.find(|key| self.get(key).is_some_and(|entry| is_allowed(entry) && is_unchanged(entry)))
     }
 
-    /// The machine's own choice.
+    /// Picks a key to evict when no candidate from the leader is left.
     fn victim(&self, policy: Eviction) -> Option<Box<[u8]>> {
         match policy {
             Eviction::None => None,

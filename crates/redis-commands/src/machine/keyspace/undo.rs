@@ -1,12 +1,13 @@
 //! Undo log: rolls back a script or a transaction that exceeds a limit.
 //!
-//! Levels nest: a transaction opens one, and each of its scripts another. Changes are recorded at the innermost level. A level that
-//! commits is merged into the one around it. A rollback applies a level's records in this order:
+//! Levels nest like savepoints: a transaction opens one, and each of its scripts another. Changes
+//! are recorded at the innermost level, which is merged into the enclosing level on commit. A
+//! rollback applies a level's records in this order:
 //!
 //! | record | made by | restores |
 //! |---|---|---|
 //! | [`Table`] | the first `FLUSHALL`; nothing is recorded after it | all keys as they were at that moment |
-//! | [`Whole`] | the first other change of a key; no patch follows it | the entry, which shares its value with the copy |
+//! | [`FullEntry`] | the first other change of a key; no patch follows it | the entry, which shares its value with the copy |
 //! | [`Patch`] | each change of a deadline, or of some bytes of a string | these bytes, the length, the deadline and the revision |
 //!
 //! # Invariants
@@ -23,15 +24,15 @@ use super::{Deadline, Done, Entry, Error, KeyTable, Keyspace, Removals, V5, Valu
 
 /// The cost of a record.
 const RECORD_STEPS: u64 = 10;
-/// The cost of copying the tree nodes that the first change of a collection passes through.
+/// The cost of path copying on the first change of a collection's tree.
 const PATH_STEPS: u64 = 60;
 
-/// One level.
+/// One nesting level of the undo log.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Undo {
     keys: BTreeMap<Box<[u8]>, Saved>,
     table: Option<Box<Table>>,
-    /// What versions before 5 charge for.
+    /// The copied bytes that cluster versions before 5 charge for.
     copied_bytes: usize,
     news_len: usize,
     voided_receipts_len: usize,
@@ -40,14 +41,14 @@ pub(super) struct Undo {
 #[derive(Clone, Debug, Default)]
 struct Saved {
     patches: Vec<Patch>,
-    whole: Option<Whole>,
+    full: Option<FullEntry>,
 }
 
 #[derive(Clone, Debug)]
-struct Whole {
-    /// `None`: the key was absent.
+struct FullEntry {
+    /// `None` if the key was absent.
     entry: Option<Entry>,
-    /// The latest removal from its bucket.
+    /// The greatest deleted revision in the key's bucket.
     removal: u64,
 }
 
@@ -55,7 +56,7 @@ struct Whole {
 struct Patch {
     revision: u64,
     deadline: Option<Deadline>,
-    /// `None`: only the deadline changed.
+    /// `None` if only the deadline changed.
     text: Option<Excerpt>,
 }
 
@@ -114,8 +115,8 @@ impl Keyspace {
         if !self.needs_record(key) {
             return;
         }
-        let place = bucket(key);
-        let entry = self.buckets[place].get(key).cloned();
+        let index = bucket(key);
+        let entry = self.buckets[index].get(key).cloned();
         let Some(level) = self.undo.last_mut() else { return };
         let mut steps = RECORD_STEPS;
         match entry.as_ref().map(|entry| &entry.value) {
@@ -125,11 +126,12 @@ impl Keyspace {
         }
         // A failed charge is sticky, and rejects the script when the command ends.
         let _ = self.meter.charge(steps);
-        let whole = Whole { entry, removal: self.removals.latest(place) };
-        level.keys.entry(key.into()).or_default().whole = Some(whole);
+        let full = FullEntry { entry, removal: self.removals.latest(index) };
+        level.keys.entry(key.into()).or_default().full = Some(full);
     }
 
-    /// Records a string before it changes in place. With ranges, other bytes are at most appended.
+    /// Records a string before it changes in place. If `ranges` is given, the change may only
+    /// overwrite those ranges and append.
     pub(super) fn save_text(&mut self, key: &[u8], ranges: Option<&[Range<usize>]>) -> Done {
         if !self.needs_record(key) {
             return Ok(());
@@ -165,7 +167,7 @@ impl Keyspace {
         }
     }
 
-    /// Takes all keys, which are about to be removed. `removals` are those from before the command.
+    /// Moves the whole table into the undo log before a flush. `removals` is the pre-flush state.
     pub(super) fn save_table(&mut self, removals: Removals) {
         let Some(mut level) = self.undo.pop() else { return };
         if level.table.is_none() {
@@ -185,7 +187,7 @@ impl Keyspace {
 
     fn needs_record(&self, key: &[u8]) -> bool {
         self.undo.last().is_some_and(|level| {
-            level.table.is_none() && level.keys.get(key).is_none_or(|saved| saved.whole.is_none())
+            level.table.is_none() && level.keys.get(key).is_none_or(|saved| saved.full.is_none())
         })
     }
 
@@ -198,17 +200,17 @@ impl Keyspace {
     }
 
     fn restore(&mut self, keys: BTreeMap<Box<[u8]>, Saved>) {
-        for (key, Saved { patches, whole }) in keys {
+        for (key, Saved { patches, full }) in keys {
             let changed = self.replace(&key, None);
-            let mut entry = match (whole, changed) {
+            let mut entry = match (full, changed) {
                 (None, changed) => changed,
-                (Some(whole), _) if self.rules >= V5 => {
-                    self.removals.rewind(bucket(&key), whole.removal);
-                    whole.entry
+                (Some(full), _) if self.rules >= V5 => {
+                    self.removals.rewind(bucket(&key), full.removal);
+                    full.entry
                 }
-                (Some(whole), changed) => {
+                (Some(full), changed) => {
                     self.removals.note(bucket(&key), changed.map_or(0, |entry| entry.revision()));
-                    whole.entry
+                    full.entry
                 }
             };
             if let Some(entry) = &mut entry {
@@ -220,7 +222,7 @@ impl Keyspace {
 }
 
 impl Undo {
-    /// Takes over the records of a level inside it, except those that its own make unnecessary.
+    /// Merges the records of a committed inner level, dropping redundant ones.
     fn merge(&mut self, inner: Self) {
         if self.table.is_some() {
             return;
@@ -228,11 +230,11 @@ impl Undo {
         for (key, saved) in inner.keys {
             match self.keys.entry(key) {
                 Slot::Vacant(slot) => drop(slot.insert(saved)),
-                Slot::Occupied(slot) if slot.get().whole.is_some() => {}
+                Slot::Occupied(slot) if slot.get().full.is_some() => {}
                 Slot::Occupied(slot) => {
                     let own = slot.into_mut();
                     own.patches.extend(saved.patches);
-                    own.whole = saved.whole;
+                    own.full = saved.full;
                 }
             }
         }

@@ -3,11 +3,12 @@
 /// How the work of a call depends on the size of the keys.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Work {
-    /// It touches little of its keys.
+    /// The call accesses only a small part of each value.
     Constant,
-    /// It reads or writes many elements.
+    /// The call reads or writes many elements.
     Elements,
-    /// It copies, compares or adds many bytes. Their time says little in a debug build, and growth is charged for its memory.
+    /// The call copies, compares or adds many bytes. Its cost need not track its time: debug builds
+    /// distort the timing, and growth is charged for memory.
     Bytes,
 }
 
@@ -23,7 +24,8 @@ pub(super) const ELEMENT: &[&str] = &[
     "XADD stream 1-# name value",
 ];
 
-/// The commands that follow. In all calls, `#` is the number of elements, and `LONG` a text of 64 bytes for each.
+/// The remaining setup commands. Here and in [`CALLS`], `#` is the number of elements, and `LONG`
+/// is a string of 64 bytes per element.
 pub(super) const REST: &[&str] = &[
     "MSET text LONG copy LONG counter 1 word abcdef",
     "SETBIT zeros #000 0",

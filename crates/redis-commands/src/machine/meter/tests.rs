@@ -1,5 +1,5 @@
-//! Tests of command costs: they follow the size of the keys and the CPU time, and are equal on
-//! nodes with different histories.
+//! Tests that command costs scale with value size and CPU time, and are equal on nodes with
+//! different histories.
 
 use std::sync::LazyLock;
 use std::time::Instant;
@@ -20,7 +20,7 @@ struct Fixture {
     payload: Vec<u8>,
 }
 
-/// What a command did with a budget.
+/// The measurements of one command execution.
 struct Outcome {
     steps: u64,
     time_ns: u64,
@@ -34,7 +34,7 @@ impl Fixture {
         let elements = (1..=len)
             .flat_map(|at| ELEMENT.iter().map(move |line| line.replace('#', &at.to_string())));
         let lines = elements.chain(REST.iter().map(ToString::to_string));
-        let calls: Vec<_> = lines.map(|line| fixture.words(&line)).collect();
+        let calls: Vec<_> = lines.map(|line| fixture.args(&line)).collect();
         apply(&mut fixture.machine, 0, &calls);
         let dump = fixture.run("DUMP hash", u64::MAX).reply;
         let start = dump.iter().position(|&byte| byte == b'\n').unwrap() + 1;
@@ -42,30 +42,29 @@ impl Fixture {
         fixture
     }
 
-    fn words(&self, line: &str) -> Vec<Vec<u8>> {
-        let word = |word: &str| match word {
+    fn args(&self, line: &str) -> Vec<Vec<u8>> {
+        let arg = |arg: &str| match arg {
             "LONG" => vec![b'7'; 64 * self.len],
             "PAYLOAD" => self.payload.clone(),
-            _ => word.replace('#', &self.len.to_string()).into_bytes(),
+            _ => arg.replace('#', &self.len.to_string()).into_bytes(),
         };
-        line.split(' ').map(word).collect()
+        line.split(' ').map(arg).collect()
     }
 
     /// Runs a command on a copy of the machine.
     fn run(&self, line: &str, limit: u64) -> Outcome {
-        let (mut keys, words, mut reply) =
-            (self.machine.keys.clone(), self.words(line), Vec::new());
-        let mut words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+        let (mut keys, args, mut reply) = (self.machine.keys.clone(), self.args(line), Vec::new());
+        let mut args: Vec<&[u8]> = args.iter().map(Vec::as_slice).collect();
         keys.meter.start(limit);
         let (waited_ns, start) = (run_queue_ns(), Instant::now());
-        call(&mut keys, &mut words, &mut Replies::new(&mut reply, 2));
+        call(&mut keys, &mut args, &mut Replies::new(&mut reply, 2));
         let elapsed_ns = start.elapsed().as_nanos() as u64;
         let time_ns = elapsed_ns.checked_sub(run_queue_ns() - waited_ns).unwrap_or(elapsed_ns);
         Outcome { steps: keys.meter.finish(), time_ns, reply, weight_bytes: keys.weight_bytes() }
     }
 }
 
-/// How long this thread has waited for a processor. Zero where the system does not say.
+/// The time this thread has spent in the run queue, or zero if the OS does not report it.
 fn run_queue_ns() -> u64 {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     text.split(' ').nth(1).and_then(|field| field.parse().ok()).unwrap_or_default()
@@ -86,18 +85,18 @@ fn cases() -> impl Iterator<Item = (Work, &'static str)> {
 }
 
 #[test]
-fn every_command_that_uses_keys_has_a_case() {
-    let is_of_scripts = |name| script::COMMANDS.iter().any(|spec| spec.name == name);
+fn every_keyspace_command_has_a_case() {
+    let is_script_command = |name| script::COMMANDS.iter().any(|spec| spec.name == name);
     for spec in commands().iter().filter(|spec| spec.access() != Access::Connection) {
         let has_case = cases().any(|(_, line)| line.split(' ').next() == Some(spec.name));
-        assert!(has_case || is_of_scripts(spec.name), "{} has no case", spec.name);
+        assert!(has_case || is_script_command(spec.name), "{} has no case", spec.name);
     }
 }
 
-/// No command is free, and none pays for a whole key of which it touches little.
+/// No command is free, and none is charged for a whole value when it accesses only a small part.
 #[test]
-fn costs_follow_the_work() {
-    let mut wrong = Vec::new();
+fn cost_scales_with_work() {
+    let mut failures = Vec::new();
     for (work, line) in cases() {
         let (small, large) = (SMALL.run(line, u64::MAX), LARGE.run(line, u64::MAX));
         let is_rejected =
@@ -110,37 +109,39 @@ fn costs_follow_the_work() {
         );
         let grows = large.steps >= small.steps + (LARGE.len - SMALL.len) as u64 / 10;
         if small.steps == 0 || grows == (work == Work::Constant) {
-            wrong.push(format!("{line}: {} steps, then {}", small.steps, large.steps));
+            failures.push(format!("{line}: {} steps, then {}", small.steps, large.steps));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
 #[ignore = "measures time, so it needs an idle machine"]
-fn steps_of_all_commands_take_similar_time() {
-    let mut wrong = Vec::new();
+fn time_per_step_is_similar_across_commands() {
+    let mut failures = Vec::new();
     let mut rates = Vec::new();
     for (work, line) in cases() {
         let large = LARGE.run(line, u64::MAX);
         rates.push((large.time_ns / large.steps.max(1), work, line));
     }
-    // The speed of the build and of the machine cancels out. A run that was disturbed is repeated.
+
+    // Comparing with the median cancels out build and hardware speed. Outliers are retried.
     rates.sort_by_key(|&(step_ns, ..)| step_ns);
     let median_ns = rates[rates.len() / 2].0;
     for (step_ns, work, line) in rates {
-        let least_ns = if work == Work::Elements { median_ns / 50 } else { 0 };
-        let is_fair = |step_ns| (least_ns..=20 * median_ns).contains(&step_ns);
+        let min_ns = if work == Work::Elements { median_ns / 50 } else { 0 };
+        let is_in_range = |step_ns| (min_ns..=20 * median_ns).contains(&step_ns);
         let mut repeated = (0..20).map(|_| LARGE.run(line, u64::MAX));
-        if !is_fair(step_ns) && !repeated.any(|run| is_fair(run.time_ns / run.steps.max(1))) {
-            wrong.push(format!("{line}: {step_ns} ns a step, and the median is {median_ns}"));
+        if !is_in_range(step_ns) && !repeated.any(|run| is_in_range(run.time_ns / run.steps.max(1)))
+        {
+            failures.push(format!("{line}: {step_ns} ns a step, and the median is {median_ns}"));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
 #[test]
-fn memory_is_charged_before_it_is_taken() {
+fn memory_is_charged_before_allocation() {
     const LIMIT: u64 = 200;
     let lines = cases().filter(|(work, _)| *work != Work::Constant).map(|(_, line)| line);
     // The union of one large set shares its members.
@@ -154,7 +155,7 @@ fn memory_is_charged_before_it_is_taken() {
 
 /// An undo record of the failed write would share the string, and hide the cost of copying it.
 #[test]
-fn a_string_is_not_copied_for_free_after_a_wrongtype_error() {
+fn string_copy_is_charged_after_wrongtype_error() {
     let steps_after = |first: &[&[u8]], reply: &[u8]| {
         let (mut machine, mut replies) = (Machine::newest(), Vec::new());
         let elements = (0..3_000).map(|number| number.to_string().into_bytes());
@@ -175,14 +176,15 @@ fn a_string_is_not_copied_for_free_after_a_wrongtype_error() {
 }
 
 #[test]
-fn a_slow_pattern_stops_when_the_budget_ends() {
+fn slow_pattern_stops_at_budget() {
     let line = format!("SSCAN long-set 0 MATCH *{}x", "7".repeat(200));
     assert!((10_000..11_000).contains(&SMALL.run(&line, 10_000).steps));
 }
 
-/// One machine keeps its history and has subscribers. The other one starts from a snapshot again and again.
+/// One machine applies the whole log and has subscribers. The other is repeatedly restored from a
+/// snapshot.
 #[test]
-fn a_machine_from_a_snapshot_charges_the_same() {
+fn costs_are_equal_after_snapshot_restore() {
     const SCRIPT: &str = "redis.pcall(unpack(ARGV)) return redis.pcall(unpack(ARGV))";
     let fixture = &*SMALL;
     let lines: Vec<_> =
@@ -199,10 +201,10 @@ fn a_machine_from_a_snapshot_charges_the_same() {
         for turn in 0..50 {
             if turn % 25 == 0 {
                 // More keys expire than one entry removes.
-                let expiring = (0..600).map(|key| fixture.words(&format!("SET due:{key} v PX 1")));
+                let expiring = (0..600).map(|key| fixture.args(&format!("SET due:{key} v PX 1")));
                 let mut calls: Vec<_> =
                     expiring.take(if round % 4 == 0 { 600 } else { 0 }).collect();
-                calls.extend(["APPEND text 7", "SETBIT zeros 1 1"].map(|line| fixture.words(line)));
+                calls.extend(["APPEND text 7", "SETBIT zeros 1 1"].map(|line| fixture.args(line)));
                 apply(&mut old, turn, &calls);
                 new = Machine::default();
                 old.snapshot().for_each(|command| new.load(&command));
@@ -211,7 +213,7 @@ fn a_machine_from_a_snapshot_charges_the_same() {
             let line = if turn % 25 == 0 { "KEYS x" } else { lines[draw(lines.len())] };
             let line = line.replace("e1", &format!("e{}", draw(fixture.len)));
             let call =
-                [["EVAL", SCRIPT, "0"].map(Vec::from).to_vec(), fixture.words(&line)].concat();
+                [["EVAL", SCRIPT, "0"].map(Vec::from).to_vec(), fixture.args(&line)].concat();
             let [old, new] = [&mut old, &mut new].map(|machine| {
                 let reply = apply(machine, turn + 1, std::slice::from_ref(&call));
                 (machine.keys.scripts.spent, reply)

@@ -11,23 +11,23 @@ pub(in crate::machine) const ZSET: u16 = 1 << 5;
 pub(super) const EXPIRED: u16 = 1 << 6;
 pub(super) const EVICTED: u16 = 1 << 7;
 pub(in crate::machine) const STREAM: u16 = 1 << 8;
-/// Accepted, and never sent: there are no modules.
+/// Accepted but never published, because modules are not supported.
 const MODULE: u16 = 1 << 9;
 pub(super) const NEW: u16 = 1 << 10;
 /// Events go to `__keyspace@0__:KEY`.
 pub(super) const KEYSPACE: u16 = 1 << 11;
 /// Events go to `__keyevent@0__:EVENT`.
 pub(super) const KEYEVENT: u16 = 1 << 12;
-/// Accepted, and never sent: reads do not pass through the log.
+/// Accepted but never published, because reads bypass the log.
 const MISS: u16 = 1 << 13;
 
 /// The classes that `A` stands for.
 const ALL: u16 = NEW - 1;
 
-/// The classes of a cluster in which nobody has set any.
+/// The classes in effect until the setting is configured.
 pub(super) const DEFAULT: u16 = ALL | KEYSPACE | KEYEVENT;
 
-/// In the order in which Redis 7.0 prints them.
+/// The class letters, in the order in which Redis 7.0 prints them.
 const LETTERS: [(u8, u16); 15] = [
     (b'A', ALL),
     (b'g', GENERIC),
@@ -46,14 +46,14 @@ const LETTERS: [(u8, u16); 15] = [
     (b'm', MISS),
 ];
 
-/// The classes that these letters name. `None`: one of them is unknown.
+/// Parses class letters. Returns `None` if a letter is unknown.
 pub(crate) fn parse_event_classes(letters: &[u8]) -> Option<u16> {
     letters.iter().try_fold(0, |classes, letter| {
         LETTERS.iter().find(|(known, _)| known == letter).map(|(_, class)| classes | class)
     })
 }
 
-/// The reply of `CONFIG GET`. Like Redis 7.0, it omits `n` after `A`.
+/// Formats the classes for `CONFIG GET`. Like Redis 7.0, it omits `n` after `A`.
 pub(crate) fn format_event_classes(classes: Option<u16>) -> String {
     let (mut left, mut letters) = (classes.unwrap_or(DEFAULT), String::new());
     for (letter, class) in LETTERS {

@@ -38,23 +38,25 @@ fn listening(letters: Option<&str>) -> Machine {
 }
 
 #[test]
-fn every_write_has_the_events_and_lookups_of_redis() {
+fn write_events_and_lookups_match_redis() {
     let mut machine = listening(Some("AKn"));
     execute(&mut machine, &[b"RPUSH", b"l", b"a", b"b"]);
     let dump = execute(&mut machine, &[b"DUMP", b"l"]);
     let payload = &dump[b"$16\r\n".len()..dump.len() - 2];
     execute(&mut machine, &[b"FLUSHALL"]);
+
     let counts =
         |machine: &Machine| (machine.statistics().hits.get(), machine.statistics().misses.get());
     for expected in RECORDED.lines() {
         let line = expected.split(" |").next().unwrap();
-        let words =
+        let args =
             line.split(' ').map(|word| if word == "PAYLOAD" { payload } else { word.as_bytes() });
         let before = counts(&machine);
-        let events = messages(&mut machine, &words.collect::<Vec<_>>());
+        let events = messages(&mut machine, &args.collect::<Vec<_>>());
         let (hits, misses) = (counts(&machine).0 - before.0, counts(&machine).1 - before.1);
         assert_eq!(format!("{line} | {hits} {misses} | {events}").trim_end(), expected);
     }
+
     let has_no_events = |name| ["FUNCTION", "PUBLISH", "SCRIPT", "SPUBLISH"].contains(&name);
     let writes = commands().iter().filter(|spec| spec.access() == Access::Write);
     for spec in writes.filter(|spec| !spec.runs_scripts() && !has_no_events(spec.name)) {
@@ -64,7 +66,7 @@ fn every_write_has_the_events_and_lookups_of_redis() {
 }
 
 #[test]
-fn a_script_publishes_the_events_of_each_command_in_order() {
+fn script_publishes_events_in_order() {
     let mut machine = listening(Some("AK"));
     let script = b"redis.call('RPUSH', 'l', 1) redis.call('LPOP', 'l') redis.call('PUBLISH', 'channel', 'text')
         redis.call('RPUSH', 'l', 2) redis.call('SET', 'a', 1) redis.call('EXPIRE', 'a', 100)";
@@ -73,7 +75,7 @@ fn a_script_publishes_the_events_of_each_command_in_order() {
 }
 
 #[test]
-fn a_rejected_script_publishes_nothing() {
+fn rejected_script_publishes_nothing() {
     let mut machine = listening(Some("AKn"));
     execute(&mut machine, &[b"SET", b"a", b"1"]);
     let script =
@@ -82,7 +84,7 @@ fn a_rejected_script_publishes_nothing() {
 }
 
 #[test]
-fn the_setting_selects_classes_and_channels() {
+fn setting_selects_classes_and_channels() {
     let all = "set a, a __keyevent@0__:set, expire a, a __keyevent@0__:expire";
     let cases = [
         (None, all, "expired a, a __keyevent@0__:expired"),

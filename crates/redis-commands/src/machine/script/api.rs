@@ -8,7 +8,7 @@ use super::{registry, reply};
 pub(super) static LIBRARY: Library = Library {
     name: "redis",
     functions: &[
-        // Only while a library is loaded.
+        // Available only while a library is being loaded.
         (" register_function", registry::register),
         ("acl_check_cmd", |vm, _| vm.give(Value::Bool(true))),
         ("breakpoint", |vm, _| vm.give(Value::Bool(false))),
@@ -62,9 +62,10 @@ fn execute(vm: &mut Vm<'_>, arguments: Arguments) -> Run<Result<Value, &'static 
     if arguments.count == 0 {
         return Ok(Err("ERR Please specify at least one argument for this redis lib call"));
     }
-    let mut words = Vec::with_capacity(arguments.count);
+
+    let mut args = Vec::with_capacity(arguments.count);
     for at in 0..arguments.count {
-        words.push(match vm.argument(arguments, at) {
+        args.push(match vm.argument(arguments, at) {
             Value::Text(text) => {
                 vm.spend_bytes(vm.heap.bytes(text).len())?;
                 vm.heap.shared(text)
@@ -77,12 +78,13 @@ fn execute(vm: &mut Vm<'_>, arguments: Arguments) -> Run<Result<Value, &'static 
             _ => return Ok(Err("ERR Lua redis lib command arguments must be strings or integers")),
         });
     }
-    let mut words: Vec<&[u8]> = words.iter().map(|word| &**word).collect();
+
+    let mut args: Vec<&[u8]> = args.iter().map(|word| &**word).collect();
     let mut out = std::mem::take(&mut vm.reply);
     out.clear();
     let protocol = vm.state.protocol;
     let steps_left = vm.steps_left();
-    match vm.host.call(&mut words, &mut out, protocol, steps_left) {
+    match vm.host.call(&mut args, &mut out, protocol, steps_left) {
         Ok(steps) => vm.spend_long(steps)?,
         Err(text) => return Ok(Err(text)),
     }
@@ -113,7 +115,7 @@ fn error_reply(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         let text = text.strip_prefix(b"-").unwrap_or(&text);
         let text = std::str::from_utf8(text)
             .map_or(text.trim_ascii_end(), |text| text.trim_end().as_bytes());
-        // The first of several words is a code.
+        // If there are several words, the first is the error code.
         if text.contains(&b' ') { text.to_vec() } else { [b"ERR ", text].concat() }
     });
     let error = reply::named(vm, "err", text.as_deref().unwrap_or(WRONG_ARGUMENTS))?;
@@ -150,7 +152,7 @@ fn sha1hex(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         _ => [][..].into(),
     };
     vm.surcharge(16)?;
-    // Each byte takes more than one that is copied.
+    // Hashing a byte costs more than copying it.
     vm.spend(text.len() / 8)?;
     vm.give_text(sha1(&text))
 }

@@ -10,12 +10,12 @@ use super::super::keyspace::Keyspace;
 use super::legacy;
 use crate::Replies;
 
-/// The memory of a script follows `script-max-steps`, within these bounds.
+/// A script's memory limit is proportional to `script-max-steps`, within these bounds.
 const BYTES_PER_STEP: u64 = 5;
 const BYTES_MIN: u64 = 16 << 20;
 const BYTES_MAX: u64 = 2 << 30;
 
-/// The steps of one command.
+/// The step and memory budget of one command.
 #[derive(Debug)]
 pub(super) struct Budget {
     granted: u64,
@@ -27,7 +27,7 @@ pub(super) struct Budget {
 /// Why a script did not produce a reply.
 #[derive(Debug)]
 pub(super) enum Failure {
-    /// An error that Redis has too.
+    /// An error that Redis also returns.
     Error(String),
     /// One of this server's limits. The command is rolled back.
     Limit(Limit),
@@ -49,14 +49,14 @@ impl<T: Into<String>> From<T> for Failure {
 }
 
 impl Budget {
-    /// Pays for compiling a text.
+    /// Charges for compiling a source.
     pub(super) fn compile(&mut self, text: &[u8]) -> Result<(), Failure> {
         let left = self.left.checked_sub(self.dialect.compile_steps(text) as u64);
         self.left = left.ok_or(Failure::Limit(Limit::CompileSteps))?;
         Ok(())
     }
 
-    /// Ends a run that began with [`Self::allowance`], and pays for it.
+    /// Ends a run that began with [`Self::allowance`], and deducts its steps.
     pub(super) fn settle<T>(&mut self, vm: Vm<'_>, outcome: Run<T>) -> Result<T, Failure> {
         let limit = if vm.heap.meter.is_full() { Limit::Memory } else { Limit::Steps };
         let outcome = vm.heap.meter.check().and(outcome);
@@ -74,7 +74,7 @@ impl Budget {
 pub(super) fn within(
     keys: &mut Keyspace,
     out: &mut Replies<'_>,
-    act: impl FnOnce(&mut Keyspace, &mut Budget, &mut Replies<'_>) -> Result<(), Failure>,
+    body: impl FnOnce(&mut Keyspace, &mut Budget, &mut Replies<'_>) -> Result<(), Failure>,
 ) {
     let is_metered = keys.rules() >= V5;
     let granted = match is_metered {
@@ -92,20 +92,22 @@ pub(super) fn within(
     };
     let mut budget =
         Budget { granted, left: granted, bytes, dialect: super::dialect(keys.rules()) };
+
     let checkpoint = keys.script_checkpoint();
-    let outcome = act(keys, &mut budget, out);
+    let outcome = body(keys, &mut budget, out);
     keys.scripts.spent += budget.granted - budget.left;
     let limit = match outcome {
         Ok(()) => return,
         Err(Failure::Error(text)) => return out.error(&text),
         Err(Failure::Limit(limit)) => limit,
     };
+
     keys.statistics.rejected_scripts.add(1);
     if is_metered {
         keys.scripts.has_rejected = true;
         keys.roll_back_scripts(checkpoint);
     }
-    let what = match limit {
+    let subject = match limit {
         Limit::Size(text) => return out.error(&text),
         Limit::Memory => {
             return out.error(&format!(
@@ -117,14 +119,14 @@ pub(super) fn within(
     };
     out.error(&match () {
         () if !is_metered => format!(
-            "ERR script refused, nothing was changed: {what} takes more than {} steps. \
+            "ERR script refused, nothing was changed: {subject} takes more than {} steps. \
              Scripts that arrive together share them",
             legacy::STEPS_MAX
         ),
         () if granted < keys.settings.script_steps => format!(
-            "{REJECTED}: {what} takes more than the {granted} steps that its transaction has left. {ADVICE}"
+            "{REJECTED}: {subject} takes more than the {granted} steps that its transaction has left. {ADVICE}"
         ),
-        () => format!("{REJECTED}: {what} takes more than {granted} steps. {ADVICE}"),
+        () => format!("{REJECTED}: {subject} takes more than {granted} steps. {ADVICE}"),
     });
 }
 

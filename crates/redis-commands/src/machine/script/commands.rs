@@ -12,12 +12,12 @@ use crate::Replies;
 /// The cost of dispatching a command. The command charges the meter for its own work.
 const CALL_STEPS: u64 = 30;
 
-/// The further cost of a write: its entry in the undo log, and rolling it back.
+/// The additional cost of a write: its undo record and a possible rollback.
 const WRITE_STEPS: u64 = 70;
 
 const NOT_ALLOWED: Error = "ERR This Redis command is not allowed from script";
 
-/// The keyspace as one script sees it.
+/// The Lua host: executes the commands of one script against the keyspace.
 pub(super) struct Commands<'a> {
     keys: &'a mut Keyspace,
     is_read_only: bool,
@@ -42,9 +42,10 @@ impl<'a> Commands<'a> {
     ) -> Result<u64, Error> {
         let is_metered = self.keys.rules() >= V5;
         if spec.access() == Access::Connection {
-            self.answer(spec, arguments, out)?;
+            self.execute_local(spec, arguments, out)?;
             return Ok(if is_metered { CALL_STEPS } else { 0 });
         }
+
         let is_forbidden = match spec.name {
             "FUNCTION" | "SCRIPT" | "WATCH" => true,
             // Redis 7.0 allows `BLMPOP` and `BZMPOP`, which then do not block.
@@ -62,6 +63,7 @@ impl<'a> Commands<'a> {
             self.keys.scripts.lacked_memory = true;
             return Err(OUT_OF_MEMORY);
         }
+
         if !is_metered {
             return Ok(legacy::execute(self.keys, spec, arguments, out) as u64);
         }
@@ -70,7 +72,8 @@ impl<'a> Commands<'a> {
             out.error(&format!("ERR {name} command is not allowed with BLOCK option from scripts"));
             return Ok(CALL_STEPS);
         }
-        // These are log entries here, and no writes in Redis.
+
+        // These go through the log here, but Redis does not count them as writes.
         let is_write_in_redis = writes && !matches!(spec.name, "PUBLISH" | "SPUBLISH" | "PFCOUNT");
         self.rejects_growth &= !is_write_in_redis;
         let steps = if writes { CALL_STEPS + WRITE_STEPS } else { CALL_STEPS };
@@ -79,8 +82,8 @@ impl<'a> Commands<'a> {
         Ok(self.keys.meter.finish().saturating_add(steps))
     }
 
-    /// Answers a command that does not use the keyspace, if scripts may call it.
-    fn answer(
+    /// Executes a connection command, if scripts may call it.
+    fn execute_local(
         &self,
         spec: &CommandSpec,
         arguments: Args<'_>,

@@ -2,18 +2,20 @@
 
 use super::super::V5;
 
-/// All flags. Those that [`Flags`] does not hold concern Redis Cluster and stale replicas, and have no effect.
+/// All flag names. Those missing from [`Flags`] concern Redis Cluster and stale replicas, and are
+/// ignored.
 pub(super) const NAMES: [&str; 5] =
     ["allow-cross-slot-keys", "allow-oom", "allow-stale", "no-cluster", "no-writes"];
 
-/// The canonical form of a list of flags: each one once, in the order of [`NAMES`].
+/// Deduplicates flags and sorts them in the order of [`NAMES`].
 pub(super) fn canonical(flags: &[&str]) -> Vec<&'static str> {
     NAMES.into_iter().filter(|name| flags.contains(name)).collect()
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Flags {
-    /// Whether the script has a shebang, or is a function. It is then taken to write unless it has `no-writes`.
+    /// Whether the script has a shebang or is a function. If so, it is assumed to write unless it
+    /// has `no-writes`.
     pub(super) is_declared: bool,
     pub(super) is_read_only: bool,
     pub(super) allows_oom: bool,
@@ -55,7 +57,8 @@ impl Flags {
     }
 }
 
-/// The words of a shebang line. A word may end in a quoted part; `None`: its quotes are unbalanced.
+/// Splits a shebang line into words, which may end in a quoted part. Returns `None` if the quotes
+/// are unbalanced.
 pub(super) fn words(line: &[u8], version: u32) -> Option<Vec<String>> {
     let line = String::from_utf8_lossy(line);
     let unquoted = |word: &str| match word.find(['"', '\'']) {

@@ -1,7 +1,8 @@
 //! `FUNCTION` and `FCALL`.
 //!
-//! A library is a script that registers functions. Each call begins with the library as it was right after it ran, so no variable keeps a
-//! value from one call to the next. Each call also pays for running the library, whether or not this node has its heap cached.
+//! A library is a script that registers functions. Each call starts from the library's freshly
+//! loaded state, so variables do not persist between calls. Each call is also charged for loading
+//! the library, whether or not this node has its heap cached.
 
 use std::sync::Arc;
 
@@ -11,8 +12,8 @@ use super::super::keyspace::Keyspace;
 use super::super::{Args, Done, SYNTAX, V5, dump, glob, is, number};
 use super::budget::{self, Budget, Failure, Limit};
 use super::flags::{self, Flags};
-use super::libraries::{Functions, Library, PLACE};
-use super::registry::{self, NAME, NO_COMMANDS, is_name};
+use super::libraries::{Functions, Library, SOURCE_NAME};
+use super::registry::{self, INVALID_NAME, NO_COMMANDS, is_name};
 use super::store::TEXT_MAX;
 use super::{MAY_WRITE, api, reply};
 use crate::Replies;
@@ -21,7 +22,7 @@ use crate::Replies;
 const LISTED_FLAGS: [&str; 5] =
     ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
 
-/// The name of a library, which its first line gives: `#!lua name=shop`.
+/// Parses the library name from the shebang line: `#!lua name=shop`.
 fn name(text: &[u8], version: u32) -> Result<Box<str>, String> {
     let line = text.strip_prefix(b"#!").ok_or("ERR Missing library metadata")?;
     let end = line.iter().position(|&byte| byte == b'\n').ok_or("ERR Invalid library metadata")?;
@@ -44,10 +45,10 @@ fn name(text: &[u8], version: u32) -> Result<Box<str>, String> {
         }
     }
     let name = name.ok_or("ERR Library name was not given")?;
-    if is_name(name) { Ok(name.into()) } else { Err(NAME.into()) }
+    if is_name(name) { Ok(name.into()) } else { Err(INVALID_NAME.into()) }
 }
 
-/// A library that is loaded has no commands.
+/// The host used while a library is being loaded. It rejects all commands.
 struct Loading;
 
 impl Host for Loading {
@@ -62,24 +63,26 @@ impl Host for Loading {
     }
 }
 
-/// Compiles a library, and asks it for its functions.
+/// Compiles a library, and runs it to collect the functions that it registers.
 fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, Library), Failure> {
     let name = name(text, version)?;
     if text.len() > TEXT_MAX {
         let error = format!("ERR the library has {} bytes, and may have {TEXT_MAX}", text.len());
         return Err(Failure::Limit(Limit::Size(error)));
     }
+
     let before = budget.left;
     budget.compile(text)?;
-    let chunk = super::compile_chunk(PLACE, text, version).map_err(|fault| {
+    let chunk = super::compile_chunk(SOURCE_NAME, text, version).map_err(|error| {
         if version < V5 {
             budget.left = before;
         }
-        format!("ERR Error compiling function: {fault}")
+        format!("ERR Error compiling function: {error}")
     })?;
+
     let mut host = Loading;
     let mut vm = Vm::begin(&api::LIBRARY, &mut host, &chunk, budget.allowance());
-    vm.place = PLACE;
+    vm.place = SOURCE_NAME;
     let outcome = match vm.load_once(load) {
         Ok(registry) => Ok(Ok(registry.functions.clone())),
         Err(Stop::Error(error)) => reply::error_text(&mut vm, error).map(Err),
@@ -94,7 +97,7 @@ fn compile(version: u32, budget: &mut Budget, text: &[u8]) -> Result<(Box<str>, 
     Ok((name, Library::new(text, functions).with_chunk(chunk, version)))
 }
 
-/// Runs a library with the random numbers that it gets at every call.
+/// Runs a library with a fixed random seed, so that every call starts from the same state.
 fn load(vm: &mut Vm<'_>) -> Run<Registry> {
     vm.seed(0);
     registry::load(vm)
@@ -113,17 +116,25 @@ pub(super) fn call(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
     if is_read_only && !flags.is_read_only {
         return Err(MAY_WRITE);
     }
+
     budget::within(keys, out, |keys, budget, out| {
-        super::run(keys, budget, (name.as_bytes(), PLACE), (&chunk, flags), out, |vm, seed| {
-            let registry =
-                if vm.is_legacy() { registry::load(vm)?.into() } else { vm.load_once(load)? };
-            if !vm.is_legacy() {
-                vm.seed(seed);
-            }
-            let callback = registry.callbacks.get(&name).copied().unwrap_or_default();
-            let arguments = [super::texts(vm, names)?, super::texts(vm, values)?];
-            vm.call_first(callback, &arguments)
-        })
+        super::run(
+            keys,
+            budget,
+            (name.as_bytes(), SOURCE_NAME),
+            (&chunk, flags),
+            out,
+            |vm, seed| {
+                let registry =
+                    if vm.is_legacy() { registry::load(vm)?.into() } else { vm.load_once(load)? };
+                if !vm.is_legacy() {
+                    vm.seed(seed);
+                }
+                let callback = registry.callbacks.get(&name).copied().unwrap_or_default();
+                let arguments = [super::string_table(vm, names)?, super::string_table(vm, values)?];
+                vm.call_first(callback, &arguments)
+            },
+        )
     });
     Ok(())
 }
@@ -163,7 +174,7 @@ pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_
         }
         [word, options @ ..] if is(word, "LIST") => return list(keys, options, out),
         [word] if is(word, "STATS") => stats(&keys.functions, out),
-        // A function has ended before any other command is executed.
+        // Functions run to completion, so none can be running now.
         [word] if is(word, "KILL") => return Err("NOTBUSY No scripts in execution right now."),
         [word] if is(word, "DUMP") => {
             let texts = keys.functions.libraries.values().map(|library| &*library.text);
@@ -183,7 +194,7 @@ fn add(keys: &mut Keyspace, name: &str, library: Library) -> Result<(), Failure>
     Ok(())
 }
 
-/// `FUNCTION RESTORE payload [FLUSH|APPEND|REPLACE]`: all libraries of the payload, or none.
+/// `FUNCTION RESTORE payload [FLUSH|APPEND|REPLACE]`. Restores the libraries atomically.
 fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies<'_>) -> Done {
     if !["FLUSH", "APPEND", "REPLACE"].iter().any(|known| is(policy, known)) {
         return Err(
@@ -199,7 +210,7 @@ fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies
         let outcome = texts.iter().try_for_each(|text| {
             let (name, library) = compile(keys.rules(), budget, text)?;
             if keys.functions.libraries.contains_key(&name) && !is(policy, "REPLACE") {
-                // The error has no quotes here.
+                // Unlike in `FUNCTION LOAD`, the name is not quoted.
                 return Err(format!("ERR Library {name} already exists").into());
             }
             add(keys, &name, library)
@@ -227,10 +238,11 @@ fn list(keys: &Keyspace, options: Args<'_>, out: &mut Replies<'_>) -> Done {
             }
         }
     }
-    let is_asked =
+
+    let is_match =
         |name: &str| pattern.is_none_or(|pattern| glob::matches(pattern, name.as_bytes()));
     let found: Vec<_> =
-        keys.functions.libraries.iter().filter(|(name, _)| is_asked(name)).collect();
+        keys.functions.libraries.iter().filter(|(name, _)| is_match(name)).collect();
     out.array(found.len());
     for (name, library) in found {
         out.map(if has_code { 4 } else { 3 });

@@ -8,14 +8,14 @@ use crate::Replies;
 /// The budget that all scripts of one log entry share.
 pub(super) const STEPS_MAX: u64 = 500_000;
 
-/// The cost of a command besides its bytes.
+/// The fixed cost of a command.
 const CALL_STEPS: usize = 60;
 
-/// So many bytes of the undo log cost one step.
+/// Undo log bytes per step.
 const STEP_BYTES: usize = 32;
 
-/// Commands that look at all elements of their keys.
-const WHOLE: &[&str] = &[
+/// Commands that read every element of their keys.
+const FULL_SCANS: &[&str] = &[
     "GEORADIUS",
     "GEORADIUSBYMEMBER",
     "GEORADIUSBYMEMBER_RO",
@@ -47,7 +47,7 @@ const WHOLE: &[&str] = &[
     "ZUNIONSTORE",
 ];
 
-/// Executes a command unless its estimate exceeds any budget, and returns its steps.
+/// Executes a command unless its estimated cost exceeds [`STEPS_MAX`], and returns the cost.
 pub(super) fn execute(
     keys: &mut Keyspace,
     spec: &CommandSpec,
@@ -63,20 +63,20 @@ pub(super) fn execute(
     CALL_STEPS + work + (keys.copied_bytes() - copied) / STEP_BYTES
 }
 
-/// The steps for what a command reads besides its arguments and its reply.
+/// Estimates the cost of a command, excluding its arguments and its reply.
 fn estimate(keys: &Keyspace, spec: &CommandSpec, arguments: &[&[u8]]) -> usize {
-    let whole = || arguments[1..].iter().map(|key| keys.elements_len(key)).sum::<usize>();
+    let total_len = || arguments[1..].iter().map(|key| keys.elements_len(key)).sum::<usize>();
     match spec.name {
-        // A pattern may try several of its places for each key.
+        // Matching may backtrack, so the cost per key grows with the pattern.
         "KEYS" => keys.len().saturating_mul(1 + arguments[1].len() / 4),
         "FLUSHALL" | "FLUSHDB" => keys.len(),
-        // The zeros before the new bytes.
+        // The zero padding before the offset.
         "SETRANGE" => number(arguments[2]).unwrap_or(0).clamp(0, 1 << 30) as usize / 16,
         // All registers of each key.
         "PFADD" => 1_000,
         "PFCOUNT" | "PFMERGE" => 1_000 * arguments.len(),
-        "COPY" | "DEL" | "RENAME" | "RENAMENX" | "UNLINK" => whole() / 8,
-        name if WHOLE.contains(&name) => whole(),
+        "COPY" | "DEL" | "RENAME" | "RENAMENX" | "UNLINK" => total_len() / 8,
+        name if FULL_SCANS.contains(&name) => total_len(),
         _ => 0,
     }
 }

@@ -9,10 +9,10 @@ use super::super::V5;
 use super::budget::{Failure, Limit};
 use super::flags::{NAMES as FLAGS, canonical};
 
-/// The name of a library in errors.
-pub(super) const PLACE: &str = "user_function";
+/// The source name of a library in error messages.
+pub(super) const SOURCE_NAME: &str = "user_function";
 
-/// The size of all libraries together.
+/// The maximum total size of all libraries.
 const BYTES_MAX: usize = 8 << 20;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -30,7 +30,7 @@ type Owner = (Box<str>, usize);
 pub(super) struct Library {
     pub(super) text: Arc<[u8]>,
     pub(super) functions: Vec<Function>,
-    /// The library in each [form](super::form). It is compiled at its first use.
+    /// The chunk for each [variant](super::form), compiled on first use.
     chunks: [OnceLock<Option<Chunk>>; super::FORMS],
 }
 
@@ -47,14 +47,14 @@ impl Library {
         Self { text: text.into(), functions, chunks: Default::default() }
     }
 
-    /// The same, with the chunk that this cluster version has compiled.
+    /// Caches a chunk that was compiled at this cluster version.
     pub(super) fn with_chunk(self, chunk: Chunk, version: u32) -> Self {
         self.chunks[super::form(version)].get_or_init(|| Some(chunk));
         self
     }
 
     pub(super) fn chunk(&self, version: u32) -> Option<&Chunk> {
-        let compile = || super::compile_chunk(PLACE, &self.text, version).ok();
+        let compile = || super::compile_chunk(SOURCE_NAME, &self.text, version).ok();
         self.chunks[super::form(version)].get_or_init(compile).as_ref()
     }
 }
@@ -90,25 +90,28 @@ impl Functions {
         old
     }
 
-    /// Adds a library of a snapshot.
-    pub(in crate::machine) fn restore(&mut self, words: &[&[u8]]) {
-        let [name, text, functions @ ..] = words else {
+    /// Restores a library from a snapshot.
+    pub(in crate::machine) fn restore(&mut self, args: &[&[u8]]) {
+        let [name, text, functions @ ..] = args else {
             return;
         };
         let string = |word: &[u8]| -> Box<str> { String::from_utf8_lossy(word).into() };
-        let functions = functions.chunks_exact(3).map(|words| Function {
-            name: string(words[0]),
-            description: words[2].strip_prefix(b"=").map(string),
+        let functions = functions.chunks_exact(3).map(|args| Function {
+            name: string(args[0]),
+            description: args[2].strip_prefix(b"=").map(string),
             flags: FLAGS
                 .into_iter()
-                .filter(|flag| words[1].split(|&byte| byte == b',').any(|it| it == flag.as_bytes()))
+                .filter(|flag| args[1].split(|&byte| byte == b',').any(|it| it == flag.as_bytes()))
                 .collect(),
         });
         self.replace(&string(name), Some(Arc::new(Library::new(text, functions.collect()))));
     }
 
-    /// The functions with this name in any case, each with the name of its library.
-    fn alike(&self, name: &[u8]) -> impl Iterator<Item = (&str, &Arc<Library>, &Function)> {
+    /// Looks up functions by case-insensitive name, each with its library.
+    fn find_ignoring_case(
+        &self,
+        name: &[u8],
+    ) -> impl Iterator<Item = (&str, &Arc<Library>, &Function)> {
         let owners = self.names.get(&name.to_ascii_lowercase()[..]).into_iter().flatten();
         owners.filter_map(|(owner, at)| {
             let library = self.libraries.get(owner)?;
@@ -116,10 +119,10 @@ impl Functions {
         })
     }
 
-    /// Finds a function. From cluster version 5 on, its name may have another case, unless a function has exactly this name.
+    /// Finds a function by its exact name. From cluster version 5 on, falls back to ignoring case.
     pub(super) fn find(&self, name: &[u8], version: u32) -> Option<(&Arc<Library>, &Function)> {
         let mut first = None;
-        for (_, library, function) in self.alike(name) {
+        for (_, library, function) in self.find_ignoring_case(name) {
             if function.name.as_bytes() == name {
                 return Some((library, function));
             }
@@ -128,10 +131,11 @@ impl Functions {
         first.filter(|_| version >= V5)
     }
 
-    /// Checks that a library can be added, or can replace the one of its name.
+    /// Checks that a library can be added, or can replace the library of the same name.
     pub(super) fn admit(&self, name: &str, library: &Library, version: u32) -> Result<(), Failure> {
         let is_taken = |new: &&Function| {
-            let mut others = self.alike(new.name.as_bytes()).filter(|(owner, ..)| *owner != name);
+            let mut others =
+                self.find_ignoring_case(new.name.as_bytes()).filter(|(owner, ..)| *owner != name);
             others.any(|(_, _, old)| version >= V5 || old.name == new.name)
         };
         if let Some(taken) = library.functions.iter().find(is_taken) {
@@ -145,13 +149,15 @@ impl Functions {
         Ok(())
     }
 
-    /// The arguments of `LIBRARY` in a snapshot: a name, the text, and for each function its name, its flags and its description.
+    /// The arguments of each `LIBRARY` call in a snapshot: name, source, and the name, flags and
+    /// description of each function.
     pub(in crate::machine) fn all(&self) -> Vec<Vec<Arc<[u8]>>> {
         self.encode(|flags| flags.join(","))
     }
 
-    /// The same for a digest. Before cluster version 5 a function keeps its flags as written, but [`restore`](Self::restore)
-    /// sorts them and drops repetitions.
+    /// Like [`all`](Self::all), with canonical flags for the digest. Before cluster version 5 a
+    /// function keeps its flags as written, but [`restore`](Self::restore) sorts and deduplicates
+    /// them.
     pub(in crate::machine) fn all_canonical(&self) -> Vec<Vec<Arc<[u8]>>> {
         self.encode(|flags| canonical(flags).join(","))
     }
@@ -160,16 +166,16 @@ impl Functions {
         let libraries = self.libraries.iter();
         libraries
             .map(|(name, library)| {
-                let mut words: Vec<Arc<[u8]>> =
+                let mut args: Vec<Arc<[u8]>> =
                     vec![name.as_bytes().into(), Arc::clone(&library.text)];
                 for Function { name, description, flags } in &library.functions {
-                    // An empty description is one.
+                    // The prefix distinguishes an empty description from a missing one.
                     let description = description.as_ref().map(|text| format!("={text}"));
-                    words.push(name.as_bytes().into());
-                    words.push(join(flags).into_bytes().into());
-                    words.push(description.unwrap_or_default().into_bytes().into());
+                    args.push(name.as_bytes().into());
+                    args.push(join(flags).into_bytes().into());
+                    args.push(description.unwrap_or_default().into_bytes().into());
                 }
-                words
+                args
             })
             .collect()
     }

@@ -5,12 +5,12 @@ use redis_lua::{Arguments, Function, Registry, Run, Value, Vm};
 use super::api;
 use super::flags::NAMES as FLAGS;
 
-pub(super) const NAME: &str = "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one \
+pub(super) const INVALID_NAME: &str = "ERR Library names can only contain letters, numbers, or underscores(_) and must be at least one \
                     character long";
 pub(super) const NO_COMMANDS: &str =
     "ERR redis.call and redis.pcall work in functions, and not while their library is loaded";
 
-/// The cost of a registration, and its memory besides its strings.
+/// The cost of a registration in steps, and in memory excluding its strings.
 const REGISTER_STEPS: usize = 10;
 const REGISTER_BYTES: usize = 256;
 
@@ -19,7 +19,7 @@ struct Registered {
     callback: Value,
 }
 
-/// Runs a library, which registers its functions meanwhile.
+/// Runs a library and collects the functions that it registers.
 pub(super) fn load(vm: &mut Vm<'_>) -> Run<Registry> {
     vm.registry = Some(Registry::default());
     vm.offer(" register_function", "register_function");
@@ -36,11 +36,12 @@ pub(super) fn register(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             "ERR redis.register_function can only be called on FUNCTION LOAD command",
         );
     }
+
     vm.surcharge(REGISTER_STEPS)?;
     vm.allocate(REGISTER_BYTES)?;
     let (first, second) = (vm.argument(arguments, 0), vm.argument(arguments, 1));
     let outcome = match (arguments.count, first) {
-        (1, Value::Table(table)) => named(vm, table)?,
+        (1, Value::Table(table)) => parse_named_arguments(vm, table)?,
         (1, _) => Err(
             "calling redis.register_function with a single argument is only applicable to Lua table (representing named \
              arguments).",
@@ -55,18 +56,19 @@ pub(super) fn register(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         },
         _ => Err("wrong number of arguments to redis.register_function"),
     };
-    let known = vm.registry.get_or_insert_default();
+
+    let registry = vm.registry.get_or_insert_default();
     let outcome = outcome.and_then(|new| match () {
-        () if !is_name(&new.function.name) => Err(&NAME[4..]),
-        () if known.callbacks.contains_key(&new.function.name) => {
+        () if !is_name(&new.function.name) => Err(&INVALID_NAME[4..]),
+        () if registry.callbacks.contains_key(&new.function.name) => {
             Err("Function already exists in the library")
         }
         () => Ok(new),
     });
     match outcome {
         Ok(new) => {
-            known.callbacks.insert(new.function.name.clone(), new.callback);
-            known.functions.push(new.function);
+            registry.callbacks.insert(new.function.name.clone(), new.callback);
+            registry.functions.push(new.function);
             Ok(0)
         }
         Err(reason) => api::raise(vm, &format!("ERR {reason}")),
@@ -78,13 +80,13 @@ fn text(vm: &mut Vm<'_>, value: Value) -> Run<Option<Box<str>>> {
         return Ok(None);
     }
     let text = vm.text_of(value);
-    // Names and descriptions stay in the store.
+    // Names and descriptions outlive the script, so they are charged as stored data.
     vm.surcharge(1 + text.len() / 2)?;
     vm.allocate(2 * text.len())?;
     Ok(Some(String::from_utf8_lossy(&text).into()))
 }
 
-fn named(vm: &mut Vm<'_>, table: u32) -> Run<Result<Registered, &'static str>> {
+fn parse_named_arguments(vm: &mut Vm<'_>, table: u32) -> Run<Result<Registered, &'static str>> {
     let (mut name, mut callback, mut description, mut flags) = (None, None, None, Vec::new());
     for (key, value) in vm.entries(table)? {
         match (text(vm, key)?.as_deref(), value) {
@@ -129,7 +131,7 @@ fn named(vm: &mut Vm<'_>, table: u32) -> Run<Result<Registered, &'static str>> {
         }
     }
     if !vm.is_legacy() {
-        // The form that a snapshot restores.
+        // Normalize the flags as restoring a snapshot does.
         flags = super::flags::canonical(&flags);
     }
     Ok(match (name, callback) {

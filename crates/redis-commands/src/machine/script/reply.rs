@@ -1,16 +1,16 @@
-//! Conversion between RESP replies and Lua values, by the rules of Redis.
+//! Conversion between RESP replies and Lua values, following Redis' rules.
 
 use redis_lua::{Run, Text, Value, Vm, exact, whole};
 
 use crate::Replies;
 
-/// So deep may tables of a result be nested.
+/// The maximum nesting depth of tables in a result.
 const DEPTH_MAX: usize = 200;
 
-/// The bytes of a number, or around a string, in a reply.
+/// The size charged per reply element: a number, or the framing of a string.
 const ELEMENT_BYTES: usize = 8;
 
-/// Charges for bytes of the reply. It outlives the script, so its rate is that of growth of the store.
+/// Charges for reply bytes. They outlive the script, so they cost as much as stored bytes.
 fn charge(vm: &mut Vm<'_>, bytes: usize) -> Run<()> {
     vm.surcharge(bytes / 4)?;
     vm.allocate(bytes)
@@ -37,7 +37,7 @@ pub(super) fn write(vm: &mut Vm<'_>, value: Value, out: &mut Replies<'_>, depth:
 }
 
 fn write_table(vm: &mut Vm<'_>, table: u32, out: &mut Replies<'_>, depth: usize) -> Run<()> {
-    // Each of the names below is looked up.
+    // Covers the field lookups below.
     vm.spend(12)?;
     for (name, kind) in [("err", b'-'), ("ok", b'+')] {
         if let Some(text) = field(vm, table, name) {
@@ -65,6 +65,7 @@ fn write_table(vm: &mut Vm<'_>, table: u32, out: &mut Replies<'_>, depth: usize)
         out.verbatim(&String::from_utf8_lossy(&format), &text);
         return Ok(());
     }
+
     for (name, is_map) in [("map", true), ("set", false)] {
         if let Value::Table(inner) = vm.heap.get_named(table, name) {
             let entries = vm.entries(inner)?;
@@ -82,6 +83,7 @@ fn write_table(vm: &mut Vm<'_>, table: u32, out: &mut Replies<'_>, depth: usize)
             return Ok(());
         }
     }
+
     let values = vm.values(table)?;
     out.array(values.len());
     for value in values {
@@ -109,7 +111,7 @@ pub(super) fn write_line(kind: u8, text: &[u8], out: &mut Replies<'_>) {
     out.raw(&[kind].into_iter().chain(text).chain(*b"\r\n").collect::<Vec<u8>>());
 }
 
-/// What a client reads of an error that no script caught.
+/// Formats an uncaught error for the client.
 pub(super) fn error_text(vm: &mut Vm<'_>, error: Value) -> Run<Vec<u8>> {
     let text = match error {
         Value::Table(table) => {
@@ -121,7 +123,7 @@ pub(super) fn error_text(vm: &mut Vm<'_>, error: Value) -> Run<Vec<u8>> {
     Ok(line_text(vm, &text))
 }
 
-/// Reads the reply of a command; the rest of the bytes stays in `rest`.
+/// Parses one RESP reply into a Lua value, and advances `rest`.
 pub(super) fn read(vm: &mut Vm<'_>, rest: &mut &[u8]) -> Run<Value> {
     vm.spend(1)?;
     vm.surcharge(1)?;
@@ -170,14 +172,14 @@ fn parse<T: std::str::FromStr + Default>(digits: &[u8]) -> T {
     std::str::from_utf8(digits).ok().and_then(|digits| digits.parse().ok()).unwrap_or_default()
 }
 
-/// A table with one text, as errors and `OK` have it.
+/// Creates a table with one string field, such as `{err = ...}` or `{ok = ...}`.
 pub(super) fn named(vm: &mut Vm<'_>, name: &str, text: impl AsRef<[u8]>) -> Run<Value> {
     let (table, text) = (vm.new_table()?, vm.common_text(text.as_ref())?);
     vm.heap.set_named(table, name, text);
     Ok(Value::Table(table))
 }
 
-/// Takes a line off, and returns its first byte and the others.
+/// Consumes a line, and returns its type byte and its content.
 fn line<'a>(rest: &mut &'a [u8]) -> (u8, &'a [u8]) {
     let end = rest.windows(2).position(|pair| pair == b"\r\n").unwrap_or(rest.len());
     let (line, after) = rest.split_at(end);

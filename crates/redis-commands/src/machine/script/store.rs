@@ -1,6 +1,7 @@
 //! The script cache that `EVALSHA` searches. It is replicated state, and part of snapshots.
 //!
-//! Each change of it, or of the function libraries, within a log entry is journaled, so that a rejected script or transaction can roll it back.
+//! Changes to the cache and to the function libraries are journaled within a log entry, so that a
+//! rejected script or transaction can be rolled back.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -13,23 +14,25 @@ use super::budget::{Failure, Limit};
 use super::flags::Flags;
 use super::libraries::{Functions, Library};
 
-/// The capacity of the cache. The least recently used scripts are dropped, those of `SCRIPT LOAD` last.
+/// The cache capacity. Eviction is LRU, but scripts from `SCRIPT LOAD` are evicted last.
 const SCRIPTS_MAX: usize = 1_000;
 const BYTES_MAX: usize = 8 << 20;
 
-/// So many scripts of `EVAL` outlast those of `SCRIPT LOAD`: clients send `EVALSHA` right behind an `EVAL`.
+/// The number of `EVAL` scripts that are protected from eviction, because clients send `EVALSHA`
+/// right after `EVAL`.
 const EVALUATED_MIN: usize = 32;
 
-/// The longest script.
+/// The maximum size of a script in bytes.
 pub(super) const TEXT_MAX: usize = 128 << 10;
 
-/// The bit of a rank that marks a script of `SCRIPT LOAD`. The other bits are the index of the entry that used the script last.
+/// The rank bit that marks a script from `SCRIPT LOAD`. The other bits hold the log index of the
+/// script's last use.
 const LOADED: u64 = 1 << 62;
 
 /// A SHA-1 in lowercase hexadecimal digits.
 pub(super) type Sha1 = [u8; 40];
 
-/// The cache, and what the scripts of the current log entry share.
+/// The script cache, and the state shared by the scripts of the current log entry.
 #[derive(Clone, Debug, Default)]
 pub(in crate::machine) struct Scripts {
     cache: Cache,
@@ -42,17 +45,18 @@ pub(in crate::machine) struct Scripts {
     pub(in crate::machine) is_running: bool,
     /// The steps that all scripts of the entry have taken.
     pub(in crate::machine) spent: u64,
-    /// A script takes no step that would raise `spent` above this. Each entry starts without a bound.
+    /// The upper bound on `spent`. Each entry starts without a bound.
     pub(in crate::machine) spent_max: u64,
-    /// Whether one of our limits has rejected a script since this was last cleared.
+    /// Whether a script has exceeded a step, memory or size limit since this flag was cleared.
     pub(in crate::machine) has_rejected: bool,
-    /// Whether full memory has rejected a script, or one of its commands, since this was last cleared.
+    /// Whether `maxmemory` has rejected a script or one of its commands since this flag was
+    /// cleared.
     pub(in crate::machine) lacked_memory: bool,
 }
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 struct Cache {
-    /// Each script with its rank. The lowest rank is dropped first.
+    /// Each script with its rank. The lowest rank is evicted first.
     known: BTreeMap<Sha1, (u64, Arc<Source>)>,
     bytes: usize,
 }
@@ -60,7 +64,7 @@ struct Cache {
 #[derive(Debug)]
 struct Source {
     text: Arc<[u8]>,
-    /// The script in each [form](super::form). It is compiled at its first use.
+    /// The script for each [variant](super::form), compiled on first use.
     compiled: [OnceLock<Option<Script>>; super::FORMS],
 }
 
@@ -70,7 +74,7 @@ pub(super) struct Script {
     pub(super) flags: Flags,
 }
 
-/// What a change has replaced.
+/// A journal record: the value that a change replaced.
 #[derive(Clone, Debug)]
 enum Change {
     Script(Sha1, Option<(u64, Arc<Source>)>),
@@ -79,7 +83,7 @@ enum Change {
     Libraries(Functions),
 }
 
-/// A state of the scripts and functions. It is valid until the end of its log entry.
+/// A rollback point for scripts and functions, valid until the end of its log entry.
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct Checkpoint {
     journal_len: usize,
@@ -91,7 +95,7 @@ impl Keyspace {
         Checkpoint { journal_len: self.scripts.journal.len() }
     }
 
-    /// Returns the scripts and functions to a checkpoint.
+    /// Rolls the scripts and functions back to a checkpoint.
     pub(in crate::machine) fn roll_back_scripts(&mut self, checkpoint: Checkpoint) {
         let Scripts { cache, journal, .. } = &mut self.scripts;
         for change in journal.drain(checkpoint.journal_len..).rev() {
@@ -148,7 +152,7 @@ impl Scripts {
     /// The seed for the random numbers of the next run.
     pub(super) const fn seed(&mut self, entry: u64) -> u32 {
         self.runs += 1;
-        // Consecutive seeds must not look alike.
+        // Mix the bits, so that consecutive seeds are not correlated.
         let mixed = (entry << 12 ^ self.runs as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
         (mixed >> 32) as u32
     }
@@ -196,12 +200,12 @@ impl Scripts {
         self.journal.push(Change::Scripts(std::mem::take(&mut self.cache)));
     }
 
-    /// Adds a script of a snapshot.
+    /// Restores a script from a snapshot.
     pub(in crate::machine) fn restore(&mut self, text: &[u8], rank: u64) {
         self.cache.replace(sha1(text), Some((rank, Source::new(text))));
     }
 
-    /// The text of a script. This is no use of it.
+    /// Returns the source of a script, without updating its rank.
     pub(super) fn text(&self, sha1: &[u8]) -> Option<&[u8]> {
         self.cache.known.get(&parse_sha1(sha1)?).map(|(_, source)| &*source.text)
     }
@@ -245,7 +249,7 @@ impl Cache {
         old
     }
 
-    /// The script to drop. The SHA-1 decides between scripts of one entry.
+    /// The script to evict. Ties are broken by SHA-1.
     fn victim(&self, version: u32) -> Option<Sha1> {
         let ranks = || self.known.iter().map(|(sha1, (rank, _))| (*rank, sha1));
         let evaluated = ranks().filter(|(rank, _)| *rank < LOADED).count();
@@ -267,7 +271,7 @@ impl Source {
 fn compile(text: &[u8], version: u32) -> Result<Script, String> {
     let flags = Flags::of_script(text, version)?;
     let chunk = super::compile_chunk(CHUNK, text, version)
-        .map_err(|fault| format!("ERR Error compiling script (new function): {fault}"))?;
+        .map_err(|error| format!("ERR Error compiling script (new function): {error}"))?;
     Ok(Script { chunk, flags })
 }
 
@@ -277,7 +281,7 @@ pub(super) fn sha1(text: &[u8]) -> Sha1 {
     std::array::from_fn(|at| b"0123456789abcdef"[usize::from(digit(at))])
 }
 
-/// A SHA-1 that a client has written in any case.
+/// Normalizes a client's SHA-1 to lowercase. Returns `None` if its length is wrong.
 pub(super) fn parse_sha1(digits: &[u8]) -> Option<Sha1> {
     let mut sha1 = Sha1::try_from(digits).ok()?;
     sha1.make_ascii_lowercase();

@@ -1,15 +1,15 @@
-//! State digests, by which replicas are compared.
+//! State digests, used to compare replicas.
 //!
 //! # Digest version 2
 //!
 //! The digest is the first 8 bytes of a SHA-1, as a big-endian number. Its input is the machine's
 //! clock, and then each command of a snapshot with the fixed [`LAYOUT`], preceded by its length.
-//! Both numbers have 8 bytes, little-endian. The flags of each function are sorted and without
-//! repetitions, as loading a snapshot leaves them.
+//! Both numbers are 8 bytes, little-endian. The flags of each function are sorted and deduplicated,
+//! as they are after loading a snapshot.
 //!
-//! So a digest covers whatever a snapshot holds. It depends neither on the platform, nor on the
-//! order and the sizes of the commands from which the state was loaded. Any change to the commands
-//! of a snapshot needs a new [`Digest::VERSION`], or a new cluster version.
+//! A digest therefore covers everything in a snapshot. It does not depend on the platform, or on
+//! the order and size of the commands from which the state was loaded. Any change to the snapshot
+//! commands needs a new [`Digest::VERSION`] or a new cluster version.
 
 use std::fmt;
 
@@ -19,13 +19,13 @@ use transport::Bytes;
 
 use super::{Layout, Machine, Snapshot};
 
-/// A part of the definition, unlike [`Layout::STANDARD`]. No command is cut into pieces.
+/// Part of the digest's definition, unlike [`Layout::STANDARD`]. Commands are never split.
 const LAYOUT: Layout = Layout { command_bytes: 1 << 16, piece_bytes: usize::MAX, first_bucket: 0 };
 
-/// The most bytes that a step hashes. Only a command with a long value has more.
+/// The maximum number of bytes hashed per step. Only commands with a long value exceed it.
 const STEP_BYTES_MAX: usize = 2 * LAYOUT.command_bytes;
 
-/// A hash of the replicated state. It detects accidents, not forgery.
+/// A hash of the replicated state. It detects accidental divergence, not tampering.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub struct Digest(pub u64);
 
@@ -98,7 +98,7 @@ impl DigestScan {
     /// Hashes about 64 KiB of the state. Returns the digest once nothing is left.
     pub fn step(&mut self) -> Option<Digest> {
         if self.hashed_bytes == self.command.len() {
-            let Some(command) = self.snapshot.next_whole() else {
+            let Some(command) = self.snapshot.next_unsplit() else {
                 let bytes = self.hasher.digest().bytes();
                 return bytes.first_chunk().map(|first| Digest(u64::from_be_bytes(*first)));
             };

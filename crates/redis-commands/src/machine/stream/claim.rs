@@ -8,14 +8,14 @@ use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
 use super::{DELIVERY_STEPS, Id, Stream, groups, notify, wall_ms, write_entry};
 use crate::Replies;
 
-/// How a claim changes a delivery.
+/// The options of `XCLAIM` and `XAUTOCLAIM`.
 #[derive(Clone, Copy, Default)]
 struct Claim {
-    least_idle_ms: u64,
-    /// In the time of the log. `None`: now.
+    min_idle_ms: u64,
+    /// The new delivery time, in log time. `None` means now.
     delivered_ms: Option<u64>,
     deliveries: Option<u64>,
-    /// Whether it takes entries that no consumer has.
+    /// `FORCE`: also claims entries that are not pending.
     is_forced: bool,
     only_ids: bool,
     last: Id,
@@ -24,8 +24,8 @@ struct Claim {
 /// The result of a claim for one entry.
 enum Outcome {
     Claimed,
-    /// It was deleted from the stream, and is pending no longer.
-    Gone,
+    /// The entry no longer exists, so it was removed from the pending entries list.
+    Deleted,
     Kept,
 }
 
@@ -82,22 +82,22 @@ impl Claim {
     ) -> Result<Outcome, Error> {
         meter.element(2 * DELIVERY_STEPS, consumer)?;
         meter.scan(name.len())?;
-        let is_there = stream.entries.get(id).is_some();
+        let exists = stream.entries.get(id).is_some();
         let outcome = stream.change_group(name, |group| {
             let old = group.pending(id);
-            if !is_there {
-                return if group.acknowledge(id) { Outcome::Gone } else { Outcome::Kept };
+            if !exists {
+                return if group.acknowledge(id) { Outcome::Deleted } else { Outcome::Kept };
             }
             let idle_ms = old.map(|old| now_ms.saturating_sub(old.delivered_ms));
             match idle_ms {
                 None if !self.is_forced => return Outcome::Kept,
-                Some(idle_ms) if idle_ms < self.least_idle_ms => return Outcome::Kept,
+                Some(idle_ms) if idle_ms < self.min_idle_ms => return Outcome::Kept,
                 _ => {}
             }
             let before = old.map_or(1, |old| old.deliveries);
             let deliveries = self.deliveries.unwrap_or(before + u64::from(!self.only_ids));
             let delivered_ms = self.delivered_ms.unwrap_or(now_ms);
-            // A consumer begins with the first entry that it gets.
+            // A consumer is created only when it successfully claims an entry.
             let (consumer, _) = group.touch_consumer(consumer, now_ms);
             group.deliver(Pending { id, consumer, delivered_ms, deliveries });
             Outcome::Claimed
@@ -122,8 +122,8 @@ fn has_consumer(stream: &Stream, group: &[u8], name: &[u8]) -> bool {
     stream.group(group).is_some_and(|group| group.consumer(name).is_some())
 }
 
-fn least_idle(argument: &[u8], fault: Error) -> Result<u64, Error> {
-    number(argument).map(|idle| u64::try_from(idle).unwrap_or(0)).map_err(|_| fault)
+fn parse_min_idle(argument: &[u8], error: Error) -> Result<u64, Error> {
+    number(argument).map(|idle| u64::try_from(idle).unwrap_or(0)).map_err(|_| error)
 }
 
 /// `XCLAIM key group consumer idle-ms id ... [options]`.
@@ -133,7 +133,7 @@ pub(super) fn xclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
         return Ok(());
     }
     let mut claim = Claim {
-        least_idle_ms: least_idle(args[4], "ERR Invalid min-idle-time argument for XCLAIM")?,
+        min_idle_ms: parse_min_idle(args[4], "ERR Invalid min-idle-time argument for XCLAIM")?,
         ..Claim::default()
     };
     let ids: Vec<Id> = args[5..].iter().map_while(|id| Id::parse(id, 0).ok()).collect();
@@ -147,10 +147,11 @@ pub(super) fn xclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             }
         };
     }
+
     let now_ms = keys.now_ms();
     let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
         stream.change_group(name, |group| group.last = group.last.max(claim.last));
-        let was_there = has_consumer(stream, name, consumer);
+        let existed = has_consumer(stream, name, consumer);
         let mut claimed = Vec::new();
         for id in ids {
             if let Outcome::Claimed = claim.take(stream, name, consumer, id, now_ms, meter)? {
@@ -158,7 +159,7 @@ pub(super) fn xclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             }
         }
         claim.reply(stream, &claimed, meter, out)?;
-        Ok((!was_there && has_consumer(stream, name, consumer), false))
+        Ok((!existed && has_consumer(stream, name, consumer), false))
     })?;
     if is_new {
         notify(keys, "xgroup-createconsumer", key);
@@ -166,24 +167,24 @@ pub(super) fn xclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     Ok(())
 }
 
-/// For each entry that it may claim, `XAUTOCLAIM` looks at so many.
-const LOOKS: usize = 10;
+/// `XAUTOCLAIM` scans at most `COUNT` times this many pending entries.
+const SCAN_FACTOR: usize = 10;
 
 /// `XAUTOCLAIM key group consumer idle-ms first [COUNT count] [JUSTID]`.
 pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (key, name, consumer) = (args[1], args[2], args[3]);
     let mut claim = Claim {
-        least_idle_ms: least_idle(args[4], "ERR Invalid min-idle-time argument for XAUTOCLAIM")?,
+        min_idle_ms: parse_min_idle(args[4], "ERR Invalid min-idle-time argument for XAUTOCLAIM")?,
         ..Claim::default()
     };
     let first = Id::first(args[5])?;
     let (mut count, mut options) = (100, &args[6..]);
     while let Some((word, rest)) = options.split_first() {
         options = match rest {
-            [most, rest @ ..] if is(word, "COUNT") => {
-                let most = number(most).ok();
-                count = most
-                    .filter(|most| (1..=COUNT_MAX).contains(most))
+            [limit, rest @ ..] if is(word, "COUNT") => {
+                let limit = number(limit).ok();
+                count = limit
+                    .filter(|limit| (1..=COUNT_MAX).contains(limit))
                     .and_then(natural)
                     .ok_or("ERR COUNT must be > 0")?;
                 rest
@@ -195,20 +196,22 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
             _ => return Err(SYNTAX),
         };
     }
+
     let Some((_, group)) = groups::find(keys, key, name, out)? else { return Ok(()) };
     let now_ms = keys.now_ms();
-    let looked_at = group.pending_from(first).take(count.saturating_mul(LOOKS).saturating_add(1));
-    let ids: Vec<Id> = looked_at.map(|pending| pending.id).collect();
+    let candidates =
+        group.pending_from(first).take(count.saturating_mul(SCAN_FACTOR).saturating_add(1));
+    let ids: Vec<Id> = candidates.map(|pending| pending.id).collect();
     keys.meter.each(ids.len(), VISIT)?;
     let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
-        let was_there = has_consumer(stream, name, consumer);
-        let (mut claimed, mut gone, mut next) = (Vec::new(), Vec::new(), 0);
-        while next < ids.len().min(count.saturating_mul(LOOKS))
-            && claimed.len() + gone.len() < count
+        let existed = has_consumer(stream, name, consumer);
+        let (mut claimed, mut deleted, mut next) = (Vec::new(), Vec::new(), 0);
+        while next < ids.len().min(count.saturating_mul(SCAN_FACTOR))
+            && claimed.len() + deleted.len() < count
         {
             match claim.take(stream, name, consumer, ids[next], now_ms, meter)? {
                 Outcome::Claimed => claimed.push(ids[next]),
-                Outcome::Gone => gone.push(ids[next]),
+                Outcome::Deleted => deleted.push(ids[next]),
                 Outcome::Kept => {}
             }
             next += 1;
@@ -216,9 +219,9 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
         out.array(3);
         out.bulk(&ids.get(next).copied().unwrap_or_default().text());
         claim.reply(stream, &claimed, meter, out)?;
-        out.array(gone.len());
-        gone.iter().for_each(|id| out.bulk(&id.text()));
-        Ok((!was_there && has_consumer(stream, name, consumer), false))
+        out.array(deleted.len());
+        deleted.iter().for_each(|id| out.bulk(&id.text()));
+        Ok((!existed && has_consumer(stream, name, consumer), false))
     })?;
     if is_new {
         notify(keys, "xgroup-createconsumer", key);
@@ -226,5 +229,5 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     Ok(())
 }
 
-/// The greatest `COUNT` of Redis, whose ids take 16 bytes.
+/// Redis' maximum `COUNT`, which follows from its 16-byte IDs.
 const COUNT_MAX: i64 = i64::MAX / 16;

@@ -2,9 +2,9 @@
 //!
 //! | part | contents |
 //! |---|---|
-//! | blocks | their number; for each, the first ID as a string of 16 bytes, and a `listpack` |
+//! | blocks | a count; for each, the first ID as a string of 16 bytes, and a `listpack` |
 //! | state | the length and the last ID; in type 19 also the first ID, the greatest deleted ID, and the number of entries ever added |
-//! | groups | their number; for each, its name, the last ID, in type 19 the entries read, the pending entries and the consumers |
+//! | groups | a count; for each, its name, the last ID, in type 19 the entries read, the pending entries and the consumers |
 //!
 //! A block begins with the counts of its live and deleted entries, and with the field names that
 //! most entries share.
@@ -19,12 +19,12 @@ use super::super::values::Kind;
 use super::super::{V5, VALUE_BYTES_MAX};
 use super::{Entry, Id, Stream};
 
-const OLD: u8 = 15;
-const FORM: u8 = 19;
+const TYPE_REDIS_5: u8 = 15;
+const TYPE_REDIS_7: u8 = 19;
 
-pub(in super::super) const FORMS: [u8; 2] = [OLD, FORM];
+pub(in super::super) const FORMS: [u8; 2] = [TYPE_REDIS_5, TYPE_REDIS_7];
 
-/// The version of the format that has this form.
+/// The RDB version that introduced type 19.
 pub(in super::super) const VERSION: u16 = 10;
 
 /// Entries repeat the field names of their block, so a small payload can expand. From cluster version 5 on, one entry has at most
@@ -33,12 +33,12 @@ const EXPANDED_BYTES_MAX: usize = 64 * VALUE_BYTES_MAX;
 /// The size of the largest request.
 const ENTRY_BYTES_MAX: usize = VALUE_BYTES_MAX + (1 << 16);
 
-/// The signs of an entry in a block.
+/// The flags of an entry in a block.
 const IS_DELETED: i64 = 1;
-const HAS_NAMES_OF_BLOCK: i64 = 2;
+const SAME_FIELDS: i64 = 2;
 
 pub(in super::super) fn write(stream: &Stream, wall_ahead_ms: i64, out: &mut Vec<u8>) {
-    out.push(FORM);
+    out.push(TYPE_REDIS_7);
     write_len(stream.entries.blocks() as u64, out);
     let mut block: Vec<Entry<'_>> = Vec::new();
     for (begins, entry) in stream.entries.in_blocks() {
@@ -51,6 +51,7 @@ pub(in super::super) fn write(stream: &Stream, wall_ahead_ms: i64, out: &mut Vec
     if !block.is_empty() {
         write_block(&block, out);
     }
+
     write_len(stream.len() as u64, out);
     [stream.last, stream.first(), stream.deleted].into_iter().for_each(|id| write_id(id, out));
     write_len(stream.added, out);
@@ -66,7 +67,7 @@ fn write_id(id: Id, out: &mut Vec<u8>) {
     write_len(id.number, out);
 }
 
-fn write_whole_id(id: Id, out: &mut Vec<u8>) {
+fn write_raw_id(id: Id, out: &mut Vec<u8>) {
     out.extend_from_slice(&id.ms.to_be_bytes());
     out.extend_from_slice(&id.number.to_be_bytes());
 }
@@ -74,25 +75,26 @@ fn write_whole_id(id: Id, out: &mut Vec<u8>) {
 fn write_block(block: &[Entry<'_>], out: &mut Vec<u8>) {
     let first = block[0];
     let mut id = Vec::with_capacity(16);
-    write_whole_id(first.id, &mut id);
+    write_raw_id(first.id, &mut id);
     write_text(&id, out);
     let mut list = Listpack::default();
     let names_len = first.fields().count() as i64;
     [block.len() as i64, 0, names_len].into_iter().for_each(|number| list.number(number));
     first.fields().for_each(|(name, _)| list.text(name));
     list.number(0);
+
     for &entry in block {
-        let is_alike = entry.has_names_of(first);
-        list.number(if is_alike { HAS_NAMES_OF_BLOCK } else { 0 });
+        let same_fields = entry.has_names_of(first);
+        list.number(if same_fields { SAME_FIELDS } else { 0 });
         list.number(entry.id.ms.wrapping_sub(first.id.ms) as i64);
         list.number(entry.id.number.wrapping_sub(first.id.number) as i64);
         let mut len = 3;
-        if !is_alike {
+        if !same_fields {
             list.number(entry.fields().count() as i64);
             len += 1;
         }
         for (name, value) in entry.fields() {
-            if !is_alike {
+            if !same_fields {
                 list.text(name);
                 len += 1;
             }
@@ -110,7 +112,7 @@ fn write_group(group: &Group, wall_ahead_ms: i64, out: &mut Vec<u8>) {
     write_len(group.entries_read.unwrap_or(u64::MAX), out);
     write_len(group.pending_len() as u64, out);
     for pending in group.pending_from(Id::MIN) {
-        write_whole_id(pending.id, out);
+        write_raw_id(pending.id, out);
         out.extend_from_slice(&time(pending.delivered_ms));
         write_len(pending.deliveries, out);
     }
@@ -119,18 +121,18 @@ fn write_group(group: &Group, wall_ahead_ms: i64, out: &mut Vec<u8>) {
         write_text(consumer.name, out);
         out.extend_from_slice(&time(consumer.seen_ms));
         write_len(group.pending_len_of(consumer.number) as u64, out);
-        group.pending_of(consumer.number, Id::MIN).for_each(|it| write_whole_id(it.id, out));
+        group.pending_of(consumer.number, Id::MIN).for_each(|it| write_raw_id(it.id, out));
     }
 }
 
-/// The stream that these bytes are. `None`: they are none, or the meter is exhausted.
+/// Decodes a stream. Returns `None` if the bytes are malformed, or the meter is exhausted.
 pub(in super::super) fn read(
     content: &[u8],
     wall_ahead_ms: i64,
     rules: u32,
     meter: &Meter,
 ) -> Option<Stream> {
-    let (&form, rest) = content.split_first()?;
+    let (&rdb_type, rest) = content.split_first()?;
     let (mut reader, mut stream) = (Reader::new(rest, meter), Stream::default());
     let mut expanded_bytes = 0;
     let mut admit = |fields: &[&[u8]]| {
@@ -141,23 +143,29 @@ pub(in super::super) fn read(
     };
     for _ in 0..reader.number()? {
         let id = reader.text()?;
-        let first = read_whole_id(&mut Reader::new(&id, meter))?;
+        let first = read_raw_id(&mut Reader::new(&id, meter))?;
         read_block(first, &listpack(&reader.text()?, true, meter)?, &mut stream, &mut admit)?;
     }
+
     let len = reader.number()?;
     let last = read_id(&mut reader)?;
     if len != stream.len() as u64 || last < stream.last {
         return None;
     }
     stream.last = last;
-    if form == FORM {
+    if rdb_type == TYPE_REDIS_7 {
         read_id(&mut reader)?;
         (stream.deleted, stream.added) = (read_id(&mut reader)?, reader.number()?);
     }
+
     for _ in 0..reader.number()? {
         let name = reader.text()?;
         let last = read_id(&mut reader)?;
-        let read = if form == FORM { Some(reader.number()?) } else { stream.entries_until(last) };
+        let read = if rdb_type == TYPE_REDIS_7 {
+            Some(reader.number()?)
+        } else {
+            stream.entries_until(last)
+        };
         let entries_read = read.filter(|&read| read != u64::MAX);
         meter.insert(4 * CHANGE, &name).ok()?;
         let mut group = Group::new(last, entries_read);
@@ -173,7 +181,7 @@ fn read_id(reader: &mut Reader<'_, '_>) -> Option<Id> {
     Some(Id { ms: reader.number()?, number: reader.number()? })
 }
 
-fn read_whole_id(reader: &mut Reader<'_, '_>) -> Option<Id> {
+fn read_raw_id(reader: &mut Reader<'_, '_>) -> Option<Id> {
     let mut next = || reader.array().map(u64::from_be_bytes);
     Some(Id { ms: next()?, number: next()? })
 }
@@ -191,14 +199,15 @@ fn read_block(
     let names_len = number(elements.next())?;
     let names: Vec<&[u8]> = (0..names_len).map(|_| elements.next()).collect::<Option<_>>()?;
     number(elements.next()).filter(|&end| end == 0)?;
+
     stream.entries.begin_block();
     for _ in 0..len.checked_add(deleted)? {
-        let signs = number(elements.next())?;
-        let mut distance = || number(elements.next()).map(|distance| distance as u64);
-        let (ms, next) = (distance()?, distance()?);
+        let flags = number(elements.next())?;
+        let mut delta = || number(elements.next()).map(|delta| delta as u64);
+        let (ms, next) = (delta()?, delta()?);
         let id = Id { ms: first.ms.wrapping_add(ms), number: first.number.wrapping_add(next) };
         let mut fields = Vec::new();
-        if signs & HAS_NAMES_OF_BLOCK != 0 {
+        if flags & SAME_FIELDS != 0 {
             for name in &names {
                 fields.extend([name, elements.next()?]);
             }
@@ -208,7 +217,7 @@ fn read_block(
             }
         }
         number(elements.next())?;
-        if signs & IS_DELETED == 0 {
+        if flags & IS_DELETED == 0 {
             if id <= stream.last || fields.is_empty() || !admit(&fields) {
                 return None;
             }
@@ -227,8 +236,8 @@ fn read_consumers(
         |bytes| u64::from_le_bytes(bytes).saturating_add_signed(wall_ahead_ms.saturating_neg());
     let mut pending = BTreeMap::new();
     for _ in 0..reader.number()? {
-        let id = read_whole_id(reader)?;
-        // This pays for its delivery below, too.
+        let id = read_raw_id(reader)?;
+        // This charge also covers the `deliver` call below.
         reader.meter.charge(3 * CHANGE).ok()?;
         pending.insert(id, (time(reader.array()?), reader.number()?));
     }
@@ -240,7 +249,7 @@ fn read_consumers(
             return None;
         }
         for _ in 0..reader.number()? {
-            let id = read_whole_id(reader)?;
+            let id = read_raw_id(reader)?;
             let (delivered_ms, deliveries) = pending.remove(&id)?;
             group.deliver(Pending { id, consumer, delivered_ms, deliveries });
         }
@@ -282,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stream_is_read_as_it_was_written() {
+    fn stream_round_trips_and_truncation_is_rejected() {
         let written = bytes(&stream());
         let copy = restore(&written).unwrap();
         assert_eq!(bytes(&copy), written);
@@ -291,12 +300,12 @@ mod tests {
     }
 
     quickcheck::quickcheck! {
-        /// The checksum stops accidents only.
-        fn damaged_bytes_are_a_stream_or_none(changes: Vec<(u16, u8)>, is_old: bool) -> bool {
+        /// The checksum only detects accidental corruption, so the decoder must handle any input.
+        fn corrupt_stream_decodes_or_is_rejected(changes: Vec<(u16, u8)>, is_old: bool) -> bool {
             let mut damaged = bytes(&stream());
             let len = damaged.len();
             changes.iter().for_each(|&(at, byte)| damaged[usize::from(at) % len] = byte);
-            damaged[0] = if is_old { OLD } else { FORM };
+            damaged[0] = if is_old { TYPE_REDIS_5 } else { TYPE_REDIS_7 };
             restore(&damaged).is_none_or(|stream| restore(&bytes(&stream)).is_some())
         }
     }

@@ -28,7 +28,7 @@ const HELP: [&str; 17] = [
     "    Prints this help.",
 ];
 
-/// The subcommands with the number of their arguments, the two names among them; the least number, negated, if they can have more.
+/// The arity of each subcommand, including both names. A negative arity is a minimum.
 const SUBCOMMANDS: [(&str, i8); 6] = [
     ("CREATE", -5),
     ("CREATECONSUMER", 5),
@@ -38,7 +38,7 @@ const SUBCOMMANDS: [(&str, i8); 6] = [
     ("SETID", -5),
 ];
 
-/// Which subcommand this is. `None`: an error was written.
+/// Looks up a subcommand and checks its arity. On failure, writes the error and returns `None`.
 pub(super) fn subcommand(
     args: Args<'_>,
     known: &[(&'static str, i8)],
@@ -50,8 +50,8 @@ pub(super) fn subcommand(
         out.error(&format!("ERR unknown subcommand '{word}'. Try {command} HELP."));
         return None;
     };
-    let least = usize::from(arity.unsigned_abs());
-    if args.len() < least || arity > 0 && args.len() > least {
+    let min_len = usize::from(arity.unsigned_abs());
+    if args.len() < min_len || arity > 0 && args.len() > min_len {
         let name = format!("{command}|{name}").to_lowercase();
         out.error(&format!("ERR wrong number of arguments for '{name}' command"));
         return None;
@@ -117,6 +117,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             return Ok(());
         }
     };
+
     let (key, group) = (args[2], args[3]);
     let stream = keys.value::<Stream>(key)?;
     if stream.is_none() && !options.makes_stream {
@@ -125,12 +126,13 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
                     to create an empty stream automatically.",
         );
     }
-    let is_known = stream.is_some_and(|stream| stream.group(group).is_some());
-    if !is_known && !matches!(name, "CREATE" | "DESTROY") {
+    let group_exists = stream.is_some_and(|stream| stream.group(group).is_some());
+    if !group_exists && !matches!(name, "CREATE" | "DESTROY") {
         let (key, group) = (String::from_utf8_lossy(key), String::from_utf8_lossy(group));
         out.error(&format!("NOGROUP No such consumer group '{group}' for key name '{key}'"));
         return Ok(());
     }
+
     let last = || match args[4] {
         b"$" => Ok(stream.map_or(Id::MIN, |stream| stream.last)),
         b"-" | b"+" if name == "SETID" && keys.rules() >= V5 => Id::first(args[4]),
@@ -139,11 +141,11 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     match name {
         "CREATE" => {
             let last = last()?;
-            if is_known {
+            if group_exists {
                 return Err("BUSYGROUP Consumer Group name already exists");
             }
             let new = Group::new(last, options.entries_read);
-            // Transactions that watch a stream go on, as in Redis.
+            // As in Redis, this does not abort transactions that watch an existing stream.
             let is_first = stream.is_none();
             keys.change_if(key, |stream: &mut Stream| (stream.add_group(group, new), is_first))?;
             notify(keys, "xgroup-create", key);
@@ -158,11 +160,11 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             out.ok();
         }
         "DESTROY" => {
-            if is_known {
+            if group_exists {
                 keys.change_if(key, |stream: &mut Stream| (stream.remove_group(group), false))?;
                 notify(keys, "xgroup-destroy", key);
             }
-            out.integer(is_known.into());
+            out.integer(group_exists.into());
         }
         "CREATECONSUMER" => {
             let now_ms = keys.now_ms();
@@ -189,7 +191,7 @@ pub(super) fn xgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     Ok(())
 }
 
-/// Changes a group that is there. Transactions that watch the key go on, as in Redis.
+/// Modifies an existing group. As in Redis, this does not abort transactions that watch the key.
 pub(super) fn change<R: Default>(
     keys: &mut Keyspace,
     key: &[u8],
@@ -201,7 +203,7 @@ pub(super) fn change<R: Default>(
     })
 }
 
-/// A stream and one of its groups, or an error, which is written.
+/// Looks up a stream and a group. If either is missing, writes `NOGROUP` and returns `None`.
 pub(super) fn find<'a>(
     keys: &'a Keyspace,
     key: &[u8],
@@ -244,17 +246,18 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
         [word, idle, rest @ ..] if is(word, "IDLE") => (number(idle)?, rest),
         rest => (0, rest),
     };
-    let &[first, last, most, ref rest @ ..] = rest else { return Err(SYNTAX) };
+    let &[first, last, limit, ref rest @ ..] = rest else { return Err(SYNTAX) };
     let consumer = rest.first();
-    let (most, first, last) = (count(most)?, Id::first(first)?, Id::last(last)?);
+    let (limit, first, last) = (count(limit)?, Id::first(first)?, Id::last(last)?);
     let Some((_, group)) = find(keys, args[1], args[2], out)? else { return Ok(()) };
+
     let idle = |pending: &Pending| keys.now_ms().saturating_sub(pending.delivered_ms);
     let is_wanted = |pending: &Pending| idle_ms <= 0 || idle(pending) >= idle_ms.unsigned_abs();
     let select = |all: &mut dyn Iterator<Item = Pending>, steps| {
-        let looked_at =
+        let scanned =
             all.take_while(|it| it.id <= last).map(|it| keys.meter.charge(steps).map(|()| it));
-        let wanted = looked_at.filter(|it| it.as_ref().map_or(true, is_wanted));
-        wanted.take(most).collect::<Result<Vec<_>, _>>()
+        let wanted = scanned.filter(|it| it.as_ref().map_or(true, is_wanted));
+        wanted.take(limit).collect::<Result<Vec<_>, _>>()
     };
     let (found, names) = match consumer.map(|name| group.consumer(name)) {
         None => {
@@ -267,6 +270,7 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
             [(consumer.number, consumer.name)].into(),
         ),
     };
+
     keys.meter.each(found.len(), 5 * REPLY)?;
     out.array(found.len());
     for pending in found {
@@ -279,7 +283,7 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
     Ok(())
 }
 
-/// How many entries are pending, the first and the last one, and how many each consumer has.
+/// Writes the `XPENDING` summary: the count, the first and last ID, and the count per consumer.
 fn summary(group: &Group, meter: &Meter, out: &mut Replies<'_>) -> Done {
     out.array(4);
     out.integer(group.pending_len() as i64);

@@ -25,8 +25,8 @@ const HELP: [&str; 9] = [
 
 const SUBCOMMANDS: [(&str, i8); 4] = [("CONSUMERS", 4), ("GROUPS", 3), ("HELP", 2), ("STREAM", -3)];
 
-/// `FULL` shows so many entries of each kind, unless it says another number.
-const SHOWN: usize = 10;
+/// The default `COUNT` of `XINFO STREAM FULL`.
+const DEFAULT_COUNT: usize = 10;
 
 /// The cost of describing a stream, a group or a consumer.
 const SUMMARY_STEPS: u64 = 2 * SEARCH + 10 * REPLY;
@@ -55,22 +55,22 @@ pub(super) fn xinfo(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> D
     Ok(())
 }
 
-fn word(name: &str, out: &mut Replies<'_>) {
+fn label(name: &str, out: &mut Replies<'_>) {
     out.bulk(name.as_bytes());
 }
 
 fn integer(name: &str, number: usize, out: &mut Replies<'_>) {
-    word(name, out);
+    label(name, out);
     out.integer(number as i64);
 }
 
 fn id(name: &str, id: Id, out: &mut Replies<'_>) {
-    word(name, out);
+    label(name, out);
     out.bulk(&id.text());
 }
 
-fn perhaps(name: &str, number: Option<u64>, out: &mut Replies<'_>) {
-    word(name, out);
+fn optional(name: &str, number: Option<u64>, out: &mut Replies<'_>) {
+    label(name, out);
     match number {
         Some(number) => out.integer(number as i64),
         None => out.null(),
@@ -78,33 +78,34 @@ fn perhaps(name: &str, number: Option<u64>, out: &mut Replies<'_>) {
 }
 
 fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let shown = match &args[3..] {
+    let limit = match &args[3..] {
         [] => None,
-        [full] if is(full, "FULL") => Some(SHOWN),
-        [full, word, most] if is(full, "FULL") && is(word, "COUNT") => Some(count(most)?),
+        [full] if is(full, "FULL") => Some(DEFAULT_COUNT),
+        [full, word, value] if is(full, "FULL") && is(word, "COUNT") => Some(count(value)?),
         _ => {
             out.error(&wrong_options(args));
             return Ok(());
         }
     };
+
     keys.meter.charge(SUMMARY_STEPS)?;
-    // A count of the blocks would take long.
+    // An estimate, because counting the blocks would be slow.
     let blocks = stream.len().div_ceil(BLOCK_LEN);
-    out.map(if shown.is_some() { 9 } else { 10 });
+    out.map(if limit.is_some() { 9 } else { 10 });
     integer("length", stream.len(), out);
     integer("radix-tree-keys", blocks, out);
     integer("radix-tree-nodes", blocks + 1, out);
     id("last-generated-id", stream.last, out);
     id("max-deleted-entry-id", stream.deleted, out);
-    word("entries-added", out);
+    label("entries-added", out);
     out.integer(stream.added as i64);
     id("recorded-first-entry-id", stream.first(), out);
-    let Some(shown) = shown else {
+    let Some(limit) = limit else {
         integer("groups", stream.groups().len(), out);
         for (name, entry) in
             [("first-entry", stream.entries.at(0)), ("last-entry", stream.entries.last())]
         {
-            word(name, out);
+            label(name, out);
             match entry {
                 Some(entry) => write_entry(entry, &keys.meter, out)?,
                 None => out.null(),
@@ -112,60 +113,63 @@ fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>)
         }
         return Ok(());
     };
-    // Zero shows all.
-    let shown = if shown == 0 { usize::MAX } else { shown };
-    word("entries", out);
-    out.array(shown.min(stream.len()));
-    let mut entries = stream.entries.iter_from(0).take(shown);
+
+    // `COUNT 0` means no limit.
+    let limit = if limit == 0 { usize::MAX } else { limit };
+    label("entries", out);
+    out.array(limit.min(stream.len()));
+    let mut entries = stream.entries.iter_from(0).take(limit);
     entries.try_for_each(|entry| write_entry(entry, &keys.meter, out))?;
-    word("groups", out);
+    label("groups", out);
     out.array(stream.groups().len());
-    stream.groups().try_for_each(|(name, group)| whole_group(keys, stream, name, group, shown, out))
+    stream.groups().try_for_each(|(name, group)| full_group(keys, stream, name, group, limit, out))
 }
 
-fn whole_group(
+fn full_group(
     keys: &Keyspace,
     stream: &Stream,
     name: &[u8],
     group: &Group,
-    shown: usize,
+    limit: usize,
     out: &mut Replies<'_>,
 ) -> Done {
     let meter = &keys.meter;
     meter.each(1 + group.consumers_len(), SUMMARY_STEPS)?;
-    meter.each(shown.min(group.pending_len()), 5 * REPLY)?;
+    meter.each(limit.min(group.pending_len()), 5 * REPLY)?;
     let wall = |time_ms: u64| time_ms.saturating_add_signed(keys.wall_ahead_ms()) as i64;
     out.map(7);
-    word("name", out);
+    label("name", out);
     meter.bulk(name, out)?;
     id("last-delivered-id", group.last, out);
-    perhaps("entries-read", group.entries_read, out);
-    perhaps("lag", stream.lag(group), out);
+    optional("entries-read", group.entries_read, out);
+    optional("lag", stream.lag(group), out);
     integer("pel-count", group.pending_len(), out);
-    word("pending", out);
-    out.array(shown.min(group.pending_len()));
+
+    label("pending", out);
+    out.array(limit.min(group.pending_len()));
     let names = group.names();
-    for pending in group.pending_from(Id::MIN).take(shown) {
+    for pending in group.pending_from(Id::MIN).take(limit) {
         out.array(4);
         out.bulk(&pending.id.text());
         meter.bulk(names.get(&pending.consumer).copied().unwrap_or_default(), out)?;
         out.integer(wall(pending.delivered_ms));
         out.integer(pending.deliveries as i64);
     }
-    word("consumers", out);
+
+    label("consumers", out);
     out.array(group.consumers_len());
     for consumer in group.consumers() {
         let len = group.pending_len_of(consumer.number);
         out.map(4);
-        word("name", out);
+        label("name", out);
         keys.meter.bulk(consumer.name, out)?;
-        word("seen-time", out);
+        label("seen-time", out);
         out.integer(wall(consumer.seen_ms));
         integer("pel-count", len, out);
-        word("pending", out);
-        meter.each(shown.min(len), SEARCH + 4 * REPLY)?;
-        out.array(shown.min(len));
-        for pending in group.pending_of(consumer.number, Id::MIN).take(shown) {
+        label("pending", out);
+        meter.each(limit.min(len), SEARCH + 4 * REPLY)?;
+        out.array(limit.min(len));
+        for pending in group.pending_of(consumer.number, Id::MIN).take(limit) {
             out.array(3);
             out.bulk(&pending.id.text());
             out.integer(wall(pending.delivered_ms));
@@ -180,13 +184,13 @@ fn groups(stream: &Stream, meter: &Meter, out: &mut Replies<'_>) -> Done {
     out.array(stream.groups().len());
     for (name, group) in stream.groups() {
         out.map(6);
-        word("name", out);
+        label("name", out);
         meter.bulk(name, out)?;
         integer("consumers", group.consumers_len(), out);
         integer("pending", group.pending_len(), out);
         id("last-delivered-id", group.last, out);
-        perhaps("entries-read", group.entries_read, out);
-        perhaps("lag", stream.lag(group), out);
+        optional("entries-read", group.entries_read, out);
+        optional("lag", stream.lag(group), out);
     }
     Ok(())
 }
@@ -196,10 +200,10 @@ fn consumers(keys: &Keyspace, group: &Group, out: &mut Replies<'_>) -> Done {
     out.array(group.consumers_len());
     for consumer in group.consumers() {
         out.map(3);
-        word("name", out);
+        label("name", out);
         keys.meter.bulk(consumer.name, out)?;
         integer("pending", group.pending_len_of(consumer.number), out);
-        word("idle", out);
+        label("idle", out);
         out.integer(keys.now_ms().saturating_sub(consumer.seen_ms) as i64);
     }
     Ok(())

@@ -1,7 +1,6 @@
 //! `XREAD` and `XREADGROUP`.
 //!
-//! Neither blocks here. With `BLOCK`, `machine/waits.rs` has the command executed again when an
-//! entry arrives.
+//! Neither blocks here. With `BLOCK`, `machine/waits.rs` retries the command when an entry arrives.
 
 pub(super) mod waiting;
 
@@ -23,18 +22,18 @@ struct Query<'a> {
     ids: Args<'a>,
 }
 
-/// The place of the first key, if there is one.
+/// The index of the first key argument, if there is one.
 pub(in super::super) fn first_key(call: &[&[u8]]) -> Option<usize> {
-    behind("STREAMS", call)
+    index_after("STREAMS", call)
 }
 
-/// The milliseconds that a call may wait. `None`: it does not.
+/// The argument of the `BLOCK` option, if there is one.
 pub(in super::super) fn block_ms<'a>(call: &[&'a [u8]]) -> Option<&'a [u8]> {
-    behind("BLOCK", call).and_then(|at| call.get(at)).copied()
+    index_after("BLOCK", call).and_then(|at| call.get(at)).copied()
 }
 
-/// The place behind an option.
-fn behind(option: &str, call: &[&[u8]]) -> Option<usize> {
+/// The index of the argument that follows `option`.
+fn index_after(option: &str, call: &[&[u8]]) -> Option<usize> {
     let mut at = 1;
     while let Some(word) = call.get(at) {
         at += match () {
@@ -70,8 +69,8 @@ impl<'a> Query<'a> {
                     }
                     rest
                 }
-                [most, rest @ ..] if is(word, "COUNT") => {
-                    query.count = count(most)?;
+                [limit, rest @ ..] if is(word, "COUNT") => {
+                    query.count = count(limit)?;
                     rest
                 }
                 [_, ..] if is(word, "STREAMS") => {
@@ -135,20 +134,21 @@ pub(super) fn xread(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> D
         };
         let new = stream.and_then(|stream| Some((stream, stream.entries.place(after.next()?))));
         found.extend(
-            new.filter(|(stream, place)| *place < stream.entries.len()).map(|new| (key, new)),
+            new.filter(|(stream, index)| *index < stream.entries.len()).map(|new| (key, new)),
         );
     }
     if found.is_empty() {
         out.null_array();
         return Ok(());
     }
+
     out.map_of_arrays(found.len());
-    for (key, (stream, place)) in found {
+    for (key, (stream, index)) in found {
         out.pair_of_map();
         out.bulk(key);
-        let len = query.count().min(stream.entries.len() - place);
+        let len = query.count().min(stream.entries.len() - index);
         out.array(len);
-        let mut entries = stream.entries.iter_from(place).take(len);
+        let mut entries = stream.entries.iter_from(index).take(len);
         entries.try_for_each(|entry| write_entry(entry, &keys.meter, out))?;
     }
     Ok(())
@@ -159,12 +159,12 @@ fn reject(text: &str, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// The entries that a consumer asks for.
+/// Which entries `XREADGROUP` reads.
 #[derive(Clone, Copy)]
-enum Wanted {
+enum Selection {
     New,
-    /// Those that it has got, behind this id.
-    Old(Id),
+    /// The consumer's pending entries after this ID.
+    History(Id),
 }
 
 pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
@@ -172,6 +172,7 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
         Ok(query) => query,
         Err(text) => return reject(&text, out),
     };
+
     let (group, consumer) = query.group.unwrap_or_default();
     let mut found = Vec::new();
     for (key, id) in query.pairs() {
@@ -179,7 +180,8 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
             Err(_) if keys.has_waited() && keys.rules() >= super::super::V5 => None,
             stream => stream?,
         };
-        let Some((stream, known)) = stream.and_then(|stream| Some((stream, stream.group(group)?)))
+        let Some((stream, group_state)) =
+            stream.and_then(|stream| Some((stream, stream.group(group)?)))
         else {
             if keys.has_waited() {
                 return Err(if stream.is_none() { KEY_GONE } else { GROUP_GONE });
@@ -192,23 +194,24 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
                 out,
             );
         };
-        let wanted = match id {
-            b">" => Wanted::New,
-            b"$" => return Err(MEANINGLESS),
-            id => Wanted::Old(Id::parse(id, 0)?),
+        let selection = match id {
+            b">" => Selection::New,
+            b"$" => return Err(INVALID_DOLLAR_ID),
+            id => Selection::History(Id::parse(id, 0)?),
         };
-        let has_new = || stream.entries.last().is_some_and(|last| last.id > known.last);
-        if matches!(wanted, Wanted::Old(_)) || has_new() {
-            found.push((key, wanted));
+        let has_new = || stream.entries.last().is_some_and(|last| last.id > group_state.last);
+        if matches!(selection, Selection::History(_)) || has_new() {
+            found.push((key, selection));
         }
     }
     if found.is_empty() {
         out.null_array();
         return Ok(());
     }
+
     out.map_of_arrays(found.len());
     let now_ms = keys.now_ms();
-    for (key, wanted) in found {
+    for (key, selection) in found {
         out.pair_of_map();
         out.bulk(key);
         let is_new = keys.change_metered(key, |stream: &mut Stream, meter| {
@@ -216,9 +219,11 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
             let (number, is_new) = stream
                 .change_group(group, |group| group.touch_consumer(consumer, now_ms))
                 .unwrap_or_default();
-            match wanted {
-                Wanted::New => deliver(stream, &query, number, now_ms, meter, out)?,
-                Wanted::Old(after) => repeat(stream, &query, number, after, now_ms, meter, out)?,
+            match selection {
+                Selection::New => deliver(stream, &query, number, now_ms, meter, out)?,
+                Selection::History(after) => {
+                    redeliver(stream, &query, number, after, now_ms, meter, out)?
+                }
             }
             Ok((is_new, false))
         })?;
@@ -231,10 +236,10 @@ pub(super) fn xreadgroup(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
 
 const KEY_GONE: Error = "UNBLOCKED the stream key no longer exists";
 const GROUP_GONE: Error = "NOGROUP the consumer group this client was blocked on no longer exists";
-const MEANINGLESS: Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by \
+const INVALID_DOLLAR_ID: Error = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by \
                             specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.";
 
-/// Gives a consumer the next entries of its group.
+/// Delivers the group's next unread entries to a consumer.
 fn deliver(
     stream: &mut Stream,
     query: &Query<'_>,
@@ -246,12 +251,12 @@ fn deliver(
     let name = query.group.unwrap_or_default().0;
     let Some(group) = stream.group(name) else { return Ok(()) };
     let (mut last, mut read) = (group.last, group.entries_read);
-    let place = last.next().map_or(stream.entries.len(), |next| stream.entries.place(next));
-    let len = query.count().min(stream.entries.len() - place);
+    let index = last.next().map_or(stream.entries.len(), |next| stream.entries.place(next));
+    let len = query.count().min(stream.entries.len() - index);
     meter.each(len, if query.no_ack { SEARCH } else { DELIVERY_STEPS })?;
     let mut ids = Vec::with_capacity(len);
     out.array(len);
-    for entry in stream.entries.iter_from(place).take(len) {
+    for entry in stream.entries.iter_from(index).take(len) {
         write_entry(entry, meter, out)?;
         last = entry.id;
         read = match read {
@@ -271,8 +276,8 @@ fn deliver(
     Ok(())
 }
 
-/// Gives a consumer again what it has not acknowledged.
-fn repeat(
+/// Redelivers a consumer's unacknowledged entries.
+fn redeliver(
     stream: &mut Stream,
     query: &Query<'_>,
     consumer: u64,

@@ -4,27 +4,28 @@ use super::super::values::Kind;
 use super::super::{Args, Error, is, natural, number};
 use super::{Id, Stream};
 
-/// The options as far as they were read.
+/// The trimming options parsed so far.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Trim {
     keep: Option<Keep>,
-    /// Whether only whole blocks go.
-    is_rough: bool,
+    /// `~`: only whole blocks are removed.
+    is_approximate: bool,
     limit: Option<usize>,
 }
 
-/// The entries that stay.
+/// The entries to retain.
 #[derive(Clone, Copy)]
 enum Keep {
     Last(usize),
     From(Id),
 }
 
-/// A rough cut removes so many entries at most, unless it says another number.
-const ROUGH_MAX: usize = 10_000;
+/// The default `LIMIT` of an approximate trim.
+const DEFAULT_LIMIT: usize = 10_000;
 
 impl Trim {
-    /// Reads an option, and returns how many arguments it has. None: it is another one.
+    /// Parses one trimming option, and returns the number of arguments consumed: 0 for other
+    /// options.
     pub(super) fn option(&mut self, args: Args<'_>) -> Result<usize, Error> {
         let is_len = is(args[0], "MAXLEN");
         match args {
@@ -34,16 +35,16 @@ impl Trim {
                         "ERR syntax error, MAXLEN and MINID options at the same time are not compatible",
                     );
                 }
-                let has_sign = args.len() > 2 && matches!(args[1], b"~" | b"=");
-                self.is_rough = has_sign && args[1] == b"~";
-                let threshold = args[1 + usize::from(has_sign)];
+                let has_operator = args.len() > 2 && matches!(args[1], b"~" | b"=");
+                self.is_approximate = has_operator && args[1] == b"~";
+                let threshold = args[1 + usize::from(has_operator)];
                 self.keep = Some(if is_len {
                     let len = natural(number(threshold)?);
                     Keep::Last(len.ok_or("ERR The MAXLEN argument must be >= 0.")?)
                 } else {
                     Keep::From(Id::parse(threshold, 0)?)
                 });
-                Ok(2 + usize::from(has_sign))
+                Ok(2 + usize::from(has_operator))
             }
             [word, limit, ..] if is(word, "LIMIT") => {
                 let limit = natural(number(limit)?);
@@ -54,13 +55,13 @@ impl Trim {
         }
     }
 
-    /// The whole option. `None`: nothing goes.
+    /// Validates the options. Returns `None` if no trimming was requested.
     pub(super) fn finish(self) -> Result<Option<Self>, Error> {
         match (self.keep, self.limit) {
             (None, Some(1..)) => {
                 Err("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
             }
-            (Some(_), Some(_)) if !self.is_rough => {
+            (Some(_), Some(_)) if !self.is_approximate => {
                 Err("ERR syntax error, LIMIT cannot be used without the special ~ option")
             }
             (keep, _) => Ok(keep.map(|_| self)),
@@ -71,22 +72,23 @@ impl Trim {
     pub(super) fn apply(self, stream: &mut Stream) -> usize {
         let len = stream.len();
         let excess = match self.keep {
-            Some(Keep::Last(most)) => len.saturating_sub(most),
+            Some(Keep::Last(len_max)) => len.saturating_sub(len_max),
             Some(Keep::From(id)) => stream.entries.place(id),
             None => 0,
         };
-        if !self.is_rough {
+        if !self.is_approximate {
             stream.entries.remove_first(excess);
             return excess;
         }
-        // Zero is no limit.
+
+        // `LIMIT 0` means no limit.
         let limit =
-            self.limit.map_or(ROUGH_MAX, |limit| if limit == 0 { usize::MAX } else { limit });
-        let most = excess.min(limit);
+            self.limit.map_or(DEFAULT_LIMIT, |limit| if limit == 0 { usize::MAX } else { limit });
+        let removed_max = excess.min(limit);
         let mut removed = 0;
-        while removed < most {
+        while removed < removed_max {
             let block = stream.entries.first_block();
-            if removed + block > most {
+            if removed + block > removed_max {
                 break;
             }
             stream.entries.remove_first(block);

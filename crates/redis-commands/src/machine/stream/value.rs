@@ -7,7 +7,7 @@
 //! | `shapes` | the lists of field names that entries share |
 //! | `entries` | entries as they are stored |
 //! | `state` | the last ID, the greatest deleted ID, the number of entries ever added, and the length and bytes of the last block |
-//! | `group` | a name, the last ID, the entries read or nothing, the number of the next consumer |
+//! | `group` | a name, the last ID, the count of entries read (empty if unknown), the number of the next consumer |
 //! | `consumers` | the group's name, and consumers as they are stored |
 //! | `pending` | the group's name, and pending entries as they are stored |
 
@@ -24,11 +24,11 @@ use super::super::values::Kind;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in super::super) struct Stream {
     pub(super) entries: Entries,
-    /// The greatest id that an entry ever had.
+    /// The greatest ID ever assigned.
     pub(super) last: Id,
-    /// The greatest id that `XDEL` has removed.
+    /// The greatest ID that `XDEL` has removed.
     pub(super) deleted: Id,
-    /// How many entries it ever had.
+    /// The number of entries ever added.
     pub(super) added: u64,
     groups: Arc<BTreeMap<Box<[u8]>, Arc<Group>>>,
     groups_bytes: usize,
@@ -51,9 +51,9 @@ impl Kind for Stream {
         self.entries.weight_bytes() + self.groups_bytes
     }
 
-    fn places(&self) -> usize {
+    fn item_count(&self) -> usize {
         let groups = self.groups.values();
-        2 + self.len() + groups.map(|group| places(group)).sum::<usize>()
+        2 + self.len() + groups.map(|group| group_items(group)).sum::<usize>()
     }
 
     fn part<'a>(
@@ -83,12 +83,12 @@ impl Kind for Stream {
         }
         let mut at = first - self.len() - 2;
         for (name, group) in self.groups.iter() {
-            if at < places(group) {
+            if at < group_items(group) {
                 return first + group_part(name, group, at, bytes_max, arguments);
             }
-            at -= places(group);
+            at -= group_items(group);
         }
-        self.places()
+        self.item_count()
     }
 
     fn load(&mut self, arguments: &[&[u8]]) {
@@ -122,12 +122,12 @@ impl Kind for Stream {
     }
 }
 
-/// How many places of a snapshot a group has.
-fn places(group: &Group) -> usize {
+/// The number of snapshot items of a group: its header, consumers and pending entries.
+fn group_items(group: &Group) -> usize {
     1 + group.consumers_len() + group.pending_len()
 }
 
-/// Writes the section of a group that begins at a place, and returns how many places it has.
+/// Writes the section of a group that starts at item `at`, and returns the number of items written.
 fn group_part<'a>(
     name: &'a [u8],
     group: &'a Group,
@@ -141,7 +141,7 @@ fn group_part<'a>(
         _ => ("pending", group.consumers_len()),
     };
     arguments.extend([section.as_bytes(), name].map(Cow::Borrowed));
-    let place = at.saturating_sub(1 + consumers_end);
+    let index = at.saturating_sub(1 + consumers_end);
     match section {
         "group" => {
             let read = group.entries_read.map_or(Cow::Borrowed(&[][..]), text);
@@ -149,9 +149,9 @@ fn group_part<'a>(
             return 1;
         }
         "consumers" => {
-            arguments.extend(group.consumers_part(place, bytes_max).map(Cow::Borrowed));
+            arguments.extend(group.consumers_part(index, bytes_max).map(Cow::Borrowed));
         }
-        _ => arguments.extend(group.pending_part(place, bytes_max).map(Cow::Borrowed)),
+        _ => arguments.extend(group.pending_part(index, bytes_max).map(Cow::Borrowed)),
     }
     arguments.len() - 2
 }
@@ -169,12 +169,12 @@ fn number(text: &[u8]) -> u64 {
 }
 
 impl Stream {
-    /// The id of the first entry, or zero.
+    /// The ID of the first entry, or `0-0`.
     pub(super) fn first(&self) -> Id {
         self.entries.at(0).map_or(Id::MIN, |entry| entry.id)
     }
 
-    /// Appends an entry, whose id is greater than the last one.
+    /// Appends an entry. Its ID must be greater than the last ID.
     pub(super) fn push(&mut self, id: Id, fields: &[&[u8]]) {
         self.entries.push(id, fields);
         self.last = id;
@@ -189,7 +189,7 @@ impl Stream {
         self.groups.get(name).map(|group| &**group)
     }
 
-    /// Returns whether there was none of this name.
+    /// Adds a group. Returns `false` if the name is taken.
     pub(super) fn add_group(&mut self, name: &[u8], group: Group) -> bool {
         let is_new = !self.groups.contains_key(name);
         if is_new {
@@ -220,14 +220,14 @@ impl Stream {
         Some(result)
     }
 
-    /// How many entries there were up to an id, with those that have left. `None`: nobody knows.
+    /// The number of entries ever added up to `id`, or `None` if it cannot be determined.
     pub(super) fn entries_until(&self, id: Id) -> Option<u64> {
         let len = self.len() as u64;
         match () {
             () if self.added == 0 => Some(0),
             () if len == 0 && id <= self.last || id == self.last => Some(self.added),
             () if id > self.last => None,
-            // No entry was taken out between others.
+            // There are no deletions between the remaining entries.
             () if self.deleted == Id::MIN || self.deleted < self.first() => {
                 match id.cmp(&self.first()) {
                     std::cmp::Ordering::Less => Some(self.added.saturating_sub(len)),
@@ -239,12 +239,12 @@ impl Stream {
         }
     }
 
-    /// Whether an entry from this id on may have been deleted.
+    /// Whether an entry at or after `id` may have been deleted.
     pub(super) fn has_gaps_from(&self, id: Id) -> bool {
         self.len() > 0 && self.deleted != Id::MIN && id <= self.deleted
     }
 
-    /// How many entries a group has not read. `None`: nobody knows.
+    /// The number of entries that a group has not read, or `None` if it cannot be determined.
     pub(super) fn lag(&self, group: &Group) -> Option<u64> {
         if self.added == 0 {
             return Some(0);
@@ -257,7 +257,7 @@ impl Stream {
 /// Turns the sections of snapshots into requests for any Redis server.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct Requests {
-    /// The shapes of the entries that follow.
+    /// The shared field name lists of the entries that follow.
     shapes: Entries,
     /// How many entries the stream has.
     len: u64,
@@ -266,7 +266,8 @@ pub(in super::super) struct Requests {
 }
 
 impl Requests {
-    /// Gives the requests of a section to `send`. Wall clocks are so far ahead of the time of the log.
+    /// Passes the requests for one section to `send`. `wall_ahead_ms` converts log time to Unix
+    /// time.
     pub(in super::super) fn section(
         &mut self,
         key: &[u8],
@@ -291,7 +292,7 @@ impl Requests {
             }
             [b"state", last, deleted, added, ..] => {
                 if self.len == 0 {
-                    // The only way to an empty stream without a group.
+                    // This is the only way to create an empty stream without a group.
                     send(&[b"XADD", key, b"MAXLEN", b"0", b"0-1", b"", b""]);
                 }
                 send(&[b"XSETID", key, last, b"ENTRIESADDED", added, b"MAXDELETEDID", deleted]);

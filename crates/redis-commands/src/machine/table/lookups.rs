@@ -1,4 +1,4 @@
-//! `keyspace_hits` and `keyspace_misses`: the keys that a command looks up in order to read them.
+//! Counting of key lookups for `keyspace_hits` and `keyspace_misses`.
 
 use super::super::keyspace::Keyspace;
 use super::super::{Args, is};
@@ -12,7 +12,7 @@ impl Keyspace {
             None => self.statistics.misses.add(1),
         };
         let count_from = |first: usize| {
-            spec.keys_of(call).into_iter().skip(first).for_each(|place| count(call[place]));
+            spec.keys_of(call).into_iter().skip(first).for_each(|index| count(call[index]));
         };
         if spec.name.starts_with("XREAD") {
             // Redis looks each stream up once to check its ID, and once to read it.

@@ -1,4 +1,4 @@
-//! Demands: what a blocking command waits for at each of its keys.
+//! Demands: the per-key wake-up conditions of a blocking command.
 
 use std::collections::BTreeSet;
 
@@ -7,14 +7,14 @@ use super::super::list::List;
 use super::super::stream::{self, Interest};
 use super::super::values::Typed;
 use super::super::zset::SortedSet;
-use super::super::{Args, counted, numbered_keys};
+use super::super::{Args, numbered_keys, parse_count};
 use crate::find_command;
 
 #[derive(Clone, Debug)]
 pub(super) enum Demand {
-    /// Up to so many elements of a list.
+    /// Up to this many elements of a list.
     List(usize),
-    /// Up to so many members of a sorted set.
+    /// Up to this many members of a sorted set.
     SortedSet(usize),
     Stream(Interest),
 }
@@ -34,7 +34,7 @@ fn parse(call: Args<'_>) -> Option<Vec<(&[u8], Demand)>> {
         "BZPOPMAX" | "BZPOPMIN" => (&call[1..call.len() - 1], Demand::SortedSet(1)),
         "BLMPOP" | "BZMPOP" => {
             let (keys, rest) = numbered_keys(&call[2..]).ok()?;
-            let count = counted(rest.get(1..)?).ok()?;
+            let count = parse_count(rest.get(1..)?).ok()?;
             let kind = if spec.name == "BLMPOP" { Demand::List } else { Demand::SortedSet };
             (keys, kind(count))
         }
@@ -57,7 +57,7 @@ fn len<T: Typed>(keys: &Keyspace, key: &[u8]) -> usize {
 }
 
 impl Demand {
-    /// How many elements the key has for it. `usize::MAX`: the wait ends with an error.
+    /// The number of elements available, or `usize::MAX` if the wait ends with an error.
     pub(super) fn supply(&self, keys: &Keyspace, key: &[u8]) -> usize {
         match self {
             Self::List(_) => len::<List>(keys, key),
@@ -66,7 +66,7 @@ impl Demand {
         }
     }
 
-    /// How many it takes from others at most.
+    /// The maximum number of elements that the command consumes.
     pub(super) const fn takes(&self) -> usize {
         match self {
             Self::List(count)
@@ -83,11 +83,11 @@ impl Demand {
         }
     }
 
-    pub(super) const fn is_of_stream(&self) -> bool {
+    pub(super) const fn is_stream(&self) -> bool {
         matches!(self, Self::Stream(_))
     }
 
-    /// Whether it is that of an `XREAD`.
+    /// Whether the demand belongs to an `XREAD`.
     pub(super) const fn is_read(&self) -> bool {
         matches!(self, Self::Stream(Interest::After(_)))
     }

@@ -39,21 +39,21 @@ pub(super) fn zintercard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     Ok(())
 }
 
-/// A command with the sets that it names.
+/// A parsed command with its input sets.
 struct Call<'a> {
     name: &'a [u8],
-    /// The sets and their weights. Those of a union and of an intersection begin with the smallest one.
+    /// The sets and their weights. For a union or an intersection, they are sorted by size.
     sources: Vec<(Source<'a>, f64)>,
     options: Options,
     meter: &'a Meter,
 }
 
-/// What stands behind the keys.
+/// The options after the keys.
 struct Options {
     weights: Vec<f64>,
     aggregate: fn(f64, f64) -> f64,
     with_scores: bool,
-    /// The most members to count.
+    /// The `LIMIT` of `ZINTERCARD`.
     limit: usize,
 }
 
@@ -67,7 +67,7 @@ enum Source<'a> {
 type Scored<'a> = (Cow<'a, [u8]>, f64);
 
 impl<'a> Call<'a> {
-    /// Reads a command whose number of keys is the argument `first`. `None`: the error is written.
+    /// Parses a command with `numkeys` at index `first`. Returns `None` if it wrote an error reply.
     fn read(
         keys: &'a Keyspace,
         args: Args<'a>,
@@ -100,7 +100,7 @@ impl<'a> Call<'a> {
         }?;
         let len = members.len();
         members.iter().try_for_each(|(member, _)| charge_sorting(len, member.len(), self.meter))?;
-        // Members that come in their order fill the memory better.
+        // Inserting in sorted order packs the leaves more densely.
         members.sort_unstable_by(|a, b| a.1.total_cmp(&b.1).then_with(|| a.0.cmp(&b.0)));
         let mut set = SortedSet::default();
         members.iter().try_for_each(|(member, score)| set.add(member, *score, self.meter))?;
@@ -115,7 +115,7 @@ impl<'a> Call<'a> {
             charge_sorting(len, member.0.len(), self.meter)?;
             all.push(member);
         }
-        // The scores of one member keep the order of the sets: another one can have another sum.
+        // The sort must be stable, because floating-point sums depend on the order of the sets.
         all.sort_by(|a, b| a.0.cmp(&b.0));
         all.dedup_by(|next, kept| {
             let is_same = next.0 == kept.0;
@@ -127,7 +127,7 @@ impl<'a> Call<'a> {
         Ok(all)
     }
 
-    /// The members that all sets have.
+    /// The intersection of the sets.
     fn common(&self) -> impl Iterator<Item = Result<Scored<'a>, Error>> {
         let others = self.sources.get(1..).unwrap_or_default();
         let members = self.sources.first().into_iter().flat_map(|&first| weighted(first));
@@ -142,7 +142,7 @@ impl<'a> Call<'a> {
         members.map(aggregate).filter_map(Result::transpose)
     }
 
-    /// The members that the first set alone has.
+    /// The members that occur only in the first set.
     fn difference(&self) -> impl Iterator<Item = Result<Scored<'a>, Error>> {
         let others = self.sources.get(1..).unwrap_or_default();
         let members = self.sources.first().into_iter().flat_map(|(first, _)| first.iter());
@@ -242,14 +242,14 @@ impl<'a> Source<'a> {
 }
 
 fn weighted((source, weight): (Source<'_>, f64)) -> impl Iterator<Item = Scored<'_>> {
-    source.iter().map(move |(member, score)| (member, number_of(weight * score)))
+    source.iter().map(move |(member, score)| (member, nan_to_zero(weight * score)))
 }
 
-/// Redis' convention: infinity and its opposite are zero together, and so is infinity without weight.
+/// Adds scores. As in Redis, `inf - inf` is zero, and so is `inf` with a weight of zero.
 fn sum(a: f64, b: f64) -> f64 {
-    number_of(a + b)
+    nan_to_zero(a + b)
 }
 
-const fn number_of(score: f64) -> f64 {
+const fn nan_to_zero(score: f64) -> f64 {
     if score.is_nan() { 0.0 } else { score }
 }

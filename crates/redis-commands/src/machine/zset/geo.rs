@@ -7,7 +7,7 @@ use super::super::meter::{Meter, SEARCH};
 use super::super::notifications::classes::ZSET;
 use super::super::sort::charge_sorting;
 use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
-use super::{NOT_A_FLOAT, Rule, SortedSet, put, score};
+use super::{AddOptions, NOT_A_FLOAT, SortedSet, put, score};
 use crate::Replies;
 
 const NO_MEMBER: Error = "ERR could not decode requested zset member";
@@ -17,13 +17,13 @@ const DISTANCE_STEPS: u64 = 8;
 /// The cost of printing a distance or a coordinate.
 const NUMBER_STEPS: u64 = 20;
 
-fn place(longitude: &[u8], latitude: &[u8]) -> Result<Place, String> {
+fn parse_point(longitude: &[u8], latitude: &[u8]) -> Result<Place, String> {
     let degrees = score::parse(longitude).zip(score::parse(latitude)).ok_or(NOT_A_FLOAT)?;
-    let fault = || format!("ERR invalid longitude,latitude pair {:.6},{:.6}", degrees.0, degrees.1);
-    Place::new(degrees.0, degrees.1).ok_or_else(fault)
+    let error = || format!("ERR invalid longitude,latitude pair {:.6},{:.6}", degrees.0, degrees.1);
+    Place::new(degrees.0, degrees.1).ok_or_else(error)
 }
 
-/// The metres of a unit.
+/// Parses a unit, and returns its length in metres.
 fn unit(word: &[u8]) -> Result<f64, Error> {
     const UNITS: [(&str, f64); 4] = [("m", 1.0), ("km", 1_000.0), ("ft", 0.3048), ("mi", 1_609.34)];
     let known = UNITS.iter().find(|(name, _)| is(word, name));
@@ -32,18 +32,19 @@ fn unit(word: &[u8]) -> Result<f64, Error> {
 
 /// `GEOADD key [NX | XX] [CH] longitude latitude member ...`.
 pub(super) fn geoadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    const WORDS: [&str; 3] = ["NX", "XX", "CH"];
-    let (mut has, mut first) = ([false; WORDS.len()], 2);
-    while let Some(word) = args.get(first).and_then(|it| WORDS.iter().position(|word| is(it, word)))
+    const OPTIONS: [&str; 3] = ["NX", "XX", "CH"];
+    let (mut has, mut first) = ([false; OPTIONS.len()], 2);
+    while let Some(word) =
+        args.get(first).and_then(|it| OPTIONS.iter().position(|word| is(it, word)))
     {
         (has[word], first) = (true, first + 1);
     }
     let [nx, xx, ch] = has;
-    let places = args[first..].chunks_exact(3);
-    if places.len() == 0 || !places.remainder().is_empty() || nx && xx {
+    let points = args[first..].chunks_exact(3);
+    if points.len() == 0 || !points.remainder().is_empty() || nx && xx {
         return Err(SYNTAX);
     }
-    let pairs = places.map(|it| Ok((place(it[0], it[1])?.score(), it[2])));
+    let pairs = points.map(|it| Ok((parse_point(it[0], it[1])?.score(), it[2])));
     let pairs = match pairs.collect::<Result<Vec<_>, String>>() {
         Ok(pairs) => pairs,
         Err(text) => {
@@ -51,12 +52,13 @@ pub(super) fn geoadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
             return Ok(());
         }
     };
-    let must_be = (nx || xx).then_some(xx);
-    let rule = Rule { must_be, must_rise: false, must_fall: false, is_increment: false };
-    put(keys, args[1], &pairs, rule, ch, out)
+    let must_exist = (nx || xx).then_some(xx);
+    let add_options =
+        AddOptions { must_exist, only_greater: false, only_less: false, is_increment: false };
+    put(keys, args[1], &pairs, add_options, ch, out)
 }
 
-/// The place of a member.
+/// The position of a member.
 fn find(set: Option<&SortedSet>, member: &[u8]) -> Option<Place> {
     set?.score(member).map(Place::from_score)
 }
@@ -65,9 +67,9 @@ fn write_distance(metres: f64, out: &mut Replies<'_>) {
     out.bulk(format!("{metres:.4}").as_bytes());
 }
 
-fn write_place(place: Place, out: &mut Replies<'_>) {
+fn write_point(point: Place, out: &mut Replies<'_>) {
     out.array(2);
-    for degrees in [place.longitude, place.latitude] {
+    for degrees in [point.longitude, point.latitude] {
         let digits = format!("{degrees:.17}");
         let digits = digits.trim_end_matches('0').trim_end_matches('.');
         out.double(if digits == "-0" { b"0" } else { digits.as_bytes() });
@@ -102,7 +104,7 @@ pub(super) fn geopos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> 
     out.array(args.len() - 2);
     for member in &args[2..] {
         match find(set, member) {
-            Some(place) => write_place(place, out),
+            Some(point) => write_point(point, out),
             None => out.null_array(),
         }
     }
@@ -116,17 +118,17 @@ enum Order {
     Farthest,
 }
 
-/// The search of `GEOSEARCH` and its relatives.
+/// A parsed `GEOSEARCH` or `GEORADIUS` query.
 struct Search<'a> {
-    /// Absent while the key is.
-    middle: Option<Place>,
+    /// `None` if the center is a member of a key that does not exist.
+    center: Option<Place>,
     shape: Option<(Shape, f64)>,
     order: Order,
     count: Option<usize>,
     takes_any: bool,
-    /// Distance, hash and place with each member.
+    /// The flags `WITHDIST`, `WITHHASH` and `WITHCOORD`.
     with: [bool; 3],
-    /// The key that gets the result, and whether its scores are distances.
+    /// The key in which to store the result.
     target: Option<&'a [u8]>,
     stores_distances: bool,
 }
@@ -143,7 +145,7 @@ impl<'a> Search<'a> {
         let name = args[0];
         let searches = name.starts_with(b"GEOSEARCH");
         let mut search = Self {
-            middle: None,
+            center: None,
             shape: None,
             order: Order::Any,
             count: None,
@@ -156,31 +158,32 @@ impl<'a> Search<'a> {
             b"GEOSEARCH" => &args[2..],
             b"GEOSEARCHSTORE" => &args[3..],
             b"GEORADIUS" | b"GEORADIUS_RO" => {
-                search.middle = Some(place(args[2], args[3])?);
+                search.center = Some(parse_point(args[2], args[3])?);
                 search.shape = Some(circle(args[4], args[5])?);
                 &args[6..]
             }
             _ => {
                 if set.is_some() {
-                    search.middle = Some(find(set, args[2]).ok_or(NO_MEMBER)?);
+                    search.center = Some(find(set, args[2]).ok_or(NO_MEMBER)?);
                     search.shape = Some(circle(args[3], args[4])?);
                 }
                 &args[5..]
             }
         };
-        let (mut has_middle, mut has_shape) = (!searches, !searches);
+
+        let (mut has_center, mut has_shape) = (!searches, !searches);
         while !rest.is_empty() {
             rest = match search.option(name, rest)? {
                 Some(rest) => rest,
-                None if searches => search.area(rest, set, &mut has_middle, &mut has_shape)?,
+                None if searches => search.area(rest, set, &mut has_center, &mut has_shape)?,
                 None => return Err(SYNTAX.into()),
             };
         }
-        search.check(name, has_middle, has_shape)?;
+        search.check(name, has_center, has_shape)?;
         Ok(search)
     }
 
-    /// Reads an option that all commands have. `None`: it is another one.
+    /// Parses a common option, and returns the remaining arguments, or `None` for other options.
     fn option(&mut self, name: &[u8], args: Args<'a>) -> Result<Option<Args<'a>>, Error> {
         const WITH: [&str; 3] = ["WITHDIST", "WITHHASH", "WITHCOORD"];
         let (word, rest) = (args[0], &args[1..]);
@@ -215,25 +218,25 @@ impl<'a> Search<'a> {
         Ok(Some(rest))
     }
 
-    /// Reads the middle or the shape of `GEOSEARCH`.
+    /// Parses the center or the shape of `GEOSEARCH`.
     fn area(
         &mut self,
         args: Args<'a>,
         set: Option<&SortedSet>,
-        has_middle: &mut bool,
+        has_center: &mut bool,
         has_shape: &mut bool,
     ) -> Result<Args<'a>, String> {
         let is_circle = matches!(self.shape, Some((Shape::Circle { .. }, _)));
         match args {
-            [word, member, rest @ ..] if is(word, "FROMMEMBER") && !*has_middle => {
+            [word, member, rest @ ..] if is(word, "FROMMEMBER") && !*has_center => {
                 if set.is_some() {
-                    self.middle = Some(find(set, member).ok_or(NO_MEMBER)?);
+                    self.center = Some(find(set, member).ok_or(NO_MEMBER)?);
                 }
-                *has_middle = true;
+                *has_center = true;
                 Ok(rest)
             }
-            [word, longitude, latitude, rest @ ..] if is(word, "FROMLONLAT") && !*has_middle => {
-                (self.middle, *has_middle) = (Some(place(longitude, latitude)?), true);
+            [word, longitude, latitude, rest @ ..] if is(word, "FROMLONLAT") && !*has_center => {
+                (self.center, *has_center) = (Some(parse_point(longitude, latitude)?), true);
                 Ok(rest)
             }
             [word, radius, unit, rest @ ..]
@@ -242,7 +245,7 @@ impl<'a> Search<'a> {
                 (self.shape, *has_shape) = (Some(circle(radius, unit)?), true);
                 Ok(rest)
             }
-            [word, width, height, word_of_unit, rest @ ..]
+            [word, width, height, unit_name, rest @ ..]
                 if is(word, "BYBOX") && (!*has_shape || !is_circle) =>
             {
                 let width = score::parse(width).ok_or("ERR need numeric width")?;
@@ -250,7 +253,7 @@ impl<'a> Search<'a> {
                 if width < 0.0 || height < 0.0 {
                     return Err("ERR height or width cannot be negative".into());
                 }
-                let unit = unit(word_of_unit)?;
+                let unit = unit(unit_name)?;
                 let shape = Shape::Box { width: width * unit, height: height * unit };
                 (self.shape, *has_shape) = (Some((shape, unit)), true);
                 Ok(rest)
@@ -259,7 +262,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn check(&self, name: &[u8], has_middle: bool, has_shape: bool) -> Result<(), String> {
+    fn check(&self, name: &[u8], has_center: bool, has_shape: bool) -> Result<(), String> {
         let text = String::from_utf8_lossy(name);
         if self.target.is_some() && self.with.contains(&true) {
             let text = if name == b"GEOSEARCHSTORE" {
@@ -272,7 +275,7 @@ impl<'a> Search<'a> {
             ));
         }
         match () {
-            () if !has_middle => Err(format!(
+            () if !has_center => Err(format!(
                 "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for {text}"
             )),
             () if !has_shape => {
@@ -287,23 +290,24 @@ impl<'a> Search<'a> {
 
     fn run<'b>(&self, set: Option<&'b SortedSet>, meter: &Meter) -> Result<Vec<Found<'b>>, Error> {
         let mut found = Vec::new();
-        let (Some(set), Some(middle), Some((shape, _))) = (set, self.middle, self.shape) else {
+        let (Some(set), Some(center), Some((shape, _))) = (set, self.center, self.shape) else {
             return Ok(found);
         };
-        let most = self.count.unwrap_or(usize::MAX);
-        let enough = if self.takes_any { most } else { usize::MAX };
-        for (first, end) in shape.scores(middle) {
+        let limit = self.count.unwrap_or(usize::MAX);
+        let scan_limit = if self.takes_any { limit } else { usize::MAX };
+        for (first, end) in shape.scores(center) {
             meter.charge(2 * SEARCH)?;
             for (member, score) in set.range(set.below(first, false)..set.below(end, false), false)
             {
-                if found.len() == enough {
+                if found.len() == scan_limit {
                     break;
                 }
                 meter.charge(DISTANCE_STEPS)?;
-                let metres = shape.distance(middle, Place::from_score(score));
+                let metres = shape.distance(center, Place::from_score(score));
                 found.extend(metres.map(|metres| Found { member, metres, score }));
             }
         }
+
         let sorts = self.order != Order::Any || self.count.is_some() && !self.takes_any;
         if sorts {
             found.iter().try_for_each(|_| charge_sorting(found.len(), 0, meter))?;
@@ -312,7 +316,7 @@ impl<'a> Search<'a> {
                 _ => a.metres.total_cmp(&b.metres),
             });
         }
-        found.truncate(most);
+        found.truncate(limit);
         Ok(found)
     }
 }
@@ -350,6 +354,7 @@ pub(super) fn store(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
     let Some(target) = search.target else {
         return reply(&search, set, &keys.meter, out);
     };
+
     let unit = search.shape.map_or(1.0, |shape| shape.1);
     let mut copy = SortedSet::default();
     for found in search.run(set, &keys.meter)? {
@@ -369,9 +374,9 @@ fn reply(
     out: &mut Replies<'_>,
 ) -> Done {
     let (found, unit) = (search.run(set, meter)?, search.shape.map_or(1.0, |shape| shape.1));
-    let [with_distance, with_hash, with_place] = search.with;
+    let [with_distance, with_hash, with_coordinates] = search.with;
     let parts = search.with.iter().filter(|&&with| with).count();
-    meter.each(found.len() * (parts + usize::from(with_place)), NUMBER_STEPS)?;
+    meter.each(found.len() * (parts + usize::from(with_coordinates)), NUMBER_STEPS)?;
     out.array(found.len());
     for Found { member, metres, score } in found {
         if parts > 0 {
@@ -384,8 +389,8 @@ fn reply(
         if with_hash {
             out.integer(score as i64);
         }
-        if with_place {
-            write_place(Place::from_score(score), out);
+        if with_coordinates {
+            write_point(Place::from_score(score), out);
         }
     }
     Ok(())

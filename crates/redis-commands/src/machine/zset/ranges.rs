@@ -15,24 +15,24 @@ use super::super::{Args, Done, Error, SYNTAX, V5, is, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
-/// The measure of a range.
+/// The kind of a range.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum By {
     Rank,
     Score,
-    Text,
+    Lex,
 }
 
-/// The two ends of a range.
-enum Ends<'a> {
+/// The lower and upper bound of a range.
+enum Bounds<'a> {
     Ranks(i64, i64),
-    Scores(Edge<f64>, Edge<f64>),
-    Texts(Edge<&'a [u8]>, Edge<&'a [u8]>),
+    Scores(Bound<f64>, Bound<f64>),
+    Lex(Bound<&'a [u8]>, Bound<&'a [u8]>),
 }
 
-/// One end of a range. `Least` and `Greatest` stand before and behind all texts.
+/// One bound of a range. `Least` (`-`) and `Greatest` (`+`) sort before and after all strings.
 #[derive(Clone, Copy)]
-enum Edge<T> {
+enum Bound<T> {
     Least,
     At(T, IsIncluded),
     Greatest,
@@ -40,16 +40,16 @@ enum Edge<T> {
 
 type IsIncluded = bool;
 
-/// A range as a command describes it.
+/// A parsed range query.
 struct Query<'a> {
-    ends: Ends<'a>,
+    bounds: Bounds<'a>,
     is_reversed: bool,
-    /// Members to leave out first, and the most to return.
+    /// The offset and count of `LIMIT`.
     limit: (i64, i64),
     with_scores: bool,
 }
 
-/// `ZRANGE` and its older forms, but for `ZRANGESTORE`.
+/// `ZRANGE` and its older variants, such as `ZRANGEBYSCORE`.
 pub(super) fn zrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let query = Query::read(args[0], &args[2..])?;
     let Some(set) = keys.value::<SortedSet>(args[1])? else {
@@ -74,16 +74,16 @@ pub(super) fn zrangestore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies
 
 /// `ZCOUNT` and `ZLEXCOUNT`.
 pub(super) fn zcount(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let by = if args[0] == b"ZCOUNT" { By::Score } else { By::Text };
-    let ends = Ends::read(by, args[2], args[3])?;
-    out.integer(ends.ranks_of(keys, args[1])?.len() as i64);
+    let by = if args[0] == b"ZCOUNT" { By::Score } else { By::Lex };
+    let bounds = Bounds::read(by, args[2], args[3])?;
+    out.integer(bounds.ranks_of(keys, args[1])?.len() as i64);
     Ok(())
 }
 
 /// `ZREMRANGEBYRANK`, `ZREMRANGEBYSCORE` and `ZREMRANGEBYLEX`.
 pub(super) fn zremrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let by = measure(args[0]);
-    let ranks = Ends::read(by, args[2], args[3])?.ranks_of(keys, args[1])?;
+    let by = range_kind(args[0]);
+    let ranks = Bounds::read(by, args[2], args[3])?.ranks_of(keys, args[1])?;
     let removed = ranks.len();
     keys.change_metered(args[1], |set: &mut SortedSet, meter| {
         Ok((set.remove_range(ranks, meter)?, removed > 0))
@@ -92,7 +92,7 @@ pub(super) fn zremrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'
         let event = match by {
             By::Rank => "zremrangebyrank",
             By::Score => "zremrangebyscore",
-            By::Text => "zremrangebylex",
+            By::Lex => "zremrangebylex",
         };
         keys.notify_removal(ZSET, event, args[1]);
     }
@@ -100,20 +100,20 @@ pub(super) fn zremrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'
     Ok(())
 }
 
-/// The measure that the name of a command ends with.
-fn measure(name: &[u8]) -> By {
+/// Derives the kind of range from the command name.
+fn range_kind(name: &[u8]) -> By {
     match () {
         () if name.ends_with(b"BYSCORE") => By::Score,
-        () if name.ends_with(b"BYLEX") => By::Text,
+        () if name.ends_with(b"BYLEX") => By::Lex,
         () => By::Rank,
     }
 }
 
 impl<'a> Query<'a> {
-    /// Reads the two ends and the options of `ZRANGE`, `ZRANGESTORE`, `ZRANGEBYSCORE`, `ZREVRANGE` and so on.
+    /// Parses the bounds and options of any command of the `ZRANGE` family.
     fn read(name: &[u8], args: Args<'a>) -> Result<Self, Error> {
         let is_general = matches!(name, b"ZRANGE" | b"ZRANGESTORE");
-        let (mut by, mut is_reversed) = (measure(name), name.starts_with(b"ZREV"));
+        let (mut by, mut is_reversed) = (range_kind(name), name.starts_with(b"ZREV"));
         let (mut limit, mut with_scores) = (None, false);
         let [first, last, options @ ..] = args else {
             return Err(SYNTAX);
@@ -128,47 +128,49 @@ impl<'a> Query<'a> {
                 }
                 () if is_general && !is_reversed && is(option, "REV") => is_reversed = true,
                 () if is_general && by == By::Rank && is(option, "BYSCORE") => by = By::Score,
-                () if is_general && by == By::Rank && is(option, "BYLEX") => by = By::Text,
+                () if is_general && by == By::Rank && is(option, "BYLEX") => by = By::Lex,
                 () => return Err(SYNTAX),
             }
         }
+
         if by == By::Rank && limit.is_some_and(|limit| limit.1 != -1) {
             return Err(
                 "ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX",
             );
         }
-        if by == By::Text && with_scores {
+        if by == By::Lex && with_scores {
             return Err("ERR syntax error, WITHSCORES not supported in combination with BYLEX");
         }
+
         let swaps = is_reversed && by != By::Rank;
         let (first, last) = if swaps { (last, first) } else { (first, last) };
-        let ends = Ends::read(by, first, last)?;
-        Ok(Self { ends, is_reversed, limit: limit.unwrap_or((0, -1)), with_scores })
+        let bounds = Bounds::read(by, first, last)?;
+        Ok(Self { bounds, is_reversed, limit: limit.unwrap_or((0, -1)), with_scores })
     }
 
     fn ranks(&self, keys: &Keyspace, set: &SortedSet) -> Result<Range<usize>, Error> {
-        // A negative offset leaves out everything, and a negative count nothing.
+        // A negative offset gives an empty result, and a negative count means no limit.
         let [offset, count] =
             [self.limit.0, self.limit.1].map(|limit| usize::try_from(limit).unwrap_or(usize::MAX));
-        let Range { start, end } = self.ends.ranks(keys, set, self.is_reversed, offset)?;
+        let Range { start, end } = self.bounds.ranks(keys, set, self.is_reversed, offset)?;
         let count = count.min(end - start);
         Ok(if self.is_reversed { end - count..end } else { start..start + count })
     }
 }
 
-impl<'a> Ends<'a> {
+impl<'a> Bounds<'a> {
     fn read(by: By, first: &'a [u8], last: &'a [u8]) -> Result<Self, Error> {
         match by {
             By::Rank => Ok(Self::Ranks(number(first)?, number(last)?)),
             By::Score => {
-                let ends = score_edge(first).zip(score_edge(last));
-                let (first, last) = ends.ok_or("ERR min or max is not a float")?;
+                let bounds = score_bound(first).zip(score_bound(last));
+                let (first, last) = bounds.ok_or("ERR min or max is not a float")?;
                 Ok(Self::Scores(first, last))
             }
-            By::Text => {
-                let ends = text_edge(first).zip(text_edge(last));
-                let (first, last) = ends.ok_or("ERR min or max not valid string range item")?;
-                Ok(Self::Texts(first, last))
+            By::Lex => {
+                let bounds = lex_bound(first).zip(lex_bound(last));
+                let (first, last) = bounds.ok_or("ERR min or max not valid string range item")?;
+                Ok(Self::Lex(first, last))
             }
         }
     }
@@ -177,7 +179,7 @@ impl<'a> Ends<'a> {
         keys.value::<SortedSet>(key)?.map_or(Ok(0..0), |set| self.ranks(keys, set, false, 0))
     }
 
-    /// The ranks of the members between the ends. A range of scores or texts leaves out its first `offset` members.
+    /// The ranks within the bounds. Score and lexicographical ranges skip `offset` members.
     fn ranks(
         &self,
         keys: &Keyspace,
@@ -192,18 +194,18 @@ impl<'a> Ends<'a> {
                 return Ok(if is_reversed { len - end..len - start } else { start..end });
             }
             Self::Scores(first, last) => (
-                first.place(len, |score, is_included| set.below(score, !is_included)),
-                last.place(len, |score, is_included| set.below(score, is_included)),
+                first.rank(len, |score, is_included| set.below(score, !is_included)),
+                last.rank(len, |score, is_included| set.below(score, is_included)),
             ),
-            Self::Texts(first, last) if keys.rules() < V5 || set.has_equal_scores() => (
-                first.place(len, |text, is_included| set.before(text, !is_included)),
-                last.place(len, |text, is_included| set.before(text, is_included)),
+            Self::Lex(first, last) if keys.rules() < V5 || set.has_equal_scores() => (
+                first.rank(len, |text, is_included| set.before(text, !is_included)),
+                last.rank(len, |text, is_included| set.before(text, is_included)),
             ),
-            Self::Texts(first, last) if set.form() == 0 => {
+            Self::Lex(first, last) if set.form() == 0 => {
                 keys.meter.each(len, VISIT)?;
                 return Ok(walk(set, (first, last), is_reversed, offset).unwrap_or_default());
             }
-            Self::Texts(first, last) => {
+            Self::Lex(first, last) => {
                 keys.meter.each(len.max(1).ilog2() as usize, SEARCH)?;
                 (
                     bisect(set, |member| !first.admits(member, Ordering::Greater)),
@@ -217,10 +219,11 @@ impl<'a> Ends<'a> {
     }
 }
 
-/// A range of texts as Redis finds it in a small set: from the first member inside one end, while members are inside the other.
+/// Finds a lexicographical range by linear scan, as Redis does in a small set: starts at the first
+/// member within one bound, and continues while members are within the other.
 fn walk(
     set: &SortedSet,
-    (first, last): (Edge<&[u8]>, Edge<&[u8]>),
+    (first, last): (Bound<&[u8]>, Bound<&[u8]>),
     is_reversed: bool,
     offset: usize,
 ) -> Option<Range<usize>> {
@@ -253,46 +256,46 @@ fn bisect(set: &SortedSet, is_before: impl Fn(&[u8]) -> bool) -> usize {
     start
 }
 
-impl Edge<&[u8]> {
-    /// Whether a member is inside a range that lies on this side of the edge.
+impl Bound<&[u8]> {
+    /// Whether a member satisfies this bound, for a range on the given `side` of it.
     fn admits(self, member: &[u8], side: Ordering) -> bool {
         match self {
             Self::Least => side.is_gt(),
-            Self::At(edge, is_included) => {
-                member.cmp(edge) == side || is_included && member == edge
+            Self::At(bound, is_included) => {
+                member.cmp(bound) == side || is_included && member == bound
             }
             Self::Greatest => side.is_lt(),
         }
     }
 }
 
-impl<T> Edge<T> {
-    fn place(self, len: usize, place: impl FnOnce(T, IsIncluded) -> usize) -> usize {
+impl<T> Bound<T> {
+    fn rank(self, len: usize, rank: impl FnOnce(T, IsIncluded) -> usize) -> usize {
         match self {
             Self::Least => 0,
-            Self::At(edge, is_included) => place(edge, is_included),
+            Self::At(bound, is_included) => rank(bound, is_included),
             Self::Greatest => len,
         }
     }
 }
 
-/// `1.5` or `(1.5`. An empty text is zero, as in Redis.
-fn score_edge(text: &[u8]) -> Option<Edge<f64>> {
+/// Parses `1.5` or `(1.5`. An empty string is zero, as in Redis.
+fn score_bound(text: &[u8]) -> Option<Bound<f64>> {
     let (text, is_included) = match text.strip_prefix(b"(") {
         Some(text) => (text, false),
         None => (text, true),
     };
     let score = if text.is_empty() { Some(0.0) } else { score::parse(text.trim_ascii_start()) };
-    score.map(|score| Edge::At(score, is_included))
+    score.map(|score| Bound::At(score, is_included))
 }
 
 /// `[text`, `(text`, `-` or `+`.
-fn text_edge(text: &[u8]) -> Option<Edge<&[u8]>> {
+fn lex_bound(text: &[u8]) -> Option<Bound<&[u8]>> {
     match text {
-        b"-" => Some(Edge::Least),
-        b"+" => Some(Edge::Greatest),
-        [b'[', text @ ..] => Some(Edge::At(text, true)),
-        [b'(', text @ ..] => Some(Edge::At(text, false)),
+        b"-" => Some(Bound::Least),
+        b"+" => Some(Bound::Greatest),
+        [b'[', text @ ..] => Some(Bound::At(text, true)),
+        [b'(', text @ ..] => Some(Bound::At(text, false)),
         _ => None,
     }
 }

@@ -11,9 +11,10 @@ use super::super::Done;
 use super::super::meter::{CHANGE, Meter};
 use super::super::values::Kind;
 
-/// Members and their scores, in the order of the scores. Equal scores have the order of their members.
+/// Members with scores, ordered by score and then by member.
 ///
-/// An element of `by_score` is the score in 8 bytes that have its order, and the member. `by_member` has the same 8 bytes for each member.
+/// Each element of `by_score` is an order-preserving 8-byte score followed by the member.
+/// `by_member` maps each member to the same 8 bytes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in super::super) struct SortedSet {
     by_score: Packed,
@@ -24,10 +25,11 @@ pub(in super::super) struct SortedSet {
 /// A member with its score.
 pub(super) type Scored<'a> = (&'a [u8], f64);
 
-/// The bytes of a score.
+/// The size of an encoded score.
 const SCORE: usize = 8;
 
-/// A set with more members, or with a longer one, has an index by members from then on. Redis has the same limits.
+/// Redis' limits for a small set: the member count and size. Exceeding either permanently adds the
+/// `by_member` index.
 const SMALL_LEN: usize = 128;
 const SMALL_BYTES: usize = 64;
 
@@ -88,7 +90,7 @@ impl SortedSet {
 
     /// Charges for a member of a result, and adds it.
     pub(super) fn add(&mut self, member: &[u8], score: f64, meter: &Meter) -> Done {
-        // Both orders keep a copy.
+        // Both indexes store a copy.
         meter.insert(CHANGE, member)?;
         meter.insert(CHANGE, member)?;
         self.insert(member, score);
@@ -102,12 +104,12 @@ impl SortedSet {
         }
     }
 
-    /// Gives a member a score, which is a number.
+    /// Sets the score of a member. The score must not be NaN.
     pub(super) fn insert(&mut self, member: &[u8], score: f64) {
         if let Some(old) = self.score(member) {
-            self.by_score.remove(self.place(old, member));
+            self.by_score.remove(self.position(old, member));
         }
-        self.by_score.insert(self.place(score, member), &element(score, member));
+        self.by_score.insert(self.position(score, member), &element(score, member));
         if let Some(index) = &mut self.by_member {
             index.insert(member, &ordered(score));
         } else if self.len() > SMALL_LEN || member.len() > SMALL_BYTES {
@@ -119,11 +121,11 @@ impl SortedSet {
         }
     }
 
-    /// Removes a member, and returns whether it was there.
+    /// Removes a member, and returns whether it existed.
     pub(super) fn remove(&mut self, member: &[u8]) -> bool {
         let score = self.score(member);
         if let Some(score) = score {
-            self.by_score.remove(self.place(score, member));
+            self.by_score.remove(self.position(score, member));
             if let Some(index) = &mut self.by_member {
                 index.remove(member);
             }
@@ -148,23 +150,23 @@ impl SortedSet {
         Ok(())
     }
 
-    /// How many members stand before this one.
+    /// The zero-based rank of a member.
     pub(super) fn rank(&self, member: &[u8]) -> Option<usize> {
-        Some(self.place(self.score(member)?, member))
+        Some(self.position(self.score(member)?, member))
     }
 
-    /// How many members have a lower score, or this one if `is_included`.
+    /// Counts the members with a lower score, plus those with an equal score if `is_included`.
     pub(super) fn below(&self, score: f64, is_included: bool) -> usize {
         let next = u64::from_be_bytes(ordered(score)) + u64::from(is_included);
         self.by_score.search(&next.to_be_bytes()).0
     }
 
-    /// How many members stand before this text, or at it if `is_included`, where all scores are equal.
+    /// Counts the members less than `text`, or also equal if `is_included`. Assumes equal scores.
     pub(super) fn before(&self, text: &[u8], is_included: bool) -> usize {
         let score = self.iter().next().map_or(0.0, |first| first.1);
         let mut edge = element(score, text);
         if is_included {
-            // The next text.
+            // Appending a zero byte gives the lexicographical successor.
             edge.push(0);
         }
         self.by_score.search(&edge).0
@@ -183,7 +185,7 @@ impl SortedSet {
         self.by_score.iter().map(split)
     }
 
-    /// The members of these ranks, perhaps the last one first.
+    /// Iterates over a range of ranks, optionally in reverse.
     pub(super) fn range(&self, ranks: Range<usize>, is_reversed: bool) -> Members<'_> {
         let len = ranks.len();
         let elements: Box<dyn Iterator<Item = &[u8]>> = if is_reversed {
@@ -194,7 +196,7 @@ impl SortedSet {
         Members { elements, len }
     }
 
-    /// Some members from a cursor on, and the next cursor: see [`Map::scan`]. A small set has no cursors.
+    /// Returns a batch of members and the next cursor: see [`Map::scan`]. A small set is one batch.
     pub(super) fn scan(&self, cursor: u64, count: usize) -> (Vec<Scored<'_>>, u64) {
         let Some(index) = &self.by_member else {
             return (self.iter().collect(), 0);
@@ -203,8 +205,8 @@ impl SortedSet {
         (found.into_iter().map(|(member, score)| (member, score_of(score))).collect(), next)
     }
 
-    /// Where a member with this score stands, or would stand.
-    fn place(&self, score: f64, member: &[u8]) -> usize {
+    /// The index of a member with this score, or its insertion point.
+    fn position(&self, score: f64, member: &[u8]) -> usize {
         self.by_score.search(&element(score, member)).0
     }
 }
@@ -241,13 +243,13 @@ fn split(element: &[u8]) -> Scored<'_> {
     (member, score_of(score))
 }
 
-/// The bytes of a score, so that the order of the bytes is the one of the numbers. Both zeros are equal.
+/// Encodes a score so that byte order equals numeric order. -0.0 is encoded as 0.0.
 fn ordered(score: f64) -> [u8; SCORE] {
     let (bits, sign) = ((score + 0.0).to_bits(), 1 << 63);
     (if bits & sign == 0 { bits | sign } else { !bits }).to_be_bytes()
 }
 
-/// The score that these bytes mean.
+/// Decodes a score.
 fn score_of(bytes: &[u8]) -> f64 {
     let (bits, sign) = (bytes.try_into().map_or(0, u64::from_be_bytes), 1 << 63);
     f64::from_bits(if bits & sign == 0 { !bits } else { bits ^ sign })
@@ -262,7 +264,7 @@ mod tests {
     use super::*;
 
     quickcheck! {
-        fn scores_have_the_order_of_their_bytes(a: f64, b: f64) -> bool {
+        fn score_encoding_preserves_order(a: f64, b: f64) -> bool {
             let all = [a, b, 0.0, -0.0, f64::INFINITY, f64::NEG_INFINITY, f64::MIN_POSITIVE];
             let all: Vec<f64> = all.into_iter().filter(|score| !score.is_nan()).collect();
             all.iter().all(|&a| {
@@ -271,8 +273,8 @@ mod tests {
             })
         }
 
-        // From one member to some hundreds, and back.
-        fn a_sorted_set_is_a_map_with_ranks(changes: Vec<(u16, Option<i8>)>) -> bool {
+        // Grows the set to a few hundred members, and then shrinks it.
+        fn sorted_set_matches_reference_model(changes: Vec<(u16, Option<i8>)>) -> bool {
             let (mut set, mut map) = (SortedSet::default(), BTreeMap::new());
             for round in 0..5_u16 {
                 for (number, score) in &changes {

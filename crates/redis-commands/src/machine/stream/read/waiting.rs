@@ -7,16 +7,16 @@ use crate::machine::Args;
 use crate::machine::keyspace::Keyspace;
 use crate::{Calls, Replies};
 
-/// What a blocked command wants from one stream.
+/// The wake-up condition of a blocked command on one stream.
 #[derive(Clone, Debug)]
 pub(in crate::machine) enum Interest {
-    /// `XREAD`: the entries from this ID on. `None`: there can be none.
+    /// `XREAD`: entries starting at this ID. `None` if no entry can match.
     After(Option<Id>),
-    /// `XREADGROUP`: up to so many entries that the group has not read.
+    /// `XREADGROUP`: up to `count` entries that the group has not read.
     Group { name: Box<[u8]>, count: usize },
 }
 
-/// The keys of a valid call of the command `name`, each with its interest.
+/// Returns each key of a call with its wake-up condition, or `None` if the call is invalid.
 pub(in crate::machine) fn interests<'a>(
     name: &'static str,
     call: &[&'a [u8]],
@@ -33,7 +33,7 @@ pub(in crate::machine) fn interests<'a>(
 }
 
 impl Interest {
-    /// How many entries the key has for it. `usize::MAX`: the stream or the group is gone.
+    /// Counts the matching entries. Returns `usize::MAX` if the group or its stream was deleted.
     pub(in crate::machine) fn unread(&self, keys: &Keyspace, key: &[u8]) -> usize {
         let stream = keys.value::<Stream>(key).ok().flatten();
         let first = match self {
@@ -51,13 +51,14 @@ impl Interest {
 pub(in crate::machine) fn read_now(keys: &Keyspace, calls: &Calls) -> Bytes {
     let mut reply = Vec::new();
     let mut out = Replies::new(&mut reply, calls.protocol());
-    if let Err(fault) = xread(keys, &calls.iter().next().unwrap_or_default(), &mut out) {
-        out.error(fault);
+    if let Err(error) = xread(keys, &calls.iter().next().unwrap_or_default(), &mut out) {
+        out.error(error);
     }
     reply.into()
 }
 
-/// The ids of an `XREAD` that has found nothing, if some of them are `$`: the last ones that there are now.
+/// Returns the IDs of an `XREAD` with each `$` resolved to the stream's last ID, or `None` if there
+/// is no `$`.
 pub(in crate::machine) fn last_ids(keys: &Keyspace, args: Args<'_>) -> Option<Vec<String>> {
     if args[0] != b"XREAD" {
         return None;
