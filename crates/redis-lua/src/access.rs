@@ -21,20 +21,20 @@ impl Vm<'_> {
         Ok(self.heap.tables[table as usize].iter().collect())
     }
 
-    /// Calls `act` with the keys and values that a table has now.
+    /// Calls `body` with a copy of a table's keys and values.
     pub(super) fn with_entries<T>(
         &mut self,
         table: Id,
-        act: impl FnOnce(&mut Self, Vec<(Value, Value)>) -> Run<T>,
+        body: impl FnOnce(&mut Self, Vec<(Value, Value)>) -> Run<T>,
     ) -> Run<T> {
         let bytes = self.entries_bytes(table);
         let entries = self.hold_entries(table)?;
-        let outcome = act(self, entries);
+        let outcome = body(self, entries);
         self.heap.meter.release(bytes);
         outcome
     }
 
-    /// The keys and values of a table. Their memory is counted until [`Self::release_entries`].
+    /// Copies a table's keys and values. Their memory is counted until [`Self::release_entries`].
     pub(super) fn hold_entries(&mut self, table: Id) -> Run<Vec<(Value, Value)>> {
         self.surcharge(2 + self.heap.tables[table as usize].size() / 4)?;
         self.allocate(self.entries_bytes(table))?;
@@ -74,6 +74,6 @@ impl Vm<'_> {
 
     /// Formats a value as `tostring` does.
     pub fn text_of(&mut self, value: Value) -> Vec<u8> {
-        self.shown(value)
+        self.stringify(value)
     }
 }

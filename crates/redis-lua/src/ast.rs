@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::code::Operator;
 
-/// An expression with its place, and how deep it is. Chains such as `a+a+a` are as deep as they are long.
+/// An expression with its line and tree depth. The depth of a chain such as `a+a+a` is its length.
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) expression: Expression,
@@ -20,9 +20,9 @@ pub(super) enum Expression {
     Text(Arc<[u8]>),
     Vararg,
     Function(Box<Function>),
-    /// A local variable of the same function, by its number.
+    /// A local variable of the current function, by index.
     Local(usize),
-    /// One of an enclosing function.
+    /// A variable of an enclosing function, by upvalue index.
     Upvalue(usize),
     Global(Arc<[u8]>),
     Index(Box<Node>, Box<Node>),
@@ -34,9 +34,9 @@ pub(super) enum Expression {
     Not(Box<Node>),
     Minus(Box<Node>),
     Length(Box<Node>),
-    /// Fields in the order of the text. Without a key they are counted.
+    /// A table constructor, with fields in source order. Fields without a key are positional.
     Table(Vec<(Option<Node>, Node)>),
-    /// One value where there could be several.
+    /// A parenthesized expression, which is truncated to one value.
     Single(Box<Node>),
 }
 
@@ -49,11 +49,11 @@ pub(super) enum Statement {
     Do(Block),
     While(Node, Block),
     Repeat(Block, Node),
-    /// Conditions with their blocks, and the rest.
+    /// The `if` and `elseif` branches, and the `else` block.
     If(Vec<(Node, Block)>, Block),
-    /// The variable, then start, limit and perhaps step.
-    Count(usize, Vec<Node>, Block),
-    Each(Vec<usize>, Vec<Node>, Block),
+    /// The loop variable; the start, limit and optional step; and the body.
+    NumericFor(usize, Vec<Node>, Block),
+    GenericFor(Vec<usize>, Vec<Node>, Block),
     Return(Vec<Node>),
     Break,
 }
@@ -63,7 +63,7 @@ pub(super) type Block = Vec<(u32, Statement)>;
 
 #[derive(Debug, Default)]
 pub(super) struct Function {
-    /// The first locals.
+    /// The number of parameters, which are the first locals.
     pub(super) parameters: usize,
     pub(super) is_vararg: bool,
     /// Whether the local after the parameters is `arg`. It holds the values of `...`, or nil if the body uses `...` itself.
@@ -79,11 +79,11 @@ pub(super) struct Function {
 #[derive(Debug)]
 pub(super) struct Local {
     pub(super) name: Arc<[u8]>,
-    /// Whether an inner function uses it: it then lives in a cell.
+    /// Whether an inner function captures the variable, which is then stored in a heap cell.
     pub(super) is_captured: bool,
 }
 
-/// Where a closure finds a variable of an enclosing function when it is made.
+/// A captured variable: either a local or an upvalue of the enclosing function.
 #[derive(Debug)]
 pub(super) struct Upvalue {
     pub(super) name: Arc<[u8]>,

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-/// A register, or a constant from [`CONSTANTS`] on.
+/// An operand: a register, or a constant index offset by [`CONSTANTS`].
 pub(super) type Source = u16;
 
 pub(super) const CONSTANTS: Source = 256;
@@ -27,7 +27,8 @@ pub(super) enum Operator {
     GreaterOrEqual,
 }
 
-/// Where a count of values is one too high, zero means: as many as there are.
+/// An instruction. Counts of arguments, results and appended values are stored plus one, and zero
+/// means a variable number.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Instruction {
     Move {
@@ -80,23 +81,23 @@ pub(super) enum Instruction {
         key: Source,
         from: Source,
     },
-    /// The method, and after it the object.
+    /// Loads a method into `to`, and its object into the next register.
     Method {
         to: u8,
         value: Source,
         name: Source,
     },
-    /// The table `arg` of a vararg function.
+    /// Creates the `arg` table of a vararg function.
     Arguments {
         to: u8,
     },
-    /// A new table, with the numbers of fields without and with a key in its constructor.
+    /// Creates a table, sized for the positional and keyed fields of its constructor.
     Table {
         to: u8,
         values: u16,
         keys: u16,
     },
-    /// Puts registers into a table, from the number `at` on.
+    /// Stores consecutive registers in a table, starting at index `at`.
     Append {
         table: u8,
         from: u8,
@@ -109,7 +110,7 @@ pub(super) enum Instruction {
         left: Source,
         right: Source,
     },
-    /// Joins registers.
+    /// Concatenates consecutive registers.
     Concat {
         to: u8,
         from: u8,
@@ -138,13 +139,13 @@ pub(super) enum Instruction {
         from: Source,
         to: u32,
     },
-    /// Calls a register with the values after it. The results take their place.
+    /// Calls the function in `at` with the registers after it. The results overwrite them.
     Call {
         at: u8,
         arguments: u8,
         results: u8,
     },
-    /// Calls a register, and returns the results.
+    /// Calls the function in `at`, and returns its results.
     TailCall {
         at: u8,
         arguments: u8,
@@ -161,22 +162,23 @@ pub(super) enum Instruction {
         to: u8,
         at: u32,
     },
-    /// Checks start, limit and step of a loop, and goes to its end.
-    CountFrom {
+    /// Validates the start, limit and step of a numeric `for`, and jumps to its `ForLoop`.
+    ForPrepare {
         at: u8,
         to: u32,
     },
-    /// Goes to the body, unless the loop is over. The variable follows start, limit and step.
-    CountOn {
+    /// Advances a numeric `for`, and jumps to the body unless it is done. The loop variable is in
+    /// the register after the start, limit and step.
+    ForLoop {
         at: u8,
         to: u32,
     },
-    /// Copies iterator, state and last key behind them, for a call.
-    EachFrom {
+    /// Copies the iterator, state and control value to the next three registers, for a call.
+    IteratorPrepare {
         at: u8,
     },
-    /// Goes to the body, unless the iterator has returned nil.
-    EachOn {
+    /// Jumps to the body of a generic `for`, unless the iterator returned nil.
+    IteratorLoop {
         at: u8,
         to: u32,
     },
@@ -197,11 +199,11 @@ pub(super) struct Code {
     pub(super) lines: Vec<u32>,
     pub(super) constants: Vec<Constant>,
     pub(super) functions: Vec<Arc<Self>>,
-    /// Where a closure finds its upvalues: in a register of the enclosing function, or among its upvalues.
+    /// The source of each upvalue: a register (`true`) or an upvalue of the enclosing function.
     pub(super) upvalues: Vec<(bool, u8)>,
     pub(super) parameters: u8,
     pub(super) is_vararg: bool,
     pub(super) registers: u8,
-    /// What errors call the operand at an instruction: its place, a kind such as `field`, and a name.
+    /// Operand names for error messages: instruction index, operand, kind (such as `field`), name.
     pub(super) names: Vec<(u32, Source, &'static str, Arc<[u8]>)>,
 }

@@ -10,13 +10,13 @@ use super::{Dialect, parser};
 /// Compiles a chunk. Errors begin with its name and the line.
 pub(super) fn compile(name: &str, text: &[u8], dialect: Dialect) -> Result<Arc<Code>, String> {
     let main = parser::parse(name, text, dialect)?;
-    let code = function(&main).map_err(|(line, fault)| format!("{name}:{line}: {fault}"))?;
+    let code = function(&main).map_err(|(line, error)| format!("{name}:{line}: {error}"))?;
     Ok(Arc::new(code))
 }
 
 const REGISTERS_MAX: usize = 250;
 
-/// So many values are added to a new table at once.
+/// The maximum number of constructor values stored by one instruction.
 const FIELDS_MAX: u8 = 50;
 
 type Error = (u32, &'static str);
@@ -26,11 +26,11 @@ struct Compiler<'a> {
     function: &'a Function,
     code: Code,
     /// The registers of the local variables.
-    places: Vec<u8>,
+    local_registers: Vec<u8>,
     /// The first register that is not used.
     free: usize,
     line: u32,
-    /// The jumps out of each open loop.
+    /// The exit jumps of each enclosing loop, to be patched.
     breaks: Vec<Vec<usize>>,
 }
 
@@ -38,25 +38,27 @@ fn function(function: &Function) -> Result<Code, Error> {
     let mut compiler = Compiler {
         function,
         code: Code::default(),
-        places: vec![0; function.locals.len()],
+        local_registers: vec![0; function.locals.len()],
         free: 0,
         line: function.line,
         breaks: Vec::new(),
     };
     compiler.code.parameters = function.parameters as u8;
     compiler.code.is_vararg = function.is_vararg;
+
     for local in 0..function.parameters {
-        let at = compiler.take(1)?;
-        compiler.settle(local, at);
+        let at = compiler.reserve(1)?;
+        compiler.bind_local(local, at);
     }
     if function.has_arg {
-        let at = compiler.take(1)?;
+        let at = compiler.reserve(1)?;
         compiler.emit(match function.uses_dots {
             true => Instruction::Nil { from: at, count: 1 },
             false => Instruction::Arguments { to: at },
         });
-        compiler.settle(function.parameters, at);
+        compiler.bind_local(function.parameters, at);
     }
+
     compiler.statements(&function.body)?;
     compiler.line = function.end_line;
     compiler.emit(Instruction::Return { from: 0, count: 1 });
@@ -74,19 +76,19 @@ impl Compiler<'_> {
         self.code.instructions.len() as u32
     }
 
-    /// Lets a jump lead here.
-    fn land(&mut self, jump: usize) {
+    /// Sets the target of a jump to the next instruction.
+    fn patch_jump(&mut self, jump: usize) {
         let here = self.here();
         match &mut self.code.instructions[jump] {
             Instruction::Jump { to }
             | Instruction::JumpIf { to, .. }
             | Instruction::JumpUnless { to, .. }
-            | Instruction::CountFrom { to, .. } => *to = here,
+            | Instruction::ForPrepare { to, .. } => *to = here,
             _ => {}
         }
     }
 
-    fn take(&mut self, count: usize) -> Result<u8, Error> {
+    fn reserve(&mut self, count: usize) -> Result<u8, Error> {
         let first = self.free;
         self.free += count;
         if self.free > REGISTERS_MAX {
@@ -97,10 +99,10 @@ impl Compiler<'_> {
     }
 
     fn constant(&mut self, constant: Constant) -> u32 {
-        // A number can be zero with either sign, or none at all: those are not shared.
-        let is_odd = matches!(constant, Constant::Number(number) if number == 0.0);
+        // Zero is never deduplicated, because 0.0 equals -0.0. NaN never compares equal.
+        let is_zero = matches!(constant, Constant::Number(number) if number == 0.0);
         let mut known = self.code.constants.iter().rev().take(64);
-        let found = known.position(|known| !is_odd && *known == constant);
+        let found = known.position(|known| !is_zero && *known == constant);
         let len = self.code.constants.len();
         if let Some(back) = found {
             return (len - 1 - back) as u32;
@@ -113,15 +115,15 @@ impl Compiler<'_> {
         self.constant(Constant::Text(Arc::clone(name)))
     }
 
-    /// From here on a register is a local variable.
-    fn settle(&mut self, local: usize, at: u8) {
-        self.places[local] = at;
+    /// Binds a local variable to a register, and moves it into a cell if it is captured.
+    fn bind_local(&mut self, local: usize, at: u8) {
+        self.local_registers[local] = at;
         if self.function.locals[local].is_captured {
             self.emit(Instruction::Enclose { at });
         }
     }
 
-    /// Statements with registers of their own.
+    /// Compiles a block, and frees the registers of its locals.
     fn block(&mut self, block: &Block) -> Done {
         let free = self.free;
         self.statements(block)?;
@@ -143,17 +145,17 @@ impl Compiler<'_> {
             Statement::Local(locals, values) => {
                 let first = self.values(values, locals.len())?;
                 for (at, &local) in (first..).zip(locals) {
-                    self.settle(local, at);
+                    self.bind_local(local, at);
                 }
                 self.free = free + locals.len();
                 return Ok(());
             }
             Statement::LocalFunction(local, function) => {
-                let at = self.take(1)?;
+                let at = self.reserve(1)?;
                 self.emit(Instruction::Nil { from: at, count: 1 });
-                self.settle(*local, at);
+                self.bind_local(*local, at);
                 if self.function.locals[*local].is_captured {
-                    let from = self.take(1)?;
+                    let from = self.reserve(1)?;
                     self.closure(function, from)?;
                     self.emit(Instruction::SetCell { cell: at, from: from.into() });
                 } else {
@@ -169,7 +171,7 @@ impl Compiler<'_> {
             Statement::Do(block) => self.block(block)?,
             Statement::While(condition, body) => {
                 let begin = self.here();
-                let exits = self.unless(condition)?;
+                let exits = self.jump_if_false(condition)?;
                 self.breaks.push(exits);
                 self.block(body)?;
                 self.emit(Instruction::Jump { to: begin });
@@ -179,7 +181,7 @@ impl Compiler<'_> {
                 let begin = self.here();
                 self.breaks.push(Vec::new());
                 self.statements(body)?;
-                for jump in self.unless(condition)? {
+                for jump in self.jump_if_false(condition)? {
                     match &mut self.code.instructions[jump] {
                         Instruction::Jump { to }
                         | Instruction::JumpIf { to, .. }
@@ -190,9 +192,13 @@ impl Compiler<'_> {
                 self.end_loop();
             }
             Statement::If(cases, rest) => self.condition(cases, rest)?,
-            Statement::Count(variable, range, body) => self.count(*variable, range, body)?,
-            Statement::Each(variables, values, body) => self.each(variables, values, body)?,
-            Statement::Return(values) => self.give_back(values)?,
+            Statement::NumericFor(variable, range, body) => {
+                self.numeric_for(*variable, range, body)?
+            }
+            Statement::GenericFor(variables, values, body) => {
+                self.generic_for(variables, values, body)?
+            }
+            Statement::Return(values) => self.return_statement(values)?,
             Statement::Break => {
                 let jump = self.emit(Instruction::Jump { to: 0 });
                 if let Some(breaks) = self.breaks.last_mut() {
@@ -206,71 +212,75 @@ impl Compiler<'_> {
 
     fn end_loop(&mut self) {
         for jump in self.breaks.pop().unwrap_or_default() {
-            self.land(jump);
+            self.patch_jump(jump);
         }
     }
 
     fn condition(&mut self, cases: &[(Node, Block)], rest: &Block) -> Done {
         let mut exits = Vec::new();
         for (at, (condition, block)) in cases.iter().enumerate() {
-            let next = self.unless(condition)?;
+            let next = self.jump_if_false(condition)?;
             self.block(block)?;
             if at + 1 < cases.len() || !rest.is_empty() {
                 exits.push(self.emit(Instruction::Jump { to: 0 }));
             }
-            next.into_iter().for_each(|jump| self.land(jump));
+            next.into_iter().for_each(|jump| self.patch_jump(jump));
         }
         self.block(rest)?;
-        exits.into_iter().for_each(|jump| self.land(jump));
+        exits.into_iter().for_each(|jump| self.patch_jump(jump));
         Ok(())
     }
 
-    fn count(&mut self, variable: usize, range: &[Node], body: &Block) -> Done {
+    fn numeric_for(&mut self, variable: usize, range: &[Node], body: &Block) -> Done {
         let at = self.values(range, range.len())?;
         if range.len() < 3 {
-            let to = self.take(1)?;
+            let to = self.reserve(1)?;
             let step = self.constant(Constant::Number(1.0));
             self.emit(Instruction::Constant { to, at: step });
         }
+
         let line = self.line;
-        let start = self.emit(Instruction::CountFrom { at, to: 0 });
+        let start = self.emit(Instruction::ForPrepare { at, to: 0 });
         self.breaks.push(Vec::new());
         let begin = self.here();
-        let own = self.take(1)?;
-        self.settle(variable, own);
+        let register = self.reserve(1)?;
+        self.bind_local(variable, register);
         self.block(body)?;
-        self.land(start);
+
+        self.patch_jump(start);
         self.line = line;
-        self.emit(Instruction::CountOn { at, to: begin });
+        self.emit(Instruction::ForLoop { at, to: begin });
         self.end_loop();
         Ok(())
     }
 
-    fn each(&mut self, variables: &[usize], values: &[Node], body: &Block) -> Done {
+    fn generic_for(&mut self, variables: &[usize], values: &[Node], body: &Block) -> Done {
         let at = self.values(values, 3)?;
         let line = self.line;
         let start = self.emit(Instruction::Jump { to: 0 });
         self.breaks.push(Vec::new());
+
         let begin = self.here();
-        let first = self.take(variables.len().max(3))?;
-        for (own, &variable) in (first..).zip(variables) {
-            self.settle(variable, own);
+        let first = self.reserve(variables.len().max(3))?;
+        for (register, &variable) in (first..).zip(variables) {
+            self.bind_local(variable, register);
         }
         self.block(body)?;
-        self.land(start);
+
+        self.patch_jump(start);
         self.line = line;
-        self.emit(Instruction::EachFrom { at });
+        self.emit(Instruction::IteratorPrepare { at });
         self.emit(Instruction::Call {
             at: first,
             arguments: 3,
             results: variables.len() as u8 + 1,
         });
-        self.emit(Instruction::EachOn { at, to: begin });
+        self.emit(Instruction::IteratorLoop { at, to: begin });
         self.end_loop();
         Ok(())
     }
 
-    fn give_back(&mut self, values: &[Node]) -> Done {
+    fn return_statement(&mut self, values: &[Node]) -> Done {
         if let [Node { expression: Expression::Call(..) | Expression::Method(..), line, .. }] =
             values
         {
@@ -279,14 +289,14 @@ impl Compiler<'_> {
             self.emit(Instruction::TailCall { at, arguments });
             return Ok(());
         }
-        let (from, count) = self.open_values(values)?;
+        let (from, count) = self.multi_values(values)?;
         self.emit(Instruction::Return { from, count });
         Ok(())
     }
 
     fn assign(&mut self, targets: &[Node], values: &[Node]) -> Done {
         if let ([target], [value]) = (targets, values) {
-            if let Some(to) = self.own_register(target) {
+            if let Some(to) = self.local_register(target) {
                 return self.assign_to(value, to);
             }
             let target = self.target(target, false)?;
@@ -294,18 +304,19 @@ impl Compiler<'_> {
             self.store(&target, from);
             return Ok(());
         }
-        let places = targets.iter().map(|target| self.target(target, true));
-        let places = places.collect::<Result<Vec<Target>, Error>>()?;
+
+        let resolved = targets.iter().map(|target| self.target(target, true));
+        let resolved = resolved.collect::<Result<Vec<Target>, Error>>()?;
         let first = self.values(values, targets.len())?;
-        for (at, target) in places.iter().enumerate().rev() {
+        for (at, target) in resolved.iter().enumerate().rev() {
             self.store(target, Source::from(first) + at as Source);
         }
         Ok(())
     }
 
-    /// Gives a local variable the value of an expression in which it may occur.
+    /// Assigns an expression to a local variable that the expression may also read.
     fn assign_to(&mut self, value: &Node, to: u8) -> Done {
-        // The others use the register before the whole expression is evaluated.
+        // These expressions write the target register before they are fully evaluated.
         let is_written_last = !matches!(
             value.expression,
             Expression::And(..) | Expression::Or(..) | Expression::Single(_) | Expression::Table(_)
@@ -318,22 +329,23 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// The register of a local variable without a cell.
-    fn own_register(&self, node: &Node) -> Option<u8> {
+    /// Returns the register of an uncaptured local variable.
+    fn local_register(&self, node: &Node) -> Option<u8> {
         let Expression::Local(local) = node.expression else {
             return None;
         };
-        (!self.function.locals[local].is_captured).then(|| self.places[local])
+        (!self.function.locals[local].is_captured).then(|| self.local_registers[local])
     }
 
-    /// Evaluates the parts of a variable. With other assignments beside it, these must not change them.
+    /// Evaluates an assignment target. In a multiple assignment (`is_shared`), the table and key
+    /// are copied, so that the other assignments cannot change them.
     fn target(&mut self, node: &Node, is_shared: bool) -> Result<Target, Error> {
         self.line = node.line;
         Ok(match &node.expression {
             Expression::Local(local) => {
-                let place = self.places[*local];
+                let register = self.local_registers[*local];
                 let is_cell = self.function.locals[*local].is_captured;
-                if is_cell { Target::Cell(place) } else { Target::Register(place) }
+                if is_cell { Target::Cell(register) } else { Target::Register(register) }
             }
             Expression::Upvalue(at) => Target::Upvalue(*at as u8),
             Expression::Global(name) => Target::Global(self.name(name)),
@@ -342,7 +354,7 @@ impl Compiler<'_> {
                     let is_constant =
                         matches!(part.expression, Expression::Text(_) | Expression::Number(_));
                     if is_shared && !is_constant {
-                        let to = self.take(1)?;
+                        let to = self.reserve(1)?;
                         self.expression(part, to)?;
                         return Ok(Source::from(to));
                     }
@@ -362,72 +374,75 @@ impl Compiler<'_> {
             Target::Upvalue(at) => Instruction::SetUpvalue { at, from },
             Target::Global(name) => Instruction::SetGlobal { from, name },
             Target::Field(value, key, ref name) => {
-                self.note(value, name.clone());
+                self.name_operand(value, name.clone());
                 Instruction::SetIndex { value, key, from }
             }
         };
         self.emit(instruction);
     }
 
-    /// Evaluates expressions into registers in a row, so that there are `count` values. Returns the first register.
+    /// Evaluates expressions into consecutive registers, adjusted to `count` values. Returns the
+    /// first register.
     fn values(&mut self, values: &[Node], count: usize) -> Result<u8, Error> {
         let first = self.free;
         for (at, value) in values.iter().enumerate() {
             let missing = count.saturating_sub(at);
             let is_last = at + 1 == values.len();
-            if is_last && missing != 1 && is_open(value) {
+            if is_last && missing != 1 && is_multi_value(value) {
                 let results = missing as u8 + 1;
-                self.open_value(value, results)?;
+                self.multi_value(value, results)?;
                 self.free = first + at;
-                self.take(missing)?;
+                self.reserve(missing)?;
                 return Ok(first as u8);
             }
-            let to = self.take(1)?;
+            let to = self.reserve(1)?;
             self.expression(value, to)?;
             if at >= count {
                 self.free = to.into();
             }
         }
+
         let missing = count.saturating_sub(values.len());
         if missing > 0 {
-            let from = self.take(missing)?;
+            let from = self.reserve(missing)?;
             self.emit(Instruction::Nil { from, count: missing as u8 });
         }
         Ok(first as u8)
     }
 
-    /// Evaluates expressions into registers in a row, with all values of the last one. The count is one too high, or zero.
-    fn open_values(&mut self, values: &[Node]) -> Result<(u8, u8), Error> {
+    /// Evaluates expressions into consecutive registers, expanding the last one. Returns the first
+    /// register and the count plus one, or zero for a variable count.
+    fn multi_values(&mut self, values: &[Node]) -> Result<(u8, u8), Error> {
         let first = self.free as u8;
         for (at, value) in values.iter().enumerate() {
-            if at + 1 == values.len() && is_open(value) {
-                self.open_value(value, 0)?;
+            if at + 1 == values.len() && is_multi_value(value) {
+                self.multi_value(value, 0)?;
                 return Ok((first, 0));
             }
-            let to = self.take(1)?;
+            let to = self.reserve(1)?;
             self.expression(value, to)?;
         }
         Ok((first, values.len() as u8 + 1))
     }
 
-    /// A call or `...`, whose values begin at the first free register.
-    fn open_value(&mut self, value: &Node, results: u8) -> Done {
+    /// Compiles a call or `...`, with its values starting at the first free register.
+    fn multi_value(&mut self, value: &Node, results: u8) -> Done {
         if let Expression::Vararg = value.expression {
             let to = self.free as u8;
-            self.take(usize::from(results.max(1)))?;
+            self.reserve(usize::from(results.max(1)))?;
             self.emit(Instruction::Vararg { to, count: results });
             return Ok(());
         }
         self.call(value, results).map(drop)
     }
 
-    /// Returns the register where the results begin.
+    /// Compiles a call, and returns the register of its first result.
     fn call(&mut self, call: &Node, results: u8) -> Result<u8, Error> {
         let (at, arguments) = self.prepare(call)?;
         self.line = call.line;
         self.emit(Instruction::Call { at, arguments, results });
         self.free = at.into();
-        self.take(usize::from(results.max(2)) - 1)?;
+        self.reserve(usize::from(results.max(2)) - 1)?;
         Ok(at)
     }
 
@@ -435,8 +450,8 @@ impl Compiler<'_> {
     fn prepare(&mut self, call: &Node) -> Result<(u8, u8), Error> {
         let (at, arguments, is_method, name) = match &call.expression {
             Expression::Method(object, name, arguments) => {
-                let at = self.take(2)?;
-                let value = match self.own_register(object) {
+                let at = self.reserve(2)?;
+                let value = match self.local_register(object) {
                     Some(register) => register.into(),
                     None => {
                         self.expression(object, at)?;
@@ -448,31 +463,33 @@ impl Compiler<'_> {
                 let key = self.constant_source(key)?;
                 self.free = usize::from(at) + 2;
                 self.line = call.line;
-                self.note(value, object_name);
+                self.name_operand(value, object_name);
                 self.emit(Instruction::Method { to: at, value, name: key });
                 (at, arguments, true, Some(("method", Arc::clone(name))))
             }
             Expression::Call(function, arguments) => {
-                let at = self.take(1)?;
+                let at = self.reserve(1)?;
                 self.expression(function, at)?;
                 (at, arguments, false, self.describe(function))
             }
             _ => return Err((call.line, "not a call")),
         };
-        let (_, count) = self.open_values(arguments)?;
+
+        let (_, count) = self.multi_values(arguments)?;
         self.line = call.line;
-        self.note(at.into(), name);
+        self.name_operand(at.into(), name);
         let count = if count > 0 && is_method { count + 1 } else { count };
         Ok((at, count))
     }
 
     fn closure(&mut self, inner: &Function, to: u8) -> Done {
         let mut code = function(inner)?;
-        let place = |upvalue: &super::ast::Upvalue| {
-            let at = if upvalue.is_local { self.places[upvalue.at] } else { upvalue.at as u8 };
+        let locate = |upvalue: &super::ast::Upvalue| {
+            let at =
+                if upvalue.is_local { self.local_registers[upvalue.at] } else { upvalue.at as u8 };
             (upvalue.is_local, at)
         };
-        code.upvalues = inner.upvalues.iter().map(place).collect();
+        code.upvalues = inner.upvalues.iter().map(locate).collect();
         self.code.functions.push(Arc::new(code));
         let at = self.code.functions.len() as u32 - 1;
         self.emit(Instruction::Closure { to, at });
@@ -483,23 +500,23 @@ impl Compiler<'_> {
         if let Ok(source) = Source::try_from(at + u32::from(CONSTANTS)) {
             return Ok(source);
         }
-        let to = self.take(1)?;
+        let to = self.reserve(1)?;
         self.emit(Instruction::Constant { to, at });
         Ok(to.into())
     }
 
-    /// Where an instruction finds the value of an expression: a variable, a constant, or a new register.
+    /// Compiles an expression to an operand: a local's register, a constant, or a temporary.
     fn source(&mut self, node: &Node) -> Result<Source, Error> {
         let constant = match &node.expression {
             Expression::Nil => Constant::Nil,
-            Expression::Bool(is) => Constant::Bool(*is),
+            Expression::Bool(flag) => Constant::Bool(*flag),
             Expression::Number(number) => Constant::Number(*number),
             Expression::Text(text) => Constant::Text(Arc::clone(text)),
             _ => {
-                if let Some(register) = self.own_register(node) {
+                if let Some(register) = self.local_register(node) {
                     return Ok(register.into());
                 }
-                let to = self.take(1)?;
+                let to = self.reserve(1)?;
                 self.expression(node, to)?;
                 return Ok(to.into());
             }
@@ -508,7 +525,8 @@ impl Compiler<'_> {
         self.constant_source(at)
     }
 
-    /// Two operands. A local variable is read last, as in Lua, whose instructions use its register: `a + f()` has the `a` that `f` leaves.
+    /// Compiles two operands. As in Lua, a local is read last, so `a + f()` sees `f`'s writes to
+    /// `a`.
     fn sources(&mut self, left: &Node, right: &Node) -> Result<(Source, Source), Error> {
         if let Expression::Local(_) = left.expression {
             let right = self.source(right)?;
@@ -517,7 +535,7 @@ impl Compiler<'_> {
         Ok((self.source(left)?, self.source(right)?))
     }
 
-    /// Evaluates an expression into a register. It is a new one, or the expression writes it last.
+    /// Evaluates an expression into `to`, which must be a fresh register unless it is written last.
     fn expression(&mut self, node: &Node, to: u8) -> Done {
         let free = self.free;
         match &node.expression {
@@ -526,7 +544,7 @@ impl Compiler<'_> {
                 self.emit(Instruction::Move { to, from });
             }
             Expression::Local(local) => {
-                let from = self.places[*local];
+                let from = self.local_registers[*local];
                 if self.function.locals[*local].is_captured {
                     self.emit(Instruction::GetCell { to, cell: from });
                 } else if from != to {
@@ -554,7 +572,7 @@ impl Compiler<'_> {
                 let (owner, key) = self.sources(value, key)?;
                 let name = self.describe(value);
                 self.line = node.line;
-                self.note(owner, name);
+                self.name_operand(owner, name);
                 self.emit(Instruction::Index { to, value: owner, key });
             }
             Expression::Binary(Operator::Concat, ..) => self.concat(node, to)?,
@@ -563,7 +581,7 @@ impl Compiler<'_> {
                 self.line = node.line;
                 for (side, source) in [(left, sources.0), (right, sources.1)] {
                     let name = self.describe(side);
-                    self.note(source, name);
+                    self.name_operand(source, name);
                 }
                 self.emit(Instruction::Binary { to, operator, left: sources.0, right: sources.1 });
             }
@@ -575,7 +593,7 @@ impl Compiler<'_> {
                     _ => Instruction::JumpIf { from, to: 0 },
                 });
                 self.expression(right, to)?;
-                self.land(jump);
+                self.patch_jump(jump);
             }
             Expression::Not(inner) => {
                 let from = self.source(inner)?;
@@ -585,7 +603,7 @@ impl Compiler<'_> {
                 let from = self.source(inner)?;
                 let name = self.describe(inner);
                 self.line = node.line;
-                self.note(from, name);
+                self.name_operand(from, name);
                 self.emit(match node.expression {
                     Expression::Minus(_) => Instruction::Minus { to, from },
                     _ => Instruction::Length { to, from },
@@ -597,23 +615,24 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// Joins all texts of `a..b..c` at once.
+    /// Compiles a chain such as `a..b..c` to a single instruction.
     fn concat(&mut self, node: &Node, to: u8) -> Done {
         let from = self.free as u8;
         let (mut rest, mut count, mut names) = (node, 0_u8, Vec::new());
         while let Expression::Binary(Operator::Concat, left, right) = &rest.expression {
-            let at = self.take(1)?;
+            let at = self.reserve(1)?;
             self.expression(left, at)?;
             names.push((at, self.describe(left)));
             rest = right;
             count += 1;
         }
-        let at = self.take(1)?;
+        let at = self.reserve(1)?;
         self.expression(rest, at)?;
         names.push((at, self.describe(rest)));
+
         self.line = node.line;
         for (at, name) in names {
-            self.note(at.into(), name);
+            self.name_operand(at.into(), name);
         }
         self.emit(Instruction::Concat { to, from, count: count + 1 });
         Ok(())
@@ -621,12 +640,14 @@ impl Compiler<'_> {
 
     fn table(&mut self, fields: &[(Option<Node>, Node)], table: u8) -> Done {
         let keys = fields.iter().filter(|(key, _)| key.is_some()).count();
-        let ends_open = fields.last().is_some_and(|(key, value)| key.is_none() && is_open(value));
+        let ends_open =
+            fields.last().is_some_and(|(key, value)| key.is_none() && is_multi_value(value));
         let values = Shape::rounded(fields.len() - keys - usize::from(ends_open));
         self.emit(Instruction::Table { to: table, values, keys: Shape::rounded(keys) });
+
         let first = self.free;
         let from = first as u8;
-        let (mut done, mut waiting) = (0_u32, 0_u8);
+        let (mut done, mut pending) = (0_u32, 0_u8);
         for (at, (key, value)) in fields.iter().enumerate() {
             if let Some(key) = key {
                 let free = self.free;
@@ -636,33 +657,34 @@ impl Compiler<'_> {
                 self.free = free;
                 continue;
             }
-            if at + 1 == fields.len() && is_open(value) {
-                self.open_value(value, 0)?;
+            if at + 1 == fields.len() && is_multi_value(value) {
+                self.multi_value(value, 0)?;
                 self.emit(Instruction::Append { table, from, count: 0, at: done + 1 });
                 return Ok(());
             }
-            let own = self.take(1)?;
-            self.expression(value, own)?;
-            waiting += 1;
-            if waiting == FIELDS_MAX {
-                self.emit(Instruction::Append { table, from, count: waiting + 1, at: done + 1 });
-                done += u32::from(waiting);
-                (waiting, self.free) = (0, first);
+            let register = self.reserve(1)?;
+            self.expression(value, register)?;
+            pending += 1;
+            if pending == FIELDS_MAX {
+                self.emit(Instruction::Append { table, from, count: pending + 1, at: done + 1 });
+                done += u32::from(pending);
+                (pending, self.free) = (0, first);
             }
         }
-        if waiting > 0 {
-            self.emit(Instruction::Append { table, from, count: waiting + 1, at: done + 1 });
+
+        if pending > 0 {
+            self.emit(Instruction::Append { table, from, count: pending + 1, at: done + 1 });
         }
         Ok(())
     }
 
-    /// Jumps that are taken when a condition does not hold.
-    fn unless(&mut self, condition: &Node) -> Result<Vec<usize>, Error> {
+    /// Compiles a condition, and returns the jumps that are taken when it is false.
+    fn jump_if_false(&mut self, condition: &Node) -> Result<Vec<usize>, Error> {
         let free = self.free;
         let mut jumps = Vec::new();
         let mut rest = condition;
         while let Expression::And(left, right) = &rest.expression {
-            jumps.extend(self.unless(left)?);
+            jumps.extend(self.jump_if_false(left)?);
             rest = right;
         }
         let from = self.source(rest)?;
@@ -671,7 +693,7 @@ impl Compiler<'_> {
         Ok(jumps)
     }
 
-    /// What errors call a value.
+    /// The kind and name of an expression, for error messages.
     fn describe(&self, node: &Node) -> Option<(&'static str, Arc<[u8]>)> {
         Some(match &node.expression {
             Expression::Local(at) => ("local", Arc::clone(&self.function.locals[*at].name)),
@@ -687,7 +709,7 @@ impl Compiler<'_> {
     }
 
     /// Names an operand of the next instruction.
-    fn note(&mut self, source: Source, name: Option<(&'static str, Arc<[u8]>)>) {
+    fn name_operand(&mut self, source: Source, name: Option<(&'static str, Arc<[u8]>)>) {
         if let Some((kind, name)) = name {
             self.code.names.push((self.here(), source, kind, name));
         }
@@ -704,6 +726,6 @@ enum Target {
 }
 
 /// Whether an expression can have several values.
-const fn is_open(node: &Node) -> bool {
+const fn is_multi_value(node: &Node) -> bool {
     matches!(node.expression, Expression::Call(..) | Expression::Method(..) | Expression::Vararg)
 }

@@ -4,7 +4,7 @@ use super::heap::{Id, SLOT_BYTES, Value};
 use super::stdlib::Native;
 use super::vm::{Arguments, Frame, Run, Stop, Vm};
 
-/// The memory of a coroutine besides the values in its stack.
+/// The fixed memory of a coroutine, excluding its stack.
 const COROUTINE_BYTES: usize = 512;
 
 #[derive(Debug)]
@@ -12,7 +12,7 @@ pub(super) struct Coroutine {
     stack: Vec<Value>,
     frames: Vec<Frame>,
     state: State,
-    /// How many calls from libraries were under way when it went on. It can only stop at that depth.
+    /// The native call depth at which it was resumed. It can yield only at that depth.
     nesting: u32,
     /// The memory that is counted for its stack.
     bytes: usize,
@@ -22,7 +22,7 @@ pub(super) struct Coroutine {
 enum State {
     New,
     Suspended,
-    /// It runs, or has resumed another one.
+    /// Running, or waiting for a coroutine that it resumed.
     Normal,
     Dead,
 }
@@ -33,7 +33,7 @@ pub(super) const FUNCTIONS: &[(&str, Native)] = &[
     ("running", running),
     ("status", status),
     ("wrap", wrap),
-    ("yield", pause),
+    ("yield", yield_values),
     (" resume", resume_wrapped),
 ];
 
@@ -52,13 +52,13 @@ fn thread(vm: &mut Vm<'_>, arguments: Arguments) -> Run<Id> {
 
 fn resume(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let id = thread(vm, arguments)?;
-    let given = vm.rest(arguments, 1).to_vec();
-    let (is_fine, values) = match vm.resume(id, &given) {
+    let inputs = vm.rest(arguments, 1).to_vec();
+    let (is_ok, values) = match vm.resume(id, &inputs) {
         Ok(values) => (true, values),
         Err(Stop::Error(error)) => (false, vec![error]),
         Err(stop) => return Err(stop),
     };
-    vm.stack.push(Value::Bool(is_fine));
+    vm.stack.push(Value::Bool(is_ok));
     vm.stack.extend_from_slice(&values);
     Ok(values.len() + 1)
 }
@@ -79,17 +79,17 @@ fn status(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.give_text(text)
 }
 
-/// A function that resumes the coroutine, and passes its errors on.
+/// Returns a function that resumes the coroutine and propagates its errors.
 fn wrap(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let function = vm.function_argument(arguments, 0)?;
     let id = vm.new_coroutine(function)?;
-    vm.give_bound(" resume", Value::Thread(id))
+    vm.push_bound(" resume", Value::Thread(id))
 }
 
 fn resume_wrapped(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let id = thread(vm, arguments)?;
-    let given = vm.rest(arguments, 1).to_vec();
-    let values = match vm.resume(id, &given) {
+    let inputs = vm.rest(arguments, 1).to_vec();
+    let values = match vm.resume(id, &inputs) {
         Err(Stop::Error(error @ Value::Text(_))) => {
             let text = vm.text_of(error);
             return Err(vm.fail_with(&text));
@@ -100,12 +100,12 @@ fn resume_wrapped(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     Ok(values.len())
 }
 
-fn pause(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
+fn yield_values(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let coroutine = vm.running.map(|id| &vm.coroutines[id as usize]);
     if coroutine.is_none_or(|coroutine| coroutine.nesting != vm.nesting) {
         return Err(vm.raise("attempt to yield across metamethod/C-call boundary"));
     }
-    vm.passed = vm.rest(arguments, 0).to_vec();
+    vm.yielded = vm.rest(arguments, 0).to_vec();
     Err(Stop::Yield)
 }
 
@@ -118,8 +118,8 @@ impl Vm<'_> {
         Ok((self.coroutines.len() - 1) as Id)
     }
 
-    /// Lets a coroutine go on until it yields or ends.
-    pub(super) fn resume(&mut self, id: Id, given: &[Value]) -> Run<Vec<Value>> {
+    /// Runs a coroutine until it yields or ends.
+    pub(super) fn resume(&mut self, id: Id, inputs: &[Value]) -> Run<Vec<Value>> {
         let at = id as usize;
         let state = self.coroutines[at].state;
         if !matches!(state, State::New | State::Suspended) {
@@ -128,34 +128,40 @@ impl Vm<'_> {
         }
         self.check_nesting()?;
         self.surcharge(4)?;
-        // A stack counts as memory while it waits. The one that runs has a fixed bound.
-        let waiting = self.trim_stack();
-        self.heap.meter.allocate(waiting);
+
+        // Only suspended stacks are counted as memory. The running stack has a fixed bound.
+        let caller_bytes = self.trim_stack();
+        self.heap.meter.allocate(caller_bytes);
         self.nesting += 1;
-        let outside = (self.running.replace(id), self.at, self.is_called_inside);
-        self.is_called_inside = false;
+        let caller_state = (self.running.replace(id), self.at, self.caller_is_native);
+        self.caller_is_native = false;
         self.coroutines[at].state = State::Normal;
         self.coroutines[at].nesting = self.nesting;
         self.swap(at);
-        let outcome = self.go_on(state, given);
+
+        let outcome = self.run_coroutine(state, inputs);
         let values = match &outcome {
             Ok(()) => self.stack.get(..self.top).unwrap_or_default().to_vec(),
-            Err(Stop::Yield) => std::mem::take(&mut self.passed),
+            Err(Stop::Yield) => std::mem::take(&mut self.yielded),
             Err(_) => Vec::new(),
         };
         if !matches!(outcome, Err(Stop::Yield)) {
             (self.stack, self.frames) = (Vec::new(), Vec::new());
         }
+
         let bytes = self.trim_stack();
-        self.heap.meter.release(waiting + std::mem::replace(&mut self.coroutines[at].bytes, bytes));
+        self.heap
+            .meter
+            .release(caller_bytes + std::mem::replace(&mut self.coroutines[at].bytes, bytes));
         self.heap.meter.allocate(bytes);
         self.swap(at);
         self.nesting -= 1;
-        (self.running, self.at, self.is_called_inside) = outside;
+        (self.running, self.at, self.caller_is_native) = caller_state;
         self.coroutines[at].state = match outcome {
             Err(Stop::Yield) => State::Suspended,
             _ => State::Dead,
         };
+
         match outcome {
             Ok(()) | Err(Stop::Yield) => {
                 self.spend(values.len())?;
@@ -165,7 +171,7 @@ impl Vm<'_> {
         }
     }
 
-    /// Gives back the spare capacity of the running stack, and returns its memory.
+    /// Frees the spare capacity of the running stack, and returns its size in bytes.
     fn trim_stack(&mut self) -> usize {
         let (values, frames) = (self.stack.len(), self.frames.len());
         if self.stack.capacity() > 4 * values + 64 {
@@ -183,13 +189,13 @@ impl Vm<'_> {
         std::mem::swap(&mut self.frames, &mut coroutine.frames);
     }
 
-    fn go_on(&mut self, state: State, given: &[Value]) -> Run<()> {
+    fn run_coroutine(&mut self, state: State, inputs: &[Value]) -> Run<()> {
         let first = self.stack.len();
-        self.stack.extend_from_slice(given);
+        self.stack.extend_from_slice(inputs);
         if state == State::New {
-            self.call(0, given.len(), 0)?;
+            self.call(0, inputs.len(), 0)?;
         } else {
-            self.answer(first, given.len());
+            self.finish_call(first, inputs.len());
         }
         self.execute(0)
     }

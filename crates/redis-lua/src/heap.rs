@@ -89,7 +89,7 @@ pub struct Heap {
     seal: Seal,
 }
 
-/// The sizes of a heap at its seal, and what has been overwritten since.
+/// The sizes of a heap when it was sealed, and the old values of objects changed since.
 #[derive(Debug, Default)]
 struct Seal {
     tables: usize,
@@ -100,13 +100,13 @@ struct Seal {
     old_cells: Vec<(Id, Value)>,
 }
 
-/// After so many writes to sealed cells, a heap cannot be reset.
+/// The number of writes to sealed cells after which a heap can no longer be reset.
 const OLD_CELLS_MAX: usize = 1 << 12;
 
-/// The cost of a search in a table that does not fit the processor's caches.
+/// The cost of a lookup in a table that does not fit in the CPU cache.
 const LARGE_STEPS: usize = 8;
 
-/// The memory of a value in a vector that doubles, and of a closure besides its upvalues.
+/// The memory of a value, allowing for vector growth, and of a closure excluding its upvalues.
 pub(super) const SLOT_BYTES: usize = 24;
 const CLOSURE_BYTES: usize = 64;
 
@@ -150,7 +150,7 @@ impl Heap {
         };
     }
 
-    /// Returns to the sealed state. `false`: that is not possible.
+    /// Restores the sealed state. Returns `false` if too many cells were overwritten.
     pub(super) fn reset(&mut self) -> bool {
         if self.seal.old_cells.len() >= OLD_CELLS_MAX {
             return false;
@@ -174,7 +174,7 @@ impl Heap {
         Value::Text(self.texts.add(bytes, &mut self.meter))
     }
 
-    /// A string that is likely to exist already, or to become a key.
+    /// Interns a string. Use it for strings that probably exist already, or will become table keys.
     pub(crate) fn interned(&mut self, bytes: &[u8]) -> Value {
         Value::Text(self.texts.find(bytes).unwrap_or_else(|| {
             let id = self.texts.add(bytes, &mut self.meter);
@@ -182,7 +182,7 @@ impl Heap {
         }))
     }
 
-    /// A string followed by further bytes. `None`: the run is over.
+    /// Concatenates a string and `tail`. Returns `None` if a limit is exceeded.
     pub(super) fn append(&mut self, head: Id, tail: &[u8]) -> Option<Value> {
         self.texts.append(head, tail, &mut self.meter).map(Value::Text)
     }
@@ -205,7 +205,7 @@ impl Heap {
         (self.tables.len() - 1) as Id
     }
 
-    /// A table that is about to change.
+    /// Returns a table for modification, first saving it if it is sealed.
     pub(super) fn table_mut(&mut self, id: Id) -> &mut Table {
         let table = &mut self.tables[id as usize];
         if table.is_sealed {
@@ -236,14 +236,14 @@ impl Heap {
         }
     }
 
-    /// A native function with its first argument.
-    pub(super) fn bind(&mut self, (library, place): (u8, u8), first: Value) -> Value {
+    /// Binds the first argument of a native function.
+    pub(super) fn bind(&mut self, (library, index): (u8, u8), first: Value) -> Value {
         self.meter.allocate(2 * SLOT_BYTES);
-        self.bound.push((library, place, first));
+        self.bound.push((library, index, first));
         Value::Bound((self.bound.len() - 1) as Id)
     }
 
-    /// The main function of a chunk.
+    /// Loads a chunk, and returns its main function.
     pub(super) fn load(&mut self, code: &Arc<Code>) -> Value {
         let loaded = self.load_function(code);
         self.function(loaded, [][..].into())
@@ -252,7 +252,7 @@ impl Heap {
     fn load_function(&mut self, code: &Arc<Code>) -> Rc<Loaded> {
         let constants = code.constants.iter().map(|constant| match constant {
             Constant::Nil => Value::Nil,
-            Constant::Bool(is) => Value::Bool(*is),
+            Constant::Bool(flag) => Value::Bool(*flag),
             Constant::Number(number) => Value::Number(*number),
             Constant::Text(text) => self.interned(text),
         });
@@ -268,7 +268,7 @@ impl Heap {
         Value::Function((self.closures.len() - 1) as Id)
     }
 
-    /// The length of a table, as `#` gives it.
+    /// The length of a table, as the `#` operator computes it.
     pub(super) fn len(&mut self, table: Id) -> usize {
         let table = &self.tables[table as usize];
         if self.meter.is_legacy() {
@@ -279,11 +279,11 @@ impl Heap {
         len
     }
 
-    /// What a table knows a value by. Equal texts have one key.
+    /// Converts a value to a hash key. Equal strings have the same key.
     pub(super) fn key(&mut self, value: Value) -> Key {
         match value {
             Value::Nil => Key(0, 0),
-            Value::Bool(is) => Key(1, is.into()),
+            Value::Bool(flag) => Key(1, flag.into()),
             Value::Number(number) => number_key(number),
             Value::Text(text) => Key(3, self.texts.atom(text, &mut self.meter).into()),
             Value::Table(id) => Key(4, id.into()),
@@ -309,8 +309,8 @@ impl Heap {
             | (Value::Function(left), Value::Function(right))
             | (Value::Bound(left), Value::Bound(right))
             | (Value::Thread(left), Value::Thread(right)) => left == right,
-            (Value::Native(library, at), Value::Native(other, place)) => {
-                (library, at) == (other, place)
+            (Value::Native(library, at), Value::Native(other, index)) => {
+                (library, at) == (other, index)
             }
             _ => false,
         }
@@ -328,7 +328,7 @@ impl Heap {
 
     /// Returns the value of a string key, without metatables.
     pub fn get_named(&self, table: Id, name: &str) -> Value {
-        // A text that was never a key has no value anywhere.
+        // A string that was never interned cannot be a key of any table.
         match self.texts.find(name.as_bytes()) {
             Some(atom) => self.tables[table as usize].get(Key(3, atom.into()), Value::Text(atom)),
             None => Value::Nil,

@@ -5,7 +5,7 @@ use crate::stdlib::Native;
 /// The chunk name of a script in error messages.
 pub const CHUNK: &str = "user_script";
 
-/// So many bytes cost a step.
+/// The number of bytes processed per step.
 pub(crate) const STEP_BYTES: usize = 32;
 
 /// A version of the language semantics and of the step costs.
@@ -46,7 +46,7 @@ pub trait Host {
 pub struct Library {
     /// The name of its global table; empty for global functions.
     pub name: &'static str,
-    /// The functions. One whose name begins with a space is hidden from scripts.
+    /// The functions. Names that begin with a space are hidden from scripts.
     pub functions: &'static [(&'static str, Native)],
     /// The constants.
     pub constants: &'static [(&'static str, Constant)],

@@ -1,7 +1,8 @@
 //! Heap images: the heap with which each run of a chunk begins, cached per thread.
 //!
-//! A run takes the image of its chunk from the cache, or builds it. At its end the heap is reset to its seal and put back. The image of a
-//! function library is sealed after the library has run, so `FCALL` does not run the library again.
+//! A run takes its chunk's image from the cache, or builds it. Afterwards the heap is reset to its
+//! sealed state and returned to the cache. The image of a function library is sealed after the
+//! library has run, so `FCALL` does not run the library again.
 //!
 //! # Invariants
 //!
@@ -35,12 +36,12 @@ thread_local! {
 
 #[derive(Debug, Default)]
 struct Cache {
-    /// By the address of the chunk, which its image keeps alive.
+    /// Keyed by the address of the chunk, which the image keeps alive.
     images: HashMap<usize, (Heap, Image)>,
     bytes: u64,
 }
 
-/// What belongs to a sealed heap.
+/// The roots and metadata of a sealed heap.
 #[derive(Debug)]
 pub(super) struct Image {
     pub(super) chunk: Chunk,
@@ -75,7 +76,7 @@ impl Image {
         (heap, Self { chunk, globals, strings, main, bytes, library: None, is_reusable: true })
     }
 
-    /// Whether the library would run to its end again.
+    /// Whether loading the library again would succeed within `allowance`.
     fn fits(&self, allowance: Allowance) -> bool {
         self.library.as_ref().is_none_or(|library| {
             library.bytes_max == allowance.bytes
@@ -126,7 +127,8 @@ impl<'a> Vm<'a> {
         self.call_first(self.image.main, &[])
     }
 
-    /// Runs a function library with `load`, or continues from an earlier such run. `load` must depend on nothing but the chunk.
+    /// Runs a function library with `load`, or reuses the cached result. `load` must depend only on
+    /// the chunk.
     pub fn load_once(
         &mut self,
         load: impl FnOnce(&mut Self) -> Run<Registry>,
@@ -137,11 +139,13 @@ impl<'a> Vm<'a> {
             self.state = library.state.clone();
             return Ok(Rc::clone(&library.registry));
         }
+
         let before = self.heap.meter.left;
         self.image.is_reusable = false;
         let registry = Rc::new(load(self)?);
         self.heap.meter.check()?;
         self.heap.seal();
+
         let after = self.heap.meter.left;
         let cost =
             Allowance { steps: before.steps - after.steps, bytes: before.bytes - after.bytes };

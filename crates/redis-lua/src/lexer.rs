@@ -6,19 +6,19 @@ use super::number;
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token {
-    /// A name that is no keyword.
+    /// An identifier.
     Name(Arc<[u8]>),
     Text(Arc<[u8]>),
     Number(f64),
     /// A keyword or an operator.
-    Sign(&'static str),
-    /// A byte that means nothing.
+    Symbol(&'static str),
+    /// A byte that starts no valid token.
     Other,
     End,
 }
 
-/// Longer ones come before their beginnings.
-const SIGNS: &[&str] = &[
+/// Operators and punctuation. Each precedes its prefixes, so that the longest match wins.
+const SYMBOLS: &[&str] = &[
     "...", "..", "==", "~=", "<=", ">=", "+", "-", "*", "/", "%", "^", "#", "<", ">", "=", "(",
     ")", "{", "}", "[", "]", ";", ":", ",", ".",
 ];
@@ -37,19 +37,19 @@ pub(super) struct Lexer<'a> {
     pub(super) line: u32,
 }
 
-/// Why a text is no chunk, without its place.
+/// A syntax error message, without its location.
 pub(super) type Error = String;
 
 impl<'a> Lexer<'a> {
     pub(super) fn new(text: &'a [u8]) -> Self {
-        // A line that begins with `#` is for a shell.
+        // Skip a shebang line.
         let first = text.iter().position(|&byte| byte == b'\n').unwrap_or(text.len());
         let at = if text.first() == Some(&b'#') { first } else { 0 };
         Self { text, at, begin: at, line: 1 }
     }
 
-    /// The last token as it is written, for an error.
-    pub(super) fn written(&self) -> String {
+    /// The source text of the last token, for error messages.
+    pub(super) fn token_text(&self) -> String {
         let token = &self.text[self.begin..self.at];
         if token.is_empty() {
             return "<eof>".to_owned();
@@ -76,20 +76,20 @@ impl<'a> Lexer<'a> {
             b'a'..=b'z' | b'A'..=b'Z' | b'_' => Ok(self.name()),
             b'0'..=b'9' => self.number(),
             b'.' if self.peek(1).is_ascii_digit() => self.number(),
-            b'"' | b'\'' => self.short_text(first),
+            b'"' | b'\'' => self.quoted_string(first),
             b'[' if matches!(self.peek(1), b'[' | b'=') => match self.level() {
-                Some(level) => Ok(Token::Text(self.long_text(level, "string")?.into())),
+                Some(level) => Ok(Token::Text(self.long_string(level, "string")?.into())),
                 None if self.peek(1) == b'=' => {
                     self.at += 2;
                     Err(self.near("invalid long string delimiter"))
                 }
-                None => Ok(self.sign("[")),
+                None => Ok(self.symbol("[")),
             },
             _ => {
                 let rest = &self.text[self.at..];
-                let found = SIGNS.iter().find(|sign| rest.starts_with(sign.as_bytes()));
+                let found = SYMBOLS.iter().find(|symbol| rest.starts_with(symbol.as_bytes()));
                 match found {
-                    Some(sign) => Ok(self.sign(sign)),
+                    Some(symbol) => Ok(self.symbol(symbol)),
                     None => {
                         self.at += 1;
                         Ok(Token::Other)
@@ -99,16 +99,16 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn sign(&mut self, sign: &'static str) -> Token {
-        self.at += sign.len();
-        Token::Sign(sign)
+    fn symbol(&mut self, symbol: &'static str) -> Token {
+        self.at += symbol.len();
+        Token::Symbol(symbol)
     }
 
     fn near(&self, text: &str) -> Error {
-        format!("{text} near '{}'", self.written())
+        format!("{text} near '{}'", self.token_text())
     }
 
-    /// Spaces and comments.
+    /// Skips whitespace and comments.
     fn skip(&mut self) -> Result<(), Error> {
         while !self.is_at_end() {
             match self.peek(0) {
@@ -122,7 +122,7 @@ impl<'a> Lexer<'a> {
                     self.at += 2;
                     let level = if self.peek(0) == b'[' { self.level() } else { None };
                     if let Some(level) = level {
-                        self.long_text(level, "comment")?;
+                        self.long_string(level, "comment")?;
                     } else {
                         while !self.is_at_end() && self.peek(0) != b'\n' {
                             self.at += 1;
@@ -141,7 +141,7 @@ impl<'a> Lexer<'a> {
         }
         let name = &self.text[self.begin..self.at];
         match KEYWORDS.iter().find(|word| word.as_bytes() == name) {
-            Some(word) => Token::Sign(word),
+            Some(word) => Token::Symbol(word),
             None => Token::Name(name.into()),
         }
     }
@@ -161,14 +161,14 @@ impl<'a> Lexer<'a> {
         number.map(Token::Number).ok_or_else(|| self.near("malformed number"))
     }
 
-    /// The number of `=` between the brackets that open a long text.
+    /// The level of an opening long bracket: the number of `=` in `[==[`.
     fn level(&self) -> Option<usize> {
         let rest = &self.text[self.at + 1..];
         let level = rest.iter().take_while(|&&byte| byte == b'=').count();
         (rest.get(level) == Some(&b'[')).then_some(level)
     }
 
-    fn long_text(&mut self, level: usize, kind: &str) -> Result<Vec<u8>, Error> {
+    fn long_string(&mut self, level: usize, kind: &str) -> Result<Vec<u8>, Error> {
         self.at += level + 2;
         if self.peek(0) == b'\r' {
             self.at += 1;
@@ -198,7 +198,7 @@ impl<'a> Lexer<'a> {
         }
     }
 
-    fn short_text(&mut self, quote: u8) -> Result<Token, Error> {
+    fn quoted_string(&mut self, quote: u8) -> Result<Token, Error> {
         let mut text = Vec::new();
         self.at += 1;
         loop {
@@ -245,7 +245,7 @@ impl<'a> Lexer<'a> {
                 }
                 u8::try_from(code).map_err(|_| self.near("escape sequence too large"))?
             }
-            // The end of the text is noticed by the caller.
+            // The caller reports the unexpected end of input.
             _ if self.at > self.text.len() => {
                 self.at = self.text.len();
                 return Ok(());

@@ -1,7 +1,7 @@
 //! Metering of the steps and the memory of a run.
 //!
-//! Both are replicated results. Memory is counted in fixed sizes, never by what the allocator or a
-//! collection has reserved.
+//! Both affect replicated results, so memory is counted in fixed sizes, independent of the
+//! allocator and of collection capacities.
 
 use super::vm::{Run, Stop};
 use super::{Dialect, STEP_BYTES};
@@ -55,7 +55,8 @@ impl Meter {
         }
     }
 
-    /// Charges for work that the legacy dialect does not count. If the steps do not suffice, the run ends at its next charge.
+    /// Charges for work that the legacy dialect does not count. An overrun ends the run at its next
+    /// charge.
     #[inline]
     pub(super) const fn surcharge(&mut self, steps: usize) {
         if !self.is_legacy() && self.spend(steps).is_err() {
@@ -63,7 +64,7 @@ impl Meter {
         }
     }
 
-    /// Counts memory. If it does not suffice, the run ends at its next charge.
+    /// Counts memory. An overrun ends the run at its next charge.
     #[inline]
     pub(super) const fn allocate(&mut self, bytes: usize) {
         match self.left.bytes.checked_sub(bytes as u64) {
@@ -72,7 +73,7 @@ impl Meter {
         }
     }
 
-    /// Returns the memory of a temporary buffer.
+    /// Releases the memory of a temporary buffer.
     pub(super) const fn release(&mut self, bytes: usize) {
         self.left.bytes = self.left.bytes.saturating_add(bytes as u64);
     }
@@ -141,10 +142,10 @@ impl super::Vm<'_> {
         self.heap.meter.reserve(bytes)
     }
 
-    /// Counts a temporary buffer while code runs that can allocate further ones.
-    pub fn holding<T>(&mut self, bytes: usize, act: impl FnOnce(&mut Self) -> Run<T>) -> Run<T> {
+    /// Counts a temporary buffer of `bytes` as allocated while `body` runs.
+    pub fn holding<T>(&mut self, bytes: usize, body: impl FnOnce(&mut Self) -> Run<T>) -> Run<T> {
         self.allocate(bytes)?;
-        let outcome = act(self);
+        let outcome = body(self);
         self.heap.meter.release(bytes);
         outcome
     }

@@ -2,7 +2,7 @@
 
 use std::io::Write;
 
-/// The number that a text is, as C reads it; spaces around it are ignored.
+/// Parses a number as C does, ignoring surrounding whitespace.
 pub(crate) fn parse(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     let text = text.trim_matches([' ', '\t', '\n', '\r', '\x0b', '\x0c']);
@@ -14,14 +14,14 @@ pub(crate) fn parse(text: &[u8]) -> Option<f64> {
     let hexadecimal = digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X"));
     let number = match hexadecimal {
         Some(digits) => parse_hexadecimal(digits)?,
-        // A second sign is none.
+        // Reject a second sign.
         None if digits.starts_with(['-', '+']) => return None,
         None => digits.parse().ok()?,
     };
     Some(if is_negative { -number } else { number })
 }
 
-/// The cost of parsing so many bytes. Beyond 19 digits, rounding can need long arithmetic.
+/// The cost of parsing `len` bytes. Beyond 19 digits, rounding can need big-integer arithmetic.
 pub(super) const fn parse_steps(len: usize) -> usize {
     if len < 20 {
         1
@@ -34,7 +34,7 @@ pub(super) const fn parse_steps(len: usize) -> usize {
 
 fn parse_hexadecimal(digits: &str) -> Option<f64> {
     let is_hexadecimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-    // More digits than a number can keep change its last place only.
+    // Digits beyond the precision of an `f64` affect only the rounding.
     let sum = |sum: f64, digit: u32| sum * 16.0 + f64::from(digit);
     is_hexadecimal.then(|| digits.chars().filter_map(|digit| digit.to_digit(16)).fold(0.0, sum))
 }
@@ -46,17 +46,17 @@ pub fn whole(number: f64) -> i64 {
     if is_inside { number as i64 } else { i64::MIN }
 }
 
-/// A count or an index, saturated: nothing in memory is that long, whatever the pointer width is.
+/// Converts a count or an index, saturating, so that results do not depend on the pointer width.
 pub(crate) fn saturated(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-/// What it costs to write a number: with a fraction, much more than without one.
+/// The cost of formatting a number. Small integers are much cheaper.
 pub(crate) fn steps(number: f64) -> usize {
     if is_short(number) { 1 } else { 60 }
 }
 
-/// The further cost of a number with an extreme exponent, whose digits need long arithmetic.
+/// The extra cost of a number with an extreme exponent, which needs big-integer arithmetic.
 pub(crate) fn extreme_steps(number: f64) -> usize {
     if number.is_finite() {
         libm::frexp(number).1.unsigned_abs().saturating_sub(64) as usize / 8
@@ -65,7 +65,7 @@ pub(crate) fn extreme_steps(number: f64) -> usize {
     }
 }
 
-/// Whether a number is whole, and short enough for all forms.
+/// Whether a number is an integer that prints exactly with 14 significant digits.
 pub(super) fn is_short(number: f64) -> bool {
     number.abs() < 1e14 && number.fract() == 0.0 && (number != 0.0 || number.is_sign_positive())
 }
@@ -80,13 +80,14 @@ pub(crate) fn write(number: f64, out: &mut Vec<u8>) {
     }
 }
 
-/// `%g` of C.
+/// Formats like C's `%g`.
 pub(crate) fn general(number: f64, digits: usize, keeps_zeros: bool) -> String {
     if !number.is_finite() {
         return not_finite(number);
     }
+
     let digits = digits.max(1);
-    // The exponent counts after rounding.
+    // The notation depends on the exponent after rounding.
     let rounded = format!("{number:.*e}", digits - 1);
     let (mantissa, exponent) = rounded.split_once('e').unwrap_or((&rounded, "0"));
     let power: i32 = exponent.parse().unwrap_or(0);
@@ -96,6 +97,7 @@ pub(crate) fn general(number: f64, digits: usize, keeps_zeros: bool) -> String {
     } else {
         mantissa.to_owned()
     };
+
     let text = match text.contains('.') && !keeps_zeros {
         true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
         false => text,
@@ -103,7 +105,7 @@ pub(crate) fn general(number: f64, digits: usize, keeps_zeros: bool) -> String {
     if is_plain { text } else { format!("{text}{}", exponent_text(power)) }
 }
 
-/// `%e` of C.
+/// Formats like C's `%e`.
 pub(crate) fn scientific(number: f64, digits: usize) -> String {
     if !number.is_finite() {
         return not_finite(number);
@@ -113,7 +115,7 @@ pub(crate) fn scientific(number: f64, digits: usize) -> String {
     format!("{mantissa}{}", exponent_text(exponent.parse().unwrap_or(0)))
 }
 
-/// `%f` of C.
+/// Formats like C's `%f`.
 pub(crate) fn fixed(number: f64, digits: usize) -> String {
     if number.is_finite() { format!("{number:.digits$}") } else { not_finite(number) }
 }
@@ -123,7 +125,7 @@ fn exponent_text(power: i32) -> String {
     format!("e{sign}{:02}", power.abs())
 }
 
-/// Processors disagree about the sign of NaN, so it is written without one.
+/// Formats infinity or NaN. The sign of NaN differs between processors, so it is omitted.
 fn not_finite(number: f64) -> String {
     let text = match () {
         () if number.is_nan() => "nan",

@@ -8,29 +8,29 @@ use super::heap::{Id, SLOT_BYTES, Value};
 use super::number;
 use super::vm::{Run, Stop, Vm};
 
-/// So many tables are asked for a key, one by the `__index` of the other.
+/// The maximum length of an `__index` or `__newindex` chain.
 const CHAIN_MAX: usize = 100;
 
-/// So deep may libraries call scripts that call libraries: as in Redis, and in the legacy dialect.
+/// The maximum depth of nested native-to-Lua calls: Redis' limit, and the legacy dialect's.
 const NESTING_MAX: u32 = 200;
 const LEGACY_NESTING_MAX: u32 = 100;
 
-/// From this length on, the left operand of `..` is extended in place.
+/// The minimum length at which the left operand of `..` is extended in place.
 const APPEND_BYTES_MIN: usize = 128;
 
 impl Vm<'_> {
-    /// An error with the place of the script that called.
+    /// Creates an error prefixed with the source location of the calling Lua code.
     pub(crate) fn fail(&mut self, text: &str) -> Stop {
         self.fail_with(text.as_bytes())
     }
 
-    /// The same with bytes of the script.
+    /// Like [`Self::fail`], for a message that need not be UTF-8.
     pub(super) fn fail_with(&mut self, text: &[u8]) -> Stop {
-        // The message may have needed a search for the name of a variable.
+        // Charge for the variable name lookup that building the message may have needed.
         let names = self.frames.last().map_or(0, |frame| frame.function.code.names.len());
         self.heap.meter.surcharge(names / 16);
-        let place = if self.is_called_inside { None } else { self.place(1) };
-        self.raise([place.unwrap_or_default().as_bytes(), &self.message(text)].concat())
+        let location = if self.caller_is_native { None } else { self.location(1) };
+        self.raise([location.unwrap_or_default().as_bytes(), &self.message(text)].concat())
     }
 
     /// Returns a message as a script or client receives it. The legacy dialect replaces invalid
@@ -44,7 +44,7 @@ impl Vm<'_> {
         text.into()
     }
 
-    /// Fails if libraries and scripts call each other too deeply for the stack of the thread.
+    /// Fails if nested native-to-Lua calls could overflow the thread's stack.
     pub(super) fn check_nesting(&mut self) -> Run<()> {
         match self.is_legacy() {
             true if self.nesting >= LEGACY_NESTING_MAX => Err(self.fail("stack overflow")),
@@ -53,11 +53,12 @@ impl Vm<'_> {
         }
     }
 
-    /// Does what Lua does in a function of C, whose errors have no place.
-    pub(super) fn inside<T>(&mut self, act: impl FnOnce(&mut Self) -> T) -> T {
-        let was_inside = std::mem::replace(&mut self.is_called_inside, true);
-        let result = act(self);
-        self.is_called_inside = was_inside;
+    /// Runs `body` like a C function of the reference implementation: errors have no source
+    /// location.
+    pub(super) fn as_native<T>(&mut self, body: impl FnOnce(&mut Self) -> T) -> T {
+        let was_native = std::mem::replace(&mut self.caller_is_native, true);
+        let result = body(self);
+        self.caller_is_native = was_native;
         result
     }
 
@@ -67,8 +68,8 @@ impl Vm<'_> {
         Stop::Error(self.heap.text(text.as_ref()))
     }
 
-    /// The place of a function that runs, as errors begin: 1 is the last one.
-    pub(super) fn place(&self, level: usize) -> Option<String> {
+    /// The `chunk:line: ` prefix for a level of the call stack. Level 1 is the running function.
+    pub(super) fn location(&self, level: usize) -> Option<String> {
         let at = self.frames.len().checked_sub(level)?;
         let frame = self.frames.get(at)?;
         let instruction = if level == 1 { self.at } else { frame.at.saturating_sub(1) };
@@ -82,20 +83,21 @@ impl Vm<'_> {
         frame.and_then(|frame| frame.function.code.lines.get(self.at)).copied().unwrap_or(1)
     }
 
-    /// What the script calls a value that an instruction uses: a kind and a name.
+    /// The kind and name of an operand of the current instruction, for error messages.
     pub(super) fn name_of(&self, source: Source) -> Option<(&'static str, String)> {
         let names = &self.frames.last()?.function.code.names;
-        let own = |name: &&(u32, Source, _, _)| name.0 as usize == self.at && name.1 == source;
-        let (_, _, kind, name) = names.iter().find(own)?;
+        let is_operand =
+            |name: &&(u32, Source, _, _)| name.0 as usize == self.at && name.1 == source;
+        let (_, _, kind, name) = names.iter().find(is_operand)?;
         Some((kind, String::from_utf8_lossy(name).into_owned()))
     }
 
-    pub(super) fn wrong_operand(&mut self, what: &str, source: Source, value: Value) -> Stop {
+    pub(super) fn wrong_operand(&mut self, action: &str, source: Source, value: Value) -> Stop {
         let kind = value.type_name();
-        let name = if self.is_called_inside { None } else { self.name_of(source) };
+        let name = if self.caller_is_native { None } else { self.name_of(source) };
         self.fail(&match name {
-            Some((role, name)) => format!("attempt to {what} {role} '{name}' (a {kind} value)"),
-            None => format!("attempt to {what} a {kind} value"),
+            Some((role, name)) => format!("attempt to {action} {role} '{name}' (a {kind} value)"),
+            None => format!("attempt to {action} a {kind} value"),
         })
     }
 
@@ -120,21 +122,23 @@ impl Vm<'_> {
         let (len, at, frames) = (self.stack.len(), self.at, self.frames.len());
         self.stack.push(function);
         self.stack.extend_from_slice(arguments);
-        let was_inside = self.is_called_inside;
-        self.is_called_inside = !matches!(function, Value::Function(_));
+
+        let was_native = self.caller_is_native;
+        self.caller_is_native = !matches!(function, Value::Function(_));
         self.nesting += 1;
         let called = self.call(len, arguments.len(), 0);
         let outcome = called.and_then(|is_new| if is_new { self.execute(frames) } else { Ok(()) });
         self.nesting -= 1;
-        self.is_called_inside = was_inside;
+        self.caller_is_native = was_native;
         outcome?;
+
         let results = take(&self.stack[len..self.top]);
         self.stack.truncate(len);
         self.at = at;
         Ok(results)
     }
 
-    /// The value of a key. `source` is where the instruction has the table.
+    /// Evaluates `value[key]`. `source` is the operand that holds `value`, for error messages.
     pub(super) fn index(&mut self, value: Value, key: Value, source: Source) -> Run<Value> {
         let mut owner = value;
         for _ in 0..CHAIN_MAX {
@@ -207,7 +211,7 @@ impl Vm<'_> {
         Ok(())
     }
 
-    /// An operator with two operands that are not both numbers of a simple one.
+    /// The general case of a binary operator, which the interpreter loop does not handle inline.
     pub(super) fn binary(
         &mut self,
         operator: Operator,
@@ -246,6 +250,7 @@ impl Vm<'_> {
                 }
             }));
         }
+
         let name = match operator {
             Operator::Add => "__add",
             Operator::Subtract => "__sub",
@@ -258,6 +263,7 @@ impl Vm<'_> {
         if !handler.is_nil() {
             return self.call_first(handler, &[left, right]);
         }
+
         let is_left = self.number(left)?.is_none();
         let (source, value) = if is_left { (sources.0, left) } else { (sources.1, right) };
         Err(self.wrong_operand("perform arithmetic on", source, value))
@@ -265,8 +271,8 @@ impl Vm<'_> {
 
     /// The metamethod of the first operand that has it.
     fn handler(&self, left: Value, right: Value, name: &str) -> Value {
-        let own = self.heap.metafield(left, self.strings, name);
-        if own.is_nil() { self.heap.metafield(right, self.strings, name) } else { own }
+        let first = self.heap.metafield(left, self.strings, name);
+        if first.is_nil() { self.heap.metafield(right, self.strings, name) } else { first }
     }
 
     pub(super) fn minus(&mut self, value: Value, source: Source) -> Run<Value> {
@@ -288,7 +294,7 @@ impl Vm<'_> {
         }))
     }
 
-    /// Joins values that lie in the stack.
+    /// Concatenates `count` consecutive stack values.
     pub(super) fn concat(&mut self, first: usize, count: usize, source: Source) -> Run<Value> {
         let mut joined = Vec::with_capacity(64);
         let is_plain = |value: &Value| matches!(value, Value::Text(_) | Value::Number(_));
@@ -308,7 +314,8 @@ impl Vm<'_> {
             self.spend(2 + joined.len() / super::STEP_BYTES)?;
             return self.heap.append(head, &joined).ok_or(Stop::Limit);
         }
-        // From the right, as the operator binds.
+
+        // The operator is right-associative.
         let mut right = self.stack[first + count - 1];
         for at in (first..first + count - 1).rev() {
             let left = self.stack[at];
@@ -322,16 +329,16 @@ impl Vm<'_> {
             let handler = self.handler(left, right, "__concat");
             if handler.is_nil() {
                 let is_left = !is_plain(&left);
-                let place = (if is_left { at } else { at + 1 }) - first;
+                let offset = (if is_left { at } else { at + 1 }) - first;
                 let wrong = if is_left { left } else { right };
-                return Err(self.wrong_operand("concatenate", source + place as Source, wrong));
+                return Err(self.wrong_operand("concatenate", source + offset as Source, wrong));
             }
             right = self.call_first(handler, &[left, right])?;
         }
         Ok(right)
     }
 
-    /// Writes a text or a number.
+    /// Appends a string or a number to `out`.
     pub(super) fn write(&mut self, value: Value, out: &mut Vec<u8>) -> Run<()> {
         match value {
             Value::Text(text) => {
@@ -380,7 +387,7 @@ impl Vm<'_> {
         Ok(self.heap.equal(left, right))
     }
 
-    /// Whether a value is less than another one, or also equal.
+    /// Evaluates `left < right`, or `left <= right` if `or_equal` is set.
     pub(crate) fn less(&mut self, left: Value, right: Value, or_equal: bool) -> Run<bool> {
         let order = match (left, right) {
             (Value::Number(first), Value::Number(second)) => first.partial_cmp(&second),
@@ -397,9 +404,9 @@ impl Vm<'_> {
 
     fn less_by_handler(&mut self, left: Value, right: Value, or_equal: bool) -> Run<bool> {
         let common = |vm: &mut Self, name: &str| {
-            let own = vm.heap.metafield(left, vm.strings, name);
+            let method = vm.heap.metafield(left, vm.strings, name);
             let other = vm.heap.metafield(right, vm.strings, name);
-            Some(own).filter(|own| !own.is_nil() && vm.heap.equal(*own, other))
+            Some(method).filter(|method| !method.is_nil() && vm.heap.equal(*method, other))
         };
         if let Some(handler) = common(self, if or_equal { "__le" } else { "__lt" }) {
             return Ok(self.call_first(handler, &[left, right])?.is_true());
@@ -414,18 +421,18 @@ impl Vm<'_> {
         }))
     }
 
-    /// Checks a loop over numbers, and steps back once.
-    pub(super) fn count_from(&mut self, place: usize) -> Run<()> {
+    /// Validates a numeric `for`, and subtracts one step so that `ForLoop` reaches the start value.
+    pub(super) fn prepare_for_loop(&mut self, base: usize) -> Run<()> {
         let mut range = [0.0; 3];
         for (at, name) in ["initial value", "limit", "step"].iter().enumerate() {
-            let Some(number) = self.number(self.stack[place + at])? else {
+            let Some(number) = self.number(self.stack[base + at])? else {
                 return Err(self.fail(&format!("'for' {name} must be a number")));
             };
             range[at] = number;
         }
         range[0] -= range[2];
         for (at, number) in range.into_iter().enumerate() {
-            self.stack[place + at] = Value::Number(number);
+            self.stack[base + at] = Value::Number(number);
         }
         Ok(())
     }
@@ -442,11 +449,12 @@ impl Vm<'_> {
         })
     }
 
-    /// A value as `tostring` shows it, without metatables. Tables and functions have the numbers in which they were shown.
-    pub(super) fn shown(&mut self, value: Value) -> Vec<u8> {
+    /// Formats a value as `tostring` does, without metatables. Tables and functions get sequential
+    /// IDs instead of addresses.
+    pub(super) fn stringify(&mut self, value: Value) -> Vec<u8> {
         let key = match value {
             Value::Nil => return b"nil".to_vec(),
-            Value::Bool(is) => return is.to_string().into_bytes(),
+            Value::Bool(flag) => return flag.to_string().into_bytes(),
             Value::Null => return b"userdata: (nil)".to_vec(),
             Value::Text(_) | Value::Number(_) => {
                 let mut out = Vec::new();
@@ -459,10 +467,11 @@ impl Vm<'_> {
             }
             _ => self.heap.key(value),
         };
+
         self.heap.meter.surcharge(12);
         self.heap.meter.allocate(2 * SLOT_BYTES);
-        let count = self.state.shown.len();
-        let number = *self.state.shown.entry(key).or_insert(count);
+        let count = self.state.object_ids.len();
+        let number = *self.state.object_ids.entry(key).or_insert(count);
         format!("{}: {:#010x}", value.type_name(), number + 1).into_bytes()
     }
 }

@@ -7,14 +7,14 @@ use super::ast::{Block, Expression, Function, Local, Node, Statement, Upvalue};
 use super::code::Operator;
 use super::lexer::{Error, Lexer, Token};
 
-/// How deep blocks, functions and expressions may be nested, as in Lua.
+/// The maximum nesting depth of blocks, functions and expressions, as in Lua.
 const DEPTH_MAX: u32 = 200;
 
-/// A function has at most so many local variables, as in Lua.
+/// The maximum number of local variables per function, as in Lua.
 const LOCALS_MAX: usize = 200;
 const UPVALUES_MAX: usize = 60;
 
-/// Reads a chunk. Errors begin with its name and the line.
+/// Parses a chunk. Errors begin with its name and the line.
 pub(super) fn parse(name: &str, text: &[u8], dialect: Dialect) -> Result<Function, String> {
     let mut parser = Parser {
         lexer: Lexer::new(text),
@@ -25,7 +25,7 @@ pub(super) fn parse(name: &str, text: &[u8], dialect: Dialect) -> Result<Functio
         dialect,
     };
     let parsed = parser.chunk();
-    parsed.map_err(|fault| format!("{name}:{}: {fault}", parser.lexer.line))
+    parsed.map_err(|error| format!("{name}:{}: {error}", parser.lexer.line))
 }
 
 struct Parser<'a> {
@@ -33,14 +33,14 @@ struct Parser<'a> {
     token: Token,
     /// The line of the token.
     line: u32,
-    functions: Vec<Open>,
+    functions: Vec<FunctionState>,
     depth: u32,
     dialect: Dialect,
 }
 
-/// A function that is being read.
+/// The state of a function that is being parsed.
 #[derive(Default)]
-struct Open {
+struct FunctionState {
     function: Function,
     /// Variables in scope, by name.
     scope: Vec<(Arc<[u8]>, usize)>,
@@ -52,7 +52,7 @@ type Parsed<T> = Result<T, Error>;
 impl Parser<'_> {
     fn chunk(&mut self) -> Parsed<Function> {
         self.advance()?;
-        let mut main = Open::default();
+        let mut main = FunctionState::default();
         main.function.is_vararg = true;
         self.functions.push(main);
         let body = self.block()?;
@@ -60,7 +60,7 @@ impl Parser<'_> {
             return Err(self.expected("<eof>"));
         }
         let mut function =
-            self.functions.pop().map_or_else(Function::default, |open| open.function);
+            self.functions.pop().map_or_else(Function::default, |state| state.function);
         function.body = body;
         function.end_line = self.line;
         Ok(function)
@@ -73,37 +73,39 @@ impl Parser<'_> {
     }
 
     fn near(&self, text: &str) -> Error {
-        format!("{text} near '{}'", self.lexer.written())
+        format!("{text} near '{}'", self.lexer.token_text())
     }
 
     fn expected(&self, what: &str) -> Error {
         self.near(&format!("'{what}' expected"))
     }
 
-    fn is(&self, sign: &str) -> bool {
-        matches!(self.token, Token::Sign(own) if own == sign)
+    fn is(&self, symbol: &str) -> bool {
+        matches!(self.token, Token::Symbol(current) if current == symbol)
     }
 
-    fn take(&mut self, sign: &str) -> Parsed<bool> {
-        let is_there = self.is(sign);
-        if is_there {
+    fn take(&mut self, symbol: &str) -> Parsed<bool> {
+        let is_match = self.is(symbol);
+        if is_match {
             self.advance()?;
         }
-        Ok(is_there)
+        Ok(is_match)
     }
 
-    fn expect(&mut self, sign: &str) -> Parsed<()> {
-        if self.take(sign)? { Ok(()) } else { Err(self.expected(sign)) }
+    fn expect(&mut self, symbol: &str) -> Parsed<()> {
+        if self.take(symbol)? { Ok(()) } else { Err(self.expected(symbol)) }
     }
 
-    /// The sign that closes another one.
-    fn close(&mut self, sign: &str, opener: &str, line: u32) -> Parsed<()> {
-        if self.take(sign)? {
+    /// Expects the token that closes `opener`, which is on `line`.
+    fn close(&mut self, symbol: &str, opener: &str, line: u32) -> Parsed<()> {
+        if self.take(symbol)? {
             return Ok(());
         }
         Err(match line == self.line {
-            true => self.expected(sign),
-            false => self.near(&format!("'{sign}' expected (to close '{opener}' at line {line})")),
+            true => self.expected(symbol),
+            false => {
+                self.near(&format!("'{symbol}' expected (to close '{opener}' at line {line})"))
+            }
         })
     }
 
@@ -116,7 +118,7 @@ impl Parser<'_> {
         Ok(name)
     }
 
-    fn deeper<T>(&mut self, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<T> {
+    fn nested<T>(&mut self, read: impl FnOnce(&mut Self) -> Parsed<T>) -> Parsed<T> {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err("chunk has too many syntax levels".to_owned());
@@ -126,42 +128,42 @@ impl Parser<'_> {
         result
     }
 
-    fn open(&mut self) -> Parsed<&mut Open> {
+    fn state(&mut self) -> Parsed<&mut FunctionState> {
         self.functions.last_mut().ok_or_else(|| "no function".to_owned())
     }
 
-    /// A new variable. It is in scope after [`Self::show`].
+    /// Declares a local variable. It enters scope with [`Self::activate`].
     fn declare(&mut self, name: Arc<[u8]>) -> Parsed<usize> {
-        let open = self.open()?;
-        if open.scope.len() >= LOCALS_MAX {
+        let state = self.state()?;
+        if state.scope.len() >= LOCALS_MAX {
             return Err(format!(
                 "function at line {} has more than {LOCALS_MAX} local variables",
-                open.function.line
+                state.function.line
             ));
         }
-        open.function.locals.push(Local { name, is_captured: false });
-        Ok(open.function.locals.len() - 1)
+        state.function.locals.push(Local { name, is_captured: false });
+        Ok(state.function.locals.len() - 1)
     }
 
-    fn show(&mut self, locals: &[usize]) -> Parsed<()> {
-        let open = self.open()?;
+    fn activate(&mut self, locals: &[usize]) -> Parsed<()> {
+        let state = self.state()?;
         for &local in locals {
-            open.scope.push((Arc::clone(&open.function.locals[local].name), local));
+            state.scope.push((Arc::clone(&state.function.locals[local].name), local));
         }
-        if open.scope.len() > LOCALS_MAX {
+        if state.scope.len() > LOCALS_MAX {
             return Err(format!(
                 "function at line {} has more than {LOCALS_MAX} local variables",
-                open.function.line
+                state.function.line
             ));
         }
         Ok(())
     }
 
-    /// Reads statements with a scope of their own.
+    /// Parses a block in a new scope.
     fn block(&mut self) -> Parsed<Block> {
-        let known = self.open()?.scope.len();
+        let scope_len = self.state()?.scope.len();
         let block = self.statements()?;
-        self.open()?.scope.truncate(known);
+        self.state()?.scope.truncate(scope_len);
         Ok(block)
     }
 
@@ -174,7 +176,7 @@ impl Parser<'_> {
             }
             let line = self.line;
             let is_last = self.is("return") || self.is("break");
-            let statement = self.deeper(Self::statement)?;
+            let statement = self.nested(Self::statement)?;
             block.push((line, statement));
             self.take(";")?;
             if is_last {
@@ -185,12 +187,12 @@ impl Parser<'_> {
 
     fn statement(&mut self) -> Parsed<Statement> {
         let line = self.line;
-        let Token::Sign(sign) = self.token else {
+        let Token::Symbol(symbol) = self.token else {
             return self.assignment();
         };
-        match sign {
+        match symbol {
             "if" => return self.condition(line),
-            "for" => return self.count_or_each(line),
+            "for" => return self.for_statement(line),
             "function" => return self.named_function(line),
             "local" => {
                 self.advance()?;
@@ -199,7 +201,7 @@ impl Parser<'_> {
             "while" | "do" | "repeat" | "return" | "break" => self.advance()?,
             _ => return self.assignment(),
         }
-        Ok(match sign {
+        Ok(match symbol {
             "while" => {
                 let condition = self.expression()?;
                 self.expect("do")?;
@@ -214,23 +216,23 @@ impl Parser<'_> {
             }
             "repeat" => {
                 // The condition sees the variables of the block.
-                let known = self.open()?.scope.len();
-                self.open()?.loops += 1;
+                let scope_len = self.state()?.scope.len();
+                self.state()?.loops += 1;
                 let block = self.statements()?;
-                self.open()?.loops -= 1;
+                self.state()?.loops -= 1;
                 self.close("until", "repeat", line)?;
                 let condition = self.expression()?;
-                self.open()?.scope.truncate(known);
+                self.state()?.scope.truncate(scope_len);
                 Statement::Repeat(block, condition)
             }
             "return" => {
                 let is_end =
-                    ["end", "else", "elseif", "until", ";"].iter().any(|sign| self.is(sign));
+                    ["end", "else", "elseif", "until", ";"].iter().any(|symbol| self.is(symbol));
                 let is_empty = is_end || self.token == Token::End;
                 Statement::Return(if is_empty { Vec::new() } else { self.expressions()? })
             }
             _ => {
-                if self.open()?.loops == 0 {
+                if self.state()?.loops == 0 {
                     return Err(self.near("no loop to break"));
                 }
                 Statement::Break
@@ -240,9 +242,9 @@ impl Parser<'_> {
 
     /// The block of a loop.
     fn body(&mut self) -> Parsed<Block> {
-        self.open()?.loops += 1;
+        self.state()?.loops += 1;
         let block = self.block();
-        self.open()?.loops -= 1;
+        self.state()?.loops -= 1;
         block
     }
 
@@ -262,34 +264,36 @@ impl Parser<'_> {
         Ok(Statement::If(cases, rest))
     }
 
-    fn count_or_each(&mut self, line: u32) -> Parsed<Statement> {
+    fn for_statement(&mut self, line: u32) -> Parsed<Statement> {
         self.advance()?;
         let mut names = vec![self.name()?];
-        let is_count = self.take("=")?;
-        while !is_count && self.take(",")? {
+        let is_numeric = self.take("=")?;
+        while !is_numeric && self.take(",")? {
             names.push(self.name()?);
         }
-        if !is_count && !self.is("in") {
+        if !is_numeric && !self.is("in") {
             return Err(self.near("'=' or 'in' expected"));
         }
-        if !is_count {
+        if !is_numeric {
             self.advance()?;
         }
+
         let values = self.expressions()?;
-        if is_count && !(2..=3).contains(&values.len()) {
+        if is_numeric && !(2..=3).contains(&values.len()) {
             return Err(self.expected(if values.len() < 2 { "," } else { "do" }));
         }
         self.expect("do")?;
-        let known = self.open()?.scope.len();
+
+        let scope_len = self.state()?.scope.len();
         let names = names.into_iter().map(|name| self.declare(name));
         let names = names.collect::<Parsed<Vec<usize>>>()?;
-        self.show(&names)?;
+        self.activate(&names)?;
         let body = self.body()?;
-        self.open()?.scope.truncate(known);
+        self.state()?.scope.truncate(scope_len);
         self.close("end", "for", line)?;
-        Ok(match is_count {
-            true => Statement::Count(names[0], values, body),
-            false => Statement::Each(names, values, body),
+        Ok(match is_numeric {
+            true => Statement::NumericFor(names[0], values, body),
+            false => Statement::GenericFor(names, values, body),
         })
     }
 
@@ -297,7 +301,7 @@ impl Parser<'_> {
         if self.take("function")? {
             let name = self.name()?;
             let local = self.declare(name)?;
-            self.show(&[local])?;
+            self.activate(&[local])?;
             return Ok(Statement::LocalFunction(local, Box::new(self.function(false)?)));
         }
         let mut names = vec![self.name()?];
@@ -307,7 +311,7 @@ impl Parser<'_> {
         let values = if self.take("=")? { self.expressions()? } else { Vec::new() };
         let names = names.into_iter().map(|name| self.declare(name));
         let names = names.collect::<Parsed<Vec<usize>>>()?;
-        self.show(&names)?;
+        self.activate(&names)?;
         Ok(Statement::Local(names, values))
     }
 
@@ -327,11 +331,12 @@ impl Parser<'_> {
         Ok(Statement::Assign(vec![target], vec![node(function, line, &[])?]))
     }
 
-    /// Parameters and body of a function.
+    /// Parses the parameters and body of a function.
     fn function(&mut self, is_method: bool) -> Parsed<Function> {
         let line = self.line;
-        self.functions.push(Open::default());
-        self.open()?.function.line = line;
+        self.functions.push(FunctionState::default());
+        self.state()?.function.line = line;
+
         let mut names: Vec<Arc<[u8]>> = Vec::new();
         if is_method {
             names.push(b"self"[..].into());
@@ -352,6 +357,7 @@ impl Parser<'_> {
             }
         }
         self.expect(")")?;
+
         let parameters = names.len();
         let has_arg = is_vararg && self.dialect != Dialect::Legacy;
         if has_arg {
@@ -359,15 +365,16 @@ impl Parser<'_> {
         }
         let names = names.into_iter().map(|name| self.declare(name));
         let names = names.collect::<Parsed<Vec<usize>>>()?;
-        self.show(&names)?;
-        let open = self.open()?;
-        (open.function.parameters, open.function.has_arg) = (parameters, has_arg);
-        open.function.is_vararg = is_vararg;
-        let body = self.deeper(Self::block)?;
+        self.activate(&names)?;
+        let state = self.state()?;
+        (state.function.parameters, state.function.has_arg) = (parameters, has_arg);
+        state.function.is_vararg = is_vararg;
+
+        let body = self.nested(Self::block)?;
         let end_line = self.line;
         self.close("end", "function", line)?;
         let mut function =
-            self.functions.pop().map_or_else(Function::default, |open| open.function);
+            self.functions.pop().map_or_else(Function::default, |state| state.function);
         (function.body, function.end_line) = (body, end_line);
         Ok(function)
     }
@@ -404,15 +411,15 @@ impl Parser<'_> {
         self.binary(0)
     }
 
-    /// An expression of operators that bind more strongly than `limit`.
+    /// Parses an expression whose operators have a higher precedence than `limit`.
     fn binary(&mut self, limit: u8) -> Parsed<Node> {
-        self.deeper(|parser| {
+        self.nested(|parser| {
             let mut left = parser.unary()?;
             loop {
-                let Token::Sign(sign) = parser.token else {
+                let Token::Symbol(symbol) = parser.token else {
                     return Ok(left);
                 };
-                let Some((binds_left, binds_right)) = priority(sign) else {
+                let Some((binds_left, binds_right)) = priority(symbol) else {
                     return Ok(left);
                 };
                 if binds_left <= limit {
@@ -423,9 +430,9 @@ impl Parser<'_> {
                 let right = parser.binary(binds_right)?;
                 let depths = [left.depth, right.depth];
                 let (left_box, right_box) = (Box::new(left), Box::new(right));
-                let expression = match operator(sign) {
+                let expression = match operator(symbol) {
                     Some(operator) => Expression::Binary(operator, left_box, right_box),
-                    None if sign == "and" => Expression::And(left_box, right_box),
+                    None if symbol == "and" => Expression::And(left_box, right_box),
                     None => Expression::Or(left_box, right_box),
                 };
                 left = node(expression, line, &depths)?;
@@ -436,9 +443,9 @@ impl Parser<'_> {
     fn unary(&mut self) -> Parsed<Node> {
         let line = self.line;
         let make: fn(Box<Node>) -> Expression = match self.token {
-            Token::Sign("not") => Expression::Not,
-            Token::Sign("-") => Expression::Minus,
-            Token::Sign("#") => Expression::Length,
+            Token::Symbol("not") => Expression::Not,
+            Token::Symbol("-") => Expression::Minus,
+            Token::Symbol("#") => Expression::Length,
             _ => return self.simple(),
         };
         let is_minus = self.is("-");
@@ -456,18 +463,18 @@ impl Parser<'_> {
         let expression = match &self.token {
             Token::Number(number) => Expression::Number(*number),
             Token::Text(text) => Expression::Text(Arc::clone(text)),
-            Token::Sign("nil") => Expression::Nil,
-            Token::Sign("true") => Expression::Bool(true),
-            Token::Sign("false") => Expression::Bool(false),
-            Token::Sign("...") => {
-                if !self.open()?.function.is_vararg {
+            Token::Symbol("nil") => Expression::Nil,
+            Token::Symbol("true") => Expression::Bool(true),
+            Token::Symbol("false") => Expression::Bool(false),
+            Token::Symbol("...") => {
+                if !self.state()?.function.is_vararg {
                     return Err(self.near("cannot use '...' outside a vararg function"));
                 }
-                self.open()?.function.uses_dots = true;
+                self.state()?.function.uses_dots = true;
                 Expression::Vararg
             }
-            Token::Sign("{") => return self.table(),
-            Token::Sign("function") => {
+            Token::Symbol("{") => return self.table(),
+            Token::Symbol("function") => {
                 self.advance()?;
                 let function = self.function(false)?;
                 return node(Expression::Function(Box::new(function)), line, &[]);
@@ -493,28 +500,29 @@ impl Parser<'_> {
         } else {
             return Err(self.near("unexpected symbol"));
         };
+
         loop {
             let line = self.line;
             value = match self.token {
-                Token::Sign(".") => {
+                Token::Symbol(".") => {
                     self.advance()?;
                     let key = node(Expression::Text(self.name()?), line, &[])?;
                     index(value, key, line)?
                 }
-                Token::Sign("[") => {
+                Token::Symbol("[") => {
                     self.advance()?;
                     let key = self.expression()?;
                     self.expect("]")?;
                     index(value, key, line)?
                 }
-                Token::Sign(":") => {
+                Token::Symbol(":") => {
                     self.advance()?;
                     let name = self.name()?;
                     let arguments = self.arguments()?;
                     let depth = deepest(&arguments).max(value.depth);
                     node(Expression::Method(Box::new(value), name, arguments), line, &[depth])?
                 }
-                Token::Sign("(" | "{") | Token::Text(_) => {
+                Token::Symbol("(" | "{") | Token::Text(_) => {
                     let arguments = self.arguments()?;
                     let depth = deepest(&arguments).max(value.depth);
                     node(Expression::Call(Box::new(value), arguments), line, &[depth])?
@@ -532,8 +540,8 @@ impl Parser<'_> {
                 self.advance()?;
                 Ok(vec![node(text, line, &[])?])
             }
-            Token::Sign("{") => Ok(vec![self.table()?]),
-            Token::Sign("(") => {
+            Token::Symbol("{") => Ok(vec![self.table()?]),
+            Token::Symbol("(") => {
                 self.advance()?;
                 if self.take(")")? {
                     return Ok(Vec::new());
@@ -557,7 +565,7 @@ impl Parser<'_> {
                 self.expect("]")?;
                 self.expect("=")?;
             } else if let Token::Name(name) = &self.token
-                && self.lexer.clone().next()? == Token::Sign("=")
+                && self.lexer.clone().next()? == Token::Symbol("=")
             {
                 key = Some(node(Expression::Text(Arc::clone(name)), self.line, &[])?);
                 self.advance()?;
@@ -585,32 +593,39 @@ impl Parser<'_> {
     }
 }
 
-/// Finds a variable: a local one of the function, or one of its upvalues.
-fn resolve(functions: &mut [Open], at: usize, name: &Arc<[u8]>) -> Parsed<Option<(bool, usize)>> {
-    let open = &functions[at];
-    if let Some((_, local)) = open.scope.iter().rev().find(|(own, _)| own == name) {
+/// Resolves a name to a local (`true`) or an upvalue (`false`). Returns `None` for a global.
+fn resolve(
+    functions: &mut [FunctionState],
+    at: usize,
+    name: &Arc<[u8]>,
+) -> Parsed<Option<(bool, usize)>> {
+    let state = &functions[at];
+    if let Some((_, local)) = state.scope.iter().rev().find(|(current, _)| current == name) {
         return Ok(Some((true, *local)));
     }
     if at == 0 {
         return Ok(None);
     }
-    // An inner variable can hide another one of the same name, so that is found anew.
+
+    // Names can be shadowed, so identify an upvalue by resolving it, not by its name.
     let Some((is_local, outer)) = resolve(functions, at - 1, name)? else {
         return Ok(None);
     };
     if is_local {
         functions[at - 1].function.locals[outer].is_captured = true;
     }
+
     let upvalues = &mut functions[at].function.upvalues;
-    let known = upvalues.iter().position(|known| known.is_local == is_local && known.at == outer);
-    let place = known.unwrap_or(upvalues.len());
-    if known.is_none() {
+    let existing =
+        upvalues.iter().position(|existing| existing.is_local == is_local && existing.at == outer);
+    let position = existing.unwrap_or(upvalues.len());
+    if existing.is_none() {
         if upvalues.len() >= UPVALUES_MAX {
             return Err(format!("function has more than {UPVALUES_MAX} upvalues"));
         }
         upvalues.push(Upvalue { name: Arc::clone(name), is_local, at: outer });
     }
-    Ok(Some((false, place)))
+    Ok(Some((false, position)))
 }
 
 fn node(expression: Expression, line: u32, depths: &[u32]) -> Parsed<Node> {
@@ -632,9 +647,9 @@ fn deepest(nodes: &[Node]) -> u32 {
 
 const UNARY_PRIORITY: u8 = 8;
 
-/// How strongly an operator binds to its left and to its right.
-fn priority(sign: &str) -> Option<(u8, u8)> {
-    Some(match sign {
+/// The left and right binding power of an operator.
+fn priority(symbol: &str) -> Option<(u8, u8)> {
+    Some(match symbol {
         "or" => (1, 1),
         "and" => (2, 2),
         "<" | ">" | "<=" | ">=" | "~=" | "==" => (3, 3),
@@ -646,8 +661,8 @@ fn priority(sign: &str) -> Option<(u8, u8)> {
     })
 }
 
-fn operator(sign: &str) -> Option<Operator> {
-    Some(match sign {
+fn operator(symbol: &str) -> Option<Operator> {
+    Some(match symbol {
         "+" => Operator::Add,
         "-" => Operator::Subtract,
         "*" => Operator::Multiply,

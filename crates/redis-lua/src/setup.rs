@@ -9,7 +9,7 @@ use super::table::Table;
 use super::vm::Vm;
 use super::{Constant, Dialect, Library, compiler, coroutine};
 
-/// Those of Lua, and the usual ones of Redis. The library of the host follows.
+/// Lua's standard libraries and those that Redis bundles. The host's library has the next index.
 const LIBRARIES: &[Library] = &[
     Library {
         name: "",
@@ -45,7 +45,7 @@ pub struct Chunk {
     /// How many constants and functions it has.
     pub(super) constants: usize,
     text_len: usize,
-    /// A second global name for the library of the host.
+    /// A second global name for the host's library.
     pub(super) alias: Option<&'static str>,
     pub(super) has_canonical_nan: bool,
 }
@@ -65,21 +65,21 @@ impl Chunk {
         })
     }
 
-    /// Gives the library of the host a second global name. It must precede the first run of the
-    /// chunk, whose heap is cached.
+    /// Gives the host's library a second global name. Call it before the chunk's first run, because
+    /// the heap is cached.
     #[must_use]
     pub fn with_alias(self, alias: Option<&'static str>) -> Self {
         Self { alias, ..self }
     }
 
-    /// Gives every NaN the same bytes, whichever processor has computed it. It must precede the
-    /// first run of the chunk.
+    /// Gives every NaN the same bit pattern on all processors. Call it before the chunk's first
+    /// run.
     #[must_use]
     pub fn with_canonical_nan(self, has_canonical_nan: bool) -> Self {
         Self { has_canonical_nan, ..self }
     }
 
-    /// An estimate of its memory.
+    /// An estimate of the chunk's memory.
     pub(super) const fn bytes(&self) -> u64 {
         16 * self.text_len as u64
     }
@@ -118,15 +118,18 @@ pub(super) fn install(heap: &mut Heap, extra: &'static Library, alias: Option<&s
             }
         }
     }
+
     if let Some(alias) = alias {
         let library = heap.get_named(globals, extra.name);
         heap.set_named(globals, alias, library);
     }
     heap.set_named(globals, "_G", Value::Table(globals));
+
     let protection = heap.table(Table::default());
     heap.set_named(protection, "__index", base::MISSING_GLOBAL);
     heap.table_mut(globals).metatable = Some(protection);
     (globals..=protection).for_each(|table| heap.table_mut(table).is_readonly = true);
+
     for text in COMMON {
         heap.interned(text.as_bytes());
     }
@@ -145,15 +148,15 @@ pub(super) fn add_constants(heap: &mut Heap, table: Id, constants: &[(&str, Cons
 }
 
 impl Vm<'_> {
-    /// Sets a global variable, which scripts only read.
+    /// Sets a global variable. Globals are read-only for scripts.
     pub fn set_global(&mut self, name: &str, value: Value) {
         self.heap.set_named(self.image.globals, name, value);
     }
 
     /// Exposes a hidden function of the host's library under `name`.
     pub fn offer(&mut self, hidden: &str, name: &str) {
-        if let Some((library, place)) = self.hidden(hidden) {
-            self.name_in_library(name, Value::Native(library, place));
+        if let Some((library, index)) = self.hidden(hidden) {
+            self.name_in_library(name, Value::Native(library, index));
         }
     }
 
@@ -172,12 +175,12 @@ impl Vm<'_> {
         LIBRARIES.get(at).unwrap_or(self.extra)
     }
 
-    /// A function that only its own library uses.
+    /// Looks up a hidden function, and returns its library index and function index.
     pub(super) fn hidden(&self, name: &str) -> Option<(u8, u8)> {
         (0..=LIBRARIES.len()).find_map(|at| {
             let mut functions = self.library(at).functions.iter();
-            let place = functions.position(|&(own, _)| own == name)?;
-            Some((at as u8, place as u8))
+            let index = functions.position(|&(candidate, _)| candidate == name)?;
+            Some((at as u8, index as u8))
         })
     }
 }

@@ -3,10 +3,11 @@
 //! For a table with holes, `#` may return any border, and Lua's choice follows from these sizes. Scripts rely on it, for example when they
 //! `unpack` a decoded array that contains nil. The shape only selects the border: it does not decide where values are stored.
 
-/// Lua's array part holds at most 2 to the power of this.
+/// The base-2 logarithm of the maximum size of Lua's array part.
 const ARRAY_BITS_MAX: usize = 26;
 
-/// A larger table gets spare nodes when a resize leaves it as it was, so that resizes take amortized constant time.
+/// Above this size, a resize that does not grow the table adds spare nodes, so that resizing takes
+/// amortized constant time.
 const EXACT_KEYS_MAX: usize = 32;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -17,7 +18,7 @@ pub(super) struct Shape {
 }
 
 impl Shape {
-    /// The shape of a table that is created with room for so many values and other keys.
+    /// The shape of a table preallocated for `array` positional values and `keys` other keys.
     pub(super) const fn new(array: usize, keys: usize) -> Self {
         let nodes = if keys == 0 { 0 } else { keys.next_power_of_two() as u32 };
         Self { array: array as u32, nodes, free_nodes: nodes }
@@ -29,12 +30,13 @@ impl Shape {
         u16::try_from(count.next_multiple_of(unit)).unwrap_or(u16::MAX)
     }
 
-    /// A constructor has stored values up to this index.
+    /// Extends the array part to `index`, after a constructor has stored values.
     pub(super) fn cover(&mut self, index: usize) {
         self.array = self.array.max(index as u32);
     }
 
-    /// Takes room for a new key, given with its index if it has one. `false`: the table must be resized.
+    /// Reserves a slot for a new key; `index` is the key if it is a positive integer. Returns
+    /// `false` if the table must be resized.
     pub(super) fn admit(&mut self, index: Option<usize>) -> bool {
         if index.is_some_and(|index| index <= self.array as usize) {
             return true;
@@ -42,7 +44,8 @@ impl Shape {
         self.free_nodes.checked_sub(1).map(|left| self.free_nodes = left).is_some()
     }
 
-    /// Resizes for these keys, the new one among them. The array part is the largest power of two that is more than half full.
+    /// Resizes for all keys, including the new one. The array part is the largest power of two that
+    /// is more than half full.
     pub(super) fn resize(&mut self, indices: impl Iterator<Item = Option<usize>>, slots: usize) {
         let (mut counts, mut keys) = ([0_u32; ARRAY_BITS_MAX + 1], 0);
         for index in indices {
@@ -51,6 +54,7 @@ impl Shape {
                 counts[index.next_power_of_two().ilog2() as usize] += 1;
             }
         }
+
         let (mut array, mut in_array, mut below) = (0, 0, 0);
         for (bits, count) in
             counts.into_iter().enumerate().take_while(|(bits, _)| 1 << bits < 2 * keys)
@@ -60,6 +64,7 @@ impl Shape {
                 (array, in_array) = (1 << bits, below);
             }
         }
+
         let mut new = Self::new(array, keys - in_array);
         new.free_nodes -= (keys - in_array) as u32;
         if slots > EXACT_KEYS_MAX && new.array <= self.array && new.nodes <= self.nodes {
@@ -68,7 +73,7 @@ impl Shape {
         *self = new;
     }
 
-    /// The border that Lua finds: an index with a value, or zero, whose successor has none.
+    /// Finds the same border as Lua: zero or a non-nil index, followed by a nil.
     pub(super) fn border(self, mut has: impl FnMut(usize) -> bool) -> usize {
         let (mut low, mut high) = (0, self.array as usize);
         if high == 0 || has(high) {

@@ -18,10 +18,10 @@ use super::number;
 use super::texts::Text;
 use super::vm::{Arguments, Run, Stop, Vm};
 
-/// A function of a library. It puts its results on the stack, and returns how many.
+/// A native function. It pushes its results onto the stack, and returns their count.
 pub(crate) type Native = fn(&mut Vm<'_>, Arguments) -> Run<usize>;
 
-/// More results than Lua's stack had room for.
+/// The limit on the results of a call, matching the stack limit of the reference implementation.
 pub(super) const RESULTS_MAX: usize = 8_000;
 
 impl Vm<'_> {
@@ -31,18 +31,18 @@ impl Vm<'_> {
         if at < arguments.count { self.stack[arguments.at + at] } else { Value::Nil }
     }
 
-    /// The bits of a number, wherever a script can see them. The processor chooses the sign and the
-    /// payload of a NaN, so all become the one that x86-64 computes for `0/0`.
+    /// The bit pattern of a number as scripts observe it. The sign and payload of a NaN depend on
+    /// the processor, so every NaN is replaced by the one that x86-64 computes for `0/0`.
     fn double_bits(&self, number: f64) -> u64 {
-        if self.hides_bits_of(number) { 0xFFF8_0000_0000_0000 } else { number.to_bits() }
+        if self.needs_canonical_nan(number) { 0xFFF8_0000_0000_0000 } else { number.to_bits() }
     }
 
-    /// The same in single precision.
+    /// Like [`Self::double_bits`], in single precision.
     fn float_bits(&self, number: f64) -> u32 {
-        if self.hides_bits_of(number) { 0xFFC0_0000 } else { (number as f32).to_bits() }
+        if self.needs_canonical_nan(number) { 0xFFC0_0000 } else { (number as f32).to_bits() }
     }
 
-    const fn hides_bits_of(&self, number: f64) -> bool {
+    const fn needs_canonical_nan(&self, number: f64) -> bool {
         number.is_nan() && self.image.chunk.has_canonical_nan
     }
 
@@ -66,8 +66,8 @@ impl Vm<'_> {
         self.give(text)
     }
 
-    /// Gives a hidden function of a library with its first argument.
-    pub(super) fn give_bound(&mut self, name: &str, first: Value) -> Run<usize> {
+    /// Pushes a hidden library function, bound to its first argument, as the single result.
+    pub(super) fn push_bound(&mut self, name: &str, first: Value) -> Run<usize> {
         self.spend(4)?;
         self.surcharge(10)?;
         let Some(function) = self.hidden(name) else {
@@ -77,10 +77,10 @@ impl Vm<'_> {
         self.give(bound)
     }
 
-    /// An error about an argument, counted from zero.
+    /// Creates a "bad argument" error for the zero-based index `at`.
     pub(crate) fn wrong_argument(&mut self, at: usize, text: &str) -> Stop {
-        let called = self.called();
-        let (kind, name) = called.unwrap_or(("", "?".to_owned()));
+        let callee_name = self.callee_name();
+        let (kind, name) = callee_name.unwrap_or(("", "?".to_owned()));
         if kind == "method" && at == 0 {
             return self.fail(&format!("calling '{name}' on bad self ({text})"));
         }
@@ -88,10 +88,10 @@ impl Vm<'_> {
         self.fail(&format!("bad argument #{number} to '{name}' ({text})"))
     }
 
-    /// What the script calls the function that runs.
-    fn called(&self) -> Option<(&'static str, String)> {
+    /// The kind and name of the running function at its call site.
+    fn callee_name(&self) -> Option<(&'static str, String)> {
         use super::code::Instruction::{Call, TailCall};
-        let frame = self.frames.last().filter(|_| !self.is_called_inside)?;
+        let frame = self.frames.last().filter(|_| !self.caller_is_native)?;
         match frame.function.code.instructions.get(self.at)? {
             Call { at, .. } | TailCall { at, .. } => self.name_of(Source::from(*at)),
             _ => None,
@@ -99,8 +99,8 @@ impl Vm<'_> {
     }
 
     fn wrong_type(&mut self, arguments: Arguments, at: usize, expected: &str) -> Stop {
-        let is_there = at < arguments.count;
-        let given = if is_there { self.argument(arguments, at).type_name() } else { "no value" };
+        let is_present = at < arguments.count;
+        let given = if is_present { self.argument(arguments, at).type_name() } else { "no value" };
         self.wrong_argument(at, &format!("{expected} expected, got {given}"))
     }
 
@@ -111,7 +111,7 @@ impl Vm<'_> {
             Value::Text(text) => Ok(self.heap.shared(text)),
             Value::Number(number) => {
                 self.surcharge_number(number)?;
-                Ok(self.shown(value)[..].into())
+                Ok(self.stringify(value)[..].into())
             }
             _ => Err(self.wrong_type(arguments, at, "string")),
         }

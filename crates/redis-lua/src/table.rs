@@ -9,34 +9,35 @@ use foldhash::HashMap;
 use super::heap::{Id, Value};
 use super::shape::Shape;
 
-/// A key that can be compared and hashed: what it is, and its number.
+/// A hashable key: a type tag and a 64-bit payload.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Key(pub(super) u8, pub(super) u64);
 
 /// A Lua table.
 #[derive(Clone, Debug, Default)]
 pub struct Table {
-    /// The values of 1, 2, 3 and so on. Some may be nil.
+    /// The array part, for the keys 1, 2, 3 and so on. It may contain nils.
     array: Vec<Value>,
-    /// How many of them are nil.
+    /// The number of nils in `array`.
     holes: usize,
     entries: Vec<Entry>,
-    /// With so many entries, the table is tidied before it gets another one.
-    room: usize,
-    /// The places of many entries.
+    /// The logical capacity of `entries`. Once it is reached, an insertion compacts or grows them.
+    capacity: usize,
+    /// A hash index into `entries`, for tables too large for a linear search.
     index: Option<Box<HashMap<Key, u32>>>,
     /// How many entries have a number as their key.
     numbers: usize,
     shape: Shape,
     /// The memory that the meter has counted.
     counted_bytes: usize,
-    /// Whether the heap must save it before it changes.
+    /// Whether the heap must save the table before it changes.
     pub(super) is_sealed: bool,
     pub(super) metatable: Option<Id>,
     pub(super) is_readonly: bool,
 }
 
-/// An entry without a value stays until there are too many, so that a loop can remove entries.
+/// An entry of the hash part. Removal leaves a tombstone with a nil value, so that a loop can
+/// remove entries while it iterates.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     key: Key,
@@ -44,10 +45,10 @@ struct Entry {
     value: Value,
 }
 
-/// So many entries are looked through.
-const FEW: usize = 8;
+/// The maximum number of entries that are searched linearly.
+const LINEAR_SEARCH_MAX: usize = 8;
 
-/// With more entries than this, a search misses the processor's caches.
+/// Above this many entries, lookups miss the CPU cache.
 const LARGE: usize = 1 << 14;
 
 /// The memory of an empty table, of a value in its array, and of an entry with its share of the index.
@@ -60,17 +61,17 @@ impl Table {
         Self { shape, ..Self::default() }
     }
 
-    /// A table whose values were set one after the other.
+    /// Creates a table with the shape that appending the values one by one would give.
     pub(super) fn from_array(array: Vec<Value>) -> Self {
         let shape =
             Shape::new(if array.is_empty() { 0 } else { array.len().next_power_of_two() }, 0);
         Self { holes: count_nils(&array), array, shape, ..Self::default() }
     }
 
-    /// The memory that it has gained since the last call.
+    /// Returns how many bytes the table has grown since the last call.
     pub(super) fn new_bytes(&mut self) -> usize {
         let values = self.array.len().next_power_of_two();
-        let bytes = TABLE_BYTES + VALUE_BYTES * values + ENTRY_BYTES * self.room;
+        let bytes = TABLE_BYTES + VALUE_BYTES * values + ENTRY_BYTES * self.capacity;
         bytes - std::mem::replace(&mut self.counted_bytes, bytes)
     }
 
@@ -85,17 +86,17 @@ impl Table {
         }
     }
 
-    /// The place in the array of the number, if it is a whole one from 1 on.
-    fn place(name: Value) -> Option<usize> {
+    /// The zero-based array index of a key, if it is a positive integer.
+    fn array_index(name: Value) -> Option<usize> {
         let Value::Number(number) = name else {
             return None;
         };
-        let place = number as usize;
-        (place > 0 && place as f64 == number).then(|| place - 1)
+        let slot = number as usize;
+        (slot > 0 && slot as f64 == number).then(|| slot - 1)
     }
 
     pub(super) fn get(&self, key: Key, name: Value) -> Value {
-        if let Some(value) = Self::place(name).and_then(|place| self.array.get(place)) {
+        if let Some(value) = Self::array_index(name).and_then(|slot| self.array.get(slot)) {
             return *value;
         }
         self.find(key).map_or(Value::Nil, |at| self.entries[at].value)
@@ -115,43 +116,46 @@ impl Table {
 
     /// Returns whether the table grew.
     pub(super) fn set(&mut self, key: Key, name: Value, value: Value) -> bool {
-        if let Some(place) = Self::place(name) {
-            if let Some(old) = self.array.get_mut(place) {
+        if let Some(slot) = Self::array_index(name) {
+            if let Some(old) = self.array.get_mut(slot) {
                 self.holes = self.holes + usize::from(value.is_nil()) - usize::from(old.is_nil());
                 *old = value;
                 return false;
             }
-            if place == self.array.len() && !value.is_nil() {
-                if self.numbers == 0 || !self.forget(key) {
+            if slot == self.array.len() && !value.is_nil() {
+                if self.numbers == 0 || !self.clear_entry(key) {
                     self.admit(name);
                 }
                 self.array.push(value);
-                self.gather();
+                self.migrate_to_array();
                 return true;
             }
         }
+
         if let Some(at) = self.find(key) {
             self.entries[at].value = value;
             return false;
         }
+
         // Lua makes room for a key even if its value is nil.
         self.admit(name);
         if value.is_nil() {
             return false;
         }
-        if self.entries.len() == self.room {
-            self.tidy();
+        if self.entries.len() == self.capacity {
+            self.compact();
         }
-        if self.entries.len() == self.room {
-            self.room = (2 * self.room).max(4);
+        if self.entries.len() == self.capacity {
+            self.capacity = (2 * self.capacity).max(4);
         }
+
         let at = self.entries.len();
         self.entries.push(Entry { key, name, value });
         self.numbers += usize::from(matches!(name, Value::Number(_)));
         if let Some(index) = &mut self.index {
             index.insert(key, at as u32);
-        } else if at >= FEW {
-            self.renew_index();
+        } else if at >= LINEAR_SEARCH_MAX {
+            self.rebuild_index();
         }
         true
     }
@@ -160,7 +164,7 @@ impl Table {
         self.set(number_key(number as f64), Value::Number(number as f64), value)
     }
 
-    /// Adds values after a number as a constructor does: also nil has its place.
+    /// Stores values starting at index `at`, as a constructor does: nils also occupy a slot.
     pub(super) fn append(&mut self, at: usize, values: &[Value]) {
         self.shape.cover(at - 1 + values.len());
         if at == self.array.len() + 1 && self.numbers == 0 {
@@ -180,7 +184,7 @@ impl Table {
 
     /// Updates the shape for a key that is about to be added.
     fn admit(&mut self, name: Value) {
-        let index = |name| Self::place(name).map(|place| place + 1);
+        let index = |name| Self::array_index(name).map(|slot| slot + 1);
         if !self.shape.admit(index(name)) {
             let mut shape = self.shape;
             shape.resize(self.iter().map(|(name, _)| name).chain([name]).map(index), self.size());
@@ -189,12 +193,12 @@ impl Table {
     }
 
     /// Removes the value of an entry. Returns whether there was an entry.
-    fn forget(&mut self, key: Key) -> bool {
+    fn clear_entry(&mut self, key: Key) -> bool {
         self.find(key).map(|at| self.entries[at].value = Value::Nil).is_some()
     }
 
-    /// Moves entries into the array whose turn has come.
-    fn gather(&mut self) {
+    /// Moves entries whose keys continue the array part into the array.
+    fn migrate_to_array(&mut self) {
         while self.numbers > 0 {
             let next = number_key((self.array.len() + 1) as f64);
             let Some(at) = self.find(next).filter(|&at| !self.entries[at].value.is_nil()) else {
@@ -205,8 +209,8 @@ impl Table {
         }
     }
 
-    /// Forgets entries without a value, if they are many.
-    fn tidy(&mut self) {
+    /// Drops the tombstones if they make up at least half of the entries.
+    fn compact(&mut self) {
         let used = self.entries.iter().filter(|entry| !entry.value.is_nil()).count();
         if used > self.entries.len() / 2 {
             return;
@@ -215,17 +219,17 @@ impl Table {
         let is_number = |entry: &&Entry| matches!(entry.name, Value::Number(_));
         self.numbers = self.entries.iter().filter(is_number).count();
         self.index = None;
-        if self.entries.len() > FEW {
-            self.renew_index();
+        if self.entries.len() > LINEAR_SEARCH_MAX {
+            self.rebuild_index();
         }
     }
 
-    fn renew_index(&mut self) {
-        let places = self.entries.iter().zip(0..).map(|(entry, at)| (entry.key, at));
-        self.index = Some(Box::new(places.collect()));
+    fn rebuild_index(&mut self) {
+        let positions = self.entries.iter().zip(0..).map(|(entry, at)| (entry.key, at));
+        self.index = Some(Box::new(positions.collect()));
     }
 
-    /// The border that Lua finds, and the steps of the search.
+    /// Returns the same border as Lua, and the cost of the search in steps.
     pub(super) fn len(&self) -> (usize, usize) {
         if self.holes == 0 && self.numbers == 0 {
             return (self.array.len(), 0);
@@ -258,16 +262,17 @@ impl Table {
         low
     }
 
-    /// The entry after the one with this key; `None`: there is no such key. Counts the empty slots that it passes.
+    /// Returns the entry after `key`. The outer `None` means that the key is not in the table. Adds
+    /// the number of skipped slots to `empty_slots`.
     pub(super) fn next(
         &self,
         key: Key,
         name: Value,
-        passed: &mut usize,
+        empty_slots: &mut usize,
     ) -> Option<Option<(Value, Value)>> {
-        let after = match Self::place(name).filter(|&place| place < self.array.len()) {
+        let after = match Self::array_index(name).filter(|&slot| slot < self.array.len()) {
             _ if name.is_nil() => 0,
-            Some(place) => place + 1,
+            Some(slot) => slot + 1,
             None => self.array.len() + self.find(key)? + 1,
         };
         let rest = self.array.iter().enumerate().skip(after);
@@ -275,7 +280,7 @@ impl Table {
         let skipped = after.saturating_sub(self.array.len());
         let entries = self.entries.iter().skip(skipped).map(|entry| (entry.name, entry.value));
         Some(numbers.chain(entries).find(|(_, value)| {
-            *passed += usize::from(value.is_nil());
+            *empty_slots += usize::from(value.is_nil());
             !value.is_nil()
         }))
     }
@@ -298,6 +303,6 @@ fn count_nils(values: &[Value]) -> usize {
 }
 
 pub(super) fn number_key(number: f64) -> Key {
-    // Both zeros are one key.
+    // 0.0 and -0.0 are the same key.
     Key(2, if number == 0.0 { 0 } else { number.to_bits() })
 }

@@ -45,7 +45,7 @@ fn run(chunk: &Chunk, allowance: Allowance) -> (String, u64) {
     let text = match outcome {
         Ok(value) | Err(Stop::Error(value)) => String::from_utf8(vm.text_of(value)).unwrap(),
         Err(Stop::Limit) => LIMIT.to_owned(),
-        Err(Stop::Yield) => panic!("the main function has yielded"),
+        Err(Stop::Yield) => panic!("the main function must not yield"),
     };
     vm.finish();
     (text, steps)

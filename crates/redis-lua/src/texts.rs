@@ -1,7 +1,8 @@
-//! The strings of a heap.
+//! String storage and interning for the heap.
 //!
-//! A long result of `..` is a prefix of a buffer that grows in place, so `s = s .. x` takes the time and memory of `x`. Strings are
-//! interned only when they become keys of tables: the first one with given bytes is the *atom* of all equal ones.
+//! A long result of `..` is a prefix of a buffer that grows in place, so `s = s .. x` costs time
+//! and memory only for `x`. Strings are interned only when they become table keys. The first
+//! interned copy is the *atom*, which represents all equal strings.
 
 use std::ops::Deref;
 use std::rc::Rc;
@@ -11,11 +12,11 @@ use foldhash::HashMap;
 use super::heap::Id;
 use super::meter::Meter;
 
-/// The memory of a string besides its bytes, and of its entry among the atoms.
+/// The memory overhead of a string, and of an entry in the intern table.
 const TEXT_BYTES: usize = 56;
 const ATOM_BYTES: usize = 48;
 
-/// With more atoms than this, a search misses the processor's caches.
+/// Above this many atoms, lookups miss the CPU cache.
 const CACHED_ATOMS: usize = 1 << 14;
 
 const NO_ATOM: Id = Id::MAX;
@@ -25,9 +26,9 @@ pub(super) struct Texts {
     slots: Vec<Slot>,
     buffers: Vec<Rc<Vec<u8>>>,
     atoms: HashMap<Rc<[u8]>, Id>,
-    /// How many slots and buffers there were at the seal. Those buffers never grow.
+    /// The number of slots and buffers when the heap was sealed. Sealed buffers never grow.
     sealed: (usize, usize),
-    /// The strings that got an atom since the seal.
+    /// The strings interned since the heap was sealed.
     interned: Vec<Id>,
 }
 
@@ -43,7 +44,7 @@ enum Stored {
     Prefix { buffer: u32, len: u32 },
 }
 
-/// The bytes of a string, held while the heap changes.
+/// A handle to a string's bytes that stays valid while the heap changes.
 #[derive(Clone, Debug)]
 pub enum Text {
     /// A string with its own allocation.
@@ -75,11 +76,13 @@ impl Texts {
         self.push(Stored::Whole(bytes.into()), meter)
     }
 
-    /// A string followed by further bytes. Charges before it copies; `None`: the run is over.
+    /// Concatenates a string and `tail`, charging before it copies. Returns `None` if a limit is
+    /// exceeded.
     pub(super) fn append(&mut self, head: Id, tail: &[u8], meter: &mut Meter) -> Option<Id> {
         let head_len = self.bytes(head).len();
-        // The memory limit is below this bound.
+        // The memory limit keeps lengths below `u32::MAX`.
         let len = u32::try_from(head_len + tail.len()).ok()?;
+
         if let Stored::Prefix { buffer, .. } = self.slots[head as usize].stored
             && buffer as usize >= self.sealed.1
             && let Some(bytes) = Rc::get_mut(&mut self.buffers[buffer as usize])
@@ -91,6 +94,7 @@ impl Texts {
             bytes.extend_from_slice(tail);
             return Some(self.push(Stored::Prefix { buffer, len }, meter));
         }
+
         meter.surcharge(head_len / super::STEP_BYTES);
         meter.allocate(TEXT_BYTES + len as usize);
         meter.check().ok()?;
@@ -134,7 +138,7 @@ impl Texts {
         atom
     }
 
-    /// Makes the current strings those that [`Self::reset`] returns to.
+    /// Records the state that [`Self::reset`] restores.
     pub(super) fn seal(&mut self) {
         self.sealed = (self.slots.len(), self.buffers.len());
         self.interned.clear();

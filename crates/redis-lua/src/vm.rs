@@ -1,7 +1,7 @@
 //! The virtual machine: call frames and the interpreter loop.
 //!
-//! A frame's registers lie on the stack from its base on. The arguments of a call follow the
-//! function there, and the results replace the function.
+//! A frame's registers are the stack slots starting at its base. For a call, the arguments follow
+//! the function on the stack, and the results overwrite the function.
 
 use std::rc::Rc;
 
@@ -21,7 +21,7 @@ use super::{CHUNK, Host, Library, Registry};
 pub enum Stop {
     /// An error, which `pcall` catches.
     Error(Value),
-    /// The steps or the memory are exhausted. Nothing catches that.
+    /// The steps or the memory are exhausted. Scripts cannot catch this.
     Limit,
     /// A coroutine yields.
     Yield,
@@ -36,30 +36,30 @@ pub struct Vm<'a> {
     pub heap: Heap,
     /// The program that executes commands.
     pub host: &'a mut dyn Host,
-    /// The library of the host.
+    /// The host's library.
     pub(super) extra: &'static Library,
     pub(super) stack: Vec<Value>,
     pub(super) frames: Vec<Frame>,
-    /// The end of values whose number is open.
+    /// The stack index after the last value of a variable-length result.
     pub(super) top: usize,
-    /// The instruction that the last frame executes.
+    /// The program counter of the top frame.
     pub(super) at: usize,
     /// The memory limit of the run.
     pub(super) granted_bytes: u64,
-    /// How many calls from libraries are under way.
+    /// The depth of nested calls from native code.
     pub(super) nesting: u32,
-    /// Whether a library and no script calls the present native function.
-    pub(super) is_called_inside: bool,
+    /// Whether the current native function was called by native code rather than by Lua code.
+    pub(super) caller_is_native: bool,
     pub(super) image: Image,
     pub(super) strings: Option<Id>,
     pub(super) coroutines: Vec<Coroutine>,
     pub(super) running: Option<Id>,
-    pub(super) passed: Vec<Value>,
+    pub(super) yielded: Vec<Value>,
     /// The state of the libraries.
     pub state: State,
     /// The name of the script in errors.
     pub place: &'static str,
-    /// The functions of a library, while it is loaded.
+    /// The functions registered so far, while a library is being loaded.
     pub registry: Option<Registry>,
     /// A buffer for the replies of commands.
     pub reply: Vec<u8>,
@@ -74,15 +74,15 @@ impl std::fmt::Debug for Vm<'_> {
 /// The state that the libraries keep outside the heap.
 #[derive(Clone, Debug)]
 pub struct State {
-    /// The state of the random numbers.
+    /// The state of the random number generator.
     pub(super) random: u64,
     pub(super) json: Options,
     /// The options of each result of `cjson.new`.
     pub(super) json_instances: Vec<Options>,
-    /// The version of the Redis protocol in which the script wants replies.
+    /// The RESP version in which the script receives replies.
     pub protocol: u8,
-    /// The numbers that `tostring` has shown in place of addresses.
-    pub(super) shown: HashMap<Key, usize>,
+    /// The IDs that `tostring` prints instead of addresses.
+    pub(super) object_ids: HashMap<Key, usize>,
 }
 
 #[derive(Debug)]
@@ -91,14 +91,16 @@ pub(super) struct Frame {
     cells: Rc<[Id]>,
     pub(super) base: usize,
     pub(super) at: usize,
-    /// Where its results go, and how many are wanted: one too high, or zero for all.
+    /// The stack index for the results. `results` is their expected count plus one, or zero for
+    /// all.
     to: usize,
     results: u8,
-    /// How many values `...` has. They lie before the base.
+    /// The number of varargs, which are stored just below `base`.
     extra: usize,
 }
 
-/// Why the instruction loop has left its frame. A function lies in the stack before its `count` arguments.
+/// Why the interpreter loop left a frame. `at` is the callee's stack index, and `count` arguments
+/// follow it.
 enum Exit {
     Call { at: usize, count: usize, results: u8 },
     TailCall { at: usize, count: usize },
@@ -108,7 +110,7 @@ enum Exit {
 const STACK_MAX: usize = 1 << 18;
 const FRAMES_MAX: usize = 16_000;
 
-/// So many values are moved in one step.
+/// The number of values moved per step.
 pub(super) const MOVED_VALUES: usize = 32;
 
 impl<'a> Vm<'a> {
@@ -128,18 +130,18 @@ impl<'a> Vm<'a> {
             top: 0,
             at: 0,
             nesting: 0,
-            is_called_inside: false,
+            caller_is_native: false,
             strings: Some(image.strings),
             image,
             coroutines: Vec::new(),
             running: None,
-            passed: Vec::new(),
+            yielded: Vec::new(),
             state: State {
                 random: 0,
                 json: Options::default(),
                 json_instances: Vec::new(),
                 protocol: 2,
-                shown: HashMap::default(),
+                object_ids: HashMap::default(),
             },
             place: CHUNK,
             registry: None,
@@ -180,7 +182,7 @@ impl<'a> Vm<'a> {
         Ok(Value::Table(table))
     }
 
-    /// Begins a call. A native function ends at once; `true`: there is a new frame.
+    /// Starts a call. Returns `true` if it pushed a frame; a native function completes immediately.
     pub(super) fn call(&mut self, at: usize, mut count: usize, results: u8) -> Run<bool> {
         let mut function = self.stack[at];
         if !function.is_function() {
@@ -194,12 +196,13 @@ impl<'a> Vm<'a> {
             self.stack.insert(at, handler);
             (function, count) = (handler, count + 1);
         }
-        let (library, place, arguments) = match function {
-            Value::Native(library, place) => (library, place, Arguments { at: at + 1, count }),
+
+        let (library, index, arguments) = match function {
+            Value::Native(library, index) => (library, index, Arguments { at: at + 1, count }),
             Value::Bound(id) => {
-                let (library, place, first) = self.heap.bound[id as usize];
+                let (library, index, first) = self.heap.bound[id as usize];
                 self.stack[at] = first;
-                (library, place, Arguments { at, count: count + 1 })
+                (library, index, Arguments { at, count: count + 1 })
             }
             Value::Function(id) => {
                 let Closure { function, cells } = self.heap.closures[id as usize].clone();
@@ -208,12 +211,13 @@ impl<'a> Vm<'a> {
             }
             _ => return Ok(false),
         };
-        let native = self.library(library.into()).functions[usize::from(place)].1;
+
+        let native = self.library(library.into()).functions[usize::from(index)].1;
         let len = self.stack.len();
         self.surcharge(count / 4)?;
-        let given = native(self, arguments)?;
-        let first = self.stack.len() - given;
-        self.deliver(first, given, at, results);
+        let returned = native(self, arguments)?;
+        let first = self.stack.len() - returned;
+        self.deliver(first, returned, at, results);
         let end = if results == 0 { self.top } else { at + usize::from(results) };
         self.stack.truncate(len.max(end));
         Ok(false)
@@ -238,11 +242,12 @@ impl<'a> Vm<'a> {
         if self.stack.len() < end {
             self.stack.resize(end, Value::Nil);
         }
+
         let mut extra = 0;
         if code.is_vararg {
             let fixed = count.min(parameters);
             self.stack.copy_within(first..first + fixed, base);
-            // The values of `...` must lie right before the base.
+            // The varargs remain just below the base.
             extra = count - fixed;
         }
         let missing = count.min(parameters)..parameters;
@@ -251,30 +256,30 @@ impl<'a> Vm<'a> {
         self.spend(registers / 16)
     }
 
-    /// Moves values to where results are expected.
+    /// Moves results to `to`, truncating them or padding them with nil.
     fn deliver(&mut self, first: usize, count: usize, to: usize, results: u8) {
         let wanted = if results == 0 { count } else { usize::from(results) - 1 };
         if self.stack.len() < to + wanted {
             self.stack.resize(to + wanted, Value::Nil);
         }
-        let given = count.min(wanted);
+        let returned = count.min(wanted);
         if wanted > 4 {
             self.heap.meter.surcharge(wanted / 8);
         }
-        self.stack.copy_within(first..first + given, to);
-        self.stack[to + given..to + wanted].fill(Value::Nil);
+        self.stack.copy_within(first..first + returned, to);
+        self.stack[to + returned..to + wanted].fill(Value::Nil);
         self.top = to + wanted;
     }
 
-    /// Ends the last frame with these values.
+    /// Pops the top frame, and returns these values to its caller.
     pub(super) fn leave(&mut self, first: usize, count: usize) {
         if let Some(frame) = self.frames.pop() {
             self.deliver(first, count, frame.to, frame.results);
         }
     }
 
-    /// Gives values to the call at which the last frame waits.
-    pub(super) fn answer(&mut self, first: usize, count: usize) {
+    /// Completes the top frame's suspended call with these values.
+    pub(super) fn finish_call(&mut self, first: usize, count: usize) {
         let Some(frame) = self.frames.last() else {
             return;
         };
@@ -289,7 +294,8 @@ impl<'a> Vm<'a> {
     /// Executes until no more than `floor` frames are left.
     pub(super) fn execute(&mut self, floor: usize) -> Run<()> {
         while self.frames.len() > floor {
-            // Calls begin here, because libraries can recurse, and the native frame of the instruction loop is large.
+            // Calls are made here because native code can recurse, and `execute_frame` has a large
+            // stack frame.
             match self.execute_frame()? {
                 Exit::Call { at, count, results } => _ = self.call(at, count, results)?,
                 Exit::TailCall { at, count } => self.tail_call(at, count)?,
@@ -299,7 +305,7 @@ impl<'a> Vm<'a> {
         Ok(())
     }
 
-    /// Executes the last frame until it ends or calls a function.
+    /// Executes the top frame until it returns or calls a function.
     fn execute_frame(&mut self) -> Run<Exit> {
         let Some(frame) = self.frames.last() else {
             return Ok(Exit::Return);
@@ -308,6 +314,7 @@ impl<'a> Vm<'a> {
         let (base, extra, mut at) = (frame.base, frame.extra, frame.at);
         let instructions = &function.code.instructions[..];
         let constants = &function.constants[..];
+
         macro_rules! register {
             ($register:expr) => {
                 self.stack[base + usize::from($register)]
@@ -321,6 +328,7 @@ impl<'a> Vm<'a> {
                 }
             };
         }
+
         loop {
             self.at = at;
             let instruction = instructions[at];
@@ -427,18 +435,18 @@ impl<'a> Vm<'a> {
                         at = to as usize;
                     }
                 }
-                Instruction::Call { at: place, arguments, results } => {
-                    let first = base + usize::from(place);
+                Instruction::Call { at: slot, arguments, results } => {
+                    let first = base + usize::from(slot);
                     let end =
                         if arguments == 0 { self.top } else { first + usize::from(arguments) };
-                    self.wait_at(at);
+                    self.save_pc(at);
                     return Ok(Exit::Call { at: first, count: end - first - 1, results });
                 }
-                Instruction::TailCall { at: place, arguments } => {
-                    let first = base + usize::from(place);
+                Instruction::TailCall { at: slot, arguments } => {
+                    let first = base + usize::from(slot);
                     let end =
                         if arguments == 0 { self.top } else { first + usize::from(arguments) };
-                    self.wait_at(at);
+                    self.save_pc(at);
                     return Ok(Exit::TailCall { at: first, count: end - first - 1 });
                 }
                 Instruction::Return { from, count } => {
@@ -454,41 +462,41 @@ impl<'a> Vm<'a> {
                 Instruction::Closure { to, at } => {
                     let code = &function.code.functions[at as usize];
                     let inner = Rc::clone(&function.inner[at as usize]);
-                    let place = |&(is_local, at): &(bool, u8)| match register!(at) {
+                    let capture = |&(is_local, at): &(bool, u8)| match register!(at) {
                         Value::Cell(cell) if is_local => cell,
                         _ => cells[usize::from(at)],
                     };
-                    let cells = code.upvalues.iter().map(place).collect();
+                    let cells = code.upvalues.iter().map(capture).collect();
                     register!(to) = self.heap.function(inner, cells);
                     self.spend(4)?;
                 }
-                Instruction::CountFrom { at: place, to } => {
-                    self.count_from(base + usize::from(place))?;
+                Instruction::ForPrepare { at: slot, to } => {
+                    self.prepare_for_loop(base + usize::from(slot))?;
                     at = to as usize;
                 }
-                Instruction::CountOn { at: place, to } => {
-                    let place = base + usize::from(place);
+                Instruction::ForLoop { at: slot, to } => {
+                    let slot = base + usize::from(slot);
                     let [Value::Number(start), Value::Number(limit), Value::Number(step)] =
-                        [self.stack[place], self.stack[place + 1], self.stack[place + 2]]
+                        [self.stack[slot], self.stack[slot + 1], self.stack[slot + 2]]
                     else {
                         continue;
                     };
                     let next = start + step;
-                    let goes_on = if step > 0.0 { next <= limit } else { limit <= next };
-                    if goes_on {
-                        self.stack[place] = Value::Number(next);
-                        self.stack[place + 3] = Value::Number(next);
+                    let continues = if step > 0.0 { next <= limit } else { limit <= next };
+                    if continues {
+                        self.stack[slot] = Value::Number(next);
+                        self.stack[slot + 3] = Value::Number(next);
                         at = to as usize;
                     }
                 }
-                Instruction::EachFrom { at } => {
-                    let place = base + usize::from(at);
-                    self.stack.copy_within(place..place + 3, place + 3);
+                Instruction::IteratorPrepare { at } => {
+                    let slot = base + usize::from(at);
+                    self.stack.copy_within(slot..slot + 3, slot + 3);
                 }
-                Instruction::EachOn { at: place, to } => {
-                    let next = register!(place + 3);
+                Instruction::IteratorLoop { at: slot, to } => {
+                    let next = register!(slot + 3);
                     if !next.is_nil() {
-                        register!(place + 2) = next;
+                        register!(slot + 2) = next;
                         at = to as usize;
                     }
                 }
@@ -496,13 +504,13 @@ impl<'a> Vm<'a> {
         }
     }
 
-    fn wait_at(&mut self, at: usize) {
+    fn save_pc(&mut self, at: usize) {
         if let Some(frame) = self.frames.last_mut() {
             frame.at = at;
         }
     }
 
-    /// Calls a function whose results are those of the last frame. The frame of a script's function takes its place.
+    /// Performs a tail call. A Lua callee replaces the top frame.
     fn tail_call(&mut self, at: usize, count: usize) -> Run<()> {
         if !self.call(at, count, 0)? {
             self.leave(at, self.top - at);
@@ -514,7 +522,8 @@ impl<'a> Vm<'a> {
         let Some(caller) = self.frames.pop() else {
             return Ok(());
         };
-        // The values of `...` come along.
+
+        // Move the varargs together with the registers.
         let first = callee.base - callee.extra;
         let end = callee.base + usize::from(callee.function.code.registers);
         let to = caller.to + 1;

@@ -6,7 +6,7 @@ use crate::number::saturated;
 use crate::vm::{Arguments, Run, Stop, Vm};
 use crate::{CHUNK, compiler};
 
-/// The first two are those that `pairs` and `ipairs` return.
+/// The constants below refer to the first three functions by index.
 pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
     ("next", next),
     (" next number", next_number),
@@ -35,17 +35,17 @@ pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
 
 pub(crate) const NEXT: Value = Value::Native(0, 0);
 const NEXT_NUMBER: Value = Value::Native(0, 1);
-/// What the metatable of the globals has as `__index`.
+/// The `__index` metamethod of the globals table.
 pub(crate) const MISSING_GLOBAL: Value = Value::Native(0, 2);
 
 fn next(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let name = vm.argument(arguments, 1);
     let key = vm.heap.key(name);
-    let (table, mut passed) = (&vm.heap.tables[table as usize], 0);
+    let (table, mut skipped) = (&vm.heap.tables[table as usize], 0);
     let (found, search) =
-        (table.next(key, name, &mut passed), if table.is_large() { 8 } else { 1 });
-    vm.surcharge(search + passed / 8)?;
+        (table.next(key, name, &mut skipped), if table.is_large() { 8 } else { 1 });
+    vm.surcharge(search + skipped / 8)?;
     match found {
         None => Err(vm.raise("invalid key to 'next'")),
         Some(None) => vm.give(Value::Nil),
@@ -70,8 +70,8 @@ fn next_number(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 fn missing_global(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let name = vm.argument(arguments, 1);
-    let name = String::from_utf8_lossy(&vm.shown(name)).into_owned();
-    vm.is_called_inside = false;
+    let name = String::from_utf8_lossy(&vm.stringify(name)).into_owned();
+    vm.caller_is_native = false;
     Err(vm.fail(&format!("Script attempted to access nonexistent global variable '{name}'")))
 }
 
@@ -97,10 +97,10 @@ fn error(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let value = vm.argument(arguments, 0);
     let level = vm.optional_integer(arguments, 1, 1)?;
     if let (Value::Text(_) | Value::Number(_), 1..) = (value, level) {
-        let is_inside = vm.is_called_inside && level == 1;
-        let place = if is_inside { None } else { vm.place(saturated(level as u64)) };
-        let mut text = place.unwrap_or_default().into_bytes();
-        text.extend(vm.shown(value));
+        let is_native = vm.caller_is_native && level == 1;
+        let location = if is_native { None } else { vm.location(saturated(level as u64)) };
+        let mut text = location.unwrap_or_default().into_bytes();
+        text.extend(vm.stringify(value));
         return Err(Stop::Error(vm.new_text(text)?));
     }
     Err(Stop::Error(value))
@@ -130,11 +130,11 @@ fn pairs(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     Ok(3)
 }
 
-/// Gives the function that a text is, or nil and an error.
-fn give_compiled(vm: &mut Vm<'_>, text: &[u8]) -> Run<usize> {
+/// Compiles a source and pushes the function, or nil and an error message.
+fn push_compiled(vm: &mut Vm<'_>, text: &[u8]) -> Run<usize> {
     let dialect = vm.heap.meter.dialect;
     vm.spend(dialect.compile_steps(text))?;
-    // The instructions stay, and the syntax tree does not.
+    // The bytecode stays allocated, while the syntax tree is temporary.
     vm.allocate(512 + 32 * text.len())?;
     vm.reserve(128 * text.len())?;
     match compiler::compile(CHUNK, text, dialect) {
@@ -142,19 +142,19 @@ fn give_compiled(vm: &mut Vm<'_>, text: &[u8]) -> Run<usize> {
             let function = vm.heap.load(&code);
             vm.give(function)
         }
-        Err(fault) => {
+        Err(message) => {
             vm.stack.push(Value::Nil);
-            Ok(1 + vm.give_text(fault)?)
+            Ok(1 + vm.give_text(message)?)
         }
     }
 }
 
 fn loadstring(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
-    give_compiled(vm, &text)
+    push_compiled(vm, &text)
 }
 
-/// The text comes in pieces from a function.
+/// Compiles a source that a reader function returns in pieces.
 fn load(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let function = vm.function_argument(arguments, 0)?;
     let mut text = Vec::new();
@@ -167,10 +167,10 @@ fn load(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             _ => return Err(vm.fail("reader function must return a string")),
         }
     }
-    give_compiled(vm, &text)
+    push_compiled(vm, &text)
 }
 
-/// Calls a function. An error becomes a result: `redis.call` raises tables, and those become their texts.
+/// Calls a function in protected mode. Error tables from `redis.call` are converted to strings.
 fn pcall(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.any_argument(arguments, 0)?;
     match protected(vm, arguments, 1)? {
@@ -205,7 +205,8 @@ fn xpcall(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     }
 }
 
-/// The first result of an error handler. An error in the handler is handled by it as well.
+/// Calls an error handler and returns its first result. If the handler fails, it is called again
+/// with the new error.
 fn handle(vm: &mut Vm<'_>, handler: Value, mut error: Value) -> Run<Value> {
     const ATTEMPTS: usize = 200;
     for _ in 0..if handler.is_function() { ATTEMPTS } else { 0 } {
@@ -217,11 +218,11 @@ fn handle(vm: &mut Vm<'_>, handler: Value, mut error: Value) -> Run<Value> {
     vm.new_text("error in error handling")
 }
 
-/// Calls the first argument with those from `from` on.
+/// Calls argument 0 in protected mode, passing the arguments from index `from`.
 fn protected(vm: &mut Vm<'_>, arguments: Arguments, from: usize) -> Run<Result<usize, Value>> {
     let function = vm.argument(arguments, 0);
-    let given = vm.rest(arguments, from).to_vec();
-    let outcome = catch(vm, |vm| vm.call_value(function, &given))?;
+    let values = vm.rest(arguments, from).to_vec();
+    let outcome = catch(vm, |vm| vm.call_value(function, &values))?;
     Ok(outcome.map(|results| {
         vm.stack.push(Value::Bool(true));
         vm.stack.extend_from_slice(&results);
@@ -262,7 +263,7 @@ fn rawget(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 fn rawset(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let (table, key) = (vm.table_argument(arguments, 0)?, vm.any_argument(arguments, 1)?);
     let value = vm.any_argument(arguments, 2)?;
-    vm.inside(|vm| vm.set(table, key, value))?;
+    vm.as_native(|vm| vm.set(table, key, value))?;
     vm.give(Value::Table(table))
 }
 
@@ -278,9 +279,9 @@ fn select(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     if from < 1 {
         return Err(vm.wrong_argument(0, "index out of range"));
     }
-    let given = vm.rest(arguments, saturated(from as u64)).to_vec();
-    vm.stack.extend_from_slice(&given);
-    Ok(given.len())
+    let values = vm.rest(arguments, saturated(from as u64)).to_vec();
+    vm.stack.extend_from_slice(&values);
+    Ok(values.len())
 }
 
 fn setmetatable(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
@@ -313,12 +314,12 @@ fn tonumber(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         vm.surcharge(4 + text.len() / 2)?;
         let text = String::from_utf8_lossy(&text).trim().to_lowercase();
         let text = if base == 16 { text.trim_start_matches("0x") } else { &*text };
-        // As in C, a negative number is counted from the end of the range.
+        // As in C, a negative number wraps around.
         let (is_negative, digits) =
             text.strip_prefix('-').map_or((false, text), |rest| (true, rest));
         match u64::from_str_radix(digits, base) {
             Ok(number) => Some(if is_negative { number.wrapping_neg() } else { number } as f64),
-            // C gives the greatest number for one that is too long.
+            // As in C, overflow saturates.
             Err(_) => {
                 let is_number =
                     !digits.is_empty() && digits.chars().all(|digit| digit.is_digit(base));
@@ -342,7 +343,7 @@ fn tostring(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     if let Value::Number(number) = value {
         vm.spend_number(number)?;
     }
-    let text = vm.shown(value);
+    let text = vm.stringify(value);
     vm.give_text(text)
 }
 

@@ -1,4 +1,4 @@
-//! The library `bit`: operations on 32 bits.
+//! The `bit` library: 32-bit bitwise operations.
 
 use super::Native;
 use crate::heap::Value;
@@ -7,20 +7,20 @@ use crate::vm::{Arguments, Run, Vm};
 pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
     ("arshift", |vm, arguments| shift(vm, arguments, |bits, by| (bits as i32 >> by) as u32)),
     ("band", |vm, arguments| fold(vm, arguments, |all, bits| all & bits)),
-    ("bnot", |vm, arguments| of_one(vm, arguments, |bits| !bits)),
+    ("bnot", |vm, arguments| unary(vm, arguments, |bits| !bits)),
     ("bor", |vm, arguments| fold(vm, arguments, |all, bits| all | bits)),
-    ("bswap", |vm, arguments| of_one(vm, arguments, u32::swap_bytes)),
+    ("bswap", |vm, arguments| unary(vm, arguments, u32::swap_bytes)),
     ("bxor", |vm, arguments| fold(vm, arguments, |all, bits| all ^ bits)),
     ("lshift", |vm, arguments| shift(vm, arguments, |bits, by| bits << by)),
     ("rol", |vm, arguments| shift(vm, arguments, u32::rotate_left)),
     ("ror", |vm, arguments| shift(vm, arguments, u32::rotate_right)),
     ("rshift", |vm, arguments| shift(vm, arguments, |bits, by| bits >> by)),
-    ("tobit", |vm, arguments| of_one(vm, arguments, |bits| bits)),
+    ("tobit", |vm, arguments| unary(vm, arguments, |bits| bits)),
     ("tohex", tohex),
 ];
 
 fn bits(vm: &mut Vm<'_>, arguments: Arguments, at: usize) -> Run<u32> {
-    // The sum has the number, rounded, in its lowest bits.
+    // Adding 2^52 + 2^51 rounds the number into the low bits of the mantissa.
     let sum = vm.number_argument(arguments, at)? + 6_755_399_441_055_744.0;
     Ok(vm.double_bits(sum) as u32)
 }
@@ -29,7 +29,7 @@ fn give(vm: &mut Vm<'_>, bits: u32) -> Run<usize> {
     vm.give(Value::Number((bits as i32).into()))
 }
 
-fn of_one(vm: &mut Vm<'_>, arguments: Arguments, function: fn(u32) -> u32) -> Run<usize> {
+fn unary(vm: &mut Vm<'_>, arguments: Arguments, function: fn(u32) -> u32) -> Run<usize> {
     let bits = bits(vm, arguments, 0)?;
     give(vm, function(bits))
 }

@@ -1,9 +1,9 @@
-//! `string.format`.
+//! The implementation of `string.format`.
 
 use crate::number;
 use crate::vm::{Arguments, Run, Vm};
 
-/// The options between `%` and the letter.
+/// The flags, width and precision of a conversion specifier.
 #[derive(Debug, Default)]
 struct Options {
     is_left: bool,
@@ -13,14 +13,15 @@ struct Options {
     has_zeros: bool,
     width: usize,
     digits: Option<usize>,
-    /// The length of a prefix such as `0x`, which stands before zeros that fill the width.
-    mark_len: usize,
+    /// The length of a prefix such as `0x`, which precedes any zero padding.
+    prefix_len: usize,
 }
 
 pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let template = vm.text_argument(arguments, 0)?;
     vm.spend_bytes(template.len())?;
     vm.surcharge(template.len() / 8)?;
+
     let is_legacy = vm.is_legacy();
     let (mut rest, mut at, mut out) = (&template[..], 0, Vec::new());
     while let [first, after @ ..] = rest {
@@ -34,6 +35,7 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             rest = after;
             continue;
         }
+
         at += 1;
         vm.surcharge(8)?;
         vm.reserve(out.len())?;
@@ -43,12 +45,13 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         let Some(mut options) = options(&mut rest) else {
             return Err(vm.fail("invalid format (width or precision too long)"));
         };
-        let letter = rest.first().copied().unwrap_or(0);
+        let conversion = rest.first().copied().unwrap_or(0);
         rest = rest.get(1..).unwrap_or_default();
         if at >= arguments.count {
             return Err(vm.wrong_argument(at, "no value"));
         }
-        let text = match letter {
+
+        let text = match conversion {
             b'q' => {
                 let text = vm.text_argument(arguments, at)?;
                 vm.surcharge(text.len() / 4)?;
@@ -60,10 +63,10 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 let text = vm.text_argument(arguments, at)?;
                 vm.spend_bytes(text.len())?;
                 let len = options.digits.unwrap_or(usize::MAX).min(text.len());
-                // A string that goes through C ends at its first zero byte. Lua copies a long one itself.
-                let is_whole = is_legacy || options.digits.is_none() && len >= 100;
+                // C's formatting stops at a NUL byte, but Lua bypasses it for long strings.
+                let is_verbatim = is_legacy || options.digits.is_none() && len >= 100;
                 let end =
-                    if is_whole { None } else { text[..len].iter().position(|&byte| byte == 0) };
+                    if is_verbatim { None } else { text[..len].iter().position(|&byte| byte == 0) };
                 pad(
                     &text[..end.unwrap_or(len)],
                     &Options { has_zeros: false, ..options },
@@ -78,41 +81,42 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             }
             b'd' | b'i' => {
                 let number = vm.integer_argument(arguments, at)?;
-                let digits = whole(number.unsigned_abs().to_string(), &mut options, is_legacy);
+                let digits =
+                    apply_precision(number.unsigned_abs().to_string(), &mut options, is_legacy);
                 signed(digits, number < 0, &options)
             }
             b'u' | b'o' | b'x' | b'X' => {
                 let number = vm.number_argument(arguments, at)?;
                 let is_unsigned = !is_legacy && (0.0..u64::MAX as f64).contains(&number);
                 let number = if is_unsigned { number as u64 } else { number::whole(number) as u64 };
-                let (mark, digits) = match letter {
+                let (prefix, digits) = match conversion {
                     b'u' => ("", number.to_string()),
                     b'o' => ("0", format!("{number:o}")),
                     b'x' => ("0x", format!("{number:x}")),
                     _ => ("0X", format!("{number:X}")),
                 };
-                let digits = whole(digits, &mut options, is_legacy);
-                let has_mark = !is_legacy && letter == b'o' && digits.starts_with('0');
-                if !options.is_alternate || number == 0 || has_mark {
+                let digits = apply_precision(digits, &mut options, is_legacy);
+                let has_prefix = !is_legacy && conversion == b'o' && digits.starts_with('0');
+                if !options.is_alternate || number == 0 || has_prefix {
                     digits
                 } else {
-                    options.mark_len = if is_legacy { 0 } else { mark.len() };
-                    format!("{mark}{digits}")
+                    options.prefix_len = if is_legacy { 0 } else { prefix.len() };
+                    format!("{prefix}{digits}")
                 }
             }
             b'e' | b'E' | b'f' | b'g' | b'G' => {
                 let number = vm.number_argument(arguments, at)?;
                 let digits = options.digits.unwrap_or(6);
-                // Many digits need long arithmetic.
+                // Many digits need big-integer arithmetic.
                 let is_long = digits > 17 || number.abs() >= 1e17;
                 vm.spend(if is_long { 4_000 } else { 60 })?;
                 let is_negative = number.is_sign_negative() && !number.is_nan();
-                let size = if is_negative { -number } else { number };
+                let magnitude = if is_negative { -number } else { number };
                 vm.surcharge(number::extreme_steps(number))?;
-                let mut text = match letter.to_ascii_lowercase() {
-                    b'e' => number::scientific(size, digits),
-                    b'f' => number::fixed(size, digits),
-                    _ => number::general(size, digits, options.is_alternate),
+                let mut text = match conversion.to_ascii_lowercase() {
+                    b'e' => number::scientific(magnitude, digits),
+                    b'f' => number::fixed(magnitude, digits),
+                    _ => number::general(magnitude, digits, options.is_alternate),
                 };
                 if !is_legacy && !number.is_finite() {
                     options.has_zeros = false;
@@ -120,11 +124,11 @@ pub(super) fn format(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                     text.insert(text.find('e').unwrap_or(text.len()), '.');
                 }
                 let text = signed(text, is_negative, &options);
-                if letter.is_ascii_uppercase() { text.to_uppercase() } else { text }
+                if conversion.is_ascii_uppercase() { text.to_uppercase() } else { text }
             }
             _ => {
-                let letter = char::from(letter);
-                return Err(vm.fail(&format!("invalid option '%{letter}' to 'format'")));
+                let conversion = char::from(conversion);
+                return Err(vm.fail(&format!("invalid option '%{conversion}' to 'format'")));
             }
         };
         pad(text.as_bytes(), &options, &mut out);
@@ -152,7 +156,7 @@ fn options(rest: &mut &[u8]) -> Option<Options> {
     Some(options)
 }
 
-/// A number of two digits at most. The outer `None`: it has more.
+/// Parses an optional number of at most two digits. The outer `None` means that it is too long.
 fn two_digits(rest: &mut &[u8]) -> Option<Option<usize>> {
     let count = rest.iter().take_while(|byte| byte.is_ascii_digit()).count();
     let (digits, after) = rest.split_at(count);
@@ -161,8 +165,8 @@ fn two_digits(rest: &mut &[u8]) -> Option<Option<usize>> {
     (count <= 2).then_some((count > 0).then_some(value))
 }
 
-/// An integer, padded to the precision.
-fn whole(digits: String, options: &mut Options, is_legacy: bool) -> String {
+/// Zero-pads the digits of an integer to the precision.
+fn apply_precision(digits: String, options: &mut Options, is_legacy: bool) -> String {
     if !is_legacy && let Some(precision) = options.digits {
         options.has_zeros = false;
         if precision == 0 && digits == "0" {
@@ -191,7 +195,8 @@ fn pad(text: &[u8], options: &Options, out: &mut Vec<u8>) {
     } else if options.has_zeros
         && text.last().is_some_and(|last| last.is_ascii_hexdigit() || *last == b'.')
     {
-        let sign = options.mark_len + usize::from(matches!(text.first(), Some(b'-' | b'+' | b' ')));
+        let sign =
+            options.prefix_len + usize::from(matches!(text.first(), Some(b'-' | b'+' | b' ')));
         out.extend_from_slice(&text[..sign]);
         fill(b'0', out);
         out.extend_from_slice(&text[sign..]);
@@ -201,7 +206,7 @@ fn pad(text: &[u8], options: &Options, out: &mut Vec<u8>) {
     }
 }
 
-/// A text as Lua reads it.
+/// `%q`: writes a string as a Lua literal.
 fn quote(text: &[u8], out: &mut Vec<u8>) {
     out.push(b'"');
     for &byte in text {

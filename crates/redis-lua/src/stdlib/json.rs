@@ -1,4 +1,4 @@
-//! The library `cjson`, with the same error messages as in Redis.
+//! The `cjson` library, with the same error messages as in Redis.
 
 use super::Native;
 use super::json_options::{self as options, Switch};
@@ -35,7 +35,8 @@ fn encode(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.give_text(out)
 }
 
-/// The functions that recurse are kept small: a thousand levels must fit the stack of a debug build.
+/// Encodes a value. The recursive functions are kept small, so that 1,000 levels fit on the stack
+/// in a debug build.
 fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<()> {
     let Value::Table(table) = value else {
         return write_scalar(vm, value, out);
@@ -55,7 +56,7 @@ fn write_scalar(vm: &mut Vm<'_>, value: Value, out: &mut Vec<u8>) -> Run<()> {
     vm.reserve(out.len())?;
     match value {
         Value::Nil | Value::Null => out.extend_from_slice(b"null"),
-        Value::Bool(is) => out.extend_from_slice(is.to_string().as_bytes()),
+        Value::Bool(flag) => out.extend_from_slice(flag.to_string().as_bytes()),
         Value::Number(number) => return write_number(vm, number, out),
         Value::Text(text) => {
             let text = vm.heap.shared(text);
@@ -180,7 +181,7 @@ fn write_key(vm: &mut Vm<'_>, key: Value, out: &mut Vec<u8>) -> Run<()> {
     Ok(())
 }
 
-/// The greatest key, if all keys are positive integers. `None`: the table is an object.
+/// The greatest key if all keys are positive integers, or `None` to encode the table as an object.
 fn array_len(vm: &mut Vm<'_>, entries: &[(Value, Value)]) -> Run<Option<usize>> {
     let mut greatest = 0.0_f64;
     for (key, _) in entries {
@@ -246,8 +247,8 @@ impl Reader<'_> {
             Some(_) if self.text[self.at..].starts_with(b"false") => "T_BOOLEAN",
             Some(_) => "invalid token",
         };
-        let place = self.at + 1;
-        vm.fail(&format!("Expected {what} but found {found} at character {place}"))
+        let position = self.at + 1;
+        vm.fail(&format!("Expected {what} but found {found} at character {position}"))
     }
 
     fn value(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
@@ -260,7 +261,7 @@ impl Reader<'_> {
         value
     }
 
-    /// The first byte of the next value. An array or object is entered.
+    /// Returns the first byte of the next value, and consumes it if it opens an array or object.
     fn begin(&mut self, vm: &mut Vm<'_>) -> Run<Option<u8>> {
         vm.spend(1)?;
         self.skip();
@@ -268,9 +269,9 @@ impl Reader<'_> {
         if let Some(b'{' | b'[') = first {
             (self.depth, self.at) = (self.depth + 1, self.at + 1);
             if self.depth > vm.state.json.decode_depth_max() {
-                let (depth, place) = (self.depth, self.at);
+                let (depth, position) = (self.depth, self.at);
                 return Err(vm.fail(&format!(
-                    "Found too many nested data structures ({depth}) at character {place}"
+                    "Found too many nested data structures ({depth}) at character {position}"
                 )));
             }
         }
@@ -307,9 +308,9 @@ impl Reader<'_> {
                 _ => Some("invalid token"),
             };
             if let Some(found) = found {
-                let place = self.at + 1;
+                let position = self.at + 1;
                 return Err(
-                    vm.fail(&format!("Expected value but found {found} at character {place}"))
+                    vm.fail(&format!("Expected value but found {found} at character {position}"))
                 );
             }
         }
@@ -320,7 +321,7 @@ impl Reader<'_> {
         Ok(Value::Number(number))
     }
 
-    /// Takes this byte if it comes next.
+    /// Consumes `byte` if it is the next token.
     fn take(&mut self, byte: u8) -> bool {
         self.skip();
         let is_next = self.text.get(self.at) == Some(&byte);
@@ -359,7 +360,7 @@ impl Reader<'_> {
         Ok(Value::Table(object))
     }
 
-    /// The key of a member, with its colon.
+    /// Parses an object key and the colon after it.
     fn key(&mut self, vm: &mut Vm<'_>) -> Run<Value> {
         self.skip();
         if self.text.get(self.at) != Some(&b'"') {
@@ -374,7 +375,7 @@ impl Reader<'_> {
     fn string(&mut self, vm: &mut Vm<'_>) -> Run<Vec<u8>> {
         let mut text = Vec::new();
         self.at += 1;
-        let fault = loop {
+        let error = loop {
             let Some(&byte) = self.text.get(self.at) else {
                 break "unexpected end of string";
             };
@@ -412,11 +413,11 @@ impl Reader<'_> {
                 _ => text.push(byte),
             }
         };
-        let place = self.at + 1;
-        Err(vm.fail(&format!("Expected value but found {fault} at character {place}")))
+        let position = self.at + 1;
+        Err(vm.fail(&format!("Expected value but found {error} at character {position}")))
     }
 
-    /// The four digits after `\u`, or two such groups for one character.
+    /// Parses the four hex digits after `\u`, or a surrogate pair.
     fn unicode(&mut self) -> Option<char> {
         let first = self.hexadecimal()?;
         if !(0xD800..0xDC00).contains(&first) {

@@ -1,11 +1,12 @@
-//! The options of `cjson`, and `cjson.new`, which makes a library with options of its own.
+//! The options of `cjson`, and `cjson.new`, which creates an instance with separate options.
 
 use super::json::{CONSTANTS, FUNCTIONS};
 use crate::heap::Value;
 use crate::setup::add_constants;
 use crate::vm::{Arguments, Run, Vm};
 
-/// The default depth of values in Redis. Here it is also the greatest one, because the stack of the thread is bounded.
+/// Redis' default nesting limit. Here it is also a hard limit, because the thread's stack is
+/// bounded.
 const DEPTH_MAX: usize = 1_000;
 
 const INTEGER_MAX: i64 = i32::MAX as i64;
@@ -13,7 +14,7 @@ const INTEGER_MAX: i64 = i32::MAX as i64;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Options {
     pub(super) digits: usize,
-    /// An array with many gaps becomes an object instead of an error.
+    /// Whether an excessively sparse array is encoded as an object instead of raising an error.
     pub(super) converts_sparse: bool,
     pub(super) sparse_ratio: f64,
     pub(super) sparse_safe: f64,
@@ -82,7 +83,8 @@ pub(super) fn encode_max_depth(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usi
     depth(vm, arguments, |options| &mut options.encode_depth)
 }
 
-/// Sets an option if there is an argument, and gives its value. The legacy dialect ignores the argument.
+/// Sets an option if there is an argument, and returns its value. The legacy dialect ignores the
+/// argument.
 fn switch(
     vm: &mut Vm<'_>,
     arguments: Arguments,
@@ -140,11 +142,11 @@ fn integer(
     arguments: Arguments,
     at: usize,
     old: i64,
-    (least, most): (i64, i64),
+    (min, max): (i64, i64),
 ) -> Run<i64> {
     let new = vm.optional_integer(arguments, at, old)?;
-    if !(least..=most).contains(&new) {
-        return Err(vm.wrong_argument(0, &format!("expected integer between {least} and {most}")));
+    if !(min..=max).contains(&new) {
+        return Err(vm.wrong_argument(0, &format!("expected integer between {min} and {max}")));
     }
     Ok(new)
 }
@@ -172,7 +174,8 @@ pub(super) fn encode_sparse_array(vm: &mut Vm<'_>, arguments: Arguments) -> Run<
     Ok(3)
 }
 
-/// A library with default options. Each of its functions is bound to a number that names the options and the function.
+/// Creates an instance with default options. Each function is bound to a number that encodes the
+/// instance and the function index.
 pub(super) fn new(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
     let Some(dispatch) = vm.hidden(" instance").filter(|_| !vm.is_legacy()) else {
         let library = vm.heap.get_named(vm.image.globals, "cjson");
@@ -192,7 +195,7 @@ pub(super) fn new(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
     vm.give(Value::Table(library))
 }
 
-/// Calls a function of a library that [`new`] has made.
+/// Calls a function of an instance created by [`new`].
 pub(super) fn call_instance(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let number = vm.integer_argument(arguments, 0)? as usize;
     let (instance, function) = (number / FUNCTIONS.len(), FUNCTIONS[number % FUNCTIONS.len()].1);

@@ -1,4 +1,4 @@
-//! The library `math`. `libm` gives the same digits on every machine, unlike the C libraries.
+//! The `math` library. Unlike system C libraries, `libm` gives the same results on every platform.
 
 use super::Native;
 use crate::heap::Value;
@@ -6,48 +6,48 @@ use crate::number::extreme_steps;
 use crate::vm::{Arguments, Run, Vm};
 
 pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
-    ("abs", |vm, arguments| of_one(vm, arguments, f64::abs)),
-    ("acos", |vm, arguments| of_one(vm, arguments, libm::acos)),
-    ("asin", |vm, arguments| of_one(vm, arguments, libm::asin)),
-    ("atan", |vm, arguments| of_one(vm, arguments, libm::atan)),
-    ("atan2", |vm, arguments| of_two(vm, arguments, libm::atan2)),
-    ("ceil", |vm, arguments| of_one(vm, arguments, f64::ceil)),
-    ("cos", |vm, arguments| of_one(vm, arguments, libm::cos)),
-    ("cosh", |vm, arguments| of_one(vm, arguments, libm::cosh)),
-    ("deg", |vm, arguments| of_one(vm, arguments, |angle| angle / (std::f64::consts::PI / 180.0))),
-    ("exp", |vm, arguments| of_one(vm, arguments, libm::exp)),
-    ("floor", |vm, arguments| of_one(vm, arguments, f64::floor)),
-    ("fmod", |vm, arguments| of_two(vm, arguments, |number, by| number % by)),
+    ("abs", |vm, arguments| unary(vm, arguments, f64::abs)),
+    ("acos", |vm, arguments| unary(vm, arguments, libm::acos)),
+    ("asin", |vm, arguments| unary(vm, arguments, libm::asin)),
+    ("atan", |vm, arguments| unary(vm, arguments, libm::atan)),
+    ("atan2", |vm, arguments| binary(vm, arguments, libm::atan2)),
+    ("ceil", |vm, arguments| unary(vm, arguments, f64::ceil)),
+    ("cos", |vm, arguments| unary(vm, arguments, libm::cos)),
+    ("cosh", |vm, arguments| unary(vm, arguments, libm::cosh)),
+    ("deg", |vm, arguments| unary(vm, arguments, |angle| angle / (std::f64::consts::PI / 180.0))),
+    ("exp", |vm, arguments| unary(vm, arguments, libm::exp)),
+    ("floor", |vm, arguments| unary(vm, arguments, f64::floor)),
+    ("fmod", |vm, arguments| binary(vm, arguments, |number, by| number % by)),
     ("frexp", frexp),
     ("ldexp", |vm, arguments| {
-        of_two(vm, arguments, |number, power| libm::ldexp(number, power as i32))
+        binary(vm, arguments, |number, power| libm::ldexp(number, power as i32))
     }),
-    ("log", |vm, arguments| of_one(vm, arguments, libm::log)),
-    ("log10", |vm, arguments| of_one(vm, arguments, libm::log10)),
+    ("log", |vm, arguments| unary(vm, arguments, libm::log)),
+    ("log10", |vm, arguments| unary(vm, arguments, libm::log10)),
     ("max", |vm, arguments| best(vm, arguments, |new, best| new > best)),
     ("min", |vm, arguments| best(vm, arguments, |new, best| new < best)),
-    ("mod", |vm, arguments| of_two(vm, arguments, |number, by| number % by)),
+    ("mod", |vm, arguments| binary(vm, arguments, |number, by| number % by)),
     ("modf", modf),
-    ("pow", |vm, arguments| of_two(vm, arguments, libm::pow)),
-    ("rad", |vm, arguments| of_one(vm, arguments, |angle| angle * (std::f64::consts::PI / 180.0))),
+    ("pow", |vm, arguments| binary(vm, arguments, libm::pow)),
+    ("rad", |vm, arguments| unary(vm, arguments, |angle| angle * (std::f64::consts::PI / 180.0))),
     ("random", random),
     ("randomseed", randomseed),
-    ("sin", |vm, arguments| of_one(vm, arguments, libm::sin)),
-    ("sinh", |vm, arguments| of_one(vm, arguments, libm::sinh)),
-    ("sqrt", |vm, arguments| of_one(vm, arguments, f64::sqrt)),
-    ("tan", |vm, arguments| of_one(vm, arguments, libm::tan)),
-    ("tanh", |vm, arguments| of_one(vm, arguments, libm::tanh)),
+    ("sin", |vm, arguments| unary(vm, arguments, libm::sin)),
+    ("sinh", |vm, arguments| unary(vm, arguments, libm::sinh)),
+    ("sqrt", |vm, arguments| unary(vm, arguments, f64::sqrt)),
+    ("tan", |vm, arguments| unary(vm, arguments, libm::tan)),
+    ("tanh", |vm, arguments| unary(vm, arguments, libm::tanh)),
 ];
 
-fn of_one(vm: &mut Vm<'_>, arguments: Arguments, function: fn(f64) -> f64) -> Run<usize> {
+fn unary(vm: &mut Vm<'_>, arguments: Arguments, function: fn(f64) -> f64) -> Run<usize> {
     let number = vm.number_argument(arguments, 0)?;
     vm.surcharge(1 + extreme_steps(number).min(8))?;
     vm.give(Value::Number(function(number)))
 }
 
-fn of_two(vm: &mut Vm<'_>, arguments: Arguments, function: fn(f64, f64) -> f64) -> Run<usize> {
+fn binary(vm: &mut Vm<'_>, arguments: Arguments, function: fn(f64, f64) -> f64) -> Run<usize> {
     let (first, second) = (vm.number_argument(arguments, 0)?, vm.number_argument(arguments, 1)?);
-    // A remainder takes a round for each bit between the exponents.
+    // `fmod` takes time proportional to the difference of the exponents.
     vm.surcharge(4 + extreme_steps(first) + extreme_steps(second))?;
     vm.give(Value::Number(function(first, second)))
 }
@@ -78,7 +78,7 @@ fn modf(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 const RANDOM_MAX: f64 = 2_147_483_647.0;
 
-/// Redis' own generator, so that a script that sets the seed gets the numbers that it gets there.
+/// Uses Redis' generator, so that a script that sets the seed gets the same numbers as in Redis.
 fn random(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.state.random =
         vm.state.random.wrapping_mul(0x5_DEEC_E66D).wrapping_add(0xB) & ((1 << 48) - 1);

@@ -1,4 +1,4 @@
-//! The library `cmsgpack`: MessagePack encoding and decoding.
+//! The `cmsgpack` library: MessagePack encoding and decoding.
 
 use super::{Native, RESULTS_MAX};
 use crate::heap::{SLOT_BYTES, Value};
@@ -39,7 +39,7 @@ fn write(vm: &mut Vm<'_>, value: Value, depth: usize, out: &mut Vec<u8>) -> Run<
     vm.spend(1)?;
     vm.reserve(out.len())?;
     match value {
-        Value::Bool(is) => out.push(if is { 0xC3 } else { 0xC2 }),
+        Value::Bool(flag) => out.push(if flag { 0xC3 } else { 0xC2 }),
         Value::Number(number) => write_number(vm, number, out),
         Value::Text(text) => {
             let len = vm.heap.bytes(text).len();
@@ -66,7 +66,7 @@ fn write_table(
         Value::Number(number) => *number == f64::from(at),
         _ => false,
     });
-    // Fifteen is the longest short one. Eight bits have no form of their own.
+    // The short format holds up to 15 elements. Arrays and maps have no 8-bit length format.
     let sizes = |short, middle| [(16, short), (16, short), (0x1_0000, middle)];
     if is_array {
         write_len(entries.len(), sizes(0x90, 0xDC), 0xDD, out);
@@ -82,7 +82,7 @@ fn write_table(
     Ok(())
 }
 
-/// Writes a length in the first form that has room: in the mark itself, or in one, two or four bytes after it.
+/// Writes a length in the smallest format: within the marker byte, or in 1, 2 or 4 bytes after it.
 fn write_len(len: usize, forms: [(usize, u8); 3], long: u8, out: &mut Vec<u8>) {
     let [short, middle, longer] = forms;
     match len {
@@ -100,8 +100,8 @@ fn write_len(len: usize, forms: [(usize, u8); 3], long: u8, out: &mut Vec<u8>) {
 }
 
 fn write_number(vm: &Vm<'_>, number: f64, out: &mut Vec<u8>) {
-    let whole = number as i64;
-    if whole as f64 != number || whole == i64::MAX {
+    let integer = number as i64;
+    if integer as f64 != number || integer == i64::MAX {
         if f64::from(number as f32) == number {
             out.push(0xCA);
             out.extend_from_slice(&(number as f32).to_be_bytes());
@@ -111,8 +111,9 @@ fn write_number(vm: &Vm<'_>, number: f64, out: &mut Vec<u8>) {
         }
         return;
     }
-    let (mark, len) = match whole {
-        -32..=127 => return out.push(whole as u8),
+
+    let (marker, len) = match integer {
+        -32..=127 => return out.push(integer as u8),
         128..=0xFF => (0xCC, 1),
         0x100..=0xFFFF => (0xCD, 2),
         0x1_0000..=0xFFFF_FFFF => (0xCE, 4),
@@ -122,11 +123,12 @@ fn write_number(vm: &Vm<'_>, number: f64, out: &mut Vec<u8>) {
         -0x8000_0000..=-0x8001 => (0xD2, 4),
         _ => (0xD3, 8),
     };
-    out.push(mark);
-    out.extend_from_slice(&whole.to_be_bytes()[8 - len..]);
+    out.push(marker);
+    out.extend_from_slice(&integer.to_be_bytes()[8 - len..]);
 }
 
-/// Gives the values of a text; with `has_offset` first the place behind the last of them, or -1 at the end.
+/// Decodes and pushes values. With `has_offset`, the first result is the next offset, or -1 at the
+/// end of the input.
 fn unpack(
     vm: &mut Vm<'_>,
     arguments: Arguments,
@@ -143,6 +145,7 @@ fn unpack(
             vm.fail(&format!("Start offset {offset} greater than input length {}.", text.len()))
         );
     };
+
     let mut rest = &text[offset..];
     let mut values = Vec::new();
     while !rest.is_empty() && values.len() < limit {
@@ -157,12 +160,12 @@ fn unpack(
     Ok(values.len() + usize::from(has_offset))
 }
 
-fn short(vm: &mut Vm<'_>) -> Stop {
+fn missing_bytes(vm: &mut Vm<'_>) -> Stop {
     vm.fail("Missing bytes in input.")
 }
 
 fn take<'a>(vm: &mut Vm<'_>, rest: &mut &'a [u8], len: usize) -> Run<&'a [u8]> {
-    let (taken, after) = rest.split_at_checked(len).ok_or_else(|| short(vm))?;
+    let (taken, after) = rest.split_at_checked(len).ok_or_else(|| missing_bytes(vm))?;
     *rest = after;
     Ok(taken)
 }
@@ -175,25 +178,26 @@ fn take_number(vm: &mut Vm<'_>, rest: &mut &[u8], len: usize) -> Run<u64> {
 
 fn read(vm: &mut Vm<'_>, rest: &mut &[u8], depth: usize) -> Run<Value> {
     vm.spend(1)?;
-    let mark = take(vm, rest, 1)?[0];
-    let len = match mark {
-        0xA0..=0xBF => usize::from(mark & 31),
-        0x80..=0x9F => usize::from(mark & 15),
+    let marker = take(vm, rest, 1)?[0];
+    let len = match marker {
+        0xA0..=0xBF => usize::from(marker & 31),
+        0x80..=0x9F => usize::from(marker & 15),
         0xC4 | 0xD9 => take_number(vm, rest, 1)? as usize,
         0xC5 | 0xDA | 0xDC | 0xDE => take_number(vm, rest, 2)? as usize,
         0xC6 | 0xDB | 0xDD | 0xDF => take_number(vm, rest, 4)? as usize,
         _ => 0,
     };
-    Ok(match mark {
-        0..=0x7F => Value::Number(mark.into()),
-        0xE0.. => Value::Number((mark as i8).into()),
+
+    Ok(match marker {
+        0..=0x7F => Value::Number(marker.into()),
+        0xE0.. => Value::Number((marker as i8).into()),
         0xC0 => Value::Nil,
-        0xC2 | 0xC3 => Value::Bool(mark == 0xC3),
+        0xC2 | 0xC3 => Value::Bool(marker == 0xC3),
         0xCA => Value::Number(f32::from_bits(take_number(vm, rest, 4)? as u32).into()),
         0xCB => Value::Number(f64::from_bits(take_number(vm, rest, 8)?)),
-        0xCC..=0xCF => Value::Number(take_number(vm, rest, 1 << (mark - 0xCC))? as f64),
+        0xCC..=0xCF => Value::Number(take_number(vm, rest, 1 << (marker - 0xCC))? as f64),
         0xD0..=0xD3 => {
-            let len = 1 << (mark - 0xD0);
+            let len = 1 << (marker - 0xD0);
             let unused = 64 - 8 * len;
             let number = take_number(vm, rest, len)? << unused;
             Value::Number((number as i64 >> unused) as f64)
@@ -203,7 +207,7 @@ fn read(vm: &mut Vm<'_>, rest: &mut &[u8], depth: usize) -> Run<Value> {
             vm.new_text(text)?
         }
         0x80..=0x9F | 0xDC..=0xDF => {
-            let is_map = matches!(mark, 0x80..=0x8F | 0xDE | 0xDF);
+            let is_map = matches!(marker, 0x80..=0x8F | 0xDE | 0xDF);
             read_table(vm, rest, depth, len, is_map)?
         }
         _ => return Err(vm.fail("Bad data format in input.")),

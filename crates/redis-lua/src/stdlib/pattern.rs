@@ -4,16 +4,16 @@ use crate::vm::{Run, Stop, Vm};
 
 const CAPTURES_MAX: usize = 32;
 
-/// How many parts of a pattern may wait for the rest of it.
+/// The maximum recursion depth of the matcher.
 const DEPTH_MAX: u32 = 200;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Capture {
-    /// From here to here.
+    /// A substring, by its start and end offsets.
     Text(usize, usize),
-    /// `()`: the place itself.
-    Place(usize),
-    /// It is not closed yet.
+    /// A position capture, `()`.
+    Position(usize),
+    /// A capture that is not closed yet.
     Open(usize),
 }
 
@@ -22,7 +22,7 @@ pub(super) struct Matcher<'a> {
     pattern: &'a [u8],
     pub(super) captures: Vec<Capture>,
     depth: u32,
-    left: u64,
+    steps_left: u64,
     is_legacy: bool,
 }
 
@@ -35,18 +35,18 @@ type Match = Result<Option<usize>, Error>;
 
 impl<'a> Matcher<'a> {
     pub(super) const fn new(text: &'a [u8], pattern: &'a [u8]) -> Self {
-        Self { text, pattern, captures: Vec::new(), depth: 0, left: 0, is_legacy: false }
+        Self { text, pattern, captures: Vec::new(), depth: 0, steps_left: 0, is_legacy: false }
     }
 
-    /// The end of a match that begins here.
+    /// Matches the pattern at offset `at`, and returns the end of the match.
     pub(super) fn run(&mut self, vm: &mut Vm<'_>, at: usize) -> Run<Option<usize>> {
         self.captures.clear();
         self.depth = 0;
         let before = vm.steps_left();
-        (self.left, self.is_legacy) = (before, vm.is_legacy());
+        (self.steps_left, self.is_legacy) = (before, vm.is_legacy());
         let outcome = self.matches(at, 0);
-        vm.spend_long(before - self.left)?;
-        outcome.map_err(|fault| match fault {
+        vm.spend_long(before - self.steps_left)?;
+        outcome.map_err(|error| match error {
             Error::Pattern(text) => {
                 vm.heap.meter.surcharge(self.pattern.len() / 8);
                 vm.fail(text)
@@ -55,60 +55,62 @@ impl<'a> Matcher<'a> {
         })
     }
 
-    fn matches(&mut self, mut at: usize, mut part: usize) -> Match {
+    fn matches(&mut self, mut at: usize, mut item: usize) -> Match {
         self.depth += 1;
         if self.depth > DEPTH_MAX {
             return Err(Error::Pattern("pattern too complex"));
         }
         let outcome = loop {
-            self.pay()?;
-            let Some(&first) = self.pattern.get(part) else {
+            self.charge()?;
+            let Some(&first) = self.pattern.get(item) else {
                 break Some(at);
             };
-            match (first, self.pattern.get(part + 1)) {
-                (b'(', Some(b')')) => break self.open(at, part + 2, Capture::Place(at))?,
-                (b'(', _) => break self.open(at, part + 1, Capture::Open(at))?,
-                (b')', _) => break self.close(at, part + 1)?,
+            match (first, self.pattern.get(item + 1)) {
+                (b'(', Some(b')')) => break self.open(at, item + 2, Capture::Position(at))?,
+                (b'(', _) => break self.open(at, item + 1, Capture::Open(at))?,
+                (b')', _) => break self.close(at, item + 1)?,
                 (b'$', None) => break (at == self.text.len()).then_some(at),
-                (b'%', Some(b'b')) => match self.balanced(at, part + 2)? {
-                    Some(end) => (at, part) = (end, part + 4),
+                (b'%', Some(b'b')) => match self.balanced(at, item + 2)? {
+                    Some(end) => (at, item) = (end, item + 4),
                     None => break None,
                 },
                 (b'%', Some(b'f')) => {
-                    let set = part + 2;
+                    let set = item + 2;
                     if self.pattern.get(set) != Some(&b'[') {
                         return Err(Error::Pattern("missing '[' after '%f' in pattern"));
                     }
                     let end = self.class_end(set)?;
-                    self.pay_class(2 * (end - set))?;
+                    self.charge_class(2 * (end - set))?;
                     let before = if at == 0 { 0 } else { self.text[at - 1] };
                     let after = self.text.get(at).copied().unwrap_or(0);
                     if self.in_set(before, set, end) || !self.in_set(after, set, end) {
                         break None;
                     }
-                    part = end;
+                    item = end;
                 }
-                (b'%', Some(digit)) if digit.is_ascii_digit() => match self.repeated(at, *digit)? {
-                    Some(end) => (at, part) = (end, part + 2),
-                    None => break None,
-                },
+                (b'%', Some(digit)) if digit.is_ascii_digit() => {
+                    match self.back_reference(at, *digit)? {
+                        Some(end) => (at, item) = (end, item + 2),
+                        None => break None,
+                    }
+                }
                 _ => {
-                    let end = self.class_end(part)?;
-                    self.pay_class(end - part)?;
+                    let end = self.class_end(item)?;
+                    self.charge_class(end - item)?;
                     match self.pattern.get(end) {
                         Some(b'?') => {
-                            if self.single(at, part, end)
+                            if self.single(at, item, end)
                                 && let Some(end) = self.matches(at + 1, end + 1)?
                             {
                                 break Some(end);
                             }
-                            part = end + 1;
+                            item = end + 1;
                         }
-                        Some(b'+') if !self.single(at, part, end) => break None,
-                        Some(b'+') => break self.longest(at + 1, part, end)?,
-                        Some(b'*') => break self.longest(at, part, end)?,
-                        Some(b'-') => break self.shortest(at, part, end)?,
-                        _ if self.single(at, part, end) => (at, part) = (at + 1, end),
+                        Some(b'+') if !self.single(at, item, end) => break None,
+                        Some(b'+') => break self.longest(at + 1, item, end)?,
+                        Some(b'*') => break self.longest(at, item, end)?,
+                        Some(b'-') => break self.shortest(at, item, end)?,
+                        _ if self.single(at, item, end) => (at, item) = (at + 1, end),
                         _ => break None,
                     }
                 }
@@ -118,23 +120,23 @@ impl<'a> Matcher<'a> {
         Ok(outcome)
     }
 
-    fn pay(&mut self) -> Result<(), Error> {
-        self.left = self.left.checked_sub(1).ok_or(Error::Limit)?;
+    fn charge(&mut self) -> Result<(), Error> {
+        self.steps_left = self.steps_left.checked_sub(1).ok_or(Error::Limit)?;
         Ok(())
     }
 
-    /// Pays for a test against a class that has so many bytes in the pattern.
-    fn pay_class(&mut self, len: usize) -> Result<(), Error> {
+    /// Charges for testing a character class that is `len` bytes long.
+    fn charge_class(&mut self, len: usize) -> Result<(), Error> {
         let steps = if self.is_legacy { 0 } else { len as u64 / 8 };
-        self.left = self.left.checked_sub(steps).ok_or(Error::Limit)?;
+        self.steps_left = self.steps_left.checked_sub(steps).ok_or(Error::Limit)?;
         Ok(())
     }
 
-    fn longest(&mut self, at: usize, part: usize, end: usize) -> Match {
+    fn longest(&mut self, at: usize, item: usize, end: usize) -> Match {
         let mut count = 0;
-        while self.single(at + count, part, end) {
-            self.pay()?;
-            self.pay_class(end - part)?;
+        while self.single(at + count, item, end) {
+            self.charge()?;
+            self.charge_class(end - item)?;
             count += 1;
         }
         loop {
@@ -148,50 +150,50 @@ impl<'a> Matcher<'a> {
         }
     }
 
-    fn shortest(&mut self, mut at: usize, part: usize, end: usize) -> Match {
+    fn shortest(&mut self, mut at: usize, item: usize, end: usize) -> Match {
         loop {
             if let Some(end) = self.matches(at, end + 1)? {
                 return Ok(Some(end));
             }
-            if !self.single(at, part, end) {
+            if !self.single(at, item, end) {
                 return Ok(None);
             }
-            self.pay()?;
-            self.pay_class(end - part)?;
+            self.charge()?;
+            self.charge_class(end - item)?;
             at += 1;
         }
     }
 
-    fn open(&mut self, at: usize, part: usize, capture: Capture) -> Match {
+    fn open(&mut self, at: usize, item: usize, capture: Capture) -> Match {
         if self.captures.len() >= CAPTURES_MAX {
             return Err(Error::Pattern("too many captures"));
         }
         self.captures.push(capture);
-        let end = self.matches(at, part)?;
+        let end = self.matches(at, item)?;
         if end.is_none() {
             self.captures.pop();
         }
         Ok(end)
     }
 
-    fn close(&mut self, at: usize, part: usize) -> Match {
+    fn close(&mut self, at: usize, item: usize) -> Match {
         let mut open = self.captures.iter().enumerate().rev();
-        let found = open.find_map(|(place, capture)| match capture {
-            Capture::Open(start) => Some((place, *start)),
+        let found = open.find_map(|(index, capture)| match capture {
+            Capture::Open(start) => Some((index, *start)),
             _ => None,
         });
-        let (place, start) = found.ok_or(Error::Pattern("invalid pattern capture"))?;
-        self.captures[place] = Capture::Text(start, at);
-        let end = self.matches(at, part)?;
+        let (index, start) = found.ok_or(Error::Pattern("invalid pattern capture"))?;
+        self.captures[index] = Capture::Text(start, at);
+        let end = self.matches(at, item)?;
         if end.is_none() {
-            self.captures[place] = Capture::Open(start);
+            self.captures[index] = Capture::Open(start);
         }
         Ok(end)
     }
 
     /// `%b()`.
-    fn balanced(&mut self, at: usize, part: usize) -> Match {
-        let (Some(&open), Some(&close)) = (self.pattern.get(part), self.pattern.get(part + 1))
+    fn balanced(&mut self, at: usize, item: usize) -> Match {
+        let (Some(&open), Some(&close)) = (self.pattern.get(item), self.pattern.get(item + 1))
         else {
             return Err(Error::Pattern("unbalanced pattern"));
         };
@@ -200,7 +202,7 @@ impl<'a> Matcher<'a> {
         }
         let mut depth = 1;
         for (end, &byte) in self.text.iter().enumerate().skip(at + 1) {
-            self.pay()?;
+            self.charge()?;
             if byte == close {
                 depth -= 1;
                 if depth == 0 {
@@ -213,31 +215,31 @@ impl<'a> Matcher<'a> {
         Ok(None)
     }
 
-    /// `%1`: the text of a capture again.
-    fn repeated(&mut self, at: usize, digit: u8) -> Match {
+    /// `%1`: matches the text of an earlier capture.
+    fn back_reference(&mut self, at: usize, digit: u8) -> Match {
         let capture = usize::from(digit).checked_sub(usize::from(b'1'));
-        let capture = capture.and_then(|place| self.captures.get(place));
+        let capture = capture.and_then(|index| self.captures.get(index));
         let Some(&Capture::Text(start, end)) = capture else {
             return Err(Error::Pattern("invalid capture index"));
         };
         for _ in 0..(end - start) / crate::STEP_BYTES {
-            self.pay()?;
+            self.charge()?;
         }
-        let is_again = self.text[at..].starts_with(&self.text[start..end]);
-        Ok(is_again.then_some(at + end - start))
+        let is_match = self.text[at..].starts_with(&self.text[start..end]);
+        Ok(is_match.then_some(at + end - start))
     }
 
-    /// Where a class of characters ends.
-    fn class_end(&self, part: usize) -> Result<usize, Error> {
-        match self.pattern.get(part) {
-            Some(b'%') if part + 1 >= self.pattern.len() => {
+    /// Returns the end of the character class that starts at `item`.
+    fn class_end(&self, item: usize) -> Result<usize, Error> {
+        match self.pattern.get(item) {
+            Some(b'%') if item + 1 >= self.pattern.len() => {
                 Err(Error::Pattern("malformed pattern (ends with '%')"))
             }
-            Some(b'%') => Ok(part + 2),
+            Some(b'%') => Ok(item + 2),
             Some(b'[') => {
-                let mut at = part + 1;
+                let mut at = item + 1;
                 at += usize::from(self.pattern.get(at) == Some(&b'^'));
-                // A bracket that comes first is one of the set.
+                // A `]` in the first position is a literal.
                 loop {
                     let byte = self.pattern.get(at);
                     at += if byte == Some(&b'%') { 2 } else { 1 };
@@ -249,25 +251,25 @@ impl<'a> Matcher<'a> {
                     }
                 }
             }
-            _ => Ok(part + 1),
+            _ => Ok(item + 1),
         }
     }
 
-    /// Whether the byte at a place is in the class from `part` to `end`.
-    fn single(&self, at: usize, part: usize, end: usize) -> bool {
+    /// Whether the byte at `at` matches the class in `pattern[item..end]`.
+    fn single(&self, at: usize, item: usize, end: usize) -> bool {
         let Some(&byte) = self.text.get(at) else {
             return false;
         };
-        match self.pattern[part] {
+        match self.pattern[item] {
             b'.' => true,
-            b'%' => is_in_class(byte, self.pattern[part + 1]),
-            b'[' => self.in_set(byte, part, end),
-            own => own == byte,
+            b'%' => is_in_class(byte, self.pattern[item + 1]),
+            b'[' => self.in_set(byte, item, end),
+            literal => literal == byte,
         }
     }
 
-    fn in_set(&self, byte: u8, part: usize, end: usize) -> bool {
-        let mut set = &self.pattern[part + 1..end - 1];
+    fn in_set(&self, byte: u8, item: usize, end: usize) -> bool {
+        let mut set = &self.pattern[item + 1..end - 1];
         let is_negated = set.first() == Some(&b'^');
         if is_negated {
             set = &set[1..];
@@ -284,8 +286,8 @@ impl<'a> Matcher<'a> {
                     is_found |= (*low..=*high).contains(&byte);
                     rest
                 }
-                [own, rest @ ..] => {
-                    is_found |= *own == byte;
+                [literal, rest @ ..] => {
+                    is_found |= *literal == byte;
                     rest
                 }
             };

@@ -1,4 +1,4 @@
-//! The library `string`.
+//! The `string` library.
 
 use super::pattern::{Capture, Matcher};
 use super::{Native, RESULTS_MAX, format};
@@ -18,12 +18,12 @@ pub(crate) const FUNCTIONS: &[(&str, Native)] = &[
     ("gmatch", gmatch),
     ("gsub", gsub),
     ("len", len),
-    ("lower", |vm, arguments| changed(vm, arguments, |text| text.make_ascii_lowercase())),
+    ("lower", |vm, arguments| transform(vm, arguments, |text| text.make_ascii_lowercase())),
     ("match", |vm, arguments| find(vm, arguments, false)),
     ("rep", rep),
-    ("reverse", |vm, arguments| changed(vm, arguments, |text| text.reverse())),
+    ("reverse", |vm, arguments| transform(vm, arguments, |text| text.reverse())),
     ("sub", sub),
-    ("upper", |vm, arguments| changed(vm, arguments, |text| text.make_ascii_uppercase())),
+    ("upper", |vm, arguments| transform(vm, arguments, |text| text.make_ascii_uppercase())),
     (" next match", next_match),
 ];
 
@@ -32,7 +32,7 @@ fn len(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.give(Value::Number(len as f64))
 }
 
-fn changed(vm: &mut Vm<'_>, arguments: Arguments, change: fn(&mut [u8])) -> Run<usize> {
+fn transform(vm: &mut Vm<'_>, arguments: Arguments, change: fn(&mut [u8])) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
     vm.spend_bytes(text.len())?;
     vm.reserve(2 * text.len())?;
@@ -41,12 +41,12 @@ fn changed(vm: &mut Vm<'_>, arguments: Arguments, change: fn(&mut [u8])) -> Run<
     vm.give_text(text)
 }
 
-/// The bytes that two places name. Negative ones count from the end.
+/// Converts inclusive 1-based positions to a byte range. Negative positions count from the end.
 fn range(start: i64, end: i64, len: usize) -> std::ops::Range<usize> {
     let len = len as i64;
-    let place = |at: i64| if at < 0 { (len + at + 1).max(0) } else { at };
-    let end = place(end.max(-len - 1)).min(len) as usize;
-    let start = (place(start.max(-len - 1)).max(1) - 1) as usize;
+    let resolve = |at: i64| if at < 0 { (len + at + 1).max(0) } else { at };
+    let end = resolve(end.max(-len - 1)).min(len) as usize;
+    let start = (resolve(start.max(-len - 1)).max(1) - 1) as usize;
     start.min(end)..end
 }
 
@@ -84,14 +84,14 @@ fn rep(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let text = vm.text_argument(arguments, 0)?;
     let times = vm.integer_argument(arguments, 1)?.max(0) as u64;
     let bytes = times.saturating_mul(text.len() as u64);
-    // The steps are paid before any memory is taken.
+    // Charge before allocating.
     vm.spend_long(bytes / STEP_BYTES as u64)?;
     vm.reserve(saturated(bytes.saturating_mul(2)))?;
     vm.give_text(text.repeat(if text.is_empty() { 0 } else { saturated(times) }))
 }
 
-/// Gives the captures of a match, or all of it where there are none.
-fn give_captures(
+/// Pushes the captures of a match. If there are none and `is_whole` is set, pushes the whole match.
+fn push_captures(
     vm: &mut Vm<'_>,
     matcher: &Matcher<'_>,
     start: usize,
@@ -104,7 +104,7 @@ fn give_captures(
     for capture in &matcher.captures {
         match *capture {
             Capture::Text(start, end) => vm.give_text(&matcher.text[start..end])?,
-            Capture::Place(at) => vm.give(Value::Number((at + 1) as f64))?,
+            Capture::Position(at) => vm.give(Value::Number((at + 1) as f64))?,
             Capture::Open(_) => return Err(vm.fail("unfinished capture")),
         };
     }
@@ -118,6 +118,7 @@ fn find(vm: &mut Vm<'_>, arguments: Arguments, is_find: bool) -> Run<usize> {
     let len = text.len() as i64;
     let start = if start < 0 { (len + start).max(0) } else { (start - 1).max(0) };
     let start = start.min(len) as usize;
+
     vm.surcharge(2 + pattern.len() / 4)?;
     let is_plain = vm.argument(arguments, 3).is_true()
         || !pattern.iter().any(|byte| b"^$*+?.([%-".contains(byte));
@@ -129,16 +130,17 @@ fn find(vm: &mut Vm<'_>, arguments: Arguments, is_find: bool) -> Run<usize> {
         vm.stack.extend_from_slice(&ends.map(|end| Value::Number(end as f64)));
         return Ok(2);
     }
+
     let is_anchored = pattern.first() == Some(&b'^');
     let mut matcher = Matcher::new(&text, &pattern[usize::from(is_anchored)..]);
     for at in start..=text.len() {
         if let Some(end) = matcher.run(vm, at)? {
             if !is_find {
-                return give_captures(vm, &matcher, at, end, true);
+                return push_captures(vm, &matcher, at, end, true);
             }
             let ends = [at + 1, end].map(|end| Value::Number(end as f64));
             vm.stack.extend_from_slice(&ends);
-            return Ok(2 + give_captures(vm, &matcher, at, end, false)?);
+            return Ok(2 + push_captures(vm, &matcher, at, end, false)?);
         }
         if is_anchored {
             break;
@@ -147,28 +149,28 @@ fn find(vm: &mut Vm<'_>, arguments: Arguments, is_find: bool) -> Run<usize> {
     vm.give(Value::Nil)
 }
 
-/// The first position of a substring. The legacy dialect pays for the whole text, however early the match is.
-fn find_plain(vm: &mut Vm<'_>, text: &[u8], part: &[u8]) -> Run<Option<usize>> {
+/// Finds a substring. The legacy dialect charges for the whole text, even after an early match.
+fn find_plain(vm: &mut Vm<'_>, text: &[u8], needle: &[u8]) -> Run<Option<usize>> {
     if vm.is_legacy() {
         vm.spend(text.len() / 16)?;
     }
     let mut at = 0;
-    while at + part.len() <= text.len() {
-        if text[at..].starts_with(part) {
+    while at + needle.len() <= text.len() {
+        if text[at..].starts_with(needle) {
             return Ok(Some(at));
         }
         at += 1;
-        // The first byte is found quickly; what follows it is not.
-        let next = text[at..].iter().position(|byte| Some(byte) == part.first());
+        // Scanning for the first byte is cheap, while each full comparison is charged separately.
+        let next = text[at..].iter().position(|byte| Some(byte) == needle.first());
         vm.surcharge(next.unwrap_or(text.len() - at) / 16)?;
         let Some(next) = next else { break };
         at += next;
-        vm.spend(1 + part.len() / STEP_BYTES)?;
+        vm.spend(1 + needle.len() / STEP_BYTES)?;
     }
     Ok(None)
 }
 
-/// The iterator has a table with the text, the pattern and the place where it goes on.
+/// Returns an iterator whose state is a table of the string, the pattern and the next offset.
 fn gmatch(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.text_argument(arguments, 0)?;
     vm.text_argument(arguments, 1)?;
@@ -177,7 +179,7 @@ fn gmatch(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     for (number, part) in (1..).zip(parts) {
         vm.set(state, Value::Number(f64::from(number)), part)?;
     }
-    vm.give_bound(" next match", Value::Table(state))
+    vm.push_bound(" next match", Value::Table(state))
 }
 
 fn next_match(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
@@ -188,7 +190,7 @@ fn next_match(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         Value::Text(text) => vm.heap.shared(text),
         _ => {
             vm.heap.meter.surcharge(60);
-            vm.shown(part)[..].into()
+            vm.stringify(part)[..].into()
         }
     });
     let start = vm.number(start)?.unwrap_or(0.0) as usize;
@@ -196,12 +198,13 @@ fn next_match(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     if vm.is_legacy() {
         vm.spend_bytes(texts[0].len())?;
     }
+
     let mut matcher = Matcher::new(&texts[0], &texts[1]);
     for at in start..=texts[0].len() {
         if let Some(end) = matcher.run(vm, at)? {
             let next = if end == at { end + 1 } else { end };
             vm.set(state, Value::Number(3.0), Value::Number(next as f64))?;
-            return give_captures(vm, &matcher, at, end, true);
+            return push_captures(vm, &matcher, at, end, true);
         }
     }
     vm.give(Value::Nil)
@@ -209,21 +212,22 @@ fn next_match(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
 
 fn gsub(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let (text, pattern) = (vm.text_argument(arguments, 0)?, vm.text_argument(arguments, 1)?);
-    let by = vm.argument(arguments, 2);
-    let is_usable =
-        by.is_function() || matches!(by, Value::Text(_) | Value::Number(_) | Value::Table(_));
+    let replacement = vm.argument(arguments, 2);
+    let is_usable = replacement.is_function()
+        || matches!(replacement, Value::Text(_) | Value::Number(_) | Value::Table(_));
     if !is_usable {
         return Err(vm.wrong_argument(2, "string/function/table expected"));
     }
-    let most = vm.optional_integer(arguments, 3, i64::MAX)?;
+
+    let limit = vm.optional_integer(arguments, 3, i64::MAX)?;
     let is_anchored = pattern.first() == Some(&b'^');
     let mut matcher = Matcher::new(&text, &pattern[usize::from(is_anchored)..]);
     let (mut at, mut count, mut out) = (0, 0, Vec::new());
-    while count < most {
+    while count < limit {
         let end = matcher.run(vm, at)?;
         if let Some(end) = end {
             count += 1;
-            replace(vm, &matcher, at, end, by, &mut out)?;
+            replace(vm, &matcher, at, end, replacement, &mut out)?;
         }
         match end {
             Some(end) if end > at => at = end,
@@ -237,45 +241,47 @@ fn gsub(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             break;
         }
     }
+
     vm.spend_bytes(text.len() - at)?;
     out.extend_from_slice(&text[at..]);
-    let given = vm.give_text(out)?;
-    Ok(given + vm.give(Value::Number(count as f64))?)
+    let pushed = vm.give_text(out)?;
+    Ok(pushed + vm.give(Value::Number(count as f64))?)
 }
 
-/// Writes what stands in the place of a match.
+/// Writes the replacement for one match.
 fn replace(
     vm: &mut Vm<'_>,
     matcher: &Matcher<'_>,
     start: usize,
     end: usize,
-    by: Value,
+    replacement: Value,
     out: &mut Vec<u8>,
 ) -> Run<()> {
     vm.spend(8)?;
     let before = vm.stack.len();
-    let result = match by {
+    let result = match replacement {
         Value::Text(_) | Value::Number(_) => {
-            if let Value::Number(number) = by {
+            if let Value::Number(number) = replacement {
                 vm.surcharge_number(number)?;
             }
-            let template = vm.shown(by);
-            give_captures(vm, matcher, start, end, true)?;
+            let template = vm.stringify(replacement);
+            push_captures(vm, matcher, start, end, true)?;
             let captures = vm.stack.split_off(before);
             return expand(vm, &template, &captures, &matcher.text[start..end], out);
         }
         Value::Table(table) => {
-            give_captures(vm, matcher, start, end, true)?;
+            push_captures(vm, matcher, start, end, true)?;
             let first = vm.stack[before];
             vm.stack.truncate(before);
             vm.holding(out.len(), |vm| vm.index(Value::Table(table), first, 0))?
         }
         _ => {
-            give_captures(vm, matcher, start, end, true)?;
+            push_captures(vm, matcher, start, end, true)?;
             let captures = vm.stack.split_off(before);
-            vm.holding(out.len(), |vm| vm.call_first(by, &captures))?
+            vm.holding(out.len(), |vm| vm.call_first(replacement, &captures))?
         }
     };
+
     match result {
         Value::Nil | Value::Bool(false) => {
             vm.spend_bytes(end - start)?;
@@ -309,7 +315,7 @@ fn expand(
             continue;
         }
         let Some((&second, after)) = rest.split_first() else {
-            // Lua reads the zero at the end of the text.
+            // After a trailing `%`, Lua copies the string's NUL terminator.
             out.push(0);
             break;
         };

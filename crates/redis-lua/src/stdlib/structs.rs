@@ -1,4 +1,4 @@
-//! The library `struct`: packing and unpacking of binary data.
+//! The `struct` library: packing and unpacking of binary data.
 
 use super::Native;
 use crate::heap::{SLOT_BYTES, Value};
@@ -8,26 +8,26 @@ use crate::vm::{Arguments, Run, Vm};
 pub(crate) const FUNCTIONS: &[(&str, Native)] =
     &[("pack", pack), ("size", size), ("unpack", unpack)];
 
-/// A format: how the fields are written from here on.
+/// A format string parser, with the current byte order and alignment.
 struct Format<'a> {
     rest: &'a [u8],
-    is_big: bool,
+    is_big_endian: bool,
     align: u64,
 }
 
-/// A field and its size. A format can name sizes beyond 32 bits on every platform.
+/// A field of a format. Sizes are 64-bit on every platform.
 #[derive(Clone, Copy, Debug)]
 struct Field {
     letter: u8,
     size: u64,
-    /// Bytes before it.
-    gap: u64,
+    /// The alignment padding before the field.
+    padding: u64,
 }
 
 impl<'a> Format<'a> {
     fn new(vm: &mut Vm<'_>, text: &'a [u8]) -> Run<Self> {
         vm.surcharge(2 + text.len())?;
-        Ok(Self { rest: text, is_big: false, align: 1 })
+        Ok(Self { rest: text, is_big_endian: false, align: 1 })
     }
 
     fn number(&mut self, default: u64) -> u64 {
@@ -39,7 +39,8 @@ impl<'a> Format<'a> {
         if count == 0 { default } else { digits.iter().fold(0, add) }
     }
 
-    /// The next field, which begins at a place; `None`: the format is over.
+    /// Parses the next field, aligning it from offset `at`. Returns `None` at the end of the
+    /// format.
     fn next(&mut self, vm: &mut Vm<'_>, at: u64) -> Run<Option<Field>> {
         while let Some((&letter, after)) = self.rest.split_first() {
             vm.spend(1)?;
@@ -62,7 +63,7 @@ impl<'a> Format<'a> {
                 }
                 b' ' => continue,
                 b'>' | b'<' => {
-                    self.is_big = letter == b'>';
+                    self.is_big_endian = letter == b'>';
                     continue;
                 }
                 b'!' => {
@@ -77,9 +78,10 @@ impl<'a> Format<'a> {
                     return Err(vm.wrong_argument(0, &format!("invalid format option '{letter}'")));
                 }
             };
+
             let align = if matches!(letter, b'c' | b's' | b'x') { 1 } else { size.min(self.align) };
-            let gap = if align > 1 { (align - at % align) % align } else { 0 };
-            return Ok(Some(Field { letter, size, gap }));
+            let padding = if align > 1 { (align - at % align) % align } else { 0 };
+            return Ok(Some(Field { letter, size, padding }));
         }
         Ok(None)
     }
@@ -93,7 +95,7 @@ fn size(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             let option = if field.letter == b's' { "s" } else { "c0" };
             return Err(vm.wrong_argument(0, &format!("option '{option}' has no fixed size")));
         }
-        size = size.saturating_add(field.gap + field.size);
+        size = size.saturating_add(field.padding + field.size);
     }
     vm.give(Value::Number(size as f64))
 }
@@ -103,7 +105,7 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let (mut format, mut out, mut at) = (Format::new(vm, &text)?, Vec::new(), 0);
     while let Some(field) = format.next(vm, out.len() as u64)? {
         vm.reserve(out.len())?;
-        out.resize(out.len() + field.gap as usize, 0);
+        out.resize(out.len() + field.padding as usize, 0);
         at += 1;
         let mut bytes = match field.letter {
             b'x' => {
@@ -134,13 +136,13 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
             }
             _ => {
                 let number = vm.number_argument(arguments, at)?;
-                let whole = if number < 0.0 { number as i64 } else { number as u64 as i64 };
-                let mut bytes = whole.to_le_bytes().to_vec();
+                let integer = if number < 0.0 { number as i64 } else { number as u64 as i64 };
+                let mut bytes = integer.to_le_bytes().to_vec();
                 bytes.resize(field.size as usize, if number < 0.0 { 0xFF } else { 0 });
                 bytes
             }
         };
-        if format.is_big {
+        if format.is_big_endian {
             bytes.reverse();
         }
         out.extend_from_slice(&bytes);
@@ -148,26 +150,28 @@ fn pack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.give_text(out)
 }
 
-/// Gives the fields, and the place behind the last one.
+/// Pushes the decoded fields, followed by the position after the last one.
 fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let (text, data) = (vm.text_argument(arguments, 0)?, vm.text_argument(arguments, 1)?);
     let start = vm.optional_integer(arguments, 2, 1)?;
     let Ok(mut at) = u64::try_from(start.saturating_sub(1)) else {
         return Err(vm.wrong_argument(2, "offset must be 1 or greater"));
     };
+
     let mut format = Format::new(vm, &text)?;
     let first = vm.stack.len();
     while let Some(mut field) = format.next(vm, at)? {
         vm.reserve(SLOT_BYTES * vm.stack.len())?;
-        at = at.saturating_add(field.gap);
+        at = at.saturating_add(field.padding);
         if field.letter == b'c' && field.size == 0 {
-            // The length is the number before it.
+            // `c0` takes its length from the previous field.
             let len = if vm.stack.len() > first { vm.stack.pop() } else { None };
             let Some(Value::Number(len)) = len else {
                 return Err(vm.fail("format 'c0' needs a previous size"));
             };
             field.size = len as u64;
         }
+
         let rest = data.get(saturated(at)..).unwrap_or_default();
         if field.letter == b's' {
             let len = rest.iter().position(|&byte| byte == 0);
@@ -189,11 +193,12 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
                 vm.give_text(bytes)?;
             }
             _ => {
-                let number = read_number(bytes, field.letter, format.is_big);
+                let number = read_number(bytes, field.letter, format.is_big_endian);
                 vm.give(Value::Number(number))?;
             }
         }
     }
+
     vm.give(Value::Number((at + 1) as f64))?;
     let count = vm.stack.len() - first;
     if count >= super::RESULTS_MAX {
@@ -202,19 +207,19 @@ fn unpack(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     Ok(count)
 }
 
-fn read_number(bytes: &[u8], letter: u8, is_big: bool) -> f64 {
+fn read_number(bytes: &[u8], letter: u8, is_big_endian: bool) -> f64 {
     let mut bytes = bytes.to_vec();
-    if is_big {
+    if is_big_endian {
         bytes.reverse();
     }
     let is_negative = letter.is_ascii_lowercase() && bytes.last().is_some_and(|&byte| byte > 127);
-    let mut whole = [if is_negative { 0xFF } else { 0 }; 8];
+    let mut extended = [if is_negative { 0xFF } else { 0 }; 8];
     let len = bytes.len().min(8);
-    whole[..len].copy_from_slice(&bytes[..len]);
+    extended[..len].copy_from_slice(&bytes[..len]);
     match letter {
-        b'f' => f32::from_le_bytes([whole[0], whole[1], whole[2], whole[3]]).into(),
-        b'd' => f64::from_le_bytes(whole),
-        _ if letter.is_ascii_lowercase() => i64::from_le_bytes(whole) as f64,
-        _ => u64::from_le_bytes(whole) as f64,
+        b'f' => f32::from_le_bytes([extended[0], extended[1], extended[2], extended[3]]).into(),
+        b'd' => f64::from_le_bytes(extended),
+        _ if letter.is_ascii_lowercase() => i64::from_le_bytes(extended) as f64,
+        _ => u64::from_le_bytes(extended) as f64,
     }
 }

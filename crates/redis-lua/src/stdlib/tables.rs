@@ -1,4 +1,4 @@
-//! Lua's standard library `table`.
+//! The `table` library.
 
 use super::Native;
 use crate::heap::{Id, SLOT_BYTES, Value};
@@ -22,11 +22,12 @@ fn get(vm: &Vm<'_>, table: Id, number: usize) -> Value {
 
 fn concat(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
-    let is_bare = vm.argument(arguments, 1).is_nil();
-    let between = if is_bare { [][..].into() } else { vm.text_argument(arguments, 1)? };
+    let has_no_separator = vm.argument(arguments, 1).is_nil();
+    let separator = if has_no_separator { [][..].into() } else { vm.text_argument(arguments, 1)? };
     let first = vm.optional_integer(arguments, 2, 1)?;
     let len = vm.heap.len(table);
     let last = vm.optional_integer(arguments, 3, len as i64)?;
+
     let mut joined = Vec::new();
     for number in first..=last {
         vm.spend(1)?;
@@ -40,9 +41,9 @@ fn concat(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
         vm.surcharge(1)?;
         vm.write(value, &mut joined)?;
         if number < last {
-            vm.spend_bytes(between.len())?;
-            vm.reserve(joined.len() + between.len())?;
-            joined.extend_from_slice(&between);
+            vm.spend_bytes(separator.len())?;
+            vm.reserve(joined.len() + separator.len())?;
+            joined.extend_from_slice(&separator);
         }
     }
     vm.give_text(joined)
@@ -89,33 +90,34 @@ fn setn(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
 fn insert(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let end = vm.heap.len(table) + 1;
-    let (place, value) = match arguments.count {
+    let (position, value) = match arguments.count {
         2 => (end, vm.argument(arguments, 1)),
         3 => {
-            let place = vm.integer_argument(arguments, 1)?;
-            let Ok(place @ 1..) = usize::try_from(place) else {
+            let position = vm.integer_argument(arguments, 1)?;
+            let Ok(position @ 1..) = usize::try_from(position) else {
                 let value = vm.argument(arguments, 2);
-                vm.set(table, Value::Number(place as f64), value)?;
+                vm.set(table, Value::Number(position as f64), value)?;
                 return Ok(0);
             };
-            (place, vm.argument(arguments, 2))
+            (position, vm.argument(arguments, 2))
         }
         _ => return Err(vm.fail("wrong number of arguments to 'insert'")),
     };
-    if place < end && is_movable(vm, table, end - 1) {
-        vm.spend(2 + (end - place) / MOVED_VALUES)?;
+
+    if position < end && is_movable(vm, table, end - 1) {
+        vm.spend(2 + (end - position) / MOVED_VALUES)?;
         vm.set(table, Value::Number(end as f64), get(vm, table, end - 1))?;
-        if let Some(values) = vm.heap.table_mut(table).range_mut(place, end - 1) {
+        if let Some(values) = vm.heap.table_mut(table).range_mut(position, end - 1) {
             values.rotate_right(1);
         }
     } else {
-        vm.spend(end.saturating_sub(place))?;
-        for number in (place..end).rev() {
+        vm.spend(end.saturating_sub(position))?;
+        for number in (position..end).rev() {
             let moved = get(vm, table, number);
             vm.set(table, Value::Number((number + 1) as f64), moved)?;
         }
     }
-    vm.set(table, Value::Number(place as f64), value)?;
+    vm.set(table, Value::Number(position as f64), value)?;
     Ok(0)
 }
 
@@ -127,19 +129,22 @@ fn is_movable(vm: &mut Vm<'_>, table: Id, last: usize) -> bool {
 fn remove(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
     let end = vm.heap.len(table);
-    let place = vm.optional_integer(arguments, 1, end as i64)?;
-    let Some(place) = usize::try_from(place).ok().filter(|place| (1..=end).contains(place)) else {
+    let position = vm.optional_integer(arguments, 1, end as i64)?;
+    let Some(position) =
+        usize::try_from(position).ok().filter(|position| (1..=end).contains(position))
+    else {
         return Ok(0);
     };
-    let removed = get(vm, table, place);
+
+    let removed = get(vm, table, position);
     if is_movable(vm, table, end) {
-        vm.spend(1 + (end - place) / MOVED_VALUES)?;
-        if let Some(values) = vm.heap.table_mut(table).range_mut(place, end) {
+        vm.spend(1 + (end - position) / MOVED_VALUES)?;
+        if let Some(values) = vm.heap.table_mut(table).range_mut(position, end) {
             values.rotate_left(1);
         }
     } else {
-        vm.spend(end - place)?;
-        for number in place..end {
+        vm.spend(end - position)?;
+        for number in position..end {
             let moved = get(vm, table, number + 1);
             vm.set(table, Value::Number(number as f64), moved)?;
         }
@@ -159,20 +164,20 @@ fn maxn(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     vm.give(Value::Number(greatest))
 }
 
-/// Sorts by merging: a function that contradicts itself gives some order, and the same one everywhere.
+/// Uses merge sort, so that even an inconsistent comparator gives a deterministic order.
 fn sort(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     let table = vm.table_argument(arguments, 0)?;
-    let order = match vm.argument(arguments, 1) {
+    let comparator = match vm.argument(arguments, 1) {
         Value::Nil => None,
         _ => Some(vm.function_argument(arguments, 1)?),
     };
     let len = vm.heap.len(table);
     vm.spend(len)?;
-    vm.holding(2 * SLOT_BYTES * len, |vm| merge_sort(vm, table, len, order))?;
+    vm.holding(2 * SLOT_BYTES * len, |vm| merge_sort(vm, table, len, comparator))?;
     Ok(0)
 }
 
-fn merge_sort(vm: &mut Vm<'_>, table: Id, len: usize, order: Option<Value>) -> Run<()> {
+fn merge_sort(vm: &mut Vm<'_>, table: Id, len: usize, comparator: Option<Value>) -> Run<()> {
     let mut values: Vec<Value> = (1..=len).map(|number| get(vm, table, number)).collect();
     let mut merged = Vec::with_capacity(len);
     let mut width = 1;
@@ -183,9 +188,9 @@ fn merge_sort(vm: &mut Vm<'_>, table: Id, len: usize, order: Option<Value>) -> R
             while let ([first, left_rest @ ..], [second, right_rest @ ..]) = (left, right) {
                 vm.spend(1)?;
                 vm.surcharge(if matches!(first, Value::Text(_)) { 3 } else { 0 })?;
-                let is_second_less = match order {
-                    None => vm.inside(|vm| vm.less(*second, *first, false))?,
-                    Some(order) => vm.call_first(order, &[*second, *first])?.is_true(),
+                let is_second_less = match comparator {
+                    None => vm.as_native(|vm| vm.less(*second, *first, false))?,
+                    Some(comparator) => vm.call_first(comparator, &[*second, *first])?.is_true(),
                 };
                 if is_second_less {
                     merged.push(*second);
@@ -201,6 +206,7 @@ fn merge_sort(vm: &mut Vm<'_>, table: Id, len: usize, order: Option<Value>) -> R
         std::mem::swap(&mut values, &mut merged);
         width *= 2;
     }
+
     for (number, value) in (1..).zip(values) {
         vm.set(table, Value::Number(f64::from(number)), value)?;
     }

@@ -8,7 +8,7 @@ fn error(script: &str) -> String {
 }
 
 #[test]
-fn operators_have_the_precedence_and_associativity_of_lua() {
+fn operator_precedence_and_associativity_match_lua() {
     assert_results(&[
         ("return 1 + 2 * 3 - 4 / 2", "5"),
         ("return -2 ^ 2", "-4"),
@@ -20,7 +20,7 @@ fn operators_have_the_precedence_and_associativity_of_lua() {
 }
 
 #[test]
-fn assignments_and_scopes_follow_the_manual() {
+fn assignment_and_scoping_match_lua() {
     assert_results(&[
         ("local a, b = 1, 2 a, b = b, a return a .. b", "21"),
         ("local i, t = 1, {} i, t[i] = 2, 'x' return t[1]", "x"),
@@ -30,19 +30,19 @@ fn assignments_and_scopes_follow_the_manual() {
 }
 
 #[test]
-fn a_function_may_have_more_constants_than_an_operand_can_name() {
+fn function_with_many_constants_compiles() {
     let sums: String = (1..=600).map(|number| format!("n = n + {number} ")).collect();
     assert_results(&[(&format!("local n = 0 {sums} return n"), "180300")]);
 }
 
 #[test]
-fn a_syntax_error_names_its_line_and_token() {
+fn syntax_error_reports_line_and_token() {
     assert_eq!(error("local a\nreturn )"), "test:2: unexpected symbol near ')'");
     assert_eq!(error("break"), "test:1: no loop to break near '<eof>'");
 }
 
 #[test]
-fn a_script_beyond_a_limit_is_rejected() {
+fn script_exceeding_compiler_limits_is_rejected() {
     let nested = format!("return {}1{}", "(".repeat(10_000), ")".repeat(10_000));
     assert!(error(&nested).contains("too many syntax levels"));
     assert!(error(&"local a ".repeat(201)).contains("more than 200 local variables"));

@@ -12,15 +12,16 @@ fn string(text: &str) -> Token {
 }
 
 #[test]
-fn the_longest_token_wins() {
+fn longest_token_is_matched() {
     let name = Token::Name(b"endless"[..].into());
-    let signs = ["...", "..", "<=", "=", "end"].map(Token::Sign);
-    assert_eq!(tokens(".....<==end endless").unwrap(), [&signs[..], &[name]].concat());
+    let symbols = ["...", "..", "<=", "=", "end"].map(Token::Symbol);
+    assert_eq!(tokens(".....<==end endless").unwrap(), [&symbols[..], &[name]].concat());
 }
 
 #[test]
-fn only_a_decimal_exponent_has_a_sign() {
-    let expected = [Token::Number(0.01), Token::Number(14.0), Token::Sign("-"), Token::Number(0.5)];
+fn exponent_sign_is_decimal_only() {
+    let expected =
+        [Token::Number(0.01), Token::Number(14.0), Token::Symbol("-"), Token::Number(0.5)];
     assert_eq!(tokens("1e-2 0xe-.5").unwrap(), expected);
 }
 
@@ -38,7 +39,7 @@ fn lines_are_counted_in_comments_and_strings() {
 }
 
 #[test]
-fn a_malformed_token_is_an_error() {
+fn malformed_tokens_are_rejected() {
     for (text, error) in [
         ("1..2", "malformed number near '1..2'"),
         ("'a\nb'", "unfinished string near ''a'"),

@@ -3,7 +3,7 @@
 use super::{AMPLE, LIMIT, assert_results, eval};
 
 #[test]
-fn each_pattern_item_matches_as_in_the_manual() {
+fn pattern_items_match_as_in_lua() {
     for (text, pattern, captures) in [
         ("ab12", "%d+", "12"),
         ("<a><b>", "<(.*)>", "a><b"),
@@ -21,7 +21,7 @@ fn each_pattern_item_matches_as_in_the_manual() {
 }
 
 #[test]
-fn gsub_takes_a_string_a_table_or_a_function() {
+fn gsub_accepts_string_table_or_function() {
     assert_results(&[
         ("return ('ab'):gsub('(a)(b)', '%2%1%0%%')", "baab%"),
         ("return ('ab'):gsub('.', {a = 1})", "1b"),
@@ -31,7 +31,7 @@ fn gsub_takes_a_string_a_table_or_a_function() {
 }
 
 #[test]
-fn a_malformed_pattern_is_an_error() {
+fn malformed_patterns_are_rejected() {
     for (pattern, error) in [
         ("[a", "malformed pattern (missing ']')"),
         ("a%", "malformed pattern (ends with '%')"),
@@ -44,6 +44,6 @@ fn a_malformed_pattern_is_an_error() {
 }
 
 #[test]
-fn backtracking_ends_with_the_budget() {
+fn backtracking_stops_at_step_limit() {
     assert_eq!(eval("return ('a'):rep(40):find(('a*'):rep(20) .. 'b')", AMPLE), LIMIT);
 }

@@ -12,7 +12,7 @@ const SCRIPTS: [&str; 4] = [
 
 /// Step counts are replicated results: changing one needs a new dialect.
 #[test]
-fn the_step_counts_of_a_dialect_never_change() {
+fn step_counts_are_stable_per_dialect() {
     let steps = |dialect| SCRIPTS.map(|script| run(&compile(script, dialect), AMPLE).1);
     assert_eq!(
         [Dialect::Legacy, Dialect::Current].map(steps),
@@ -22,7 +22,7 @@ fn the_step_counts_of_a_dialect_never_change() {
 
 /// The later runs start from the cached heap of the first.
 #[test]
-fn a_script_needs_exactly_the_steps_that_it_took_before() {
+fn cached_run_needs_exactly_the_same_steps() {
     for script in SCRIPTS {
         let chunk = compile(script, Dialect::Current);
         let (result, steps) = run(&chunk, AMPLE);
@@ -32,7 +32,7 @@ fn a_script_needs_exactly_the_steps_that_it_took_before() {
 }
 
 #[test]
-fn neither_pcall_nor_a_coroutine_catches_a_limit() {
+fn pcall_and_coroutines_cannot_catch_limits() {
     let allowance = Allowance { steps: 50_000, bytes: 1 << 18 };
     for script in [
         "return pcall(function() while true do end end)",
@@ -43,9 +43,10 @@ fn neither_pcall_nor_a_coroutine_catches_a_limit() {
     }
 }
 
-/// Each would take more than the budget if it paid for the whole string or table in each round.
+/// Each script would exceed the budget if every iteration were charged for the whole string or
+/// table.
 #[test]
-fn common_idioms_cost_what_they_touch() {
+fn common_idioms_fit_the_budget() {
     let ids = "local s, n = (('a'):rep(36) .. ','):rep(5000), 0";
     for script in [
         "local s = '' for i = 1, 5000 do s = s .. ('x'):rep(19) .. ',' end return #s / 20".to_owned(),
@@ -58,7 +59,7 @@ fn common_idioms_cost_what_they_touch() {
     }
 }
 
-/// Each takes few instructions, and much time in them.
+/// Each script executes only a few instructions, but they are expensive.
 #[test]
 fn work_inside_an_instruction_is_charged() {
     for script in [

@@ -3,7 +3,7 @@
 use super::assert_results;
 
 #[test]
-fn iteration_visits_the_array_and_then_the_other_keys_in_insertion_order() {
+fn iteration_is_array_then_insertion_order() {
     let keys = "local s = '' for key in pairs(t) do s = s .. key end return s";
     assert_results(&[
         (&format!("local t = {{}} t.z = 0 t[2] = 0 t.a = 0 t[1] = 0 {keys}"), "12za"),
@@ -17,14 +17,14 @@ fn iteration_visits_the_array_and_then_the_other_keys_in_insertion_order() {
 }
 
 #[test]
-fn a_loop_may_remove_the_entries_that_it_visits() {
+fn entries_can_be_removed_during_iteration() {
     let script = "local t, n = {}, 0 for i = 1, 100 do t['k' .. i] = i end \
                   for key, i in pairs(t) do t[key] = nil n = n + i end return next(t) or n";
     assert_results(&[(script, "5050")]);
 }
 
 #[test]
-fn the_length_is_the_border_that_lua_finds() {
+fn length_with_holes_matches_lua() {
     assert_results(&[
         ("return #{1, nil, 3}", "3"),
         ("return #{1, nil, 3, nil}", "1"),

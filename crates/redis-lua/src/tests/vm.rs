@@ -3,7 +3,7 @@
 use super::{AMPLE, assert_results, eval};
 
 #[test]
-fn only_the_last_expression_expands_to_several_values() {
+fn only_last_expression_yields_multiple_values() {
     assert_results(&[
         ("local function f() return 1, 2, 3 end return select('#', f(), f())", "4"),
         ("local function f() return 1, 2, 3 end return select('#', (f()))", "1"),
@@ -12,7 +12,7 @@ fn only_the_last_expression_expands_to_several_values() {
 }
 
 #[test]
-fn closures_share_a_variable_but_not_the_iterations_of_a_loop() {
+fn closures_share_upvalues_but_not_loop_variables() {
     assert_results(&[
         ("local n = 0 local function f() n = n + 1 end f() f() return n", "2"),
         (
@@ -33,7 +33,7 @@ fn metamethods_are_called() {
 }
 
 #[test]
-fn an_error_names_its_line_and_pcall_catches_it() {
+fn errors_report_line_and_are_catchable() {
     assert_results(&[
         ("local t\nreturn t.a", "user_script:2: attempt to index local 't' (a nil value)"),
         ("return select(2, pcall(error, {7}))[1]", "7"),
@@ -41,7 +41,7 @@ fn an_error_names_its_line_and_pcall_catches_it() {
 }
 
 #[test]
-fn only_tail_calls_recurse_without_a_limit() {
+fn tail_calls_do_not_overflow_the_stack() {
     let script = |call| {
         format!("local function f(n) if n == 0 then return 0 end return {call} end return f(20000)")
     };
@@ -50,7 +50,7 @@ fn only_tail_calls_recurse_without_a_limit() {
 }
 
 #[test]
-fn a_coroutine_passes_values_in_both_directions() {
+fn resume_and_yield_exchange_values() {
     let script = "local f = coroutine.wrap(function(a) return 2 * coroutine.yield(a + 1) end) \
                   return f(1) .. ',' .. f(5)";
     assert_results(&[(script, "2,10")]);
