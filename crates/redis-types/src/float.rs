@@ -13,7 +13,7 @@ pub struct Float {
     exponent: i32,
 }
 
-/// The greatest exponent of a finite number with such a mantissa.
+/// The greatest exponent of a finite `long double` with a 64-bit integer mantissa.
 const EXPONENT_MAX: i32 = 16_384 - 64;
 /// Numbers below this power of two underflow a `long double`, and are rejected.
 const EXPONENT_MIN: i32 = -16_445;
@@ -27,16 +27,17 @@ impl Float {
         if text.len() >= TEXT_MAX {
             return None;
         }
+
         let (is_negative, rest) = match text {
             [b'-', rest @ ..] => (true, rest),
             [b'+', rest @ ..] => (false, rest),
             _ => (false, text),
         };
-        let (rest, base, mark) = match rest {
+        let (rest, base, marker) = match rest {
             [b'0', b'x' | b'X', rest @ ..] => (rest, 16, b'p'),
             _ => (rest, 10, b'e'),
         };
-        let end = rest.iter().position(|byte| byte.to_ascii_lowercase() == mark);
+        let end = rest.iter().position(|byte| byte.to_ascii_lowercase() == marker);
         let end = end.unwrap_or(rest.len());
         let power: i32 = match rest.get(end + 1..) {
             None => 0,
@@ -47,23 +48,25 @@ impl Float {
         if point + fraction.len() == 0 {
             return None;
         }
-        let mut whole = Whole::default();
+
+        let mut integer = BigUint::default();
         for &digit in rest[..point].iter().chain(fraction) {
-            whole.multiply_add(base.into(), char::from(digit).to_digit(base)?.into());
+            integer.multiply_add(base.into(), char::from(digit).to_digit(base)?.into());
         }
-        if whole.0.is_empty() {
+        if integer.0.is_empty() {
             return Some(Self::default());
         }
+
         let digit_power = if base == 16 { 4 } else { 1 };
         let power = power.checked_sub(digit_power * fraction.len() as i32)?;
-        // Beyond that there is no finite number but zero, whatever the digits are.
+        // A larger exponent overflows or underflows for any digits.
         if power.unsigned_abs() as usize > 8 * TEXT_MAX {
             return None;
         }
         if base == 16 {
-            return Self::highest(is_negative, &whole, power, false);
+            return Self::from_big(is_negative, &integer, power, false);
         }
-        Self::scaled(is_negative, whole, power)
+        Self::scaled(is_negative, integer, power)
     }
 
     /// Returns the cost in steps of parsing and printing a number. It is quadratic in the digits,
@@ -72,51 +75,60 @@ impl Float {
         if text.len() >= TEXT_MAX {
             return 0;
         }
-        let mark = text.iter().rposition(|byte| matches!(byte, b'e' | b'E' | b'p' | b'P'));
-        let power = mark.and_then(|mark| std::str::from_utf8(&text[mark + 1..]).ok()?.parse().ok());
+        let marker = text.iter().rposition(|byte| matches!(byte, b'e' | b'E' | b'p' | b'P'));
+        let power =
+            marker.and_then(|marker| std::str::from_utf8(&text[marker + 1..]).ok()?.parse().ok());
         let digits = text.len() + (power.map_or(0, i32::unsigned_abs) as usize).min(8 * TEXT_MAX);
         10 + (digits as u64 / 16).pow(2)
     }
 
-    /// `whole * 10^power`.
-    fn scaled(is_negative: bool, mut whole: Whole, power: i32) -> Option<Self> {
+    /// Rounds `integer * 10^power` to a float.
+    fn scaled(is_negative: bool, mut integer: BigUint, power: i32) -> Option<Self> {
         let (mut exponent, mut is_inexact) = (0, false);
         if power < 0 {
-            // Enough bits stay after the division: each power of ten takes less than four.
+            // Shift left so that enough bits survive the division. Each power of ten removes fewer
+            // than four.
             let limbs = power.unsigned_abs() as usize / 16 + 3;
-            whole.0.splice(0..0, std::iter::repeat_n(0, limbs));
+            integer.0.splice(0..0, std::iter::repeat_n(0, limbs));
             exponent = -64 * limbs as i32;
         }
+
         let mut left = power.unsigned_abs();
         while left > 0 {
             let step = left.min(19);
             let factor = 10_u64.pow(step);
             if power < 0 {
-                is_inexact |= whole.divide(factor) > 0;
+                is_inexact |= integer.divide(factor) > 0;
             } else {
-                whole.multiply_add(factor, 0);
+                integer.multiply_add(factor, 0);
             }
             left -= step;
         }
-        Self::highest(is_negative, &whole, exponent, is_inexact)
+        Self::from_big(is_negative, &integer, exponent, is_inexact)
     }
 
-    /// `whole * 2^exponent`.
-    fn highest(is_negative: bool, whole: &Whole, exponent: i32, is_inexact: bool) -> Option<Self> {
-        // The two highest limbs hold all bits that count.
-        let len = whole.0.len();
-        let limb = |at: usize| len.checked_sub(at).map_or(0, |at| u128::from(whole.0[at]));
-        let is_inexact = is_inexact || len > 2 && whole.0[..len - 2].iter().any(|&limb| limb > 0);
+    /// Rounds `integer * 2^exponent` to a float.
+    fn from_big(
+        is_negative: bool,
+        integer: &BigUint,
+        exponent: i32,
+        is_inexact: bool,
+    ) -> Option<Self> {
+        // The top two limbs hold all significant bits.
+        let len = integer.0.len();
+        let limb = |at: usize| len.checked_sub(at).map_or(0, |at| u128::from(integer.0[at]));
+        let is_inexact = is_inexact || len > 2 && integer.0[..len - 2].iter().any(|&limb| limb > 0);
         let exponent = exponent + 64 * (len as i32 - 2);
         Self::rounded(is_negative, limb(1) << 64 | limb(2), exponent, is_inexact)
     }
 
-    /// Rounds to nearest, ties to even. `is_inexact` is the sticky bit. `None`: overflow or
-    /// underflow.
+    /// Rounds to nearest, ties to even. `is_inexact` is the sticky bit. Returns `None` on overflow
+    /// or underflow.
     fn rounded(is_negative: bool, bits: u128, exponent: i32, is_inexact: bool) -> Option<Self> {
         if bits == 0 {
             return Some(Self::default());
         }
+
         let shift = bits.leading_zeros();
         let bits = bits << shift;
         let (mut mantissa, rest) = ((bits >> 64) as u64, bits as u64);
@@ -132,6 +144,7 @@ impl Float {
                 (mantissa, exponent) = (1 << 63, exponent + 1);
             }
         }
+
         let is_finite = (EXPONENT_MIN - 63..=EXPONENT_MAX).contains(&exponent);
         is_finite.then_some(Self { is_negative, mantissa, exponent })
     }
@@ -144,6 +157,7 @@ impl Float {
         if small.mantissa == 0 {
             return Some(large);
         }
+
         let shift = (large.exponent - small.exponent).unsigned_abs();
         let bits = u128::from(small.mantissa) << 62;
         let shifted = bits.checked_shr(shift).unwrap_or(0);
@@ -152,7 +166,7 @@ impl Float {
         let bits = if large.is_negative == small.is_negative {
             bits + shifted
         } else {
-            // The bits that are lost make the difference smaller, never greater.
+            // Borrow for the bits that were shifted out, which reduce the difference.
             bits - shifted - u128::from(is_inexact)
         };
         Self::rounded(large.is_negative, bits, large.exponent - 62, is_inexact)
@@ -164,17 +178,19 @@ impl std::fmt::Display for Float {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         const FRACTION: u128 = 10_u128.pow(17);
         if self.exponent >= 0 {
-            let mut whole = Whole(vec![0; self.exponent as usize / 64]);
+            let mut integer = BigUint(vec![0; self.exponent as usize / 64]);
             let shifted = u128::from(self.mantissa) << (self.exponent % 64);
-            whole.0.extend([shifted as u64, (shifted >> 64) as u64]);
-            return write!(f, "{}{}", if self.is_negative { "-" } else { "" }, whole.digits());
+            integer.0.extend([shifted as u64, (shifted >> 64) as u64]);
+            return write!(f, "{}{}", if self.is_negative { "-" } else { "" }, integer.digits());
         }
-        // 64 bits and 57: nothing is lost before the shift.
+
+        // The 64-bit mantissa times 10^17 (57 bits) fits in 128 bits, so the product is exact.
         let (scaled, shift) = (u128::from(self.mantissa) * FRACTION, self.exponent.unsigned_abs());
         let mut units = scaled.checked_shr(shift).unwrap_or(0);
         let rest = if shift < 128 { scaled - (units << shift) } else { scaled };
         let half = 1_u128.checked_shl(shift - 1).unwrap_or(u128::MAX);
         units += u128::from(rest > half || rest == half && units & 1 == 1);
+
         if self.is_negative && units > 0 {
             f.write_str("-")?;
         }
@@ -189,9 +205,9 @@ impl std::fmt::Display for Float {
 
 /// An unsigned big integer, least significant limb first, without leading zero limbs.
 #[derive(Debug, Default)]
-struct Whole(Vec<u64>);
+struct BigUint(Vec<u64>);
 
-impl Whole {
+impl BigUint {
     fn multiply_add(&mut self, factor: u64, mut carry: u64) {
         for limb in &mut self.0 {
             let product = u128::from(*limb) * u128::from(factor) + u128::from(carry);
@@ -202,18 +218,18 @@ impl Whole {
         }
     }
 
-    /// Divides it, and returns the rest.
+    /// Divides in place, and returns the remainder.
     fn divide(&mut self, divisor: u64) -> u64 {
-        let mut rest = 0;
+        let mut remainder = 0;
         for limb in self.0.iter_mut().rev() {
-            let part = u128::from(rest) << 64 | u128::from(*limb);
+            let part = u128::from(remainder) << 64 | u128::from(*limb);
             *limb = (part / u128::from(divisor)) as u64;
-            rest = (part % u128::from(divisor)) as u64;
+            remainder = (part % u128::from(divisor)) as u64;
         }
         while self.0.last() == Some(&0) {
             self.0.pop();
         }
-        rest
+        remainder
     }
 
     fn digits(mut self) -> String {
@@ -231,9 +247,9 @@ impl Whole {
 mod tests {
     use super::*;
 
-    /// The digits of redis-server 7.0.15 on x86-64 for `INCRBYFLOAT`.
+    /// The expected values are `INCRBYFLOAT` replies of redis-server 7.0.15 on x86-64.
     #[test]
-    fn sums_have_the_digits_of_redis() {
+    fn sums_match_redis() {
         let sums = [
             ("0.1", "0.2", "0.3"),
             ("90071992547409931", "0", "90071992547409931"),
@@ -252,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn only_finite_numbers_are_read() {
+    fn malformed_and_non_finite_numbers_are_rejected() {
         for text in ["", "-", ".", "1e", "abc", "1 ", " 1", "1e5000", "0x", "nan", "1.2.3"] {
             assert_eq!(Float::parse(text.as_bytes()), None, "{text}");
         }

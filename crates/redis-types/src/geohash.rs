@@ -14,16 +14,16 @@ pub struct Place {
     pub latitude: f64,
 }
 
-/// The earth of Redis, in metres.
+/// The earth's radius as Redis defines it, in metres.
 const RADIUS: f64 = 6_372_797.560856;
-/// Half the way around the equator of a Mercator map, in metres.
+/// Half the length of the equator in the Mercator projection, in metres.
 const MERCATOR: f64 = 20_037_726.37;
 
-/// Places nearer to a pole have no hash.
+/// Positions closer to a pole cannot be encoded.
 const LATITUDE_MAX: f64 = 85.05112878;
 const LONGITUDE_MAX: f64 = 180.0;
 
-/// The bits of each direction.
+/// The maximum precision in bits per coordinate.
 const STEPS_MAX: u32 = 26;
 
 impl Place {
@@ -42,10 +42,10 @@ impl Place {
     pub fn from_score(score: f64) -> Self {
         let cell = Cell::from_bits(score as u64, STEPS_MAX);
         let (low, high) = cell.corners();
-        let middle = |low: f64, high: f64, most: f64| ((low + high) / 2.0).clamp(-most, most);
+        let center = |low: f64, high: f64, max: f64| ((low + high) / 2.0).clamp(-max, max);
         Self {
-            longitude: middle(low.longitude, high.longitude, LONGITUDE_MAX),
-            latitude: middle(low.latitude, high.latitude, LATITUDE_MAX),
+            longitude: center(low.longitude, high.longitude, LONGITUDE_MAX),
+            latitude: center(low.latitude, high.latitude, LATITUDE_MAX),
         }
     }
 
@@ -53,7 +53,7 @@ impl Place {
     pub fn text(self) -> [u8; 11] {
         const LETTERS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
         let bits = Cell::of(self, STEPS_MAX, 90.0).bits();
-        // The last letter would need more bits than there are.
+        // 52 bits fill only ten characters, so the last one is always `0`.
         std::array::from_fn(|at| match at {
             10 => LETTERS[0],
             at => LETTERS[(bits >> (47 - 5 * at) & 31) as usize],
@@ -62,10 +62,10 @@ impl Place {
 
     /// Returns the great-circle distance in metres.
     pub fn distance(self, other: Self) -> f64 {
-        let (own, others) = (radians(self.latitude), radians(other.latitude));
-        let north = libm::sin((others - own) / 2.0);
+        let (start, target) = (radians(self.latitude), radians(other.latitude));
+        let north = libm::sin((target - start) / 2.0);
         let east = libm::sin((radians(other.longitude) - radians(self.longitude)) / 2.0);
-        let half = north * north + libm::cos(own) * libm::cos(others) * east * east;
+        let half = north * north + libm::cos(start) * libm::cos(target) * east * east;
         2.0 * RADIUS * libm::asin(libm::sqrt(half))
     }
 }
@@ -78,7 +78,7 @@ fn degrees(radians: f64) -> f64 {
     radians / (PI / 180.0)
 }
 
-/// The places whose hashes begin with so many bits of each direction.
+/// A grid cell at a precision of `steps` bits per coordinate.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Cell {
     north: u32,
@@ -87,12 +87,12 @@ struct Cell {
 }
 
 impl Cell {
-    fn of(place: Place, steps: u32, latitude_max: f64) -> Self {
+    fn of(point: Place, steps: u32, latitude_max: f64) -> Self {
         let parts = f64::from(1_u32 << steps);
-        let part = |degrees: f64, most: f64| ((degrees + most) / (2.0 * most) * parts) as u32;
+        let part = |degrees: f64, max: f64| ((degrees + max) / (2.0 * max) * parts) as u32;
         Self {
-            north: part(place.latitude, latitude_max),
-            east: part(place.longitude, LONGITUDE_MAX),
+            north: part(point.latitude, latitude_max),
+            east: part(point.longitude, LONGITUDE_MAX),
             steps,
         }
     }
@@ -109,19 +109,20 @@ impl Cell {
         spread(self.north) | spread(self.east) << 1
     }
 
-    /// The lowest and the highest place.
+    /// The south-west and north-east corners.
     fn corners(self) -> (Place, Place) {
         let parts = f64::from(1_u32 << self.steps);
-        let edge = |part: f64, most: f64| -most + part / parts * (2.0 * most);
-        let corner = |more: f64| Place {
-            longitude: edge(f64::from(self.east) + more, LONGITUDE_MAX),
-            latitude: edge(f64::from(self.north) + more, LATITUDE_MAX),
+        let edge = |part: f64, max: f64| -max + part / parts * (2.0 * max);
+        let corner = |offset: f64| Place {
+            longitude: edge(f64::from(self.east) + offset, LONGITUDE_MAX),
+            latitude: edge(f64::from(self.north) + offset, LATITUDE_MAX),
         };
         (corner(0.0), corner(1.0))
     }
 
-    /// The cell beside this one. The map has no edges here. A place on the last meridian has a cell of its own behind the map, as in Redis.
-    fn beside(self, east: i32, north: i32) -> Self {
+    /// An adjacent cell, wrapping around at the edges of the map. As in Redis, longitude 180 falls
+    /// in a separate cell beyond the edge.
+    fn neighbor(self, east: i32, north: i32) -> Self {
         let steps = self.steps;
         let mask = (1 << steps) - 1;
         let moved = |part: u32, by: i32| match by {
@@ -131,7 +132,7 @@ impl Cell {
         Self { north: moved(self.north, north), east: moved(self.east, east), steps }
     }
 
-    /// The scores from the first on that are below the second.
+    /// The half-open range of the cell's scores.
     fn scores(self) -> (f64, f64) {
         let rest = 2 * (STEPS_MAX - self.steps);
         ((self.bits() << rest) as f64, ((self.bits() + 1) << rest) as f64)
@@ -156,24 +157,24 @@ pub enum Shape {
 }
 
 impl Shape {
-    /// Returns the distance of `place` from the centre, if it lies in the area.
-    pub fn distance(self, middle: Place, place: Place) -> Option<f64> {
+    /// Returns the distance of `point` from the centre, if it lies in the area.
+    pub fn distance(self, center: Place, point: Place) -> Option<f64> {
         let is_inside = match self {
-            Self::Circle { radius } => middle.distance(place) <= radius,
+            Self::Circle { radius } => center.distance(point) <= radius,
             Self::Box { width, height } => {
-                let north = RADIUS * (radians(place.latitude) - radians(middle.latitude)).abs();
-                let same_latitude = Place { latitude: place.latitude, ..middle };
-                north <= height / 2.0 && place.distance(same_latitude) <= width / 2.0
+                let north = RADIUS * (radians(point.latitude) - radians(center.latitude)).abs();
+                let same_latitude = Place { latitude: point.latitude, ..center };
+                north <= height / 2.0 && point.distance(same_latitude) <= width / 2.0
             }
         };
-        is_inside.then(|| middle.distance(place))
+        is_inside.then(|| center.distance(point))
     }
 
     /// Returns the score ranges of the cells that cover the area, in the order in which Redis
     /// searches them.
-    pub fn scores(self, middle: Place) -> Vec<(f64, f64)> {
-        let (low, high) = self.bounds(middle);
-        let cell = self.cell(middle, low, high);
+    pub fn scores(self, center: Place) -> Vec<(f64, f64)> {
+        let (low, high) = self.bounds(center);
+        let cell = self.cell(center, low, high);
         let (cell_low, cell_high) = cell.corners();
         let is_needed = |east: i32, north: i32| {
             cell.steps < 2
@@ -182,57 +183,58 @@ impl Shape {
                     || east < 0 && cell_low.longitude < low.longitude
                     || east > 0 && cell_high.longitude > high.longitude)
         };
-        const BESIDE: [(i32, i32); 9] =
+
+        const NEIGHBORS: [(i32, i32); 9] =
             [(0, 0), (0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1)];
         let mut cells: Vec<Cell> = Vec::new();
-        for (east, north) in BESIDE.into_iter().filter(|&(east, north)| is_needed(east, north)) {
-            let beside = cell.beside(east, north);
-            // Large cells meet themselves behind the edge of the map.
-            if !cells.contains(&beside) {
-                cells.push(beside);
+        for (east, north) in NEIGHBORS.into_iter().filter(|&(east, north)| is_needed(east, north)) {
+            let neighbor = cell.neighbor(east, north);
+            // With large cells, wrapping around can reach the same cell twice.
+            if !cells.contains(&neighbor) {
+                cells.push(neighbor);
             }
         }
         cells.into_iter().map(Cell::scores).collect()
     }
 
-    /// The corners of a box around the area.
-    fn bounds(self, middle: Place) -> (Place, Place) {
+    /// The corners of the area's bounding box.
+    fn bounds(self, center: Place) -> (Place, Place) {
         let (width, height) = match self {
             Self::Circle { radius } => (radius, radius),
             Self::Box { width, height } => (width / 2.0, height / 2.0),
         };
         let north = degrees(height / RADIUS);
-        // The longer side is the one nearer to a pole.
+        // The side closer to a pole spans more degrees of longitude.
         let side =
-            if middle.latitude < 0.0 { middle.latitude - north } else { middle.latitude + north };
+            if center.latitude < 0.0 { center.latitude - north } else { center.latitude + north };
         let east = degrees(width / RADIUS / libm::cos(radians(side)));
         let corner = |sign: f64| Place {
-            longitude: middle.longitude + sign * east,
-            latitude: middle.latitude + sign * north,
+            longitude: center.longitude + sign * east,
+            latitude: center.latitude + sign * north,
         };
         (corner(-1.0), corner(1.0))
     }
 
-    /// The smallest cell around the middle that covers the area together with the eight beside it.
-    fn cell(self, middle: Place, low: Place, high: Place) -> Cell {
+    /// The smallest cell at `center` that, with its eight neighbors, covers the area.
+    fn cell(self, center: Place, low: Place, high: Place) -> Cell {
         let radius = match self {
             Self::Circle { radius } => radius,
             Self::Box { width, height } => {
                 libm::sqrt(width / 2.0 * (width / 2.0) + height / 2.0 * (height / 2.0))
             }
         };
-        let steps = steps(radius, middle.latitude);
-        let cell = Cell::of(middle, steps, LATITUDE_MAX);
-        let corners = |east, north| cell.beside(east, north).corners();
+        let steps = steps(radius, center.latitude);
+        let cell = Cell::of(center, steps, LATITUDE_MAX);
+        let corners = |east, north| cell.neighbor(east, north).corners();
         let covers = corners(0, 1).1.latitude >= high.latitude
             && corners(0, -1).0.latitude <= low.latitude
             && corners(1, 0).1.longitude >= high.longitude
             && corners(-1, 0).0.longitude <= low.longitude;
-        if covers || steps == 1 { cell } else { Cell::of(middle, steps - 1, LATITUDE_MAX) }
+        if covers || steps == 1 { cell } else { Cell::of(center, steps - 1, LATITUDE_MAX) }
     }
 }
 
-/// The bits of each direction for an area of this radius.
+/// Estimates the precision in bits per coordinate for a search radius.
 fn steps(mut radius: f64, latitude: f64) -> u32 {
     if radius == 0.0 {
         return STEPS_MAX;
@@ -242,6 +244,7 @@ fn steps(mut radius: f64, latitude: f64) -> u32 {
         radius *= 2.0;
         steps += 1;
     }
+
     // Cells are narrow near the poles.
     let near_pole = i32::from(latitude.abs() > 66.0) + i32::from(latitude.abs() > 80.0);
     (steps - 2 - near_pole).clamp(1, STEPS_MAX as i32) as u32
@@ -252,20 +255,20 @@ mod tests {
     use super::*;
 
     quickcheck::quickcheck! {
-        fn a_place_is_found_in_its_cells(longitude: i16, latitude: i16, east: i16, north: i16, size: u32) -> bool {
-            let place = |east: i16, north: i16| Place {
+        fn search_cells_cover_points_in_radius(longitude: i16, latitude: i16, east: i16, north: i16, size: u32) -> bool {
+            let point = |east: i16, north: i16| Place {
                 longitude: f64::from(east) / 183.0,
                 latitude: f64::from(north) / 390.0,
             };
-            let (middle, near) = (place(longitude, latitude), place(east, north));
+            let (center, near) = (point(longitude, latitude), point(east, north));
             let near = Place::from_score(near.score());
-            let distance = middle.distance(near);
-            // Redis misses places of larger areas, which reach around the map.
+            let distance = center.distance(near);
+            // As in Redis, an area that crosses the edge of the map can miss points.
             let shape = Shape::Circle { radius: distance + f64::from(size % 1_000) };
             let score = near.score();
-            let reaches_edge = { let (low, high) = shape.bounds(middle); low.longitude < -180.0 || high.longitude > 180.0
+            let reaches_edge = { let (low, high) = shape.bounds(center); low.longitude < -180.0 || high.longitude > 180.0
                 || low.latitude < -85.0 || high.latitude > 85.0 };
-            reaches_edge || shape.scores(middle).iter().any(|&(first, end)| (first..end).contains(&score))
+            reaches_edge || shape.scores(center).iter().any(|&(first, end)| (first..end).contains(&score))
         }
     }
 }

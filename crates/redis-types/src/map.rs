@@ -57,8 +57,8 @@ impl Map {
     }
 
     /// Returns the pair at an index.
-    pub fn at(&self, place: usize) -> Option<Pair<'_>> {
-        self.elements.get(place).map(split)
+    pub fn at(&self, index: usize) -> Option<Pair<'_>> {
+        self.elements.get(index).map(split)
     }
 
     /// Iterates over all pairs.
@@ -74,30 +74,30 @@ impl Map {
     /// Sets the value of a key, and returns whether the key is new.
     pub fn insert(&mut self, key: &[u8], value: &[u8]) -> bool {
         let mut element = head(key);
-        let (place, old) = self.find(&element);
+        let (index, old) = self.find(&element);
         let is_new = old.is_none();
         element.extend_from_slice(value);
         if is_new {
-            self.elements.insert(place, &element);
+            self.elements.insert(index, &element);
         } else {
-            self.elements.replace(place, &element);
+            self.elements.replace(index, &element);
         }
         is_new
     }
 
-    /// Removes a key, and returns whether it was there.
+    /// Removes a key, and returns whether it existed.
     pub fn remove(&mut self, key: &[u8]) -> bool {
-        let (place, found) = self.find(&head(key));
+        let (index, found) = self.find(&head(key));
         let is_found = found.is_some();
         if is_found {
-            self.elements.remove(place);
+            self.elements.remove(index);
         }
         is_found
     }
 
     /// Removes the pair at an index.
-    pub fn remove_at(&mut self, place: usize) {
-        self.elements.remove(place);
+    pub fn remove_at(&mut self, index: usize) {
+        self.elements.remove(index);
     }
 
     /// Switches from insertion order to hash order.
@@ -106,8 +106,8 @@ impl Map {
             let unsorted = std::mem::take(&mut self.elements);
             self.is_sorted = true;
             for element in unsorted.iter() {
-                let (place, _) = self.elements.search(element);
-                self.elements.insert(place, element);
+                let (index, _) = self.elements.search(element);
+                self.elements.insert(index, element);
             }
         }
     }
@@ -121,11 +121,12 @@ impl Map {
         let Ok(cursor) = u32::try_from(cursor) else {
             return (Vec::new(), 0);
         };
+
         let (first, _) = self.elements.search(&cursor.to_be_bytes());
         let (mut found, mut last) = (Vec::new(), None);
         for element in self.elements.iter_from(first) {
             let hash = element.first_chunk().map_or(0, |hash| u32::from_be_bytes(*hash));
-            // Keys with one hash come together.
+            // The cursor is a hash, so keys with equal hashes must be in the same batch.
             if found.len() >= count && last != Some(hash) {
                 return (found, hash.into());
             }
@@ -135,16 +136,17 @@ impl Map {
         (found, 0)
     }
 
-    /// The place of the element that begins so, or where it belongs, and the element.
+    /// Finds the element that starts with `head`. If it is absent, the index is the insertion
+    /// point.
     fn find(&self, head: &[u8]) -> (usize, Option<&[u8]>) {
-        let is_it = |element: &&[u8]| element.starts_with(head);
+        let is_match = |element: &&[u8]| element.starts_with(head);
         if self.is_sorted {
-            let (place, found) = self.elements.search(head);
-            return (place, found.filter(is_it));
+            let (index, found) = self.elements.search(head);
+            return (index, found.filter(is_match));
         }
         let mut elements = self.elements.iter().enumerate();
-        let found = elements.find(|(_, element)| is_it(element));
-        found.map_or((self.elements.len(), None), |(place, element)| (place, Some(element)))
+        let found = elements.find(|(_, element)| is_match(element));
+        found.map_or((self.elements.len(), None), |(index, element)| (index, Some(element)))
     }
 }
 
@@ -172,7 +174,7 @@ mod tests {
     use super::*;
 
     quickcheck! {
-        fn both_orders_make_a_map(changes: Vec<(u8, u8)>, sorts: bool) -> bool {
+        fn both_orders_match_btree_map(changes: Vec<(u8, u8)>, sorts: bool) -> bool {
             let (mut map, mut expected) = (Map::default(), BTreeMap::new());
             if sorts {
                 map.sort();
@@ -196,27 +198,33 @@ mod tests {
     }
 
     #[test]
-    fn a_scan_finds_all_that_stays_while_others_come_and_go() {
+    fn scan_returns_stable_keys_despite_changes() {
         let mut map = Map::sorted();
         for key in 0..2_000_u32 {
             map.insert(&key.to_be_bytes(), b"");
         }
+
         let (mut cursor, mut found) = (0, BTreeSet::new());
-        for turn in 0.. {
+        for round in 0.. {
             let (part, next) = map.scan(cursor, 100);
             found.extend(part.iter().map(|(key, _)| key.to_vec()));
-            assert!((100..110).contains(&part.len()) || next == 0, "{} at once", part.len());
+            assert!(
+                (100..110).contains(&part.len()) || next == 0,
+                "batch has {} pairs",
+                part.len()
+            );
             if next == 0 {
-                assert!(turn > 10, "{turn} turns");
+                assert!(round > 10, "scan ended after only {round} rounds");
                 break;
             }
             cursor = next;
-            // Odd keys go, and new ones come.
+            // Remove odd keys and add new ones.
             for key in 0..50 {
-                map.remove(&(100 * turn + 2 * key + 1_u32).to_be_bytes());
-                map.insert(&(1_000_000 + 100 * turn + key).to_be_bytes(), b"");
+                map.remove(&(100 * round + 2 * key + 1_u32).to_be_bytes());
+                map.insert(&(1_000_000 + 100 * round + key).to_be_bytes(), b"");
             }
         }
+
         assert!((0..2_000_u32).step_by(2).all(|key| found.contains(&key.to_be_bytes()[..])));
     }
 }

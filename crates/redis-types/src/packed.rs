@@ -13,10 +13,10 @@ use crate::varint::{read_number, write_number};
 
 const LEAF_BYTES: usize = 1 << 10;
 
-/// Weights decide replicated results, so this must not follow the size of the type.
+/// A constant rather than `size_of`, because weights affect replicated results.
 const EMPTY_WEIGHT_BYTES: usize = 48;
 
-/// How many children a branch has at most.
+/// The maximum number of children of a branch.
 const CHILDREN_MAX: usize = 32;
 
 /// A sequence of byte strings with logarithmic indexing and cheap clones.
@@ -37,7 +37,7 @@ enum Node {
 struct Child {
     node: Arc<Node>,
     len: usize,
-    /// The beginning of its first element, as a number that has the order of the bytes.
+    /// The first 8 bytes of the subtree's first element, as a big-endian integer.
     head: u64,
 }
 
@@ -101,8 +101,8 @@ impl Packed {
         let (mut end, mut leaf) = (end.min(self.len), Vec::new());
         std::iter::from_fn(move || {
             if leaf.is_empty() {
-                let (mut bytes, place) = self.leaf(end.checked_sub(1)?);
-                leaf.extend((0..=place).map_while(|_| take(&mut bytes)));
+                let (mut bytes, index) = self.leaf(end.checked_sub(1)?);
+                leaf.extend((0..=index).map_while(|_| take(&mut bytes)));
                 end -= leaf.len();
             }
             leaf.pop()
@@ -112,7 +112,7 @@ impl Packed {
     /// In a sorted sequence, returns the index of the first element that is not less than `target`,
     /// and that element.
     pub fn search(&self, target: &[u8]) -> (usize, Option<&[u8]>) {
-        let (mut node, mut place, head) = (&self.root, 0, head(target));
+        let (mut node, mut index, head) = (&self.root, 0, head(target));
         let mut bytes = loop {
             match node {
                 Node::Leaf(bytes) => break &bytes[..],
@@ -122,33 +122,35 @@ impl Packed {
                         order => order.is_lt(),
                     };
                     let at = children.partition_point(is_before).saturating_sub(1);
-                    place += children[..at].iter().map(|child| child.len).sum::<usize>();
+                    index += children[..at].iter().map(|child| child.len).sum::<usize>();
                     node = &children[at].node;
                 }
             }
         };
+
         while let Some(element) = take(&mut bytes) {
             if element >= target {
-                return (place, Some(element));
+                return (index, Some(element));
             }
-            place += 1;
+            index += 1;
         }
-        (place, self.get(place))
+        (index, self.get(index))
     }
 
     /// Inserts an element at index `at`.
     pub fn insert(&mut self, at: usize, element: &[u8]) {
         let at = at.min(self.len);
-        // A clone copies the root, so a long element stands below it.
+        // Cloning copies the root, so a long element must be stored in a shared child.
         if let Node::Leaf(leaf) = &self.root
             && (!has_room(leaf, element) || element.len() > LEAF_BYTES)
         {
             self.root = Node::Branch(vec![Child::new(std::mem::take(&mut self.root))]);
         }
-        let more = self.root.insert(at, element);
-        if !more.is_empty() {
+
+        let siblings = self.root.insert(at, element);
+        if !siblings.is_empty() {
             let first = Child::new(std::mem::take(&mut self.root));
-            self.root = Node::Branch(std::iter::once(first).chain(more).collect());
+            self.root = Node::Branch(std::iter::once(first).chain(siblings).collect());
         }
         self.len += 1;
         self.bytes += size(element);
@@ -173,7 +175,7 @@ impl Packed {
             self.len -= end - start;
             while let Node::Branch(children) = &mut self.root
                 && children.len() <= 1
-                && children.iter().all(|child| child.node.is_light())
+                && children.iter().all(|child| child.node.can_be_root())
             {
                 let child = children.pop().map(|child| Arc::unwrap_or_clone(child.node));
                 self.root = child.unwrap_or_default();
@@ -192,7 +194,7 @@ impl Packed {
         }
     }
 
-    /// The leaf of an element, and the place there.
+    /// Returns the leaf that holds element `at`, and the element's index in that leaf.
     fn leaf(&self, mut at: usize) -> (&[u8], usize) {
         let mut node = &self.root;
         loop {
@@ -218,8 +220,8 @@ impl<'a> Iterator for Iter<'a> {
             if self.next >= self.packed.len {
                 return None;
             }
-            let (leaf, place) = self.packed.leaf(self.next);
-            self.leaf = &leaf[offset(leaf, place)..];
+            let (leaf, index) = self.packed.leaf(self.next);
+            self.leaf = &leaf[offset(leaf, index)..];
         }
         self.next += 1;
         take(&mut self.leaf)
@@ -233,7 +235,7 @@ impl Default for Node {
 }
 
 impl Node {
-    /// Inserts an element, and returns the nodes that stand behind this one now because it was full.
+    /// Inserts an element. If the node splits, returns its new right siblings.
     fn insert(&mut self, mut at: usize, element: &[u8]) -> Vec<Child> {
         let children = match self {
             Self::Leaf(bytes) => {
@@ -242,39 +244,42 @@ impl Node {
                     put(bytes, offset, element);
                     return Vec::new();
                 }
-                return cut(bytes, offset, element);
+                return split_leaf(bytes, offset, element);
             }
             Self::Branch(children) => children,
         };
-        let mut place = child_at(children, &mut at);
-        // Between two leaves, the one with room takes it.
+
+        let mut index = child_at(children, &mut at);
+        // At the boundary between two leaves, prefer the one that has room.
         let is_full = |child: &Child| child.node.is_full(element);
-        if at == 0 && place > 0 && is_full(&children[place]) && !is_full(&children[place - 1]) {
-            place -= 1;
-            at = children[place].len;
+        if at == 0 && index > 0 && is_full(&children[index]) && !is_full(&children[index - 1]) {
+            index -= 1;
+            at = children[index].len;
         }
-        let is_edge = at == 0 || at == children[place].len;
-        if is_edge && is_full(&children[place]) {
-            place += usize::from(at > 0);
-            children.insert(place, leaf(element));
+
+        let is_edge = at == 0 || at == children[index].len;
+        if is_edge && is_full(&children[index]) {
+            index += usize::from(at > 0);
+            children.insert(index, leaf(element));
         } else {
-            let child = &mut children[place];
-            let more = Arc::make_mut(&mut child.node).insert(at, element);
-            if more.is_empty() {
+            let child = &mut children[index];
+            let siblings = Arc::make_mut(&mut child.node).insert(at, element);
+            if siblings.is_empty() {
                 child.len += 1;
                 child.head = child.node.head();
             } else {
                 (child.len, child.head) = (child.node.len(), child.node.head());
-                children.splice(place + 1..place + 1, more);
+                children.splice(index + 1..index + 1, siblings);
             }
         }
+
         if children.len() <= CHILDREN_MAX {
             return Vec::new();
         }
-        // A sequence that grows at one end fills its branches.
-        let half = match place {
+        // Split unevenly at either end, so that appending or prepending leaves full branches.
+        let half = match index {
             0 => children.len() - CHILDREN_MAX,
-            _ if place + 2 >= children.len() => CHILDREN_MAX,
+            _ if index + 2 >= children.len() => CHILDREN_MAX,
             _ => children.len() / 2,
         };
         let second = children.split_off(half);
@@ -282,7 +287,7 @@ impl Node {
         vec![Child::new(Self::Branch(second))]
     }
 
-    /// Removes elements, and returns their bytes.
+    /// Removes the elements `start..end`, and returns their size in bytes.
     fn remove(&mut self, start: usize, end: usize) -> usize {
         let children = match self {
             Self::Leaf(bytes) => {
@@ -293,8 +298,9 @@ impl Node {
             }
             Self::Branch(children) => children,
         };
+
         let (mut removed, mut first, mut changed) = (0, 0, None);
-        let mut place = 0;
+        let mut index = 0;
         children.retain_mut(|child| {
             let from = start.saturating_sub(first).min(child.len);
             let to = end.saturating_sub(first).min(child.len);
@@ -307,18 +313,19 @@ impl Node {
                 removed += Arc::make_mut(&mut child.node).remove(from, to);
                 child.len -= to - from;
                 child.head = child.node.head();
-                changed = Some(place);
+                changed = Some(index);
             }
-            place += 1;
+            index += 1;
             true
         });
-        if let Some(place) = changed {
-            join(children, place);
+
+        if let Some(index) = changed {
+            merge_siblings(children, index);
         }
         removed
     }
 
-    /// Writes over an element of the same length.
+    /// Overwrites an element with one of the same length.
     fn overwrite(&mut self, mut at: usize, element: &[u8]) {
         match self {
             Self::Leaf(bytes) => {
@@ -326,8 +333,8 @@ impl Node {
                 bytes[end - element.len()..end].copy_from_slice(element);
             }
             Self::Branch(children) => {
-                let place = child_at(children, &mut at);
-                let child = &mut children[place];
+                let index = child_at(children, &mut at);
+                let child = &mut children[index];
                 Arc::make_mut(&mut child.node).overwrite(at, element);
                 child.head = child.node.head();
             }
@@ -365,8 +372,8 @@ impl Node {
         }
     }
 
-    /// Whether it may be the root.
-    const fn is_light(&self) -> bool {
+    /// Whether the node is cheap enough to copy on every clone.
+    const fn can_be_root(&self) -> bool {
         match self {
             Self::Leaf(bytes) => bytes.len() <= LEAF_BYTES,
             Self::Branch(_) => true,
@@ -378,19 +385,21 @@ impl Node {
         matches!(self, Self::Leaf(bytes) if !has_room(bytes, element))
     }
 
-    /// Whether it and the next node are nearly empty, so that one can hold both.
+    /// Whether this node and `next` together fill at most half a node.
     fn can_absorb(&self, next: &Self) -> bool {
         match (self, next) {
-            (Self::Leaf(own), Self::Leaf(more)) => own.len() + more.len() <= LEAF_BYTES / 2,
-            (Self::Branch(own), Self::Branch(more)) => own.len() + more.len() <= CHILDREN_MAX / 2,
+            (Self::Leaf(left), Self::Leaf(right)) => left.len() + right.len() <= LEAF_BYTES / 2,
+            (Self::Branch(left), Self::Branch(right)) => {
+                left.len() + right.len() <= CHILDREN_MAX / 2
+            }
             _ => false,
         }
     }
 
     fn absorb(&mut self, next: &Self) {
         match (self, next) {
-            (Self::Leaf(own), Self::Leaf(more)) => own.extend_from_slice(more),
-            (Self::Branch(own), Self::Branch(more)) => own.extend_from_slice(more),
+            (Self::Leaf(left), Self::Leaf(right)) => left.extend_from_slice(right),
+            (Self::Branch(left), Self::Branch(right)) => left.extend_from_slice(right),
             _ => {}
         }
     }
@@ -402,44 +411,48 @@ impl Child {
     }
 }
 
-/// The child of an element, and the place there. A place behind all elements is behind those of the last child.
+/// Returns the index of the child that holds element `at`, and makes `at` relative to it. An index
+/// past the end selects the last child.
 fn child_at(children: &[Child], at: &mut usize) -> usize {
     let last = children.len() - 1;
-    for (place, child) in children[..last].iter().enumerate() {
+    for (index, child) in children[..last].iter().enumerate() {
         if *at < child.len {
-            return place;
+            return index;
         }
         *at -= child.len;
     }
     last
 }
 
-/// Makes one child of two beside `place` that are nearly empty.
-fn join(children: &mut Vec<Child>, place: usize) {
-    for first in [place, place.wrapping_sub(1)] {
-        if let Some([own, next]) = children.get_mut(first..first.saturating_add(2))
-            && own.node.can_absorb(&next.node)
+/// Merges the child at `index` with adjacent children, if they are nearly empty.
+fn merge_siblings(children: &mut Vec<Child>, index: usize) {
+    for first in [index, index.wrapping_sub(1)] {
+        if let Some([left, next]) = children.get_mut(first..first.saturating_add(2))
+            && left.node.can_absorb(&next.node)
         {
-            Arc::make_mut(&mut own.node).absorb(&next.node);
-            own.len += next.len;
+            Arc::make_mut(&mut left.node).absorb(&next.node);
+            left.len += next.len;
             children.remove(first + 1);
         }
     }
 }
 
-/// Cuts a full leaf in two, and puts an element into one half. One that is too long for both gets a leaf between them.
-fn cut(bytes: &mut Vec<u8>, offset: usize, element: &[u8]) -> Vec<Child> {
+/// Splits a full leaf and inserts an element. If the element does not fit into its half, it gets a
+/// separate leaf in between.
+fn split_leaf(bytes: &mut Vec<u8>, offset: usize, element: &[u8]) -> Vec<Child> {
     let (mut rest, mut middle) = (&bytes[..], 0);
     while middle < bytes.len() / 2 {
         take(&mut rest);
         middle = bytes.len() - rest.len();
     }
+
     let is_first = offset <= middle;
     let half = if is_first { middle } else { bytes.len() - middle };
     let is_whole = middle == bytes.len();
     let is_alone = is_whole || half + size(element) > LEAF_BYTES;
     let mut second = bytes.split_off(if is_alone { offset } else { middle });
     bytes.shrink_to_fit();
+
     if is_alone {
         return vec![leaf(element), Child::new(Node::Leaf(second))];
     }
@@ -460,7 +473,7 @@ fn leaf(element: &[u8]) -> Child {
 fn put(bytes: &mut Vec<u8>, offset: usize, element: &[u8]) {
     let size = size(element);
     if bytes.capacity() - bytes.len() < size {
-        // Small steps: most of the memory of a sequence is here.
+        // Grow slowly, because leaves account for most of the memory.
         bytes.reserve_exact(size + bytes.len() / 16);
     }
     write_number(element.len(), bytes);
@@ -476,7 +489,7 @@ fn take<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
     Some(element)
 }
 
-/// Where an element begins.
+/// The byte offset of element `at` in a leaf.
 fn offset(bytes: &[u8], at: usize) -> usize {
     let mut rest = bytes;
     for _ in 0..at {
@@ -485,7 +498,7 @@ fn offset(bytes: &[u8], at: usize) -> usize {
     bytes.len() - rest.len()
 }
 
-/// The bytes of an element with its length.
+/// The size of an element, including its length prefix.
 const fn size(element: &[u8]) -> usize {
     let bits = usize::BITS - element.len().leading_zeros();
     element.len() + if bits == 0 { 1 } else { bits.div_ceil(7) as usize }
@@ -508,18 +521,18 @@ mod tests {
 
     use super::*;
 
-    /// An element of any length; a few are longer than a leaf.
+    /// Generates an element of varying length. A few are longer than a leaf.
     fn element(seed: u16) -> Vec<u8> {
         let len = if seed.is_multiple_of(61) { 1_500 } else { usize::from(seed % 97) };
         seed.to_be_bytes().iter().copied().cycle().take(len).collect()
     }
 
     quickcheck! {
-        fn a_sequence_is_a_vector(changes: Vec<(u16, u16, u8)>) -> bool {
+        fn packed_matches_vec(changes: Vec<(u16, u16, u8)>) -> bool {
             let (mut packed, mut vector) = (Packed::default(), Vec::new());
             for &(at, seed, change) in changes.iter().cycle().take(20 * changes.len()) {
                 let at = usize::from(at) % (vector.len() + 1);
-                let held = packed.clone();
+                let snapshot = packed.clone();
                 match change % 16 {
                     0 => {
                         let end = (at + usize::from(change)).min(vector.len());
@@ -539,8 +552,9 @@ mod tests {
                         vector.insert(at, element(seed));
                     }
                 }
-                drop(held);
+                drop(snapshot);
             }
+
             let bytes: usize = vector.iter().map(|element| size(element)).sum();
             let middle = vector.len() / 2;
             packed.iter().eq(&vector)
@@ -550,31 +564,31 @@ mod tests {
                 && packed.root.bytes() == bytes
         }
 
-        fn sorted_elements_are_found(seeds: Vec<u16>, target: u16) -> bool {
+        fn search_matches_btree_set(seeds: Vec<u16>, target: u16) -> bool {
             let (mut packed, mut sorted) = (Packed::default(), std::collections::BTreeSet::new());
             for seed in (0..10).flat_map(|turn| seeds.iter().map(move |seed| seed.wrapping_mul(2 * turn + 1))) {
                 let element = element(seed);
-                let (place, found) = packed.search(&element);
+                let (index, found) = packed.search(&element);
                 if found != Some(&element) {
-                    packed.insert(place, &element);
+                    packed.insert(index, &element);
                 }
                 sorted.insert(element);
             }
             let target = element(target);
             let expected = (sorted.range(..target.clone()).count(), sorted.range(target.clone()..).next());
-            let (place, found) = packed.search(&target);
-            packed.iter().eq(&sorted) && (place, found) == (expected.0, expected.1.map(Vec::as_slice))
+            let (index, found) = packed.search(&target);
+            packed.iter().eq(&sorted) && (index, found) == (expected.0, expected.1.map(Vec::as_slice))
         }
     }
 
-    /// The bytes of the leaves that only the first of two sequences has.
-    fn own_leaves(node: &Node, shared: &std::collections::BTreeSet<*const Node>) -> usize {
+    /// The total size of the leaves that are not in `shared`.
+    fn unshared_bytes(node: &Node, shared: &std::collections::BTreeSet<*const Node>) -> usize {
         match node {
             Node::Leaf(bytes) => bytes.len(),
             Node::Branch(children) => {
-                let own =
+                let unshared =
                     children.iter().filter(|child| !shared.contains(&Arc::as_ptr(&child.node)));
-                own.map(|child| own_leaves(&child.node, shared)).sum()
+                unshared.map(|child| unshared_bytes(&child.node, shared)).sum()
             }
         }
     }
@@ -589,21 +603,22 @@ mod tests {
     }
 
     #[test]
-    fn a_change_copies_one_leaf_however_long_the_sequence_is() {
+    fn write_copies_only_one_leaf() {
         for len in [1_000_usize, 20_000] {
             let mut packed = Packed::default();
             (0..len).for_each(|number| packed.push(&number.to_be_bytes()));
-            let held = packed.clone();
+            let snapshot = packed.clone();
             let mut shared = std::collections::BTreeSet::new();
-            pointers(&held.root, &mut shared);
+            pointers(&snapshot.root, &mut shared);
+
             packed.insert(len / 2, b"new");
-            let copied = own_leaves(&packed.root, &shared);
+            let copied = unshared_bytes(&packed.root, &shared);
             assert!((1..=1_024).contains(&copied), "{copied} bytes of {len} elements");
         }
     }
 
     #[test]
-    fn a_clone_copies_no_long_element() {
+    fn clone_shares_long_elements() {
         let mut packed = Packed::default();
         packed.push(&[b'x'; 2 * LEAF_BYTES]);
         let is_shared = |packed: &Packed| matches!(packed.root, Node::Branch(_));
@@ -616,15 +631,19 @@ mod tests {
     }
 
     #[test]
-    fn leaves_are_full_when_a_sequence_grows_at_an_end() {
+    fn appending_or_prepending_fills_leaves() {
         for is_left in [false, true] {
             let mut packed = Packed::default();
             (0..10_000_usize)
                 .for_each(|number| packed.insert(if is_left { 0 } else { number }, b"1234567"));
             let mut nodes = std::collections::BTreeSet::new();
             pointers(&packed.root, &mut nodes);
-            let least = packed.bytes / LEAF_BYTES;
-            assert!(nodes.len() < least + least / 8, "{} nodes instead of {least}", nodes.len());
+            let min_nodes = packed.bytes / LEAF_BYTES;
+            assert!(
+                nodes.len() < min_nodes + min_nodes / 8,
+                "{} nodes instead of {min_nodes}",
+                nodes.len()
+            );
         }
     }
 }

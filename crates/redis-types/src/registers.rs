@@ -1,4 +1,4 @@
-//! HyperLogLog registers in the string encoding of Redis.
+//! HyperLogLog registers in Redis' string encoding.
 //!
 //! | bytes | content |
 //! |---|---|
@@ -10,27 +10,27 @@
 //!
 //! | run | meaning |
 //! |---|---|
-//! | `00llllll` | up to 64 zeros: their number less 1 |
-//! | `01llllll llllllll` | up to 16,384 zeros: their number less 1 |
-//! | `1vvvvvll` | up to 4 registers: their value less 1, their number less 1 |
+//! | `00llllll` | up to 64 zeros: `l` is the run length minus 1 |
+//! | `01llllll llllllll` | up to 16,384 zeros: `l` is the run length minus 1 |
+//! | `1vvvvvll` | up to 4 registers: `v` is the value minus 1, `l` the run length minus 1 |
 
 use crate::{Error, WRONG_TYPE};
 
 /// The number of registers.
 pub const REGISTERS: usize = 1 << 14;
-const HEAD: usize = 16;
-const DENSE_LEN: usize = HEAD + REGISTERS * 6 / 8;
+const HEADER_LEN: usize = 16;
+const DENSE_LEN: usize = HEADER_LEN + REGISTERS * 6 / 8;
 
-/// A longer sparse text becomes dense, as with `hll-sparse-max-bytes` of Redis.
+/// Redis' `hll-sparse-max-bytes`: a longer sparse encoding is converted to dense.
 const SPARSE_LEN_MAX: usize = 3_000;
-/// And so does one with a greater register.
+/// The largest register value that the sparse encoding can hold.
 const SPARSE_VALUE_MAX: u8 = 32;
 
-const NOT_ONE: Error = "WRONGTYPE Key is not a valid HyperLogLog string value.";
+const INVALID_HEADER: Error = "WRONGTYPE Key is not a valid HyperLogLog string value.";
 /// The error for a corrupt encoding.
 pub const DAMAGED: Error = "INVALIDOBJ Corrupted HLL object detected";
 
-/// Equal registers of a sparse text.
+/// A run of equal registers in the sparse encoding.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Span {
     value: u8,
@@ -38,7 +38,7 @@ struct Span {
 }
 
 impl Span {
-    /// The run at the beginning, and its bytes.
+    /// Decodes the first run, and returns it with its encoded size.
     fn read(bytes: &[u8]) -> Option<(Self, usize)> {
         let first = *bytes.first()?;
         Some(match first >> 6 {
@@ -64,19 +64,19 @@ impl Span {
 /// Returns the encoding of an empty HyperLogLog.
 pub fn empty() -> Vec<u8> {
     let mut text = b"HYLL\x01".to_vec();
-    text.resize(HEAD, 0);
+    text.resize(HEADER_LEN, 0);
     Span { value: 0, len: REGISTERS }.write(&mut text);
     text
 }
 
 /// Validates the header of a HyperLogLog.
 pub fn check(text: &[u8]) -> Result<&[u8], Error> {
-    let is_whole = match text.get(4) {
+    let is_valid = match text.get(4) {
         Some(0) => text.len() == DENSE_LEN,
-        Some(1) => text.len() >= HEAD,
+        Some(1) => text.len() >= HEADER_LEN,
         _ => false,
     };
-    if is_whole && text.starts_with(b"HYLL") { Ok(text) } else { Err(NOT_ONE) }
+    if is_valid && text.starts_with(b"HYLL") { Ok(text) } else { Err(INVALID_HEADER) }
 }
 
 /// Returns `true` for the dense encoding.
@@ -86,21 +86,22 @@ pub fn is_dense(text: &[u8]) -> bool {
 
 /// Returns the cached estimate, unless it is stale.
 pub fn estimate(text: &[u8]) -> Option<u64> {
-    let known = u64::from_le_bytes(*text.get(8..HEAD)?.first_chunk()?);
-    (known >> 63 == 0).then_some(known)
+    let cached = u64::from_le_bytes(*text.get(8..HEADER_LEN)?.first_chunk()?);
+    (cached >> 63 == 0).then_some(cached)
 }
 
 /// Marks the cached estimate as stale.
 pub fn forget_estimate(text: &mut [u8]) {
-    text[HEAD - 1] |= 0x80;
+    text[HEADER_LEN - 1] |= 0x80;
 }
 
 /// Decodes all registers, or returns `None` if the encoding is corrupt.
 pub fn all(text: &[u8]) -> Option<Vec<u8>> {
-    let mut rest = text.get(HEAD..)?;
+    let mut rest = text.get(HEADER_LEN..)?;
     if is_dense(text) {
         return Some((0..REGISTERS).map(|at| dense(rest, at)).collect());
     }
+
     let mut all = Vec::with_capacity(REGISTERS);
     while let Some((span, len)) = Span::read(rest) {
         if all.len() + span.len > REGISTERS {
@@ -112,14 +113,14 @@ pub fn all(text: &[u8]) -> Option<Vec<u8>> {
     (all.len() == REGISTERS && rest.is_empty()).then_some(all)
 }
 
-/// The runs of a sparse text, each with the register behind it.
+/// Iterates over the runs of a sparse encoding, as the value and the exclusive end register.
 fn spans(text: &[u8]) -> impl Iterator<Item = (u8, usize)> {
-    let (mut rest, mut end) = (text.get(HEAD..).unwrap_or_default(), 0);
+    let (mut rest, mut end) = (text.get(HEADER_LEN..).unwrap_or_default(), 0);
     std::iter::from_fn(move || {
         if rest.is_empty() || end > REGISTERS {
             return None;
         }
-        // Half a run at the end is a run that is too long.
+        // Report a truncated run as too long, so that validation fails.
         let (span, len) = Span::read(rest).unwrap_or((Span { value: 0, len: REGISTERS + 1 }, 1));
         (rest, end) = (&rest[len..], end + span.len);
         Some((span.value, end))
@@ -134,7 +135,7 @@ pub fn is_intact(text: &[u8]) -> bool {
 /// Returns one register of an intact encoding.
 pub fn get(text: &[u8], register: usize) -> u8 {
     if is_dense(text) {
-        return dense(&text[HEAD..], register);
+        return dense(&text[HEADER_LEN..], register);
     }
     spans(text).find(|&(_, end)| register < end).map_or(0, |(value, _)| value)
 }
@@ -145,7 +146,7 @@ pub fn steps(text: &[u8], count: usize) -> u64 {
     if is_dense(text) {
         return count as u64;
     }
-    // A register adds three bytes at most.
+    // Raising a register adds at most three bytes.
     let len = (text.len() + 3 * count).min(SPARSE_LEN_MAX).max(text.len()).min(2 * REGISTERS);
     (count as u64 + 1) * (1 + len as u64 / 8)
 }
@@ -171,10 +172,10 @@ pub fn make_dense(text: &mut Vec<u8>) -> Result<(), Error> {
     if !is_dense(text) {
         let all = all(text).ok_or(DAMAGED)?;
         text[4] = 0;
-        text.truncate(HEAD);
+        text.truncate(HEADER_LEN);
         text.resize(DENSE_LEN, 0);
         for (at, value) in all.into_iter().enumerate() {
-            set_dense(&mut text[HEAD..], at, value);
+            set_dense(&mut text[HEADER_LEN..], at, value);
         }
     }
     Ok(())
@@ -190,7 +191,8 @@ pub fn raise(text: &mut Vec<u8>, register: usize, value: u8) -> Result<bool, Err
         }
         make_dense(text)?;
     }
-    let registers = text.get_mut(HEAD..).ok_or(WRONG_TYPE)?;
+
+    let registers = text.get_mut(HEADER_LEN..).ok_or(WRONG_TYPE)?;
     let is_lower = dense(registers, register) < value;
     if is_lower {
         set_dense(registers, register, value);
@@ -198,9 +200,9 @@ pub fn raise(text: &mut Vec<u8>, register: usize, value: u8) -> Result<bool, Err
     Ok(is_lower)
 }
 
-/// The same for a sparse text. `None`: it would be too long, and has not changed.
+/// [`raise`] for the sparse encoding. Returns `None`, without a change, if it would get too long.
 fn raise_sparse(text: &mut Vec<u8>, register: usize, value: u8) -> Result<Option<bool>, Error> {
-    let (mut at, mut first, mut before) = (HEAD, 0, HEAD);
+    let (mut at, mut first, mut before) = (HEADER_LEN, 0, HEADER_LEN);
     let (span, len) = loop {
         let (span, len) = Span::read(text.get(at..).unwrap_or_default()).ok_or(DAMAGED)?;
         if register < first + span.len {
@@ -211,6 +213,7 @@ fn raise_sparse(text: &mut Vec<u8>, register: usize, value: u8) -> Result<Option
     if span.value >= value {
         return Ok(Some(false));
     }
+
     let mut new = Vec::new();
     Span { len: register - first, ..span }.write(&mut new);
     Span { value, len: 1 }.write(&mut new);
@@ -218,13 +221,14 @@ fn raise_sparse(text: &mut Vec<u8>, register: usize, value: u8) -> Result<Option
     if new.len() > len && text.len() + new.len() - len > SPARSE_LEN_MAX {
         return Ok(None);
     }
+
     text.splice(at..at + len, new);
-    join(text, before);
+    merge_runs(text, before);
     Ok(Some(true))
 }
 
-/// Joins equal runs among the next five, as Redis does. So the texts are equal.
-fn join(text: &mut Vec<u8>, mut at: usize) {
+/// Merges adjacent equal runs among the next five, as Redis does, so that the bytes match Redis'.
+fn merge_runs(text: &mut Vec<u8>, mut at: usize) {
     for _ in 0..5 {
         let Some((span, len)) = Span::read(&text[at..]) else { return };
         let next = Span::read(&text[at + len..]).map(|next| next.0);
@@ -246,11 +250,11 @@ mod tests {
     use super::*;
 
     quickcheck::quickcheck! {
-        fn both_forms_have_the_same_registers(changes: Vec<(u16, u8)>) -> bool {
+        fn sparse_and_dense_encodings_agree(changes: Vec<(u16, u8)>) -> bool {
             let (mut sparse, mut full, mut expected) = (empty(), empty(), vec![0; REGISTERS]);
             make_dense(&mut full).unwrap();
             for (register, value) in changes {
-                // Neighbours, so that runs are cut and joined.
+                // Use nearby registers, so that runs are split and merged.
                 let (register, value) = (usize::from(register % 300), value % 40);
                 let is_lower = expected[register] < value;
                 expected[register] = value.max(expected[register]);
@@ -262,12 +266,12 @@ mod tests {
                 && all(&full).unwrap() == expected
         }
 
-        fn any_text_is_read_or_refused(text: Vec<u8>, register: u16) -> bool {
-            let mut text = [&empty()[..HEAD], &text].concat();
-            let is_whole = all(&text).is_some();
-            assert_eq!(is_intact(&text), is_whole);
+        fn arbitrary_bytes_decode_or_are_rejected(text: Vec<u8>, register: u16) -> bool {
+            let mut text = [&empty()[..HEADER_LEN], &text].concat();
+            let is_valid = all(&text).is_some();
+            assert_eq!(is_intact(&text), is_valid);
             let raised = raise(&mut text, usize::from(register) % REGISTERS, 33);
-            is_whole == raised.is_ok()
+            is_valid == raised.is_ok()
         }
     }
 }

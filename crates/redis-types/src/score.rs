@@ -5,12 +5,12 @@ pub fn parse(text: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(text).ok()?;
     let score: f64 = text.parse().ok()?;
     let digits = text.split(['e', 'E']).next()?;
-    let is_changed = match () {
+    let is_invalid = match () {
         () if score.is_nan() => true,
         () if score.is_infinite() => digits.contains(|digit: char| digit.is_ascii_digit()),
         () => score == 0.0 && digits.contains(|digit| matches!(digit, '1'..='9')),
     };
-    (!is_changed).then_some(score)
+    (!is_invalid).then_some(score)
 }
 
 /// Returns the cost of [`text`] in steps.
@@ -51,7 +51,7 @@ mod tests {
 
     // Each pair was read from `redis-server` 7.0.15 with `ZADD` and `ZSCORE`.
     #[test]
-    fn scores_look_as_in_redis() {
+    fn score_format_matches_redis() {
         let pairs = [
             ("0.1", "0.10000000000000001"),
             ("3", "3"),

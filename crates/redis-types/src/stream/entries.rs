@@ -1,8 +1,8 @@
 //! Storage of the entries of a stream.
 //!
-//! Each element of the packed sequence is an ID, a flag byte and the values. The byte says whether
-//! the entry starts a block, and holds the number of its *shape*: its list of field names, which
-//! most entries share. With shape 0 the names are stored before the values.
+//! Each element of the packed sequence is an ID, a flag byte and the values. The flag byte records
+//! whether the entry starts a block, and the number of its *shape*: its list of field names, which
+//! most entries share. With shape 0 the names are stored inline, before the values.
 //!
 //! As in Redis, a block has up to 100 entries, and `MAXLEN ~` and `MINID ~` remove whole blocks.
 
@@ -16,11 +16,11 @@ use crate::varint::{read_number, write_number};
 pub const BLOCK_LEN: usize = 100;
 const BLOCK_BYTES: u64 = 4_096;
 
-/// A stream remembers so many shapes, of so many bytes each.
+/// The maximum number of shapes per stream, and the maximum size of each.
 const SHAPES_MAX: usize = 32;
 const SHAPE_BYTES_MAX: usize = 512;
 
-/// The weight of a shape besides its names. Like all weights, it is the same on every platform.
+/// The fixed weight of a shape. Like all weights, it is the same on every platform.
 const SHAPE_WEIGHT_BYTES: usize = 16;
 
 /// The entries of a stream, sorted by ID.
@@ -70,8 +70,8 @@ fn write_text(text: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(text);
 }
 
-/// The place of the byte behind the id.
-fn byte_at(element: &[u8]) -> usize {
+/// The offset of the flag byte, which follows the ID.
+fn flags_offset(element: &[u8]) -> usize {
     let mut rest = element;
     Id::read(&mut rest);
     element.len() - rest.len()
@@ -103,6 +103,7 @@ impl Entries {
             write_text(field[0], &mut names);
             write_text(field[1], &mut values);
         }
+
         let mut element = id.bytes();
         let shape = self.shape(&names);
         element.push(shape << 1);
@@ -111,6 +112,7 @@ impl Entries {
             write_text(&names, &mut element);
         }
         element.extend_from_slice(&values);
+
         let size = element.len() as u64;
         if self.block_len == 0
             || self.block_len >= BLOCK_LEN as u64
@@ -129,7 +131,7 @@ impl Entries {
         self.block_len = 0;
     }
 
-    /// The number of a shape, from 1 on.
+    /// Finds or adds a shape, and returns its 1-based number, or 0 if a limit prevents adding it.
     fn shape(&mut self, names: &[u8]) -> u8 {
         let known = self.shapes.iter().position(|shape| **shape == *names);
         match known {
@@ -176,7 +178,7 @@ impl Entries {
         self.packed.part(first, bytes_max)
     }
 
-    /// Appends an entry that [`part`](Self::part) gave.
+    /// Appends a stored element returned by [`part`](Self::part).
     pub fn load(&mut self, element: &[u8]) {
         self.packed.push(element);
     }
@@ -193,8 +195,8 @@ impl Entries {
     }
 
     /// Returns the entry at an index.
-    pub fn at(&self, place: usize) -> Option<Entry<'_>> {
-        self.packed.get(place).map(|element| self.read(element))
+    pub fn at(&self, index: usize) -> Option<Entry<'_>> {
+        self.packed.get(index).map(|element| self.read(element))
     }
 
     /// Returns the last entry.
@@ -203,8 +205,8 @@ impl Entries {
     }
 
     /// Iterates from an index on.
-    pub fn iter_from(&self, place: usize) -> impl Iterator<Item = Entry<'_>> {
-        self.packed.iter_from(place).map(|element| self.read(element))
+    pub fn iter_from(&self, index: usize) -> impl Iterator<Item = Entry<'_>> {
+        self.packed.iter_from(index).map(|element| self.read(element))
     }
 
     /// Iterates backwards over the entries before index `end`.
@@ -228,16 +230,16 @@ impl Entries {
         rest.map_or(self.len(), |rest| rest + 1)
     }
 
-    /// Removes an entry, and returns whether it was there.
+    /// Removes an entry, and returns whether it existed.
     pub fn remove(&mut self, id: Id) -> bool {
-        let place = self.place(id);
-        let Some(element) = self.packed.get(place) else { return false };
+        let index = self.place(id);
+        let Some(element) = self.packed.get(index) else { return false };
         if self.read(element).id != id {
             return false;
         }
         let begins = begins_block(element);
-        self.packed.remove(place);
-        self.mend(place, begins);
+        self.packed.remove(index);
+        self.fix_block_start(index, begins);
         true
     }
 
@@ -245,22 +247,22 @@ impl Entries {
     pub fn remove_first(&mut self, count: usize) {
         if count > 0 {
             self.packed.remove_range(0, count);
-            self.mend(0, true);
+            self.fix_block_start(0, true);
         }
     }
 
-    /// After a removal: a block whose first entry has left begins with the next one.
-    fn mend(&mut self, place: usize, begins: bool) {
+    /// After a removal: if the removed entry started a block, marks its successor as the start.
+    fn fix_block_start(&mut self, index: usize, begins: bool) {
         if self.len() == 0 {
             *self = Self::default();
         } else if begins {
-            match self.packed.get(place) {
+            match self.packed.get(index) {
                 Some(next) if begins_block(next) => {}
                 Some(next) => {
                     let mut next = next.to_vec();
-                    let byte = byte_at(&next);
+                    let byte = flags_offset(&next);
                     next[byte] |= 1;
-                    self.packed.replace(place, &next);
+                    self.packed.replace(index, &next);
                 }
                 None => (self.block_len, self.block_bytes) = (0, 0),
             }
@@ -269,5 +271,5 @@ impl Entries {
 }
 
 fn begins_block(element: &[u8]) -> bool {
-    element.get(byte_at(element)).is_some_and(|byte| byte & 1 == 1)
+    element.get(flags_offset(element)).is_some_and(|byte| byte & 1 == 1)
 }

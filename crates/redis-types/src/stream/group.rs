@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use super::id::{Id, read_ordered, write_ordered};
 use crate::packed::Packed;
 
-/// The weight of a group besides its sequences. Like all weights, it is the same on every platform.
+/// The fixed weight of a group. Like all weights, it is the same on every platform.
 const GROUP_WEIGHT_BYTES: usize = 184;
 
 /// A consumer group.
@@ -140,10 +140,10 @@ impl Group {
 
     /// Looks up a consumer by name.
     pub fn consumer(&self, name: &[u8]) -> Option<Consumer<'_>> {
-        self.find(name).ok().and_then(|place| self.consumers.get(place)).map(read_consumer)
+        self.find(name).ok().and_then(|index| self.consumers.get(index)).map(read_consumer)
     }
 
-    /// The place of a consumer, or where it belongs.
+    /// The index of a consumer, or `Err` with the insertion point.
     fn find(&self, name: &[u8]) -> Result<usize, usize> {
         let (mut start, mut end) = (0, self.consumers.len());
         while start < end {
@@ -161,16 +161,16 @@ impl Group {
     /// Creates a consumer or updates its `seen_ms`. Returns its number, and whether it is new.
     pub fn touch_consumer(&mut self, name: &[u8], seen_ms: u64) -> (u64, bool) {
         match self.find(name) {
-            Ok(place) => {
+            Ok(index) => {
                 let number =
-                    self.consumers.get(place).map_or(0, |known| read_consumer(known).number);
-                self.consumers.replace(place, &Consumer { number, seen_ms, name }.write());
+                    self.consumers.get(index).map_or(0, |known| read_consumer(known).number);
+                self.consumers.replace(index, &Consumer { number, seen_ms, name }.write());
                 (number, false)
             }
-            Err(place) => {
+            Err(index) => {
                 let number = self.next_number;
                 self.next_number += 1;
-                self.consumers.insert(place, &Consumer { number, seen_ms, name }.write());
+                self.consumers.insert(index, &Consumer { number, seen_ms, name }.write());
                 (number, true)
             }
         }
@@ -179,10 +179,10 @@ impl Group {
     /// Removes a consumer with its pending entries, and returns their count, or `None` if it does
     /// not exist.
     pub fn remove_consumer(&mut self, name: &[u8]) -> Option<usize> {
-        let place = self.find(name).ok()?;
-        let number = read_consumer(self.consumers.get(place)?).number;
-        self.consumers.remove(place);
-        let (first, end) = self.places_of(number);
+        let index = self.find(name).ok()?;
+        let number = read_consumer(self.consumers.get(index)?).number;
+        self.consumers.remove(index);
+        let (first, end) = self.owned_range(number);
         let ids: Vec<Id> = self.owned_from(first).take(end - first).collect();
         for id in &ids {
             self.pending.remove(self.pending.search(&id.bytes()).0);
@@ -191,18 +191,18 @@ impl Group {
         Some(ids.len())
     }
 
-    /// The entries of a consumer in `owned`.
-    fn places_of(&self, consumer: u64) -> (usize, usize) {
-        let place = |number| {
+    /// The index range of a consumer's entries in `owned`.
+    fn owned_range(&self, consumer: u64) -> (usize, usize) {
+        let index = |number| {
             let mut bytes = Vec::with_capacity(9);
             write_ordered(number, &mut bytes);
             self.owned.search(&bytes).0
         };
-        (place(consumer), place(consumer + 1))
+        (index(consumer), index(consumer + 1))
     }
 
-    fn owned_from(&self, place: usize) -> impl Iterator<Item = Id> {
-        self.owned.iter_from(place).map(|mut element| {
+    fn owned_from(&self, index: usize) -> impl Iterator<Item = Id> {
+        self.owned.iter_from(index).map(|mut element| {
             read_ordered(&mut element);
             Id::read(&mut element)
         })
@@ -210,15 +210,15 @@ impl Group {
 
     /// Returns the number of a consumer's pending entries.
     pub fn pending_len_of(&self, consumer: u64) -> usize {
-        let (first, end) = self.places_of(consumer);
+        let (first, end) = self.owned_range(consumer);
         end - first
     }
 
     /// Iterates over a consumer's pending entries from ID `first` on.
     pub fn pending_of(&self, consumer: u64, first: Id) -> impl Iterator<Item = Pending> {
-        let (place, end) =
-            (self.owned.search(&owned(consumer, first)).0, self.places_of(consumer).1);
-        self.owned_from(place).take(end - place).filter_map(|id| self.pending(id))
+        let (index, end) =
+            (self.owned.search(&owned(consumer, first)).0, self.owned_range(consumer).1);
+        self.owned_from(index).take(end - index).filter_map(|id| self.pending(id))
     }
 
     /// Iterates over all pending entries from ID `first` on.
@@ -239,16 +239,16 @@ impl Group {
 
     /// Records a delivery, and takes the entry from any previous owner.
     pub fn deliver(&mut self, pending: Pending) {
-        let place = self.pending.search(&pending.id.bytes()).0;
+        let index = self.pending.search(&pending.id.bytes()).0;
         match self.pending(pending.id) {
             Some(old) => {
-                self.pending.replace(place, &pending.write());
+                self.pending.replace(index, &pending.write());
                 if old.consumer == pending.consumer {
                     return;
                 }
                 self.owned.remove(self.owned.search(&old.owned()).0);
             }
-            None => self.pending.insert(place, &pending.write()),
+            None => self.pending.insert(index, &pending.write()),
         }
         self.owned.insert(self.owned.search(&pending.owned()).0, &pending.owned());
     }
@@ -291,7 +291,7 @@ mod tests {
     use super::*;
 
     quickcheck::quickcheck! {
-        fn each_entry_has_one_consumer(changes: Vec<(u8, u16, u8)>) -> bool {
+        fn each_pending_entry_has_one_owner(changes: Vec<(u8, u16, u8)>) -> bool {
             let (mut group, mut expected) = (Group::default(), BTreeMap::new());
             for &(name, id, action) in &changes {
                 let (name, id) = ([b'c', name % 5], Id { ms: u64::from(id % 64), number: 0 });

@@ -95,7 +95,7 @@ impl Id {
     }
 }
 
-/// A number as Redis reads it in ids: zeros and a plus may stand before it.
+/// Parses one part of an ID as Redis does, allowing leading whitespace, zeros and a plus sign.
 fn digits(text: &[u8]) -> Option<u64> {
     let text =
         std::str::from_utf8(text).ok()?.trim_start_matches([' ', '\t', '\n', '\r', '\x0b', '\x0c']);
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     quickcheck::quickcheck! {
-        fn ids_have_the_order_of_their_bytes(ids: Vec<(u64, u64, u8)>) -> bool {
+        fn id_encoding_round_trips_and_preserves_order(ids: Vec<(u64, u64, u8)>) -> bool {
             let ids = ids.iter().map(|&(ms, number, shift)| Id { ms: ms >> (shift % 64), number: number >> (shift % 61) });
             let ids: Vec<Id> = ids.chain([Id::MIN, Id::MAX]).collect();
             ids.iter().all(|a| {
