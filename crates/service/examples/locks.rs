@@ -20,8 +20,8 @@ struct Locks {
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 struct Lease {
     owner: String,
-    /// Grows with each new owner. A resource rejects a lower token than it has seen, because that
-    /// comes from an owner whose lease has expired.
+    /// The fencing token, which increases with each new owner. A resource rejects a token below the
+    /// highest that it has seen, because the sender's lease has expired.
     token: u64,
     until: Duration,
 }
@@ -129,7 +129,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 #[cfg(feature = "simulate")]
 #[test]
-fn replicas_expire_each_lease_at_the_same_entry() -> Result<(), service::Violation> {
+fn replicas_agree_on_lease_expiry() -> Result<(), service::Violation> {
     service::simulate::<Locks>(4, |random| {
         let (lock, owner) = (random.pick(&["a", "b"]).into(), random.pick(&["x", "y"]).into());
         match random.below(4) {

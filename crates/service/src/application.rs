@@ -78,7 +78,7 @@ pub(crate) trait Application: Send {
 }
 
 pub(crate) trait InMemory: Application {
-    /// Fails if the state would be decoded as another one.
+    /// Fails if the state would not survive a serialization round trip.
     fn check(&self) -> Result<(), String>;
 
     fn save(&self, writer: &mut dyn Write) -> Result<(), String>;

@@ -1,7 +1,7 @@
 //! Backups: their public description and errors.
 //!
-//! `format` has the bytes, `restore` the start of a cluster from them, and `recovery` the backup of a
-//! stopped node. `machine::export` supplies the state.
+//! `format` defines the file format, `restore` starts a cluster from a backup, and `recovery` backs
+//! up a stopped node. `machine::export` supplies the state.
 
 pub(crate) mod format;
 
@@ -30,7 +30,7 @@ pub struct Backup {
     pub index: u64,
     /// The cluster version at that index. A build must support it to restore the backup.
     pub version: u32,
-    /// Whether it is that of a [`DiskService`](crate::DiskService).
+    /// Whether it is the backup of a [`DiskService`](crate::DiskService).
     pub is_on_disk: bool,
 }
 
@@ -44,7 +44,7 @@ impl Backup {
     ///
     /// # Errors
     ///
-    /// It cannot be read, is damaged or truncated, or is no backup.
+    /// The input cannot be read, is damaged or truncated, or is not a backup.
     pub fn verify(mut reader: impl Read) -> Result<Self, BackupError> {
         let (backup, mut entries) = format::Reader::open(&mut reader)?;
         while entries.next()?.is_some() {}
@@ -52,7 +52,7 @@ impl Backup {
     }
 }
 
-/// Why a backup cannot be written or read. Whatever was written before the error fails
+/// Why a backup cannot be written or read. The output that was written before the error fails
 /// [`Backup::verify`].
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
@@ -74,13 +74,13 @@ pub enum BackupError {
     /// The data directory of a forced recovery is in use or damaged, or this build cannot apply its log.
     #[error(transparent)]
     Directory(#[from] Failure),
-    /// The backup is damaged, truncated, or not one of this service.
+    /// The backup is damaged or truncated, or belongs to another service.
     #[error("{0}")]
     Invalid(String),
     /// The state of this node [differs](crate::docs::divergence) from that of a majority.
     #[error("this node has diverged from the majority: take the backup at {}", any_of(agreeing))]
     Diverged {
-        /// The voters that agree with the majority. A node that has just restarted may know none.
+        /// The voters that agree with the majority. The list may be empty just after a restart.
         agreeing: Vec<u32>,
     },
 }

@@ -22,13 +22,13 @@ use serde::de::DeserializeOwned;
 pub(crate) const COMMAND_DEPTH_MAX: usize = 128;
 pub(crate) const STATE_DEPTH_MAX: usize = 256;
 
-/// Encodes a value, and fails if it would be decoded as another one.
+/// Encodes a value, and fails if it would decode to a different value.
 pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, String> {
     check(value)?;
     encode_unchecked(value)
 }
 
-/// Fails if the encoding of a value would be decoded as another one.
+/// Fails if the encoding of a value would decode to a different value.
 pub(crate) fn check<T: Serialize>(value: &T) -> Result<(), String> {
     nulls::check(value).map_err(|error| error.to_string())
 }
@@ -65,9 +65,9 @@ where
     T: Serialize + DeserializeOwned,
 {
     let value = decode_lenient(bytes, depth_max)?;
-    let kept = encode_unchecked(&value)?;
-    if kept != bytes
-        && let Some(lost) = first_lost(bytes, &kept)?
+    let reencoded = encode_unchecked(&value)?;
+    if reencoded != bytes
+        && let Some(lost) = first_lost(bytes, &reencoded)?
     {
         return Err(lost);
     }

@@ -33,7 +33,7 @@ pub struct Config {
     initial_members: Vec<(u32, String)>,
     /// The addresses of the initial members, for a node without a configured ID.
     names: Option<Vec<String>>,
-    /// What the bootstrap has found for such a node.
+    /// The result of the bootstrap, for such a node.
     assignment: Option<Assignment>,
     cluster_id: Option<NonZeroU64>,
     listen: Option<String>,
@@ -252,6 +252,7 @@ impl Config {
             tls.check_host(host(&self.address).map_err(Failure::Config)?)
                 .map_err(Failure::Runtime)?;
         }
+
         let local = self.listen.as_ref().unwrap_or(&self.address);
         let listener = self.listener.take().map_or_else(|| TcpListener::bind(local), Ok);
         let listener = listener.map_err(|error| {
@@ -279,7 +280,7 @@ impl Config {
         self.limits
     }
 
-    /// Takes the ID and the peers that the bootstrap has found.
+    /// Adopts the ID and the peers from the bootstrap.
     pub(crate) fn assign(&mut self, assignment: Assignment) {
         self.initial_members =
             assignment.members.iter().map(|(id, it)| (id.0, it.clone())).collect();
@@ -293,6 +294,7 @@ impl Config {
         let location = Location::new(&self.directory, self.imports && is_initial);
         let restore = self.backup().filter(|_| is_initial);
         let origin = self.origin();
+
         let mut runtime = runtime::Config::new(self.cluster, raft.id(), self.directory, listener)
             .supported_version(build.version)
             .advertise(&self.address)
@@ -309,6 +311,7 @@ impl Config {
         if let Some(tls) = self.tls {
             runtime = runtime.tls(tls);
         }
+
         let settings =
             Settings { build, raft, address: self.address, limits: self.limits, location, restore };
         Ok(Parts { runtime, settings })
@@ -351,6 +354,7 @@ impl Config {
         if let Some((_, rule)) = rules.iter().find(|(holds, _)| !holds) {
             return Err((*rule).to_owned());
         }
+
         let (own, own_host) = (&self.address, host(&self.address)?);
         self.names.iter().flatten().try_for_each(|name| host(name).map(drop))?;
         for (at, (id, address)) in self.initial_members.iter().enumerate() {
@@ -385,7 +389,7 @@ impl Config {
             raft_core::Config::joining(id)?
         };
         let raft = raft.transfer_log_bytes_max(self.transfer_log_bytes_max);
-        // Each call checks the two against each other, so the heartbeat gets out of the way first.
+        // Each call checks the two intervals against each other, so lower the heartbeat first.
         raft.heartbeat_interval(Duration::from_nanos(1))?
             .election_timeout(self.election_timeout)?
             .heartbeat_interval(self.election_timeout / 5)

@@ -102,7 +102,7 @@ pub trait DiskService: Sized + Send + 'static {
 /// A key and its value, for [`DiskService::metadata`].
 pub type MetadataRow = (Vec<u8>, Vec<u8>);
 
-/// What [`DiskService::commit`] stores in the same transaction as the effects of the commands.
+/// The data that [`DiskService::commit`] stores in the same transaction as the effects of the commands.
 ///
 /// For a unit test, change the fields of `Commit::default()`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

@@ -55,7 +55,7 @@ pub(crate) enum Entry {
     State(Bytes),
     /// In a snapshot of a state on disk: the last bytes of one of the user's parts.
     PartEnd(Bytes),
-    /// In place of a snapshot that must not replace the log. It cannot be encoded, so Raft rejects
+    /// Placeholder for a snapshot that must not replace the log. It cannot be encoded, so Raft rejects
     /// the snapshot. It has no number in the format, and must remain the last variant.
     #[serde(skip)]
     NoSnapshot,
@@ -80,7 +80,7 @@ pub(crate) enum Action {
     /// A write with a key, for which the leader found the key table full. It has no command: it
     /// returns the outcome that its session or its key already has, or is rejected.
     WriteIfKnown(Write),
-    /// As `Open`, for a node that must not be promoted during this session.
+    /// Like `Open`, for a node that must not be promoted during this session.
     OpenLearner(Open),
     /// Makes every node compute the digest of its state.
     Compare,
@@ -92,7 +92,7 @@ pub(crate) struct Write {
     /// The index of the entry that opened the session. Zero until the write is first submitted.
     pub(crate) session: u64,
     pub(crate) sequence: u64,
-    /// The node has ended all of its writes below this sequence number.
+    /// The node has finished all of its writes below this sequence number.
     pub(crate) ended_below: u64,
     pub(crate) key: Option<Key>,
     pub(crate) required_version: u32,
@@ -108,7 +108,7 @@ pub(crate) struct Key {
     pub(crate) table_bytes_max: u64,
 }
 
-/// Replaces the session of a node, and records what it runs.
+/// Replaces the session of a node, and records its version and address.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub(crate) struct Open {
     pub(crate) node: NodeId,
@@ -128,16 +128,17 @@ pub(crate) enum Call {
     AddLearner(NodeId),
     Promote(NodeId),
     Remove(NodeId),
-    /// From an earlier release: this node wanted to give up a leadership that it has lost since.
+    /// Sent only by an earlier release: a request to step down, from a node that is no longer the
+    /// leader.
     StepDown(NodeId),
-    /// As `AddLearner`, unless the node was removed.
+    /// Like `AddLearner`, unless the node was removed.
     Join {
         node: NodeId,
         replaces: Option<NodeId>,
     },
     /// Makes this node the leader.
     Transfer(NodeId),
-    /// Only in a note.
+    /// Sent only as a note, which gets no response.
     Digests(Digests),
 }
 

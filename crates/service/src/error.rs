@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-/// The runtime passes an error of recovery on as text, in which these mark its source.
+/// The runtime reports a recovery error as text. These prefixes identify its source.
 const DATABASE_PREFIX: &str = "database: ";
 const RESTORE_PREFIX: &str = "cannot restore: ";
 
@@ -122,8 +122,8 @@ pub enum Failure {
     /// does not belong to the log. The text names the operation and the cause.
     #[error("{DATABASE_PREFIX}{0}")]
     Database(String),
-    /// The backup of [`Config::restore`](crate::Config::restore) is unreadable, damaged, or not one of
-    /// this service. The node can start with another one.
+    /// The backup of [`Config::restore`](crate::Config::restore) is unreadable or damaged, or
+    /// belongs to another service. The node can start with a different backup.
     #[error("{RESTORE_PREFIX}{0}")]
     Restore(String),
     /// The service has panicked.
@@ -134,7 +134,7 @@ pub enum Failure {
         /// The panic message.
         message: String,
     },
-    /// The node was told to stop, but a command, a query or the disk hangs. Its thread still holds
+    /// A stop was requested, but a command, a query or the disk hangs. Its thread still holds
     /// the data directory, so the process must exit.
     #[error("the node hangs, and cannot stop")]
     Hung,

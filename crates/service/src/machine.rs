@@ -4,11 +4,11 @@
 //!
 //! - The state and the tables are a function of the log. No configuration influences them, and from
 //!   entry version 2 on, the encoding of a reply influences only the stored copies of that reply.
-//! - A machine that meets something it cannot decode halts. It applies nothing further, and writes
-//!   no snapshot.
+//! - A machine halts at anything that it cannot decode. It applies nothing further, and writes no
+//!   snapshot.
 //!
-//! `snapshot` has the snapshots of a state in memory, and `store` the commits and snapshots of one
-//! on disk. `export` has backups, and `scan` the digest.
+//! `snapshot` implements the snapshots of an in-memory state, and `store` the commits and snapshots
+//! of an on-disk state. `export` implements backups, and `scan` the digest.
 
 mod directory;
 #[cfg(feature = "simulate")]
@@ -50,8 +50,8 @@ const SNAPSHOT_PART_BYTES: usize = 256 << 10;
 /// The cost of a log entry, in bytes of snapshot: a large state is written less often.
 const SNAPSHOT_BYTES_PER_ENTRY: usize = 256;
 
-/// While a timer is set, an entry records the log time this often. A restarted leader counts on
-/// from the last entry, so this bounds the time that it loses.
+/// While a timer is set, an entry records the log time at this interval. A restarted leader resumes
+/// from the time of the last entry, so this bounds the time that is lost.
 const TICK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(crate) const TIMER_STUCK: &str =
@@ -167,7 +167,12 @@ impl StateMachine {
     }
 
     /// `Ok(None)`: the action had no effect, and its request waits.
-    fn act(&mut self, index: u64, time: Time, action: &Action) -> Result<Option<Outcome>, Halt> {
+    fn apply_action(
+        &mut self,
+        index: u64,
+        time: Time,
+        action: &Action,
+    ) -> Result<Option<Outcome>, Halt> {
         self.tables.advance(time);
         let time = self.tables.time().since(Time::ZERO);
         let context = Context { index, time, version: self.tables.version() };
@@ -303,7 +308,7 @@ impl Machine for StateMachine {
     fn apply(&mut self, index: Index, entry: &Entry) -> Option<Outcome> {
         match entry {
             Entry::Stamped(time, action) if self.halt.is_none() => {
-                self.act(index.0, *time, action).unwrap_or_else(|halt| {
+                self.apply_action(index.0, *time, action).unwrap_or_else(|halt| {
                     self.halt = Some(halt);
                     Some(Outcome::Skipped)
                 })

@@ -74,7 +74,7 @@ impl<S: Replicated> Node<S> {
     /// Commits a command to a majority, applies it, and returns its reply. Retries across leader
     /// changes until the [timeout](Config::timeout), and applies the command at most once.
     ///
-    /// Concurrent writes are applied in any order. A command may have 4 MiB in CBOR.
+    /// Concurrent writes are applied in any order. A command is limited to 4 MiB in CBOR.
     ///
     /// # Errors
     ///
@@ -84,7 +84,7 @@ impl<S: Replicated> Node<S> {
         self.write_encoded(Operation::write::<S>(None, &command)).await
     }
 
-    /// As [`write`](Self::write), with an idempotency key of 1 to 256 bytes. Within the
+    /// Like [`write`](Self::write), with an idempotency key of 1 to 256 bytes. Within the
     /// [key window](Config::key_window), another write with this key returns the first reply and
     /// applies nothing: at any node, after any restart, and whatever its command is.
     ///
@@ -123,7 +123,7 @@ impl<S: Replicated> Node<S> {
         Self::query(|it| self.handle.submit(Operation::Read(it)), query).await
     }
 
-    /// As [`read`](Self::read), without contacting another node. It works without a majority.
+    /// Like [`read`](Self::read), without contacting another node. It works without a majority.
     ///
     /// The state can be arbitrarily old. It may lack a write that this node has just acknowledged
     /// (see [`read_stale_after`](Self::read_stale_after)),
@@ -184,7 +184,7 @@ impl<S: Replicated> Node<S> {
     }
 
     /// Removes a node, running or not, and returns when it can be switched off. A running node
-    /// stops with [`Failure::Removed`]. Removing an ID that is no member succeeds.
+    /// stops with [`Failure::Removed`]. Removing an ID that is not a member succeeds.
     ///
     /// # Errors
     ///
@@ -207,7 +207,7 @@ impl<S: Replicated> Node<S> {
         self.handle.status()
     }
 
-    /// Returns the random ID of the cluster, for [`Config::cluster_id`]. A cluster gets it some
+    /// Returns the random ID of the cluster, for [`Config::cluster_id`]. A cluster gets it a few
     /// seconds after all its members have first followed one leader.
     #[must_use]
     pub fn cluster_id(&self) -> Option<NonZeroU64> {

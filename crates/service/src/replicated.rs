@@ -1,4 +1,4 @@
-//! The `Replicated` trait: what the two kinds of service have in common.
+//! The `Replicated` trait: the common interface of in-memory and on-disk services.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use crate::application::Build;
 use crate::{DiskService, OnDisk, Service};
 
-/// What a [`Node`](crate::Node) can run: any [`Service`], and [`OnDisk`] of any [`DiskService`].
+/// A service that a [`Node`](crate::Node) can run: any [`Service`], and [`OnDisk`] of any [`DiskService`].
 /// Use it as a bound in generic code. It cannot be implemented outside this crate.
 pub trait Replicated: 'static {
     /// The argument of a query: the service itself.

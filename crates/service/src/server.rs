@@ -74,7 +74,7 @@ pub(crate) struct Server {
     /// By task number, which is also the request ID of its attempts.
     tasks: BTreeMap<u64, Task>,
     task_count: u64,
-    /// The tasks without an attempt in flight, and when to look at them.
+    /// The tasks without an attempt in flight, and when to resume them.
     paused: BTreeSet<u64>,
     resume_at: Option<Time>,
     /// Attempts that have ended, with the record that their response must wait for. Between steps
@@ -115,6 +115,7 @@ impl Server {
         let mut effects = mem::take(&mut self.effects);
         cx.nested_sharing(&mut effects, |cx| self.replica.step(input, cx));
         self.note_exposure();
+
         for effect in effects.drain() {
             match effect {
                 Effect::Emit { event, after } => {
@@ -206,6 +207,7 @@ impl Process for Server {
         if self.intercepts(&input, cx) {
             return;
         }
+
         match input {
             Input::Start => {
                 if let Some(seed) = self.seed.take() {
@@ -216,7 +218,7 @@ impl Process for Server {
                 self.open_session(0, cx);
             }
             Input::Message { from, message } => {
-                self.hear_note(from, &message, cx.now());
+                self.on_note(from, &message, cx.now());
                 self.step_replica(Input::Message { from, message }, cx);
             }
             Input::Durable(token) => self.step_replica(Input::Durable(token), cx),
@@ -231,6 +233,7 @@ impl Process for Server {
                 }
             }
         }
+
         self.settle(cx);
         self.agree_on_entry_version(cx);
         self.advance_comparisons(cx);
@@ -276,7 +279,8 @@ impl Process for Server {
 
     fn standing(&self) -> Standing {
         let standing = self.replica.standing();
-        // The backup is no history of this cluster until the node has met the others, and starts.
+        // The backup does not count as this cluster's history until the node has connected to the
+        // other initial members, and starts.
         if self.seed.is_some() {
             Standing { is_founded: false, commit: 0, ..standing }
         } else {
@@ -323,6 +327,7 @@ impl Recover for Server {
         let seed = Seed::prepare(settings, &mut records)?;
         let mut records = seed.iter().flat_map(Seed::records).chain(records).peekable();
         let machine = StateMachine::open(*build, location, records.peek().is_some());
+
         let raft = settings.raft.clone().members_change().follower_reads();
         let raft = if location.imports { raft.import_state() } else { raft };
         let log_bytes = match build.kind {
@@ -342,6 +347,7 @@ impl Recover for Server {
         if settings.limits.raises_version_on_request {
             config = config.raise_version_on_request();
         }
+
         let replica = Inner::recover_owned(config, &mut records)?;
         drop(records);
         replica.machine().comparison.borrow_mut().recovered_to = replica.raft().log().last().index;

@@ -49,13 +49,13 @@ use view::Candidate;
 const RERUN_DELAY: Duration = Duration::from_millis(1_050);
 
 /// Draws a command, given the latest commands and their replies.
-type Generator<'a, S> = &'a dyn Fn(&mut Random<'_>, &[Answered<S>]) -> <S as Replicated>::Command;
-type Answered<S> = (<S as Replicated>::Command, <S as Replicated>::Reply);
+type Generator<'a, S> = &'a dyn Fn(&mut Random<'_>, &[Completed<S>]) -> <S as Replicated>::Command;
+type Completed<S> = (<S as Replicated>::Command, <S as Replicated>::Reply);
 
-/// What can be simulated: a [`Service`] with `Clone`, `Debug` and `PartialEq`, and [`OnDisk`] of a
+/// A service that can be simulated: a [`Service`] with `Clone`, `Debug` and `PartialEq`, and [`OnDisk`] of a
 /// service with [`Inspect`]. Replies need `Debug` and `PartialEq`.
 pub trait Simulated: Replicated<Reply: Debug + PartialEq> {
-    /// What is compared between nodes.
+    /// The value that is compared between nodes.
     type Contents: Debug + PartialEq;
 
     #[doc(hidden)]
@@ -113,7 +113,7 @@ impl Random<'_> {
     ///
     /// # Panics
     ///
-    /// There is none.
+    /// If `items` is empty.
     pub fn pick<T: Clone>(&mut self, items: &[T]) -> T {
         items[self.below(items.len() as u64) as usize].clone()
     }
@@ -143,7 +143,8 @@ impl<S: Service<Reply: Debug + PartialEq> + Clone + Debug + PartialEq> Simulatio
 }
 
 impl<D: Inspect<Reply: Debug + PartialEq>> Simulation<OnDisk<D>> {
-    /// As for a state in memory. Each build opens the other one's databases, and loads its views.
+    /// Adds a rolling upgrade from `Old`, as for an in-memory state. Each build opens the other's
+    /// databases, and loads its views.
     pub fn upgrade_from<Old: Inspect<Contents = D::Contents>>(self) -> Self {
         Self { previous: Some(disk::candidate::<Old>()), ..self }
     }
@@ -204,7 +205,7 @@ impl<S: Simulated> Simulation<S> {
     }
 
     /// Like [`run`](Self::run), for commands that quote a receipt, token or ID from a reply.
-    /// `command` also receives the last 16 commands of the run that were answered, each with its
+    /// `command` also receives the last 16 completed commands of the run, each with its
     /// reply, the newest last.
     ///
     /// # Errors

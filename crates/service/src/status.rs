@@ -8,14 +8,14 @@ use serde::Serialize;
 use crate::{Origin, Verdict};
 
 /// One node's view of itself and its cluster. It can lag behind the leader's. The figures are
-/// renewed four times a second.
+/// refreshed four times a second.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Status {
     /// The ID of this node.
     pub id: u32,
-    /// Whether the node can serve: it runs, votes or is a [learner](crate::Config::learner) by
-    /// choice, knows a leader, has caught up, and has room on its disk.
+    /// Whether the node can serve: it is running, is a voter or a permanent
+    /// [learner](crate::Config::learner), knows a leader, has caught up, and has room on its disk.
     pub is_ready: bool,
     /// Why it is not ready.
     pub unready_reason: Option<&'static str>,
@@ -65,7 +65,7 @@ pub struct Status {
     pub warnings: Vec<Warning>,
     /// The message of the newest of them.
     pub last_warning: Option<String>,
-    /// The verdict of the server, before the disk is considered.
+    /// The server's readiness, before the disk is considered.
     #[serde(skip)]
     pub(crate) readiness: Readiness,
     /// The warnings of the server that last until it no longer reports them.

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use service::{Context, OnDisk, Random, Report, Service, Simulated, Simulation, Violation};
 use simulator_lifecycle::Enumeration;
 
-/// Blocks of so many seeds alternate between runs with and without an upgrade.
+/// Blocks of this many seeds alternate between runs with and without an upgrade.
 const BLOCK_SEEDS: u64 = 125;
 
 #[derive(Clone, Copy)]

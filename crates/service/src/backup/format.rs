@@ -143,7 +143,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A number that tells backups apart, without reading them: the length and the last checksum.
+/// Identifies a backup by its length and its last checksum, without reading all of it.
 pub(crate) fn fingerprint(mut file: File) -> io::Result<u64> {
     let len = file.seek(SeekFrom::End(-4))?;
     let mut checksum = [0; 4];
@@ -151,7 +151,7 @@ pub(crate) fn fingerprint(mut file: File) -> io::Result<u64> {
     Ok(combine(len, u32::from_le_bytes(checksum)))
 }
 
-/// The result exceeds `u32::MAX`, also for a multiple of 4 GiB.
+/// The result exceeds `u32::MAX`, even if the length is a multiple of 4 GiB.
 fn combine(len: u64, checksum: u32) -> u64 {
     (len << 32).max(1 << 32) | u64::from(checksum)
 }

@@ -1,7 +1,7 @@
 //! Forced recovery after quorum loss: a backup from the data directory of one stopped node.
 //!
-//! It applies the whole log to the newest snapshot, or to a copy of the database. Only a majority
-//! knows which entries are committed, and leaving one out could lose an acknowledged write.
+//! It applies the whole log to the newest snapshot, or to a copy of the database. A single node
+//! cannot determine which entries are committed, and omitting one could lose an acknowledged write.
 //!
 //! # Invariants
 //!
@@ -25,10 +25,10 @@ use crate::machine::{Location, StateMachine};
 
 const NEEDS_ACCESS: &str = "forced recovery needs write access to the data directory and its files";
 
-/// The result of [`Node::force_recovery`](crate::Node::force_recovery). `Display` says what may be
-/// lost, in words for an operator.
+/// The result of [`Node::force_recovery`](crate::Node::force_recovery). `Display` explains to an
+/// operator which writes may be lost.
 #[derive(Clone, Debug, Eq, PartialEq)]
-#[must_use = "it says what may be lost"]
+#[must_use = "it reports which writes may be lost"]
 #[non_exhaustive]
 pub struct Recovery {
     /// The backup. Writes after its index are lost, even if they were acknowledged.
@@ -82,7 +82,7 @@ pub(crate) fn recover(
         copy_directory(&database, &copy.state())?;
     }
     let mut machine = StateMachine::open(build, &copy, true).map_err(Failure::from)?;
-    // Every comparison in the log is over.
+    // Skip the comparisons in the log, which have all finished.
     machine.comparison.get_mut().recovered_to = Index(u64::MAX);
 
     let unusable = |error: &dyn fmt::Display| {
@@ -110,7 +110,7 @@ pub(crate) fn recover(
     Ok(Recovery { backup, node, term, committed: committed.0, other_voters })
 }
 
-/// The log is opened for writing, which an operator does not expect of a recovery that only reads.
+/// Adds a hint to an I/O error: the log is opened for writing, although recovery only reads it.
 fn inaccessible(mut error: runtime::Error) -> Failure {
     if let runtime::Error::Io { reason, .. } = &mut error {
         *reason = format!("{reason}; {NEEDS_ACCESS}");
@@ -147,7 +147,7 @@ fn replay(raft: &Raft<Entry>, machine: &mut StateMachine) -> Result<Position, Fa
     machine.halt().map_or(Ok(position), |halt| Err(halt.clone().into()))
 }
 
-/// A directory that is deleted afterwards, and before the next use if the program was killed.
+/// A temporary directory. It is deleted on drop, or before the next use if the program was killed.
 struct Scratch(PathBuf);
 
 impl Scratch {

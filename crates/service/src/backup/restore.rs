@@ -8,13 +8,14 @@
 //!
 //! # Invariants
 //!
-//! - The seed enters the log only when the environment starts the node, which is after it has met
-//!   the other initial members. Until then the node is as new as an empty one, so every rule against
-//!   founding a second cluster holds for it.
-//! - The origin that the node shows its peers comes from the bytes that were loaded, because the
-//!   file can be replaced at any time.
-//! - The last record of the seed is the commit point. A database is durable before the first one.
-//! - No database is replaced that holds anything but the backup.
+//! - The seed enters the log only when the environment starts the node, which is after it has
+//!   connected to the other initial members. Until then the node counts as empty, so every check
+//!   against founding a second cluster applies to it.
+//! - The origin that the node reports to its peers comes from the bytes that were loaded, because
+//!   the file can be replaced at any time.
+//! - The last record of the seed is the commit point. A database is durable before the first record
+//!   is written.
+//! - An existing database is replaced only if it holds nothing but the backup.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -175,7 +176,8 @@ impl Seed {
         Record::checkpoint_first(self.records.clone())
     }
 
-    /// Writes the records. They precede those of Raft, which waits for its own before it acts.
+    /// Writes the records. They precede Raft's records, and Raft waits for those to be durable
+    /// before it acts.
     pub(crate) fn store<P: Process<Record = Record<Entry>>>(self, cx: &mut Context<'_, P>) {
         let keep_from = cx.last_token().next();
         for Stored { record, .. } in self.records {
@@ -187,7 +189,7 @@ impl Seed {
     }
 }
 
-/// Indexes continue, because services use them as IDs and fencing tokens. Terms begin anew.
+/// Indexes continue, because services use them as IDs and fencing tokens. Terms restart at 1.
 const fn position(backup: &Backup) -> Position {
     Position { term: Term(1), index: Index(backup.index) }
 }

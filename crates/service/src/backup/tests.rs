@@ -1,4 +1,4 @@
-//! Tests of the format, on the fixture of a state in memory.
+//! Tests of the backup format, using the fixture of an in-memory state.
 
 use super::format::{Reader, Writer};
 use super::*;
@@ -14,7 +14,7 @@ fn rejection(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn a_backup_keeps_its_format() {
+fn backup_format_is_stable() {
     let (mut input, mut output) = (FIXTURE, Vec::new());
     let (backup, mut reader) = Reader::open(&mut input).unwrap();
     let mut writer = Writer::begin(&mut output, &backup).unwrap();
@@ -26,7 +26,7 @@ fn a_backup_keeps_its_format() {
 }
 
 #[test]
-fn a_backup_that_is_cut_anywhere_or_continued_is_rejected() {
+fn truncated_or_extended_backup_is_rejected() {
     for len in 0..FIXTURE.len() {
         let why = rejection(&FIXTURE[..len]);
         assert!(len < 23 || why == "it is truncated", "{len} bytes: {why}");
@@ -35,7 +35,7 @@ fn a_backup_that_is_cut_anywhere_or_continued_is_rejected() {
 }
 
 #[test]
-fn a_flip_of_any_bit_is_rejected() {
+fn any_bit_flip_is_detected() {
     for bit in 0..FIXTURE.len() * 8 {
         let mut bytes = FIXTURE.to_vec();
         bytes[bit / 8] ^= 1 << (bit % 8);
@@ -44,7 +44,7 @@ fn a_flip_of_any_bit_is_rejected() {
 }
 
 #[test]
-fn a_lost_frame_an_overlong_one_and_a_newer_format_are_named() {
+fn reports_bad_frames_and_newer_format() {
     let (line, frames) = FIXTURE.split_at(25);
     let end_of = |start: usize| {
         start + 9 + u32::from_le_bytes(frames[start + 1..][..4].try_into().unwrap()) as usize

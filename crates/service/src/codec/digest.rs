@@ -14,7 +14,7 @@ use ciborium_ll::{Decoder, Header, simple};
 /// The version of this definition.
 pub(crate) const DEFINITION: u32 = 1;
 
-/// A first byte, and a number of 64 bits.
+/// The initial byte, and a 64-bit argument.
 const HEADER_BYTES_MAX: usize = 9;
 
 /// Computes the digest of the one document that is written to it, in pieces of any size.
@@ -177,7 +177,7 @@ impl Collection {
                 return;
             }
             None => item.hash,
-            // A new build writes one for a new `Option` field.
+            // Ignore null fields, which a new build writes for a new `Option` field.
             Some(Item { kind: Kind::Text, .. }) if item.kind == Kind::Null => 0,
             Some(key) => mix(mix(key.hash) ^ item.hash),
         };
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn order_null_fields_and_the_bits_of_a_nan_do_not_count() {
+    fn ignores_order_null_fields_and_nan_bits() {
         let one = digest(cbor!({ "a" => [1, "x", [2, 3]], "b" => { 1 => f64::NAN, 2 => 0 } }));
         let nan = -f64::NAN;
         let other = cbor!({ "b" => { 2 => 0, 1 => nan }, "c" => null, "a" => [[3, 2], 1, "x"] });
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_counts_with_its_key_its_collection_and_its_multiplicity() {
+    fn depends_on_keys_nesting_and_multiplicity() {
         let digests = [
             cbor!({ "ann" => 1, "bob" => 2 }),
             cbor!({ "ann" => 2, "bob" => 1 }),
@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_collection_has_one_digest_with_a_length_and_with_a_break() {
+    fn indefinite_length_encoding_has_same_digest() {
         let mut digester = Digester::default();
         digester.write_all(b"\xbfaa\x9f\x01\xff").unwrap();
         assert_eq!(digester.finish(), None);
@@ -271,7 +271,7 @@ mod tests {
 
     /// Nodes of other releases compute this number.
     #[test]
-    fn the_definition_does_not_change() {
+    fn digest_definition_is_stable() {
         let value = cbor!({ "a" => [1, -2, 0.5, true, null, u128::MAX], 3 => "text" });
         assert_eq!((DEFINITION, digest(value)), (1, 4_280_547_399_181_151_886));
     }

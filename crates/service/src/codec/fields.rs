@@ -1,4 +1,4 @@
-//! Comparison of two CBOR documents: which value one has and the other lacks.
+//! Comparison of two CBOR documents, to find the values that decoding has dropped.
 //!
 //! A document is taken as a multiset of values, each with its path: the text keys that lead to it.
 //! Array positions are left out, so the order of a `HashMap` or `HashSet` makes no difference.
@@ -14,18 +14,19 @@ use ciborium_ll::{Decoder, Header, simple};
 
 use super::STATE_DEPTH_MAX;
 
-/// Describes the first value of `original` that `kept` does not have.
-pub(crate) fn first_lost(original: &[u8], kept: &[u8]) -> Result<Option<String>, String> {
+/// Describes the first value of `original` that `reencoded` does not have.
+pub(crate) fn first_lost(original: &[u8], reencoded: &[u8]) -> Result<Option<String>, String> {
     // Usually only the order differs, and that needs no table.
     let digest = |bytes| {
         let mut sum = 0_u64;
         walk(bytes, &mut |value| sum = sum.wrapping_add(value.hash)).map(|()| sum)
     };
-    if digest(original)? == digest(kept)? {
+    if digest(original)? == digest(reencoded)? {
         return Ok(None);
     }
+
     let mut counts: HashMap<u64, usize> = HashMap::new();
-    walk(kept, &mut |value| *counts.entry(value.hash).or_default() += 1)?;
+    walk(reencoded, &mut |value| *counts.entry(value.hash).or_default() += 1)?;
     let mut lost = None;
     walk(original, &mut |value| match counts.get_mut(&value.hash) {
         Some(count) if *count > 0 => *count -= 1,
@@ -36,7 +37,7 @@ pub(crate) fn first_lost(original: &[u8], kept: &[u8]) -> Result<Option<String>,
 
 struct Value<'a> {
     path: &'a [&'a [u8]],
-    /// Of the path and the value, without the items of a collection.
+    /// The hash of the path and the value, without the items of a collection.
     hash: u64,
     is_field: bool,
 }
@@ -72,11 +73,12 @@ struct Walker<'a, 'v> {
 }
 
 impl<'a> Walker<'a, '_> {
-    /// `place` is the hash of the path.
-    fn value(&mut self, place: u64, depth: usize, is_field: bool) -> Option<()> {
+    /// Visits the next value, and the values nested in it.
+    fn value(&mut self, path_hash: u64, depth: usize, is_field: bool) -> Option<()> {
         if depth > 2 * STATE_DEPTH_MAX {
             return None;
         }
+
         let header = self.header()?;
         let (number, bytes): (u64, &[u8]) = match header {
             Header::Simple(simple::NULL) if is_field => return Some(()),
@@ -89,18 +91,19 @@ impl<'a> Walker<'a, '_> {
             Header::Array(_) | Header::Map(_) => (0, &[]),
             Header::Break => return None,
         };
-        let hash = hash_of((place, mem::discriminant(&header), number, bytes));
+        let hash = hash_of((path_hash, mem::discriminant(&header), number, bytes));
         (self.visit)(Value { path: &self.path, hash, is_field });
+
         match header {
-            Header::Tag(_) => self.value(place, depth + 1, false)?,
+            Header::Tag(_) => self.value(path_hash, depth + 1, false)?,
             Header::Array(mut len) => {
                 while self.has_next(&mut len)? {
-                    self.value(place, depth + 1, false)?;
+                    self.value(path_hash, depth + 1, false)?;
                 }
             }
             Header::Map(mut len) => {
                 while self.has_next(&mut len)? {
-                    self.field(place, depth + 1)?;
+                    self.field(path_hash, depth + 1)?;
                 }
             }
             _ => {}

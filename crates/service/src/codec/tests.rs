@@ -1,4 +1,4 @@
-//! Tests of what a build accepts from another build.
+//! Tests of encoding compatibility between builds.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -32,12 +32,12 @@ enum New {
 }
 
 #[test]
-fn a_new_build_reads_old_data_despite_reordered_variants_and_new_fields() {
+fn new_build_decodes_old_data() {
     assert_eq!(convert(&Old::Transfer { amount: 30 }), Ok(New::Transfer { fee: 0, amount: 30 }));
 }
 
 #[test]
-fn an_old_build_rejects_an_unknown_variant_and_an_unknown_field() {
+fn old_build_rejects_unknown_variant_and_field() {
     let variant = convert::<Old>(&New::Refund { amount: 30 }).unwrap_err();
     assert!(variant.contains("unknown variant `Refund`"), "{variant}");
     let command = New::Transfer { fee: 1, amount: 30 };
@@ -48,7 +48,7 @@ fn an_old_build_rejects_an_unknown_variant_and_an_unknown_field() {
 }
 
 #[test]
-fn an_unknown_field_is_ignored_only_while_it_is_null() {
+fn unknown_field_is_ignored_only_if_null() {
     let with = |extra: &Value| convert::<Old>(&json!({ "type": "Close", "extra": extra }));
     assert_eq!(with(&Value::Null), Ok(Old::Close));
     for set in
@@ -59,13 +59,13 @@ fn an_unknown_field_is_ignored_only_while_it_is_null() {
 }
 
 #[test]
-fn a_known_field_of_another_item_does_not_hide_an_unknown_one() {
+fn sibling_field_does_not_mask_unknown_field() {
     let batch = json!([{ "type": "Transfer", "amount": 1 }, { "type": "Close", "amount": 1 }]);
     assert_eq!(convert::<Vec<Old>>(&batch), Err("unknown field `amount`".into()));
 }
 
 #[test]
-fn an_extended_tuple_is_rejected() {
+fn extended_tuple_is_rejected() {
     let error = Err("unknown item in a tuple".to_owned());
     assert_eq!(convert::<(u8, u8)>(&(1, 2, 3)), error);
     assert_eq!(decode_lenient::<(u8, u8)>(&encode(&(1, 2, ())).unwrap(), 9), error);
@@ -73,16 +73,18 @@ fn an_extended_tuple_is_rejected() {
 }
 
 #[test]
-fn a_some_that_would_become_none_is_not_encoded() {
+fn some_that_encodes_as_null_is_rejected() {
     #[derive(Serialize)]
     struct Wrapper(());
     #[derive(Serialize)]
     enum Patch {
         Set { limit: Option<Option<u8>> },
     }
+
     let patch = |limit| encode(&BTreeMap::from([(1, vec![(Ok::<_, ()>(Patch::Set { limit }),)])]));
     assert!(patch(None).is_ok() && patch(Some(Some(0))).is_ok());
     assert!(encode(&Some(([()], Ok::<(), ()>(())))).is_ok());
+
     let lossy = [
         patch(Some(None)),
         encode(&Some(())),
@@ -93,14 +95,14 @@ fn a_some_that_would_become_none_is_not_encoded() {
 }
 
 #[test]
-fn the_order_of_hash_tables_is_not_an_unknown_field() {
+fn hash_table_order_is_ignored() {
     let set = || (0..20).map(|amount| Old::Transfer { amount }).chain([Old::Close]).collect();
     let state: HashMap<String, HashSet<Old>> = (0..20).map(|it| (it.to_string(), set())).collect();
     assert_eq!(convert(&state), Ok(state));
 }
 
 #[test]
-fn the_serde_types_of_http_bodies_work() {
+fn typical_http_body_round_trips() {
     #[derive(Debug, Deserialize, PartialEq, Serialize)]
     struct Body {
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -110,6 +112,7 @@ fn the_serde_types_of_http_bodies_work() {
         #[serde(flatten)]
         rest: HashMap<String, u8>,
     }
+
     let body = Body {
         note: None,
         any: json!({ "a": [1, "long".repeat(5_000), null] }),

@@ -1,4 +1,4 @@
-//! The options for comparing replicas and for restoring a backup, and how a node founds a cluster with data.
+//! Options for replica comparison and for starting a cluster from a backup or an import.
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::PathBuf;
@@ -17,7 +17,8 @@ const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
 impl Config {
     /// Begins a new cluster from the [backup](crate::docs::backup) in this file. Give every initial
-    /// member the same backup and an empty data directory; they wait for one that has another, or none.
+    /// member the same backup and an empty data directory. The cluster does not form while a member
+    /// has a different backup, or none.
     ///
     /// The option can stay in the configuration. It has no effect at a node that has a log, or that
     /// joins a cluster, and the file need not exist then. See [`Status::origin`](crate::Status::origin).
@@ -53,8 +54,8 @@ impl Config {
         &self.cluster
     }
 
-    /// Why a node that waits for this reason must give up: another initial member is empty too, so
-    /// there is no cluster to join, and this one cannot found one.
+    /// The failure of a waiting node whose backup is unusable, once another initial member turns
+    /// out to be empty too. There is then no cluster to join, and this node cannot found one.
     pub(crate) fn restore_failure(&self, waiting: Option<&Waiting>) -> Option<Failure> {
         let Some(Waiting::InitialMembers(missing)) = waiting else { return None };
         let would_found = missing.iter().any(|(_, why)| why == OTHER_ORIGIN);
@@ -84,7 +85,7 @@ impl Config {
         }
 
         self.backup_error = self.backup().and_then(|backup| backup.verify(build).err());
-        // With an origin that no other node has, it can only join.
+        // With an origin that no other node has, this node can only join.
         let unique = self.backup_error.as_ref().map(|error| RandomState::new().hash_one(error));
         Ok(bootstrap.origin(unique.unwrap_or_else(|| self.origin())))
     }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub(crate) struct Location {
     data: PathBuf,
     pub(crate) imports: bool,
-    /// `None`: that of the operating system.
+    /// `None` selects the real file system.
     file_system: Option<Arc<dyn FileSystem>>,
 }
 
@@ -61,7 +61,7 @@ impl Location {
 
     /// Completes or undoes an interrupted installation. Returns whether a database exists.
     pub(crate) fn recover(&self) -> io::Result<bool> {
-        if self.is_elsewhere() {
+        if self.is_link_or_mount() {
             let why = "it is a symbolic link or a mount point, which a snapshot cannot replace";
             return Err(io::Error::other(format!("{why}: move the whole data directory instead")));
         }
@@ -109,7 +109,7 @@ impl Location {
         self.file_system.as_deref().unwrap_or(&OsFileSystem)
     }
 
-    fn is_elsewhere(&self) -> bool {
+    fn is_link_or_mount(&self) -> bool {
         let Ok(state) = fs::symlink_metadata(self.state()) else {
             return false;
         };
@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_crash_at_any_point_of_an_installation_leaves_the_old_state_or_the_new_one() {
+    fn interrupted_install_recovers_old_or_new_state() {
         let crashes: [(&[&str], &str); 5] = [
             (&["state/old", "state.incoming/half"], "old"),
             (&["state/old", "state.new/new"], "new"),
@@ -178,12 +178,14 @@ mod tests {
             (&["state.new/new"], "new"),
             (&["state/new"], "new"),
         ];
+
         for (files, expected) in crashes {
             let data = tempfile::tempdir().unwrap();
             for file in files.iter().map(|file| data.path().join(file)) {
                 fs::create_dir_all(file.parent().unwrap()).unwrap();
                 fs::write(file, "").unwrap();
             }
+
             let location = Location::new(data.path(), false);
             assert!(location.recover().unwrap());
             let names = |path: &Path| -> Vec<_> {

@@ -1,4 +1,4 @@
-//! The state of a machine on its way into a backup, and back.
+//! Export of the state into a backup, and restore from a backup.
 //!
 //! A backup has the entries of a snapshot. A state in memory is encoded at once, and one on disk is
 //! read from a view while commands continue.
@@ -38,18 +38,18 @@ pub(crate) struct Export {
 
 enum Source {
     Memory(Frozen),
-    Disk(Closing),
+    Disk(ViewGuard),
 }
 
 /// The view of a backup. `None`: it is closed.
 #[derive(Clone)]
 pub(crate) struct SharedView(Arc<Mutex<Option<View>>>);
 
-/// Closes a view when it is dropped. The backup has one, and so has the database.
-pub(super) struct Closing(SharedView);
+/// Closes a view on drop. Both the backup and the database hold such a guard.
+pub(super) struct ViewGuard(SharedView);
 
-/// The views of the backups that a database is being read for.
-pub(super) type Exports = RefCell<Vec<Closing>>;
+/// The open views of the backups in progress.
+pub(super) type Exports = RefCell<Vec<ViewGuard>>;
 
 impl StateMachine {
     /// Begins a backup. A database must be between transactions, as it is for a query.
@@ -61,8 +61,8 @@ impl StateMachine {
                 let view = SharedView(Arc::new(Mutex::new(Some(view))));
                 let mut exports = store.exports.borrow_mut();
                 exports.retain(|other| other.0.lock().is_some());
-                exports.push(Closing(view.clone()));
-                Source::Disk(Closing(view))
+                exports.push(ViewGuard(view.clone()));
+                Source::Disk(ViewGuard(view))
             }
         };
         Ok(Export { index: self.applied, version: self.tables.version(), source })
@@ -81,7 +81,8 @@ impl StateMachine {
             tables.extend_from_slice(part);
             entry = next()?;
         }
-        let tables: Tables = codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(foreign)?;
+        let tables: Tables =
+            codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(undecodable)?;
         check_versions(&tables, build, position.index.0).map_err(halted)?;
         let tables = codec::encode(&tables.for_new_cluster()).map_err(BackupError::State)?;
 
@@ -94,7 +95,7 @@ impl StateMachine {
                     Entry::State(chunk) => Some(chunk.clone()),
                     _ => None,
                 });
-                Encoded::from_chunks(state.collect()).decode(load).map_err(foreign)?;
+                Encoded::from_chunks(state.collect()).decode(load).map_err(undecodable)?;
                 Ok(entries)
             }
             Kind::Disk(_) => {
@@ -158,7 +159,7 @@ impl SharedView {
     }
 }
 
-impl Drop for Closing {
+impl Drop for ViewGuard {
     fn drop(&mut self) {
         // The view is dropped under the lock, so the database waits for that.
         *self.0.lock() = None;
@@ -171,7 +172,7 @@ fn unreadable(error: crate::DiskError) -> BackupError {
     )
 }
 
-fn foreign(cause: String) -> BackupError {
+fn undecodable(cause: String) -> BackupError {
     BackupError::Invalid(format!("this build cannot decode its state: {cause}"))
 }
 

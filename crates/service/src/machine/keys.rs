@@ -10,13 +10,13 @@ use transport::{Bytes, Time};
 
 use crate::entry::Outcome;
 
-/// What a key is charged besides its name and reply. Under entry version 1 every replica decides by
-/// it, so it is part of the format.
+/// The overhead of a key, in addition to its name and reply. Under entry version 1, every replica
+/// uses it to decide whether the table is full, so it is part of the format.
 const KEY_OVERHEAD_BYTES: usize = 128;
 
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub(super) struct Keys {
-    /// With the expiry.
+    /// The expiry and the outcome of each key.
     outcomes: BTreeMap<Bytes, (Time, Outcome)>,
     expiries: BTreeSet<(Time, Bytes)>,
     bytes: u64,
@@ -54,7 +54,7 @@ impl Keys {
 
     /// Whether the keys that are still valid at `now` cost at least `bytes_max`.
     pub(super) fn is_full_at(&self, now: Time, bytes_max: u64) -> bool {
-        // Keys leave only when an entry is applied, and a quiet log has none.
+        // Keys are removed only when an entry is applied, so an idle cluster may hold expired ones.
         let mut expired = self.expiries.iter().take_while(|(expiry, _)| *expiry <= now);
         let mut bytes = self.bytes;
         while bytes >= bytes_max {

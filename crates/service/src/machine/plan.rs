@@ -1,7 +1,7 @@
 //! Planning at the leader: from a call to a log entry, or to a change that `replica` plans.
 //!
-//! A write is never rejected here: an earlier copy may have been executed, and only its session
-//! knows. Its entry says if the key table is full.
+//! A write is never rejected here: an earlier copy may have been executed, which only its session
+//! records. If the key table is full, the entry is marked instead.
 
 use raft_core::Raft;
 use replica::{ClusterChange, Plan, Rejection};
@@ -11,7 +11,7 @@ use super::tables::Admission;
 use super::{StateMachine, Tables};
 use crate::entry::{Action, Call, Entry, Outcome, Write};
 
-/// The change that a call asks for. `None`: it is another call, or the tables do not allow the
+/// The change that a call requests. `None`: it is another call, or the tables do not allow the
 /// change yet.
 pub(super) fn cluster_change(tables: &Tables, call: &Call) -> Option<ClusterChange> {
     match *call {

@@ -19,7 +19,8 @@ use crate::codec::DIGEST_DEFINITION;
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
 
-/// The pause after a comparison, as a multiple of its duration. It pauses all nodes at once.
+/// The interval after a comparison, as a multiple of its duration. A comparison pauses all nodes at
+/// once.
 const REST_FACTOR: u32 = 100;
 
 /// A node that is still scanning when it applies a comparison this much later is catching up.
@@ -40,7 +41,7 @@ impl Digest {
     pub(crate) const DEFINITIONS: [(u32, FromHash); 2] =
         [(DIGEST_DEFINITION, Self::standard), (CUSTOM_DEFINITION, Self::custom)];
 
-    /// That of an encoded state, or of a database.
+    /// The digest of an encoded state, or of a database.
     pub(crate) const fn standard(hash: u64) -> Self {
         Self { definition: DIGEST_DEFINITION, hash }
     }
@@ -104,7 +105,7 @@ impl StateMachine {
             Call::Propose(Action::Compare) if progress.scanning().is_some() => {
                 Some(Plan::Answer(Outcome::Done))
             }
-            // Its reply would come from a diverged state, so the next leader gets it.
+            // The reply would come from a diverged state, so the write waits for the next leader.
             Call::Propose(Action::Write(_)) if fenced.contains(&own) => Some(Plan::Wait),
             _ => None,
         }
@@ -112,7 +113,7 @@ impl StateMachine {
 
     /// Begins the digest of the state after the entry `index`, unless the node is catching up.
     pub(super) fn begin_scan(&mut self, index: u64) -> Result<(), Halt> {
-        // A backlog can have thousands of comparisons that are long over. Each would encode the
+        // A backlog can have thousands of comparisons that finished long ago. Each would encode the
         // state, and start a thread.
         let time = self.tables.time();
         let is_scanning = self.comparison.get_mut().scanning().is_some();

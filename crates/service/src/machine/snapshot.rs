@@ -10,7 +10,7 @@
 //!
 //! # Invariants
 //!
-//! - A snapshot is installed at once, when its last part has arrived.
+//! - A snapshot is installed atomically, when its last part has arrived.
 //! - A snapshot replaces the log only after this build has decoded it.
 
 use std::collections::VecDeque;
@@ -128,7 +128,7 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Encodes the state. This is all that pauses the node.
+    /// Encodes the state. This is the only part of a snapshot that pauses the node.
     pub(super) fn freeze(&self) -> Result<Frozen, String> {
         if self.halt.is_some() {
             return Err("the node has failed".to_owned());

@@ -1,6 +1,6 @@
 //! An encoded state: encoding it on the node's thread, and decoding or hashing it on another.
 //!
-//! A large state is encoded into a file without a name. So a node never holds a new encoding in
+//! A large state is encoded into an unlinked file. So a node never holds a new encoding in
 //! memory beside the decoded copy that verifies it. If the disk has no room, memory is used.
 
 use std::fs::{self, File};
@@ -21,7 +21,7 @@ const SMALL_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct Encoded {
     storage: Storage,
     len: usize,
-    /// Whether work on it deserves a thread.
+    /// Whether it is decoded or hashed on a separate thread.
     is_large: bool,
 }
 
@@ -106,8 +106,8 @@ fn unreadable(error: io::Error) -> String {
     format!("its temporary file cannot be read: {error}")
 }
 
-/// Work on an encoded state: on a thread of its own if that is large, and otherwise when its result
-/// is first asked for. A job that is dropped runs to its end.
+/// Work on an encoded state. It runs on its own thread if the state is large, and otherwise at the
+/// first poll. Dropping a job does not stop its thread.
 pub(crate) enum Job<T> {
     Deferred(Box<dyn FnOnce() -> T + Send>),
     Running(JoinHandle<T>),
@@ -144,7 +144,7 @@ impl<T: Send + 'static> Job<T> {
     }
 }
 
-/// Collects bytes in memory, and moves them to a file once they are many.
+/// Buffers bytes in memory, and spills them to a file above [`SMALL_BYTES_MAX`].
 struct Spool<'a> {
     path: Option<&'a Path>,
     buffer: Vec<u8>,
@@ -191,7 +191,7 @@ impl Write for Spool<'_> {
     }
 }
 
-/// The file system frees such a file when it is closed, also after a crash.
+/// Creates and unlinks a file. The file system frees it when it is closed, even after a crash.
 fn create_unnamed(path: &Path) -> io::Result<File> {
     let file = File::options().read(true).write(true).create(true).truncate(true).open(path)?;
     fs::remove_file(path)?;
@@ -214,8 +214,8 @@ impl Read for Chunks<'_> {
     }
 }
 
-/// A writer that fails unless it is given the bytes of a reader. One CBOR document is never the
-/// beginning of another, so the lengths need no check.
+/// A writer that fails unless its input matches a reader. One CBOR document is never a prefix of
+/// another, so the lengths need no check.
 struct Expect<'a> {
     expected: Box<dyn Read + 'a>,
     buffer: Vec<u8>,

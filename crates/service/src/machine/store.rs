@@ -31,7 +31,7 @@ use crate::entry::Entry;
 use crate::error::Halt;
 use crate::{Commit, DiskError};
 
-/// An incoming database gets a durable commit after so many bytes. That bounds the last fsync, and
+/// An incoming database gets a durable commit after this many bytes. That bounds the last fsync, and
 /// what the database keeps in memory.
 const UNSYNCED_BYTES_MAX: usize = 16 << 20;
 
@@ -90,6 +90,7 @@ impl Store {
             drop(database);
             location.install()?;
         }
+
         let mut database = open(&location.state())?;
         let applied = database.applied()?;
         let stored = Tables::from_rows(database.metadata()?)
@@ -103,6 +104,7 @@ impl Store {
             )
             .into());
         }
+
         let (tables, position) = match stored {
             Some((mut tables, position)) if applied > 0 && (has_log || imports) => {
                 if imports && tables.clear_retired() {
@@ -130,6 +132,7 @@ impl Store {
                 (tables, position)
             }
         };
+
         let (views, database, location) = (BTreeMap::new(), Some(database), location.clone());
         let exports = Exports::default();
         Ok((Self { views, exports, database, incoming: None, position, open, location }, tables))
@@ -283,6 +286,7 @@ impl StateMachine {
         tables.mark_all();
         let commit = tables.commit(position, true).map_err(failed(ACTION))?;
         store.install(incoming.database, &commit).map_err(failed(ACTION))?;
+
         (store.position, *own) = (position, tables);
         self.applied = position.index.0;
         self.comparison.get_mut().on_load();

@@ -5,16 +5,16 @@
 //!
 //! | the write | outcome | recorded in the session |
 //! |---|---|---|
-//! | is not of the node's current session | `SessionExpired` | no |
-//! | was ended by its node | `Skipped` | no |
-//! | has an outcome in the session | that outcome | it is already |
+//! | does not belong to the node's current session | `SessionExpired` | no |
+//! | has already finished at its node | `Skipped` | no |
+//! | has an outcome in the session | that outcome | already |
 //! | has a key with an outcome | that outcome | yes |
 //! | needs a version that is not in force | `Version` | yes |
 //! | has a key, and the key table is full: see [`Admission`] | `KeyTableFull` | yes |
 //! | otherwise | the service applies it | yes, and under its key |
 //!
-//! Rejections are recorded too. Otherwise a delayed copy could execute a write whose caller was
-//! told that it was not executed.
+//! Rejections are recorded too. Otherwise a delayed copy could execute a write that was reported as
+//! not executed.
 //!
 //! # Invariants
 //!
@@ -22,7 +22,7 @@
 //!   start of a node cannot replace the session, or the version, of its present start.
 //! - The cluster version never exceeds the version of an open session.
 //! - From entry version 2 on, no row above depends on the size of a reply.
-//! - An ID is reserved for one node until that is removed, and *retired* from then on. An ID that
+//! - An ID is reserved for one node until the node is removed, and *retired* from then on. An ID that
 //!   was reserved before entry version 3 stays reserved.
 
 mod rows;
@@ -52,10 +52,10 @@ pub(crate) struct Tables {
     /// The last node ID that was allocated. Zero: none.
     #[serde(default, skip_serializing_if = "is_zero")]
     reserved: u32,
-    /// A build that knows only the first one rejects the field.
+    /// A build that supports only entry version 1 rejects this field.
     #[serde(default = "first_entry_version", skip_serializing_if = "is_first_entry_version")]
     entry_version: u32,
-    /// The nodes whose session says that they stay learners.
+    /// The nodes that opened their session as permanent learners.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     learners: BTreeSet<NodeId>,
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -76,10 +76,10 @@ struct Session {
     outcomes: BTreeMap<u64, Outcome>,
 }
 
-/// What the entry of a write says about room in the key table.
+/// The leader's decision on whether the key table has room for a write, as recorded in its entry.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Admission {
-    /// The leader has not objected. Under entry version 1, this replica's own count decides.
+    /// The leader did not reject the key. Under entry version 1, this replica's own count decides.
     Unopposed,
     TableFull,
 }
@@ -176,6 +176,7 @@ impl Tables {
         if open.version < self.version {
             return Outcome::Version(self.version);
         }
+
         let outcomes = BTreeMap::new();
         let session = Session { id: index, version: open.version, ended_below: 0, outcomes };
         let replaced = self.sessions.insert(open.node, session);
@@ -208,7 +209,7 @@ impl Tables {
         Outcome::Done
     }
 
-    /// Allocates an ID that no node has had. That of a retry is lost, which is harmless.
+    /// Allocates an ID that no node has had. A retry wastes an ID, which is harmless.
     pub(super) fn reserve(&mut self, greatest: u32) -> Outcome {
         let greatest = greatest.max(self.retired.last().map_or(0, |id| id.0));
         let Some(id) = self.reserved.max(greatest).checked_add(1) else {
@@ -318,7 +319,8 @@ impl Tables {
         self.keys.expiries().iter()
     }
 
-    /// The size of the key table, while every replica decides by its own.
+    /// The size of the key table, under entry version 1, in which each replica admits keys by its
+    /// own count.
     #[cfg(feature = "simulate")]
     pub(crate) fn deciding_key_bytes(&self) -> Option<u64> {
         (self.entry_version < LEADER_ADMITS_KEYS).then(|| self.keys.bytes())

@@ -107,14 +107,14 @@ fn reply(sum: u64) -> Outcome {
 }
 
 #[test]
-fn a_repeated_write_returns_its_first_reply() {
+fn repeated_write_returns_first_reply() {
     let mut log = Log::new();
     let outcomes = [add(1, 5), add(0, 2), add(1, 5), add(0, 2)].map(|write| log.write(write));
     assert_eq!((outcomes, log.sum()), ([5, 7, 5, 7].map(reply), 7));
 }
 
 #[test]
-fn a_write_that_its_node_has_ended_is_dropped_and_never_applied_again() {
+fn finished_write_is_not_applied_again() {
     let mut log = Log::new();
     log.write(add(0, 5));
     log.write(Write { ended_below: 2, ..add(3, 1) });
@@ -124,7 +124,7 @@ fn a_write_that_its_node_has_ended_is_dropped_and_never_applied_again() {
 }
 
 #[test]
-fn a_write_of_an_earlier_session_is_not_applied() {
+fn write_from_expired_session_is_rejected() {
     let mut log = Log::new();
     log.write(add(0, 5));
     assert_eq!(log.open(1, 2), Outcome::Opened(3));
@@ -134,7 +134,7 @@ fn a_write_of_an_earlier_session_is_not_applied() {
 }
 
 #[test]
-fn a_delayed_open_of_an_earlier_start_changes_nothing() {
+fn delayed_open_keeps_current_session() {
     let mut log = Log::new();
     assert_eq!(log.open(1, 1), Outcome::Opened(2));
     assert_eq!(log.open(0, 2), Outcome::OtherSession(2));
@@ -144,7 +144,7 @@ fn a_delayed_open_of_an_earlier_start_changes_nothing() {
 }
 
 #[test]
-fn a_key_returns_its_first_reply_until_its_window_ends() {
+fn key_returns_first_reply_within_window() {
     let mut log = Log::new();
     assert_eq!(log.write(keyed("a", 0)), reply(1));
     log.time = Time::from_millis(9_999);
@@ -154,11 +154,12 @@ fn a_key_returns_its_first_reply_until_its_window_ends() {
 }
 
 #[test]
-fn a_full_table_rejects_new_keys_and_keeps_the_old_ones() {
+fn full_table_rejects_only_new_keys() {
     let mut log = Log::new();
     let outcomes = [keyed("a", 0), keyed("b", 1), keyed("c", 2), keyed("a", 3), add(4, 1)];
     let expected = [reply(1), reply(2), Outcome::KeyTableFull, reply(1), reply(3)];
     assert_eq!(outcomes.map(|write| log.write(write)), expected);
+
     log.time = Time::from_millis(10_000);
     assert_eq!(
         log.write(keyed("c", 2)),
@@ -169,7 +170,7 @@ fn a_full_table_rejects_new_keys_and_keeps_the_old_ones() {
 }
 
 #[test]
-fn from_entry_version_2_only_the_entry_says_whether_the_table_is_full() {
+fn entry_version_2_follows_leader_key_admission() {
     let mut log = Log::new();
     log.apply(Action::EntryVersion(2));
     let outcomes = [keyed("a", 0), keyed("b", 1), keyed("c", 2)].map(|write| log.write(write));
@@ -182,12 +183,13 @@ fn from_entry_version_2_only_the_entry_says_whether_the_table_is_full() {
 }
 
 #[test]
-fn a_release_halts_at_a_newer_entry_version_in_the_log_or_in_a_snapshot() {
+fn halts_at_unsupported_entry_version() {
     let cause = "entry version 4 is in force, and this release of Concord supports 3";
     let halt = |index| Halt::Undecodable { index, cause: cause.to_owned() };
     let mut log = Log::new();
     log.apply(Action::EntryVersion(4));
     assert_eq!(log.machine.halt.take(), Some(halt(2)));
+
     let mut other = Log::new();
     other.load(&log.machine.snapshot());
     assert_eq!(other.machine.halt(), Some(&halt(100)));
@@ -230,7 +232,7 @@ fn retired_ids_are_bounded_and_stay_retired() {
 }
 
 #[test]
-fn a_command_is_rejected_without_decoding_until_its_version_is_in_force() {
+fn command_is_rejected_before_its_version() {
     let mut log = Log::new();
     let new = |sequence| Write { required_version: 2, ..add(sequence, 1) };
     assert_eq!(log.write(Write { command: "?".into(), ..new(0) }), Outcome::Version(1));
@@ -239,7 +241,7 @@ fn a_command_is_rejected_without_decoding_until_its_version_is_in_force() {
 }
 
 #[test]
-fn the_version_never_exceeds_that_of_an_open_session() {
+fn cluster_version_never_exceeds_session_version() {
     let mut log = Log::new();
     assert_eq!(log.open(1, 1), Outcome::Opened(2));
     assert_eq!((log.apply(Action::Upgrade(2)), log.machine.rules()), (None, 1));
@@ -249,12 +251,13 @@ fn the_version_never_exceeds_that_of_an_open_session() {
 }
 
 #[test]
-fn a_build_halts_at_a_newer_version_in_the_log_or_in_a_snapshot() {
+fn halts_at_unsupported_cluster_version() {
     let halt = Some(&Halt::Version { in_force: 3, supported: 2 });
     let mut log = Log::new();
     log.open(1, 3);
     log.apply(Action::Upgrade(3));
     assert_eq!(log.machine.halt(), halt);
+
     log.machine.halt = None;
     let mut other = Log::new();
     other.load(&log.machine.snapshot());
@@ -262,7 +265,7 @@ fn a_build_halts_at_a_newer_version_in_the_log_or_in_a_snapshot() {
 }
 
 #[test]
-fn a_halted_machine_applies_nothing_and_writes_no_snapshot() {
+fn halted_machine_neither_applies_nor_snapshots() {
     let mut log = Log::new();
     let earlier = log.machine.snapshot();
     log.write(add(0, 5));
@@ -275,12 +278,13 @@ fn a_halted_machine_applies_nothing_and_writes_no_snapshot() {
 }
 
 #[test]
-fn a_snapshot_restores_sessions_keys_version_and_time() {
+fn snapshot_restores_state_and_tables() {
     let mut log = Log::new();
     log.time = Time::from_millis(7);
     log.write(keyed("a", 0));
     log.apply(Action::Upgrade(2));
     log.apply(Action::EntryVersion(2));
+
     let mut restored = Log::new();
     restored.write(add(0, 9));
     restored.load(&log.machine.snapshot());
@@ -288,7 +292,7 @@ fn a_snapshot_restores_sessions_keys_version_and_time() {
 }
 
 #[test]
-fn a_snapshot_with_an_unknown_field_is_not_installed() {
+fn snapshot_with_unknown_field_is_rejected() {
     let mut log = Log::new();
     log.write(add(0, 5));
     let state = codec::encode(&serde_json::json!({ "sum": 6, "fees": 1 })).unwrap();
@@ -301,16 +305,19 @@ fn a_snapshot_with_an_unknown_field_is_not_installed() {
 }
 
 #[test]
-fn the_timer_fires_before_the_first_command_at_its_time() {
+fn due_timer_fires_before_command() {
     let mut log = Log::new();
     log.write(add(0, 1_000));
     assert_eq!(log.machine.due(), Some(Time::ZERO + TICK_INTERVAL));
+
     log.time = Time::from_millis(59_999);
     log.apply(Action::Tick);
     assert_eq!((log.sum(), log.machine.due()), (1_000, Some(Time::from_millis(60_000))));
+
     log.time = Time::from_millis(60_000);
     assert_eq!((log.write(add(1, 1)), log.machine.due()), (reply(2_001), None));
     assert!(!log.machine.is_timer_stuck());
+
     log.time = Time::ZERO;
     log.apply(Action::Tick);
     assert_eq!(log.machine.time(), Some(Time::from_millis(60_000)));
@@ -321,6 +328,7 @@ fn the_timer_fires_before_the_first_command_at_its_time() {
 fn entries_calls_and_snapshots_keep_their_format() {
     let mut log = Log::new();
     log.write(keyed("a", 0));
+
     let open = Open { node: NODE, previous: 7, version: 2, address: "a:1".into() };
     let actions = [
         Action::Write(keyed("a", 3)),
@@ -353,6 +361,7 @@ fn entries_calls_and_snapshots_keep_their_format() {
         Outcome::Invalid("a".into()),
         Outcome::Skipped,
     ];
+
     let mut bytes = Vec::new();
     Bincode
         .encode(&(entries, calls, outcomes, log.machine.snapshot()), &mut bytes, 1 << 16)

@@ -43,7 +43,7 @@ impl<S: Replicated> Node<S> {
     ///
     /// # Errors
     ///
-    /// The same.
+    /// See [`backup`](Self::backup).
     pub fn backup_blocking(&self, mut writer: impl Write) -> Result<Backup, BackupError> {
         self.check_verdict()?;
         let handle = &self.handle;
@@ -54,7 +54,8 @@ impl<S: Replicated> Node<S> {
         self.check_verdict()?;
         let export = export??;
 
-        // As for a watch, a busy node delays the next part and does not reject it.
+        // Use the budget of watches, so that a busy node delays the next part instead of rejecting
+        // it.
         let mut read = |view: SharedView| {
             let submit = |query| handle.submit_for_watch(Operation::ReadStale(query));
             let part = handle.block_on(Self::inspect(submit, move |_| view.next()));
@@ -66,7 +67,7 @@ impl<S: Replicated> Node<S> {
 
     /// Forced recovery after the loss of a majority: writes a backup from the data directory of one
     /// stopped node, with every write in its log. **Acknowledged writes may be missing**, and the
-    /// result says which. [Restore](crate::Config::restore) the backup as a new cluster.
+    /// result reports which. [Restore](crate::Config::restore) the backup as a new cluster.
     ///
     /// It blocks until it is done, and changes neither the log nor the state. A database is copied
     /// meanwhile, inside the data directory. It needs write access to that directory and its files.

@@ -1,4 +1,5 @@
-//! Advice about founding: the options behind the runtime's warnings, and a restore that was ignored.
+//! Operator advice for cluster formation: remedies for the runtime's warnings, and detection of an
+//! ignored restore.
 
 use runtime::Origin;
 use transport::Warning;

@@ -1,6 +1,6 @@
 //! State that the handles, the runtime's thread and the supervisor share.
 //!
-//! A request occupies a place in the table of waiters from its admission to its final event, even
+//! A request occupies a slot in the table of waiters from its admission to its final event, even
 //! if its future is dropped. So the table's limits bound every queue behind it.
 
 use std::collections::{BTreeMap, HashMap};
@@ -21,24 +21,24 @@ use super::warnings::{STARTING, Warnings};
 use crate::server::{Event, Operation, Request};
 use crate::{Error, Failure, Reason, Status};
 
-/// The most bytes of commands in open requests.
+/// The limit on the total size of the commands in open requests.
 const OPEN_BYTES_MAX: usize = 64 << 20;
 
-/// The most open reads of watches. They have a budget of their own, so that they displace no
-/// other request.
+/// The limit on the open reads of watches. They have their own budget, so that they do not displace
+/// other requests.
 pub(crate) const WATCH_READS_MAX: usize = 64;
 
 /// The limit that a request counts against.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Budget {
-    /// So many requests of callers may be open.
+    /// At most this many requests of callers may be open.
     Requests(usize),
     Watches,
 }
 
 pub(super) type Response = oneshot::Receiver<Result<Bytes, Error>>;
 
-/// No critical section runs code that can leave its data inconsistent.
+/// Locks a mutex, and ignores poisoning: no critical section can leave its data inconsistent.
 pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -50,7 +50,7 @@ pub(super) struct Shared {
     applied: AtomicU64,
     /// Notified when `applied` grows, and when the node has stopped.
     progress: event_listener::Event,
-    /// Notified when a watch may find a place in the table.
+    /// Notified when a slot for a watch may be free.
     pub(super) watch_room: event_listener::Event,
     pub(super) is_shutting_down: AtomicBool,
     /// The supervisor must stop the runtime at once.
@@ -92,7 +92,7 @@ struct Waiter {
 }
 
 impl Shared {
-    /// Gives an operation a place in the table.
+    /// Allocates a slot in the table for an operation.
     pub(super) fn admit(
         &self,
         operation: Operation,
@@ -111,6 +111,7 @@ impl Shared {
         if is_full || waiters.bytes + bytes > OPEN_BYTES_MAX {
             return Err(Reason::Overloaded);
         }
+
         let is_watch = budget == Budget::Watches;
         waiters.watch_reads += usize::from(is_watch);
         waiters.count += 1;
@@ -134,7 +135,7 @@ impl Shared {
         }
     }
 
-    /// Responds to requests that a hung node has not ended. They keep their place.
+    /// Times out the requests that a hung node has not completed. They keep their slots.
     pub(super) fn abandon_older_than(&self, age: Duration) {
         let now = Instant::now();
         let mut waiters = lock(&self.waiters);
@@ -301,7 +302,7 @@ impl Shared {
     }
 }
 
-/// Holds a warning while its problem has a `message`, and logs its beginning.
+/// Keeps a warning active while there is a `message`, and logs it when it is first raised.
 fn set_problem(mut view: MutexGuard<'_, View>, kind: &'static str, message: Option<&str>) {
     let Some(message) = message else { return view.warnings.clear(kind) };
     if view.warnings.hold(kind, message, Instant::now()) {
@@ -354,7 +355,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_with_a_full_disk_is_not_ready_and_warns_until_it_has_room() {
+    fn full_disk_clears_readiness_and_warns() {
         let shared = Shared::default();
         shared.set_status(&Status { readiness: Readiness::Ready, ..Status::default() });
         shared.set_disk_full(true);

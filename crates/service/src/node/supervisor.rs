@@ -1,4 +1,4 @@
-//! The supervisor: a thread that does what the runtime's own thread cannot.
+//! The supervisor thread, which monitors the runtime's thread from outside.
 //!
 //! It samples the links, and stops the runtime. It also times out requests that
 //! the server never sees: before the cluster has formed, and while the node hangs. A node
@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
 /// Added to the longest time that the server may take for a request.
 const HANG_MARGIN: Duration = Duration::from_secs(5);
-/// A busy node that reports no status for so long, and for twice its step limit, hangs.
+/// A busy node counts as hung if it reports no status for this long, and for twice its step limit.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Added to the step limit, for the last fsync of a node that stops.
 const STOP_MARGIN: Duration = Duration::from_secs(30);
@@ -48,7 +48,7 @@ pub(super) struct Handle {
     supervisor: Option<JoinHandle<()>>,
 }
 
-/// The way of a request into the runtime.
+/// The queue through which requests enter the runtime.
 struct Queue {
     /// Set when the node has an ID.
     runtime: OnceLock<Runtime<Server>>,
@@ -68,7 +68,7 @@ struct Supervisor {
     backup: Option<u64>,
 }
 
-/// What a node needs to start its runtime.
+/// The inputs for starting the runtime.
 struct Launch {
     config: Config,
     build: Build,
@@ -95,11 +95,13 @@ impl Handle {
             controller: None,
             backup,
         };
+
         let has_id = bootstrap.as_ref().is_none_or(|bootstrap| bootstrap.assignment().is_some());
         let mut pending = Some(Launch { config, build, listener, bootstrap });
         if let Some(launch) = pending.take_if(|_| has_id) {
             supervisor.launch(launch)?;
         }
+
         let thread = thread::Builder::new().name(format!("supervisor {}", shared.status().id));
         let thread = thread.spawn(move || supervisor.run(pending)).map_err(|error| {
             let (action, reason) = ("start a thread".to_owned(), error.to_string());
@@ -113,7 +115,7 @@ impl Handle {
         response(self.admit(Budget::Requests(self.requests_max), operation)).await
     }
 
-    /// Waits for an ID instead of failing.
+    /// Like `submit`, but waits for a free slot instead of failing.
     pub(super) async fn submit_for_watch(&self, operation: Operation) -> Result<Bytes, Error> {
         loop {
             let room = self.shared.watch_room.listen();
@@ -250,6 +252,7 @@ impl Supervisor {
                 let why = format_args!("this node can only join a cluster: cannot restore {error}");
                 self.shared.on_notice(&Notice::Warning(Warning::new("backup-unusable", why)));
             }
+
             let mut failure = None;
             let mut proceed = |waiting: Option<&Waiting>, warning: Option<Warning>| {
                 failure = config.restore_failure(waiting);
@@ -264,6 +267,7 @@ impl Supervisor {
             };
             config.assign(assignment);
         }
+
         let Parts { mut runtime, settings } = config.open(build, listener)?;
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
@@ -295,6 +299,7 @@ impl Supervisor {
             let (now, has_begun) = (Instant::now(), runtime.has_begun() && is_member);
             let phase = if has_begun { StartupPhase::Running } else { StartupPhase::Forming };
             self.queue.advance(phase, &self.shared);
+
             if self.shared.is_shutting_down.load(SeqCst) {
                 let until = *shutdown_until.get_or_insert_with(|| self.step_down(now));
                 // A handover waits for slow commands at the followers.
@@ -310,6 +315,7 @@ impl Supervisor {
                 sample_at = now + SAMPLE_INTERVAL;
                 self.sample(runtime);
             }
+
             let is_waiting = !has_begun || shutdown_until.is_some();
             thread::park_timeout(if is_waiting { POLL_INTERVAL } else { SAMPLE_INTERVAL });
         }
@@ -336,7 +342,8 @@ impl Supervisor {
         let Ok(status) = status else {
             return;
         };
-        // A peer can have a link in each direction. The outgoing one comes first, and counts.
+
+        // A peer can have a link in each direction. The outgoing one is listed first, and takes precedence.
         let links = status.links.into_iter().rev().map(|link| (link.peer.0, link.down));
         let links: BTreeMap<_, _> = links.collect();
         let mut view = lock(&self.shared.view);
@@ -345,7 +352,8 @@ impl Supervisor {
         drop(view);
         events::links(id, &previous, &links);
 
-        // A status has no members yet, so nothing else shows that one has another backup.
+        // The status has no members yet, so only this warning shows that a peer has a different
+        // backup.
         if self.backup.is_some() && previous != links {
             let reason = |node: &NodeId| {
                 Some(format!("; node {}: {}", node.0, links.get(&node.0)?.as_ref()?))
@@ -368,19 +376,21 @@ impl Supervisor {
         now + SHUTDOWN_MAX
     }
 
-    /// Another thread waits for the runtime, because that may hang.
+    /// Stops the runtime from another thread, because the call may hang.
     fn stop_runtime(&self, runtime: &Runtime<Server>) -> Result<(), Failure> {
         let queue = Arc::clone(&self.queue);
         let (sender, stopped) = mpsc::channel();
         let thread = thread::Builder::new()
             .spawn(move || drop(sender.send(queue.runtime.get().map(Runtime::stop))));
-        let (start, patience) = (Instant::now(), runtime.step_limit().saturating_add(STOP_MARGIN));
+
+        let (start, wait_max) = (Instant::now(), runtime.step_limit().saturating_add(STOP_MARGIN));
         while stopped.recv_timeout(SAMPLE_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let is_stuck = runtime.status_within(Duration::ZERO) == Err(Unavailable::Stuck);
-            if is_stuck || start.elapsed() > patience {
+            if is_stuck || start.elapsed() > wait_max {
                 return Err(Failure::Hung);
             }
         }
+
         drop(thread.map(JoinHandle::join));
         runtime.stop().map_err(|error| Failure::of_runtime(error, runtime.applying()))
     }

@@ -15,7 +15,7 @@ const EVENT_LIFETIME: Duration = Duration::from_secs(60);
 /// The kind of the warnings of a node that waits for its cluster.
 pub(super) const STARTING: &str = "starting";
 
-/// One warning of each kind at most, the one that was raised last at the end.
+/// At most one warning of each kind, with the most recently raised last.
 #[derive(Default)]
 pub(super) struct Warnings(Vec<Active>);
 
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_event_expires_and_a_problem_lasts_until_it_is_cleared() {
+    fn events_expire_and_held_warnings_persist() {
         let (mut warnings, start) = (Warnings::default(), Instant::now());
         let kinds = |warnings: &Warnings, seconds| -> Vec<_> {
             warnings.active(start + Duration::from_secs(seconds)).iter().map(|it| it.kind).collect()
@@ -91,7 +91,11 @@ mod tests {
         warnings.raise("disk-full", "full".into(), start);
         warnings.raise("long-step", "second".into(), start + Duration::from_secs(30));
 
-        assert_eq!(warnings.active(start)[1].since, since, "it has not cleared in between");
+        assert_eq!(
+            warnings.active(start)[1].since,
+            since,
+            "a repeated warning keeps its start time"
+        );
         assert_eq!(kinds(&warnings, 89), ["disk-full", "long-step"]);
         assert_eq!(kinds(&warnings, 90), ["disk-full"]);
         warnings.clear("disk-full");

@@ -1,8 +1,8 @@
 //! `Watch`: waiting for a value of the state to change.
 //!
-//! A watch pulls: it sleeps until the node has applied further entries, and then reads again. So
-//! it has no queue, and a slow or abandoned one costs the node nothing. A waiting one runs its
-//! query after each batch of entries, within a budget that all watches share.
+//! A watch is pull-based: it sleeps until the node has applied further entries, and then reads
+//! again. So it has no queue, and a slow or abandoned watch costs the node nothing. A waiting watch
+//! runs its query after each batch of entries, within a budget that all watches share.
 
 use std::fmt;
 use std::sync::Arc;

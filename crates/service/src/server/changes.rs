@@ -31,7 +31,7 @@ impl Server {
             return Err(Reason::Invalid(why));
         }
 
-        let mut calls = self.calls_to_learn(node, None, address);
+        let mut calls = self.calls_to_add_learner(node, None, address);
         calls.extend([Call::Promote(node), Call::Barrier]);
         Ok(calls)
     }
@@ -59,19 +59,27 @@ impl Server {
             {
                 return Err(Reason::Invalid(Rejection::Removed(new).to_string()));
             }
-            Change::Learn(node, address) => self.calls_to_learn(node, None, address),
-            Change::Replace { old, new, address } => self.calls_to_learn(new, Some(old), address),
+            Change::Learn(node, address) => self.calls_to_add_learner(node, None, address),
+            Change::Replace { old, new, address } => {
+                self.calls_to_add_learner(new, Some(old), address)
+            }
             Change::Remove(node) => vec![Call::Remove(node)],
             Change::Promote(node, _) => vec![Call::Promote(node)],
         })
     }
 
-    fn calls_to_learn(&self, node: NodeId, replaces: Option<NodeId>, address: String) -> Vec<Call> {
+    fn calls_to_add_learner(
+        &self,
+        node: NodeId,
+        replaces: Option<NodeId>,
+        address: String,
+    ) -> Vec<Call> {
         // An imported state has the sessions of another cluster. One with this ID would keep its
         // address, and let the node be promoted before it runs.
         let mut calls = vec![Call::Propose(Action::Forget(node))];
 
-        // A repeated `Join` cannot undo a removal. A caller that knows of the removal means to.
+        // A repeated `Join` cannot undo a removal. If this node has seen the removal, the caller is
+        // adding the ID again on purpose.
         if self.has_controls() && !self.replica.was_removed(node) {
             calls.push(Call::Join { node, replaces });
         } else {

@@ -2,14 +2,14 @@
 //!
 //! The entry is [`Action::Compare`], and a note is [`Call::Digests`].
 //!
-//! | what | at a fenced node, besides the fence around Raft |
+//! | request | at a fenced node, in addition to the fencing of Raft |
 //! |---|---|
 //! | a write, a read or a backup | rejected; membership changes pass |
 //! | a forwarded write | waits for the next leader |
 //!
 //! # Invariants
 //!
-//! - *No false alarm*: only builds of one `VERSION` compare their digests. Another may encode an
+//! - *No false alarm*: only builds of one `VERSION` compare their digests. Another version may encode an
 //!   equal state differently. A note has the rows of one definition of the digest.
 //! - *Earlier releases see nothing*: the entry is proposed only once its entry version is in force.
 
@@ -29,8 +29,8 @@ pub(super) fn comparisons(limits: &Limits) -> Comparisons<Digest> {
 }
 
 impl Server {
-    /// Handles an input if it is a note with digests, or if the fence stops it. The start restores
-    /// the fence.
+    /// Returns `true` if the input is consumed here: it is a note with digests, or fencing blocks
+    /// it. `Input::Start` restores a stored fence.
     pub(super) fn intercepts(&mut self, input: &Input<Self>, cx: &mut Cx<'_>) -> bool {
         match input {
             Input::Start => {
@@ -39,7 +39,7 @@ impl Server {
                 false
             }
             Input::Message { from, message } => {
-                self.hears_digests(*from, message, cx)
+                self.receive_digests(*from, message, cx)
                     || self.comparisons.drops(message, self.replica.raft(), cx.now())
             }
             Input::Request(request) if self.comparisons.is_fenced() => {
@@ -56,7 +56,7 @@ impl Server {
         }
     }
 
-    /// Does what is due, at the end of each step.
+    /// Runs the comparison work that is due, at the end of each step.
     pub(super) fn advance_comparisons(&mut self, cx: &mut Cx<'_>) {
         if !self.is_halted && self.comparisons.is_due(self.is_scanning(), cx.now()) {
             self.run_comparisons(cx);
@@ -80,7 +80,7 @@ impl Server {
         (!verdicts.is_empty()).then(|| Warning::new("divergence", why))
     }
 
-    fn hears_digests(
+    fn receive_digests(
         &mut self,
         from: NodeId,
         message: &MessageOf<StateMachine>,

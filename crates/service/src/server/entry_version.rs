@@ -2,14 +2,14 @@
 //!
 //! Until the next entry version is in force, the log, the snapshots and the messages hold nothing
 //! that an earlier release cannot decode. So nodes report their support in notes, outside the log.
-//! (The agreement of `replica` cannot serve: its reports are log entries, and have one number.)
+//! (The agreement of `replica` is unsuitable: its reports are log entries, and have one number.)
 //! A note has the form of an `Open` that names the sender's session, and earlier releases drop it.
 //!
-//! | who | when | action |
+//! | node | when | action |
 //! |---|---|---|
 //! | a follower with a session, or a learner whose session needs the version | it learns of a leader, and then periodically | sends a note |
 //! | the leader | periodically | sends a note to every member |
-//! | the leader | it has a recent note from the current session of every other member, and needs no request or has one | proposes `Action::EntryVersion`, with the newest version that all support |
+//! | the leader | it has a recent note from the current session of every other member, and the raise is automatic or was requested | proposes `Action::EntryVersion`, with the newest version that all support |
 //! | every node | it applies that entry | uses the new version, and sends no further note |
 //!
 //! # Invariants
@@ -51,7 +51,7 @@ pub(super) struct Agreement {
 struct Note {
     session: u64,
     version: u32,
-    heard: Time,
+    received_at: Time,
 }
 
 impl Agreement {
@@ -66,12 +66,12 @@ impl Server {
         self.machine().tables().entry_version() < self.settings.build.entry_versions.supported
     }
 
-    pub(super) fn hear_note(&mut self, from: NodeId, message: &MessageOf<StateMachine>, now: Time) {
+    pub(super) fn on_note(&mut self, from: NodeId, message: &MessageOf<StateMachine>, now: Time) {
         if let Message::Forward(forward) = message
             && let Some(Call::Propose(Action::Open(open))) = forward.noted()
             && self.replica.raft().members().is_some_and(|it| it.ids().contains(&from))
         {
-            let note = Note { session: open.previous, version: open.version, heard: now };
+            let note = Note { session: open.previous, version: open.version, received_at: now };
             self.agreement.notes.insert(from, note);
         }
     }
@@ -107,7 +107,11 @@ impl Server {
     }
 
     fn send_note(&mut self, leader: NodeId, session: u64, cx: &mut Cx<'_>) {
-        if self.agreement.next_note.is_some_and(|(told, due)| told == leader && cx.now() < due) {
+        if self
+            .agreement
+            .next_note
+            .is_some_and(|(notified, due)| notified == leader && cx.now() < due)
+        {
             return;
         }
         self.agreement.next_note = Some((leader, cx.now() + NOTE_INTERVAL));
@@ -127,7 +131,8 @@ impl Server {
             || self.machine().tables().version() < self.settings.build.version
     }
 
-    /// If the leader runs an older build than this node: the members that are known to do so.
+    /// If the leader runs an older build than this node, returns the members that are known to be
+    /// outdated.
     pub(super) fn outdated_with_leader(&self, now: Time) -> Option<Vec<NodeId>> {
         let leader = self.replica.raft().leader()?;
         let mut outdated = self.other_members();
@@ -155,7 +160,9 @@ impl Server {
         let tables = self.machine().tables();
         let note = self.agreement.notes.get(&node).filter(|note| {
             let is_current = tables.session_of(node).unwrap_or(0) == note.session;
-            note.version > tables.entry_version() && is_current && now <= note.heard + NOTE_LIFETIME
+            note.version > tables.entry_version()
+                && is_current
+                && now <= note.received_at + NOTE_LIFETIME
         });
         note.map_or(tables.entry_version(), |note| note.version)
     }

@@ -93,7 +93,8 @@ impl Operation {
         if let Self::Write { command, .. } = self { Some(command) } else { None }
     }
 
-    /// Encodes a command, and checks that it decodes: in the log it would stop every node.
+    /// Encodes a command, and checks that it decodes: an undecodable command in the log would stop
+    /// every node.
     pub(crate) fn write<S: Replicated>(
         key: Option<&[u8]>,
         command: &S::Command,
@@ -102,6 +103,7 @@ impl Operation {
             let why = format!("an idempotency key must have 1 to {KEY_BYTES_MAX} bytes");
             return Err(Reason::Invalid(why));
         }
+
         let unusable = |cause| Reason::Encoding(format!("the command cannot be stored: {cause}"));
         let bytes = codec::encode(command).map_err(unusable)?;
         if bytes.len() > COMMAND_BYTES_MAX {
@@ -109,6 +111,7 @@ impl Operation {
             let why = format!("the command has {len} bytes, and the limit is {COMMAND_BYTES_MAX}");
             return Err(Reason::Invalid(why));
         }
+
         let decoded = codec::decode(&bytes, COMMAND_DEPTH_MAX).map_err(unusable)?;
         let required_version = S::replicated_version(&decoded);
         Ok(Self::Write { command: bytes.into(), required_version, key: key.map(Bytes::from) })
@@ -137,7 +140,8 @@ pub(crate) enum Event {
     Ended(RequestId, Result<Bytes, Error>),
     /// The state contains the log up to this index.
     Applied(u64),
-    /// The status has changed, or its figures were renewed. It lacks the index, and what only the runtime knows.
+    /// The status has changed, or was refreshed. It omits the applied index, and the fields that
+    /// come from the runtime.
     Status(Box<Status>),
     /// The node must stop. It rejects all further requests.
     Halted(Halt),

@@ -13,10 +13,10 @@ use crate::entry::{Action, Entry};
 use crate::machine::TIMER_STUCK;
 use crate::{Member, Status, Verdict};
 
-/// How often the figures of a status are renewed.
+/// How often the status is refreshed.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The use of the key table from which a node warns.
+/// The utilization of the key table at which a node warns.
 const KEY_TABLE_WARNING_PERCENT: u64 = 90;
 
 /// The last reports.
@@ -40,12 +40,12 @@ struct Fingerprint {
     readiness: Readiness,
     is_timer_stuck: bool,
     has_snapshot_error: bool,
-    /// This node's own, and the number of members that differ.
+    /// This node's verdict, and the number of members that differ.
     verdicts: ((Verdict, u64), usize),
 }
 
 impl Server {
-    /// Emits what has changed.
+    /// Emits events for the changes since the last report.
     pub(super) fn report(&mut self, cx: &mut Cx<'_>) {
         let applied = self.machine().applied_index();
         if mem::replace(&mut self.reported.applied, applied) != applied {
@@ -87,7 +87,7 @@ impl Server {
         }
     }
 
-    /// A node also needs its session, to write.
+    /// The replica's readiness, except that a node also needs an open session to write.
     pub(crate) fn readiness(&self) -> Readiness {
         match self.replica.readiness() {
             Readiness::Ready if self.session.is_none() => Readiness::CatchingUp,

@@ -11,7 +11,8 @@ use crate::Reason;
 pub(super) struct StaleReads {
     /// By the index that they wait for, with their deadlines.
     waiting: BTreeMap<(u64, RequestId), (Query, Time)>,
-    /// No deadline is earlier. It is in the past while reads are left over from a long step.
+    /// A lower bound on the deadlines. It is in the past while reads are left over from a long
+    /// step.
     pub(super) wake_at: Option<Time>,
 }
 
@@ -30,7 +31,8 @@ impl StaleReads {
 }
 
 impl Server {
-    /// Ends the reads whose entry is applied or whose time is up, at the end of each step.
+    /// Completes the reads whose entry is applied, and times out the overdue ones, at the end of
+    /// each step.
     pub(super) fn serve_stale_reads(&mut self, cx: &mut Cx<'_>) {
         let (reads, machine) = (&mut self.stale_reads, self.replica.machine());
         if self.comparisons.is_fenced() {

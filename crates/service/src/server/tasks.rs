@@ -2,7 +2,7 @@
 //!
 //! | state | event | next |
 //! |---|---|---|
-//! | new | the node is overloaded, or no member | not executed |
+//! | new | the node is overloaded, or not a member | not executed |
 //! | paused | its timeout has passed | given up |
 //! | paused | the pause ends, and a write has a session | in flight |
 //! | in flight | the call returns an outcome | the next call, or ended |
@@ -34,11 +34,11 @@ use crate::{Error, Reason};
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// When a caller's call is sent again, or after half of its remaining time. It matters only if a
-/// message is lost while the leader stays.
+/// A caller's call is resent after this time, or after half of its remaining time if that is
+/// shorter. This matters only if a message is lost without a leader change.
 const RESEND_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
-/// The timeout of one attempt of the node's own calls, and when that is sent again.
+/// The timeout and the resend interval of an attempt of the node's own calls.
 pub(super) const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const INTERNAL_RESEND_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -49,8 +49,8 @@ const PROMOTION_TIMEOUT: Duration = Duration::from_secs(2);
 /// the outcomes in a session.
 const WINDOW_FACTOR: u64 = 64;
 
-/// How long a write waits for a version that no node is known to lack, as in a new cluster. Then
-/// the log decides.
+/// How long a write waits for a version that no node is known to lack, as in a new cluster. After
+/// that it is proposed anyway.
 const VERSION_WAIT_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Task {
@@ -67,7 +67,7 @@ pub(super) struct Task {
     version_due: Option<Time>,
     /// The numbers of its first and its latest attempt.
     attempts: Option<(u64, u64)>,
-    /// From when the latest attempt may have a second copy.
+    /// The earliest time at which the latest attempt may have been resent.
     resend_at: Time,
 }
 
@@ -294,6 +294,7 @@ impl Server {
         let Some(task) = self.tasks.get_mut(&number) else {
             return;
         };
+
         let mut is_possible = is_member;
         if matches!(task.call, Call::Propose(Action::OpenLearner(_))) {
             is_possible &= may_open_as_learner;
@@ -339,6 +340,7 @@ impl Server {
             Call::Propose(Action::Write(write)) => Some((write.session, write.required_version)),
             _ => None,
         };
+
         let result = match outcome {
             None | Some(Outcome::Skipped) => return self.pause(number, cx.now() + PAUSE),
             // Raft reports the end of the term. Another node may have won the election.
@@ -352,7 +354,8 @@ impl Server {
             }
             Some(Outcome::Done) => match task.rest.pop() {
                 Some(next) => {
-                    // Forgetting a node that is no member is no part of the change.
+                    // `Forget` is only a preparation, so its attempts do not count towards the
+                    // change.
                     if matches!(task.call, Call::Propose(Action::Forget(_))) {
                         task.attempts = None;
                     }

@@ -146,7 +146,7 @@ impl Test {
             }
             self.run(Duration::from_millis(10));
         }
-        panic!("the request does not end");
+        panic!("the request did not complete");
     }
 
     fn call(&mut self, node: NodeId, operation: Operation) -> Result<u64, Error> {
@@ -154,8 +154,8 @@ impl Test {
         self.finish(request)
     }
 
-    /// Delivers the messages that are under way, but not those that they cause.
-    fn one_delay(&mut self) {
+    /// Delivers the messages that are in flight, but not those that they cause.
+    fn deliver_in_flight(&mut self) {
         while self.cluster.flush().unwrap() {}
         for _ in 0..self.cluster.wire.len() {
             self.cluster.deliver(0).unwrap();
@@ -187,27 +187,28 @@ impl Test {
 }
 
 #[test]
-fn a_write_at_a_follower_takes_one_round_trip_more_than_at_the_leader() {
+fn follower_write_takes_one_extra_round_trip() {
     let mut test = Test::new();
     let delays = [IDS[0], IDS[1]].map(|node| {
         test.cluster.settle().unwrap();
         let (request, start) = (test.begin(node, increment(false)), test.cluster.now());
         let delays = (1..10).find(|_| {
-            test.one_delay();
+            test.deliver_in_flight();
             test.result(request).is_some()
         });
-        assert_eq!(test.cluster.now(), start, "no timer takes part");
+        assert_eq!(test.cluster.now(), start, "no timer is involved");
         delays
     });
     assert_eq!(delays, [Some(2), Some(4)]);
 }
 
 #[test]
-fn a_write_is_repeated_as_soon_as_the_leader_changes_and_applies_once() {
+fn write_retried_on_leader_change_applies_once() {
     let mut test = Test::new();
     let request = test.begin(IDS[1], increment(false));
-    (0..3).for_each(|_| test.one_delay());
+    (0..3).for_each(|_| test.deliver_in_flight());
     assert_eq!(test.call(IDS[0], Operation::ReadStale(count())), Ok(1));
+
     test.cluster.wire.clear();
     test.cluster.crash(IDS[0], 0).unwrap();
     test.cluster.run_until(|it| it.running(IDS[1]).unwrap().status().leader > Some(1)).unwrap();
@@ -217,17 +218,17 @@ fn a_write_is_repeated_as_soon_as_the_leader_changes_and_applies_once() {
 }
 
 #[test]
-fn a_write_whose_reply_is_lost_is_not_reported_as_not_executed() {
+fn write_with_lost_reply_is_unknown() {
     let mut test = Test::new();
     let request = test.begin(IDS[1], increment(false));
-    test.one_delay();
+    test.deliver_in_flight();
     test.cluster.partition(&[IDS[1]]);
     assert_eq!(test.finish(request), Err(Error::Unknown(Reason::NoLeader)));
     assert_eq!(test.call(IDS[0], Operation::Read(count())), Ok(1));
 }
 
 #[test]
-fn a_write_that_waited_for_a_leader_and_was_forwarded_is_unknown() {
+fn queued_then_forwarded_write_is_unknown() {
     let mut test = Test::new();
     test.cluster.partition(&[IDS[1]]);
     test.run(SECOND);
@@ -239,7 +240,7 @@ fn a_write_that_waited_for_a_leader_and_was_forwarded_is_unknown() {
 }
 
 #[test]
-fn a_write_at_a_node_without_a_leader_is_never_executed() {
+fn write_without_leader_is_not_executed() {
     let mut test = Test::new();
     test.cluster.partition(&[IDS[1]]);
     test.run(SECOND);
@@ -250,7 +251,7 @@ fn a_write_at_a_node_without_a_leader_is_never_executed() {
 }
 
 #[test]
-fn a_lost_write_is_repeated_and_bounds_how_far_later_ones_run_ahead() {
+fn lost_write_is_resent_and_bounds_window() {
     let mut test = Test::new();
     let lost = test.begin(IDS[1], increment(false));
     test.cluster.wire.clear();
@@ -262,13 +263,14 @@ fn a_lost_write_is_repeated_and_bounds_how_far_later_ones_run_ahead() {
 }
 
 #[test]
-fn a_read_at_a_follower_waits_for_the_writes_that_it_has_missed() {
+fn follower_read_waits_for_missed_writes() {
     let mut test = Test::new();
     test.cluster.partition(&[IDS[2]]);
     assert_eq!(test.call(IDS[0], increment(false)), Ok(1));
     assert_eq!(test.call(IDS[2], Operation::ReadStale(count())), Ok(0));
     test.cluster.heal();
     assert_eq!(test.call(IDS[2], Operation::Read(count())), Ok(1));
+
     test.cluster.partition(&[IDS[0]]);
     assert_eq!(
         test.call(IDS[0], Operation::Read(count())),
@@ -277,7 +279,7 @@ fn a_read_at_a_follower_waits_for_the_writes_that_it_has_missed() {
 }
 
 #[test]
-fn an_expired_session_gives_unknown_and_is_replaced() {
+fn expired_session_returns_unknown_and_reopens() {
     let mut test = Test::new();
     test.cluster.partition(&[IDS[2]]);
     test.call(IDS[0], Operation::Remove(IDS[2])).unwrap();
@@ -290,9 +292,10 @@ fn an_expired_session_gives_unknown_and_is_replaced() {
 }
 
 #[test]
-fn a_node_becomes_a_voter_only_when_it_runs_and_has_reported_its_version() {
+fn promotion_requires_running_node_with_session() {
     let mut test = Test::new();
     assert_eq!(test.call(SPARE, increment(false)), Err(Error::NotExecuted(Reason::NotMember)));
+
     let add = Operation::Add(SPARE, "n4:1".into());
     test.cluster.crash(SPARE, 0).unwrap();
     assert_eq!(
@@ -301,6 +304,7 @@ fn a_node_becomes_a_voter_only_when_it_runs_and_has_reported_its_version() {
     );
     let member = test.status(IDS[2]).members.remove(3);
     assert_eq!((member.is_voter, member.address), (false, Some("n4:1".into())));
+
     test.cluster.restart(SPARE).unwrap();
     for _ in 0..2 {
         assert_eq!(test.call(IDS[1], add.clone()), Ok(0));
@@ -310,14 +314,14 @@ fn a_node_becomes_a_voter_only_when_it_runs_and_has_reported_its_version() {
 }
 
 #[test]
-fn adding_the_id_of_a_member_does_not_change_its_address() {
+fn adding_existing_id_keeps_its_address() {
     let mut test = Test::new();
     let error = test.call(IDS[0], Operation::Add(IDS[1], "spare:1".into())).unwrap_err();
     assert_eq!(error.to_string(), "not executed: node 2 is already a member, at n2:1");
 }
 
 #[test]
-fn a_build_that_is_too_old_never_becomes_a_voter() {
+fn outdated_build_is_never_promoted() {
     let mut test = Test::starting::<New>();
     test.run(SECOND);
     test.restart::<Old>(SPARE);
@@ -327,7 +331,7 @@ fn a_build_that_is_too_old_never_becomes_a_voter() {
 }
 
 #[test]
-fn a_removal_that_would_cost_the_majority_is_rejected() {
+fn removal_that_loses_quorum_is_rejected() {
     let mut test = Test::new();
     test.cluster.crash(IDS[2], 0).unwrap();
     test.run(2 * SECOND);
@@ -338,7 +342,7 @@ fn a_removal_that_would_cost_the_majority_is_rejected() {
 }
 
 #[test]
-fn a_new_leader_waits_until_it_can_tell_whether_a_removal_is_safe() {
+fn new_leader_rejects_unsafe_removal() {
     let mut test = Test::new();
     test.cluster.crash(IDS[0], 0).unwrap();
     let error = test.call(IDS[1], Operation::Remove(IDS[2])).unwrap_err().to_string();
@@ -355,7 +359,7 @@ fn only_the_leader_steps_down() {
 }
 
 #[test]
-fn a_new_cluster_accepts_the_commands_of_its_build_from_the_start() {
+fn new_cluster_accepts_current_version_commands() {
     let mut test = Test::starting::<New>();
     test.cluster.crash(IDS[2], 0).unwrap();
     let request = test.begin(IDS[1], increment(true));
@@ -365,7 +369,7 @@ fn a_new_cluster_accepts_the_commands_of_its_build_from_the_start() {
 }
 
 #[test]
-fn a_rollback_within_one_term_holds_the_new_version_back() {
+fn rollback_within_term_blocks_upgrade() {
     let mut test = Test::new();
     let [leader, canary, last] = IDS;
     test.restart::<New>(leader);
@@ -388,7 +392,7 @@ fn a_rollback_within_one_term_holds_the_new_version_back() {
 }
 
 #[test]
-fn a_command_is_rejected_while_a_learner_that_never_started_holds_its_version_back() {
+fn unstarted_learner_blocks_upgrade() {
     let mut test = Test::new();
     test.cluster.crash(SPARE, 0).unwrap();
     test.call(IDS[0], Operation::Add(SPARE, "n4:1".into())).unwrap_err();
@@ -398,7 +402,7 @@ fn a_command_is_rejected_while_a_learner_that_never_started_holds_its_version_ba
 }
 
 #[test]
-fn a_node_knows_the_addresses_in_its_log_before_it_applies_them() {
+fn status_includes_unapplied_addresses() {
     let mut test = Test::new();
     test.cluster.crash(SPARE, 0).unwrap();
     test.begin(IDS[0], Operation::Add(SPARE, "n4:1".into()));
@@ -406,11 +410,12 @@ fn a_node_knows_the_addresses_in_its_log_before_it_applies_them() {
         server.status().members.into_iter().filter_map(|member| member.address).collect()
     };
     let is_known = (0..10).any(|_| {
-        test.one_delay();
+        test.deliver_in_flight();
         addresses(test.cluster.running(IDS[1]).unwrap()).len() == 4
     });
     assert!(is_known);
     assert_eq!(test.cluster.running(IDS[1]).unwrap().machine().tables().addresses().len(), 3);
+
     test.cluster.partition(&[IDS[1]]);
     test.restart::<Old>(IDS[1]);
     let server = test.cluster.running(IDS[1]).unwrap();
@@ -419,7 +424,7 @@ fn a_node_knows_the_addresses_in_its_log_before_it_applies_them() {
 }
 
 #[test]
-fn a_removed_node_does_not_hold_the_new_version_back() {
+fn removed_node_does_not_block_upgrade() {
     let mut test = Test::new();
     test.restart::<New>(IDS[1]);
     test.restart::<New>(IDS[2]);
@@ -429,18 +434,20 @@ fn a_removed_node_does_not_hold_the_new_version_back() {
 }
 
 #[test]
-fn an_old_node_halts_at_an_unknown_field_and_a_new_build_continues() {
+fn old_build_halts_at_unknown_field() {
     let mut test = Test::new();
     test.restart::<New>(IDS[1]);
     let command = codec::encode(&NewCommand { twice: true }).unwrap().into();
     let write = test.begin(IDS[1], Operation::Write { command, required_version: 1, key: None });
     test.run(SECOND);
+
     let halt = test.halt(IDS[0]);
     assert!(
         matches!(halt, Some(Halt::Undecodable { cause, .. }) if cause == "unknown field `twice`")
     );
     let stopped = Err(Error::NotExecuted(Reason::Stopped));
     assert_eq!(test.call(IDS[0], Operation::ReadStale(count())), stopped);
+
     test.restart::<New>(IDS[0]);
     test.restart::<New>(IDS[2]);
     assert_eq!((test.finish(write), test.call(IDS[0], increment(false))), (Ok(2), Ok(3)));

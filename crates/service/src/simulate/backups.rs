@@ -1,7 +1,7 @@
 //! The backup that the initial members of some runs restore.
 //!
-//! Its state is empty, because the history of the clients begins there. The run then shows that a
-//! restore survives crashes, and that a cluster works whose log begins with a snapshot.
+//! Its state is empty, because the clients' history starts from an empty state. The run then checks
+//! that a restore survives crashes, and that a cluster works when its log begins with a snapshot.
 
 use std::fs::File;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::{BackupError, Failure};
 const CLUSTER: &str = "simulation";
 const INDEX: Index = Index(1_000);
 
-/// Writes it into `directory`.
+/// Writes the backup into `directory`.
 pub(super) fn write(build: Build, directory: &Path) -> Result<Restore, BackupError> {
     let location = Location::new(&directory.join("original"), false);
     let mut machine = StateMachine::open(build, &location, false).map_err(Failure::from)?;

@@ -1,4 +1,4 @@
-//! The requests of the simulated clients, and what they remember of the replies.
+//! Simulated clients: request generation, and the record of recent replies.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -70,7 +70,11 @@ impl<'a, S: Simulated> Clients<'a, S> {
         self.replies.clear();
     }
 
-    pub(super) fn ask(&mut self, id: RequestId, choices: &mut dyn Choose) -> (Access, Request) {
+    pub(super) fn next_request(
+        &mut self,
+        id: RequestId,
+        choices: &mut dyn Choose,
+    ) -> (Access, Request) {
         if choices.choose(3) > 0 {
             match self.write(id, choices) {
                 Ok(operation) => return (Access::Write, Request { id, operation }),
@@ -81,7 +85,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
     }
 
     /// Returns the outcome that an event reports, as the count of commands.
-    pub(super) fn hear(&mut self, event: Event) -> Option<Ended<u64>> {
+    pub(super) fn on_event(&mut self, event: Event) -> Option<Ended<u64>> {
         let Event::Ended(id, result) = event else {
             return None;
         };
@@ -113,7 +117,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
         self.replies.push((command, reply));
     }
 
-    /// Draws a write. A command that the previous build has too may be encoded by that build.
+    /// Draws a write. If the previous build supports the command too, either build may encode it.
     fn write(&mut self, id: RequestId, choices: &mut dyn Choose) -> Result<Operation, Unusable> {
         let key = id.0.to_be_bytes();
         let key = (self.has_retries || choices.choose(3) == 1).then_some(&key[..]);

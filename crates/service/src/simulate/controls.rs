@@ -1,5 +1,5 @@
-//! The controls of the simulated operator: transfers to a named node, a version that waits for its
-//! request, a node that stays a learner, and stale reads that wait for an entry.
+//! The controls of the simulated operator: leadership transfers to a given node, manual version
+//! raises, permanent learners, and stale reads that wait for an entry.
 
 use std::sync::Arc;
 
@@ -43,14 +43,14 @@ impl Controls {
             _ => {
                 self.read = Some(id);
                 let index = self.applied;
-                let objection = move |machine: &StateMachine| {
+                let check = move |machine: &StateMachine| {
                     let applied = machine.applied_index();
                     if applied >= index {
                         return Bytes::default();
                     }
                     format!("waits for entry {index} at entry {applied}").as_str().into()
                 };
-                Operation::ReadStaleAfter(index, Query(Arc::new(objection)))
+                Operation::ReadStaleAfter(index, Query(Arc::new(check)))
             }
         }
     }
@@ -69,9 +69,9 @@ impl Controls {
     ) -> Result<(), Violation> {
         match event {
             Event::Applied(index) => self.applied = self.applied.max(*index),
-            Event::Ended(id, Ok(objection)) if self.read == Some(*id) && !objection.is_empty() => {
-                let objection = objection.escape_ascii();
-                let detail = format!("{node} has served a stale read that {objection}");
+            Event::Ended(id, Ok(problem)) if self.read == Some(*id) && !problem.is_empty() => {
+                let problem = problem.escape_ascii();
+                let detail = format!("{node} has served a stale read that {problem}");
                 return Err(Violation::new("stale read", detail));
             }
             Event::Status(status) => {

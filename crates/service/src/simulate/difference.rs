@@ -1,4 +1,4 @@
-//! Naming the part in which two values differ, from their pretty `Debug` output.
+//! Structural diff of two values, based on their pretty `Debug` output.
 //!
 //! Each line becomes a path of field names and keys, with its value. The paths are compared as
 //! multisets first, so the order of a `HashMap` does not hide the real difference.
@@ -12,12 +12,14 @@ pub(super) fn describe(one: &impl Debug, other: &impl Debug) -> String {
     if let Some((_, cause)) = one.iter().chain(&other).find(|it| it.0 == "cannot_be_decoded") {
         return format!("the state cannot be encoded and decoded: {cause}");
     }
+
     let Some((path, _)) = only_one.first().or(only_other.first()) else {
         return match one.iter().zip(&other).find(|(one, other)| one != other) {
             Some(((path, _), _)) => format!("first difference: the order of `{path}`"),
             None => "the difference does not show in `Debug`".to_owned(),
         };
     };
+
     let value = |leaves: &[&Leaf]| {
         let leaf = leaves.iter().find(|(other, _)| other == path);
         leaf.map_or("nothing".to_owned(), |(_, value)| value.chars().take(200).collect())
@@ -47,13 +49,13 @@ fn leaves(text: &str) -> Vec<Leaf> {
     leaves
 }
 
-/// The leaves of `one` that have no partner in `other`.
+/// The multiset difference: the leaves of `one` that have no match in `other`.
 fn surplus<'a>(one: &'a [Leaf], other: &[Leaf]) -> Vec<&'a Leaf> {
-    let mut partners: HashMap<&Leaf, usize> = HashMap::new();
-    other.iter().for_each(|leaf| *partners.entry(leaf).or_default() += 1);
-    let mut has_partner = |leaf: &Leaf| {
-        let count = partners.get_mut(leaf).filter(|count| **count > 0);
+    let mut unmatched: HashMap<&Leaf, usize> = HashMap::new();
+    other.iter().for_each(|leaf| *unmatched.entry(leaf).or_default() += 1);
+    let mut take_match = |leaf: &Leaf| {
+        let count = unmatched.get_mut(leaf).filter(|count| **count > 0);
         count.map(|count| *count -= 1).is_some()
     };
-    one.iter().filter(|leaf| !has_partner(leaf)).collect()
+    one.iter().filter(|leaf| !take_match(leaf)).collect()
 }

@@ -55,8 +55,8 @@ pub(super) fn candidate<D: Inspect>() -> Candidate<D::Contents> {
     }
 }
 
-/// A service that also counts its commands, and whose time can jump. Both are a row of the metadata,
-/// and the first part of a view.
+/// Wraps a service to add a command count and time jumps. Both are stored in a metadata row, and in
+/// the first part of a view.
 struct Wrapped<D: Inspect> {
     /// It is declared first, so that it is dropped before its database.
     late_view: Option<LateView<D>>,
@@ -95,7 +95,7 @@ impl<D: Inspect> Wrapped<D> {
     }
 }
 
-/// Closing a database often flushes it, which a crash does not. So its files are taken first.
+/// Closing a database often flushes it, which a crash does not. So its files are captured first.
 impl<D: Inspect> Drop for Wrapped<D> {
     fn drop(&mut self) {
         if let Some(volume) = &self.volume

@@ -11,7 +11,7 @@ use crate::server::Server;
 /// The entries that a run records. The load after the faults must not displace them.
 pub(super) const RECORDED_MAX: usize = 100_000;
 
-/// The entries that remain after folding. A longer timeline loses its middle.
+/// The number of entries that remain after folding. The middle of a longer timeline is omitted.
 const SHOWN_MAX: usize = 2_000;
 
 /// How often similar entries are shown between two faults or actions of the operator.

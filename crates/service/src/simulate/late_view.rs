@@ -29,7 +29,7 @@ impl<D: Inspect> LateView<D> {
         Ok(Self { view: service.view()?, expected, parts: Vec::new(), commits: 0 })
     }
 
-    /// Reads on after a commit, and returns whether the view has ended. `scratch` is a directory
+    /// Reads more parts after a commit, and returns whether the view has ended. `scratch` is a directory
     /// for a database.
     pub(super) fn advance(&mut self, scratch: &Path) -> Result<bool, DiskError> {
         self.commits += 1;

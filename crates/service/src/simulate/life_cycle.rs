@@ -1,7 +1,8 @@
-//! The life cycle of a cluster, from empty data directories on: see `simulator-lifecycle`.
+//! Simulation of a cluster's life cycle, starting from empty data directories: see
+//! `simulator-lifecycle`.
 //!
-//! Every fourth seed has such a run besides its own. It has the user's commands and database, but
-//! compares no replicas: it tests founding, joining, dialling and readiness.
+//! Every fourth seed has such a run in addition to its main run. It uses the user's commands and
+//! database, but does not compare replicas: it tests founding, joining, dialling and readiness.
 
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;

@@ -21,7 +21,7 @@ use super::progress::snapshot_interval;
 use super::scenario::{SNAPSHOT_ENTRIES, Scenario};
 use super::volume::Volume;
 
-/// How long the leader needs for one entry of each client.
+/// The time in which the leader applies one entry per client.
 const ROUND: Duration = Duration::from_millis(200);
 const CLIENTS_MIN: u32 = 16;
 
@@ -43,7 +43,7 @@ pub(super) struct Load<'a> {
 struct Progress {
     applied: u64,
     parts_loaded: u64,
-    /// When the node last advanced, was down, or lagged behind no other.
+    /// When the node last advanced, was down, or was fully caught up.
     at: Time,
 }
 

@@ -34,7 +34,7 @@ const LOAD_TIMER: u64 = OPERATOR_TIMER + 1;
 
 const DOWNTIME: Duration = Duration::from_millis(20);
 
-/// One in so many crashes is followed by a rollback of the database.
+/// One in this many crashes is followed by a rollback of the database.
 const CRASHES_PER_ROLLBACK: u64 = 6;
 
 /// Part of the error of a node whose database lacks entries that its log has compacted.
@@ -149,7 +149,8 @@ impl<'a> Operator<'a> {
         }
     }
 
-    /// Decides what a crash leaves of a node's database, and what happens to it before the start.
+    /// Decides which state of a node's database survives a crash, and which faults precede the
+    /// restart.
     fn crash_volume(&self, node: NodeId, may_roll_back: bool, cx: &mut Cx<'_>) {
         let Some(volume) = self.scenario.volume(node) else {
             return;
@@ -164,7 +165,7 @@ impl<'a> Operator<'a> {
             volume.roll_back(cx).expect("a new simulated disk works");
             self.report.borrow_mut().databases_rolled_back += 1;
         }
-        volume.endanger_start(cx);
+        volume.inject_start_fault(cx);
     }
 
     fn continue_load(&mut self, cx: &mut Cx<'_>) {
@@ -204,7 +205,7 @@ impl<'a> Operator<'a> {
             && self.entry_version == current.entry_versions.supported
     }
 
-    /// Checks what the nodes' own comparison has found.
+    /// Checks the result of the nodes' own digest comparison.
     fn check_verdict(&mut self, node: NodeId, status: &Status, cx: &mut Cx<'_>) {
         let Status { verdict, compared, .. } = *status;
         if verdict.is_difference() {
@@ -340,7 +341,7 @@ impl Workload<Server> for Operator<'_> {
 
     fn on_crash(&mut self, node: NodeId, cx: &mut Cx<'_>) {
         self.crash_volume(node, true, cx);
-        self.open.take_if(|(_, asked)| *asked == node);
+        self.open.take_if(|(_, target)| *target == node);
         if let Some(check) = &mut self.progress {
             check.on_crash();
         }

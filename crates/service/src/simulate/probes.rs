@@ -12,7 +12,7 @@ use crate::server::{Operation, Query, Request};
 use crate::{Error, Reason};
 
 /// How long a member may fail its probes.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The probes that have not succeeded.
 pub(super) struct Probes {
@@ -37,7 +37,7 @@ impl Probes {
                 last_error: None,
             })
         });
-        Self { probes: probes.collect(), deadline: now + PATIENCE }
+        Self { probes: probes.collect(), deadline: now + TIMEOUT }
     }
 
     /// Sends the probes that are not in flight.
@@ -56,7 +56,7 @@ impl Probes {
         }
     }
 
-    /// Takes the result of any request, and returns the reply if it is that of a probe's query.
+    /// Handles the result of any request, and returns the reply if the request was a read probe.
     pub(super) fn on_ended(
         &mut self,
         id: RequestId,
@@ -87,7 +87,8 @@ impl Probes {
     }
 }
 
-/// A write that passes through the log, which rejects it. So it is no part of the history.
+/// A write that passes through the log, and is rejected when it is applied. So it is not part of
+/// the history.
 pub(super) fn rejected_write() -> Operation {
     Operation::Write { command: Bytes::default(), required_version: u32::MAX, key: None }
 }

@@ -1,4 +1,5 @@
-//! Progress under continuing load: the requests that `ProgressCheck` asks for, after the faults.
+//! Liveness under continuing load: sends the requests of `ProgressCheck` after the faults have
+//! ended.
 //!
 //! None of them reaches the user's service, so its commands cannot cause a false alarm.
 

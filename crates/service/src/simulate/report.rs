@@ -1,4 +1,4 @@
-//! The result of a simulation: what it covered, or the first violation.
+//! The result of a simulation: its coverage, or the first violation.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use simulator::FaultCounts;
 
 use super::evidence;
 
-/// What a simulation without a violation has covered. It prints as one line.
+/// The coverage of a simulation that found no violation. It prints as one line.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Report {
@@ -38,7 +38,7 @@ pub struct Report {
     pub life_cycles: u64,
     /// Calls of `on_timer`, counted once for all replicas.
     pub timers_fired: u64,
-    /// The commands that were answered, by variant. A variant that never ran has the count zero.
+    /// The completed commands, by variant. A variant that never ran has the count zero.
     /// It is empty unless the command is an enum.
     pub commands: BTreeMap<String, u64>,
     /// The same for their replies, under names such as `Ok(None)` or `Err(Expired)`.

@@ -84,8 +84,8 @@ pub(super) struct Scenario<'a> {
     pub(super) clients: u32,
     /// The length of the phase with faults or load.
     duration: Duration,
-    /// The random faults. Seed 0 has none, so that it runs many commands, and a plain bug of the
-    /// service has a plain timeline.
+    /// The random faults. Seed 0 has none, so that it runs many commands, and a simple bug in the
+    /// service has a simple timeline.
     faults: FaultSet,
     limits: Limits,
     /// Whether the leader of a state on disk keeps entries for a silent peer as long as in
@@ -114,7 +114,7 @@ impl<'a> Scenario<'a> {
             _ => Profile::Ordinary,
         };
         let has_retries = seed & 1 == 1;
-        let is_calm = seed == 0 || profile == Profile::Load;
+        let is_fault_free = seed == 0 || profile == Profile::Load;
 
         // Both builds begin at the entry version that the previous one had reached.
         if let Some(previous) = &mut previous {
@@ -164,7 +164,7 @@ impl<'a> Scenario<'a> {
             uses_controls: profile == Profile::Ordinary && seed % 7 == 3,
             clients: options.clients.unwrap_or(clients),
             duration,
-            faults: if is_calm { FaultSet::none() } else { FaultSet::all() },
+            faults: if is_fault_free { FaultSet::none() } else { FaultSet::all() },
             limits,
             waits_for_silent_peers: profile != Profile::Load && random.below(4) == 0,
             stores_log: profile != Profile::Load && random.below(3) == 0,

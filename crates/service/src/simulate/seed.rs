@@ -18,14 +18,14 @@ use crate::application::Kind;
 use crate::codec;
 use crate::server::{Query, Server};
 
-/// An expensive comparison runs after so many entries: any under load, and the transfer of a state
-/// on disk to a new database.
+/// The number of entries between expensive checks: any comparison under load, and the transfer of
+/// an on-disk state to a new database.
 const SPARSE_INTERVAL: u64 = 16;
 
 /// How long the peers of a busy node wait for it.
 const STEP_LIMIT: Duration = Duration::from_millis(250);
 
-/// What one seed leaves for the report.
+/// The result of one seed.
 pub(super) struct Run<S: Simulated> {
     pub(super) report: Report,
     /// The first view after each entry.
@@ -41,6 +41,7 @@ impl<S: Simulated> Simulation<S> {
         let inconclusive = |why: String| Violation::new(seed, "inconclusive", why);
         let current = S::simulated_build();
         let builds: Vec<_> = [&current].into_iter().chain(&self.previous).collect();
+
         let directory = matches!(current.build.kind, Kind::Disk(_)).then(tempfile::tempdir);
         let directory = directory
             .transpose()
@@ -49,6 +50,7 @@ impl<S: Simulated> Simulation<S> {
             .iter()
             .flat_map(|it| (0..=self.options.nodes).map(|n| it.path().join(n.to_string())));
         let volumes: Vec<_> = roots.map(Volume::new).collect();
+
         let mut scenario = Scenario::draw(
             seed,
             self.options,
@@ -85,16 +87,18 @@ impl<S: Simulated> Simulation<S> {
             *count
         });
         let counter = counter.reads(|access| *access == Access::Read);
-        let ask = |id, choices: &mut dyn transport::Choose| clients.borrow_mut().ask(id, choices);
-        let hear = |event| clients.borrow_mut().hear(event);
+        let next_request = |id, choices: &mut dyn transport::Choose| {
+            clients.borrow_mut().next_request(id, choices)
+        };
+        let on_event = |event| clients.borrow_mut().on_event(event);
         let seeds = seed..seed + 1;
         let result = if scenario.compares {
             campaign
                 .compare_replicas(|server| comparison.borrow_mut().replica(server))
                 .compare_snapshots(|server, index| comparison.borrow_mut().restored(server, index))
-                .simulate(&counter, ask, hear, seeds)
+                .simulate(&counter, next_request, on_event, seeds)
         } else {
-            let result = campaign.simulate(&counter, ask, hear, seeds);
+            let result = campaign.simulate(&counter, next_request, on_event, seeds);
             drop(campaign);
             result
         };
@@ -147,7 +151,7 @@ fn timers_query<C>(builds: &[&Candidate<C>]) -> Query {
     }))
 }
 
-/// The views that the simulator compares, and what it cannot say about them.
+/// The views that the simulator compares, and the details that explain a mismatch.
 struct Comparison<'a, S: Simulated> {
     scenario: Scenario<'a>,
     builds: &'a [&'a Candidate<S::Contents>],

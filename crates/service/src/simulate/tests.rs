@@ -54,7 +54,7 @@ fn run<S: Simulated<Command = ()>>(simulation: &Simulation<S>) -> Result<Report,
     Ok(report)
 }
 
-/// An upgrade from `Old` on the release that knows only entry version 1.
+/// An upgrade from `Old` on the release that supports only entry version 1.
 fn from_earlier_release<S: Service + Clone + Simulated<Contents = S>>() -> Simulation<S> {
     let mut previous = Candidate::previous::<Old>();
     previous.build.entry_versions.supported = 1;
@@ -62,19 +62,19 @@ fn from_earlier_release<S: Service + Clone + Simulated<Contents = S>>() -> Simul
 }
 
 #[test]
-fn a_reply_may_gain_a_field_while_the_key_table_is_full() {
+fn reply_can_grow_with_full_key_table() {
     let report = run(&Simulation::<New>::new().upgrade_from::<Old>()).unwrap();
     assert!(report.upgrades >= 12, "{report}");
 }
 
 #[test]
-fn the_entry_version_is_upgraded_under_faults_and_rollbacks() {
+fn entry_version_upgrade_survives_faults() {
     let report = run(&from_earlier_release::<Old>()).unwrap();
     assert!(report.upgrades >= 12 && report.rollbacks > 0, "{report}");
 }
 
 #[test]
-fn under_entry_version_1_a_longer_reply_is_a_divergence() {
+fn longer_reply_diverges_under_entry_version_1() {
     let violation = run(&from_earlier_release::<New>()).unwrap_err();
     assert!(violation.detail.contains("first difference: `key_bytes"), "{violation}");
 }

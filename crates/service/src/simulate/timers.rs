@@ -24,7 +24,7 @@ const LEAD: Duration = Duration::from_millis(1);
 const COMMANDS_PER_JUMP: u64 = 8;
 const TIMERS_PER_JUMP: u64 = 2;
 
-/// The offset of a service's time, and what has become of its timers.
+/// The offset of a service's time, and statistics of its timers.
 #[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(super) struct Timers {
     offset: Duration,
@@ -44,7 +44,7 @@ impl Timers {
         due.map(|due| due.saturating_sub(self.offset))
     }
 
-    /// Notes the timer after the command with this number. `context` is that of the log.
+    /// Records the next timer after command number `count`. `context` has the unshifted log time.
     pub(super) fn after_command(&mut self, count: u64, context: Context, due: Option<Duration>) {
         self.was_set |= due.is_some();
 
@@ -55,7 +55,7 @@ impl Timers {
         }
     }
 
-    /// Notes the next timer, after one has fired.
+    /// Records the next timer, after one has fired.
     pub(super) fn after_timer(&mut self, context: Context, due: Option<Duration>) {
         assert!(due.is_none_or(|due| due > self.shift(context).time), "{TIMER_STUCK}");
         self.fired += 1;

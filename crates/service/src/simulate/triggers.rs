@@ -1,4 +1,4 @@
-//! The events of a node after which the simulator may isolate, pause or crash it.
+//! Fault triggers: the events after which the simulator may isolate, pause or crash a node.
 
 use raft_core::{Index, Position, Term};
 use transport::{Effect, EffectOf};
@@ -7,7 +7,7 @@ use crate::server::Server;
 
 /// A node after its previous step.
 #[derive(Clone, Copy)]
-struct Seen {
+struct Observation {
     led: Option<Term>,
     members_since: Index,
     last: Position,
@@ -18,12 +18,12 @@ pub(super) fn detector()
     let mut seen = None;
     move |server, effects| {
         let raft = server.raft();
-        let now = Seen {
+        let now = Observation {
             led: (raft.leader() == Some(raft.config().id())).then(|| raft.term()),
             members_since: raft.members_since(),
             last: raft.log().last(),
         };
-        let before: Seen = seen.replace(now)?;
+        let before: Observation = seen.replace(now)?;
 
         let is_compacted = before.last.index < raft.log().base().index;
         if now.led.is_some() && now.led != before.led {

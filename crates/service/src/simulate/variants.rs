@@ -1,6 +1,6 @@
 //! Naming the variant of a command or a reply, such as `Ack` or `Err(Expired)`.
 //!
-//! A type tells a deserializer all its variants, so the report can also list those that never
+//! A type passes all its variant names to the deserializer, so the report can also list those that never
 //! occurred. The variant of a value is read from its encoding.
 
 use std::collections::BTreeMap;
@@ -148,7 +148,7 @@ impl<'de> Deserializer<'de> for Probe<'_> {
         Err(Expected::Anything)
     }
 
-    // The first field of these is data, and no tag.
+    // The first field of a map or a struct is data, not a tag.
     fn deserialize_map<V: Visitor<'de>>(self, _: V) -> Probed<V::Value> {
         Err(Expected::Other)
     }
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn variants_that_never_occur_are_listed_too() {
+    fn unused_variants_are_listed() {
         let replies: [Result<Option<u8>, bool>; 3] = [Ok(Some(1)), Ok(Some(2)), Err(true)];
         assert_eq!(counted(&replies), "{Err(false): 0, Err(true): 1, Ok(None): 0, Ok(Some): 2}");
 
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tag_is_a_variant_and_data_is_none() {
+    fn counts_tags_but_not_data_fields() {
         assert_eq!(counted(&[Tagged::Put { key: "a".into() }]), "{Put: 1}");
         assert_eq!(counted(&[Named { name: "a".into() }]), "{}");
         assert_eq!(counted(&["a".to_owned()]), "{}");

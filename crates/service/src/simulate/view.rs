@@ -111,8 +111,9 @@ fn timers<S: Service>(state: &dyn Any) -> Option<Timers> {
     state.downcast_ref::<Counted<S>>().map(|counted| counted.timers)
 }
 
-/// An error is something that cannot be encoded or decoded. `None` equals any other view: it is
-/// that of a node whose database has failed, or one that is not compared.
+/// The comparable state of a replica. An error in `viewed` means that it cannot be encoded or
+/// decoded. `None` equals any other view: the node's database has failed, or the view is not
+/// compared.
 pub(super) struct View<S: Simulated> {
     /// The last entry that the observed machine has applied.
     index: u64,
@@ -133,7 +134,8 @@ struct Parts<S, R> {
     retired: Vec<transport::NodeId>,
     /// The idempotency keys, by expiry.
     keys: Vec<(transport::Time, transport::Bytes)>,
-    /// Their size, while it decides at each replica whether a write is applied.
+    /// The size of the key table, under entry version 1, in which it determines whether a replica
+    /// applies a write.
     key_bytes: Option<u64>,
 }
 
@@ -211,7 +213,7 @@ fn describe(halt: Halt) -> String {
     Failure::from(halt).to_string()
 }
 
-/// A view with an error equals none, so it is always reported.
+/// A view with an error is unequal to every compared view, so the error is always reported.
 impl<S: Simulated> PartialEq for View<S> {
     fn eq(&self, other: &Self) -> bool {
         match self.viewed.as_ref().zip(other.viewed.as_ref()) {

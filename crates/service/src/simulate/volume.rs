@@ -13,8 +13,9 @@
 //! | a crash between two file operations of a commit, an installation or a start | the same |
 //! | the database is deleted or rolled back, and the log stays | catches up, or rejects it at the start and gets the right one back |
 //!
-//! Installations are too rare for a crash to meet each of their moments. So every rename and deletion
-//! is followed by a *rehearsal*: copies of the disk lose power, and each must recover a database.
+//! Installations are too rare for random crashes to hit each of their steps. So every rename and
+//! deletion is followed by a crash check: copies of the disk lose power, and each must recover a
+//! database.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
@@ -41,10 +42,10 @@ const START_OPERATIONS: u64 = 6;
 
 const BACKUPS_MAX: usize = 3;
 
-/// How many copies of the disk crash in one rehearsal.
-const REHEARSAL_CRASHES: u32 = 12;
+/// How many copies of the disk crash in one check.
+const CRASHES_PER_CHECK: u32 = 12;
 
-/// A service is given only its directory, and finds its volume by that.
+/// The volumes by their root, because a service receives only its directory.
 static VOLUMES: Mutex<BTreeMap<PathBuf, Weak<Volume>>> = Mutex::new(BTreeMap::new());
 
 #[derive(Debug)]
@@ -68,8 +69,8 @@ struct State {
     /// Whether the database has made a durable commit since the last rollback. The log may be
     /// compacted then.
     needs_database: bool,
-    /// The source of the rehearsals' choices.
-    dice: Seeded,
+    /// The source of randomness for the crash checks.
+    rng: Seeded,
 }
 
 /// A real file or directory.
@@ -86,7 +87,7 @@ impl Volume {
         volume
     }
 
-    /// The volume that has this directory of a database.
+    /// The volume that contains this database directory.
     pub(super) fn of(directory: &Path) -> Option<Arc<Self>> {
         locked(&VOLUMES).get(directory.parent()?)?.upgrade()
     }
@@ -155,13 +156,13 @@ impl Volume {
         self.disk().is_cut()
     }
 
-    /// Ends a crash, in which the power may have failed.
+    /// Restarts the disk after a crash, which may have been a power failure.
     pub(super) fn restart(&self, choices: &mut dyn Choose) {
         self.disk().restart(choices);
     }
 
-    /// Perhaps schedules a crash for the start, or for the installation that often follows it.
-    pub(super) fn endanger_start(&self, choices: &mut dyn Choose) {
+    /// May schedule a crash for the start, or for the installation that often follows it.
+    pub(super) fn inject_start_fault(&self, choices: &mut dyn Choose) {
         let mut state = self.state();
         match choices.choose(4) {
             0 | 1 => {}
@@ -204,7 +205,7 @@ impl Volume {
     }
 
     /// Fails if a crash at this moment could lose the database.
-    fn rehearse(&self) -> io::Result<()> {
+    fn check_crash_recovery(&self) -> io::Result<()> {
         let mut state = self.state();
         if !state.needs_database {
             return Ok(());
@@ -212,9 +213,9 @@ impl Volume {
 
         let copy = Self::new(self.root.join("rehearsal"));
         let location = Location::new(&copy.root, false).on(copy.clone());
-        for _ in 0..REHEARSAL_CRASHES {
+        for _ in 0..CRASHES_PER_CHECK {
             copy.state().disk = state.disk.copy();
-            copy.restart(&mut state.dice);
+            copy.restart(&mut state.rng);
             if !location.recover()? {
                 return Err(io::Error::other("a crash at this moment could leave no database"));
             }
@@ -265,12 +266,12 @@ impl FileSystem for Volume {
 
     fn remove(&self, directory: &Path) -> io::Result<()> {
         self.disk().remove_all(self.name(directory))?;
-        self.rehearse()
+        self.check_crash_recovery()
     }
 
     fn rename(&self, source: &Path, target: &Path) -> io::Result<()> {
         self.disk().rename(self.name(source), self.name(target))?;
-        self.rehearse()
+        self.check_crash_recovery()
     }
 
     fn sync(&self, directory: &Path) -> io::Result<()> {
@@ -288,7 +289,7 @@ impl State {
             original: None,
             parts_loaded: 0,
             needs_database: false,
-            dice: Seeded::new(0),
+            rng: Seeded::new(0),
         }
     }
 }

@@ -15,7 +15,7 @@ use crate::by_name::Pods;
 use crate::journal::{File, Journal};
 use crate::nodes::{Cluster, wait};
 
-/// [`Journal`] in memory. It has as many bytes of padding as the sums have.
+/// An in-memory equivalent of [`Journal`]. It stores each sum as that many bytes of padding.
 #[derive(Default, Deserialize, Serialize)]
 struct Sums<const VERSION: u32 = 1>(BTreeMap<u64, String>);
 
@@ -68,9 +68,10 @@ impl<S: Adds> io::Write for Interleaved<'_, S> {
 fn restores_under_writes<S: Adds>() {
     let old = Cluster::new(3);
     let nodes = [0, 1, 2].map(|id| Node::<S>::start(old.config(id)).unwrap());
-    // More than a frame, and than a state that stays in memory.
+    // Larger than a backup frame, and large enough to be encoded into a temporary file.
     nodes[0].write_blocking((1, 1_200_000)).unwrap();
     let first = nodes[0].write_with_key_blocking("key", (2, 5)).unwrap();
+
     let follower = nodes.iter().find(|it| it.status().leader != Some(it.status().id)).unwrap();
     let mut writer = Interleaved(follower, Vec::new());
     let backup = follower.backup_blocking(&mut writer).unwrap();
@@ -86,7 +87,7 @@ fn restores_under_writes<S: Adds>() {
     let (total, index) = nodes[2].write_blocking((2, 1)).unwrap();
     assert!(total == 6 && index > backup.index, "{total} at {index}");
 
-    // The option stays, without its file.
+    // `Config::restore` stays in the configuration after its file is deleted.
     drop(nodes);
     fs::remove_file(&path).unwrap();
     let nodes = [0, 1, 3].map(start);
@@ -96,12 +97,12 @@ fn restores_under_writes<S: Adds>() {
 }
 
 #[test]
-fn a_backup_under_writes_restores_a_service_in_memory_with_its_keys() {
+fn in_memory_backup_under_writes_is_restorable() {
     restores_under_writes::<Sums>();
 }
 
 #[test]
-fn a_backup_under_writes_restores_a_service_on_disk_with_its_keys() {
+fn on_disk_backup_under_writes_is_restorable() {
     restores_under_writes::<Disk>();
 }
 
@@ -121,7 +122,7 @@ fn backups_of_format_1_are_restored() {
 }
 
 #[test]
-fn a_bad_or_foreign_backup_is_rejected_and_the_next_one_is_restored() {
+fn restore_succeeds_after_rejecting_invalid_backups() {
     #[derive(Default, Deserialize, Serialize)]
     struct Other(u64);
 
@@ -149,7 +150,7 @@ fn a_bad_or_foreign_backup_is_rejected_and_the_next_one_is_restored() {
 }
 
 #[test]
-fn a_restore_repeats_its_own_database_and_replaces_no_other() {
+fn restore_overwrites_only_its_own_database() {
     let (cluster, backup) = (Cluster::new(2), fixture("backup-1-disk.bin"));
     let config = |id| cluster.config(id).restore(&backup);
     let state = cluster.data.path().join("0/state");
@@ -177,7 +178,7 @@ fn used_database() -> Cluster {
 }
 
 #[test]
-fn nodes_that_lose_their_disks_do_not_restore_the_backup_as_a_second_cluster() {
+fn wiped_nodes_do_not_restore_second_cluster() {
     let (cluster, backup) = (Cluster::new(3), fixture("backup-1-memory.bin"));
     let start = |id| Node::<Sums<2>>::start(cluster.config(id).restore(&backup)).unwrap();
     let nodes = [0, 1, 2].map(start);
@@ -188,7 +189,9 @@ fn nodes_that_lose_their_disks_do_not_restore_the_backup_as_a_second_cluster() {
         fs::remove_dir_all(cluster.data.path().join(id)).unwrap();
     }
     let emptied = [0, 1].map(start);
-    wait("a meeting", || emptied.iter().all(|node| node.status().awaited == [2]));
+    wait("a connection between the empty nodes", || {
+        emptied.iter().all(|node| node.status().awaited == [2])
+    });
     let _survivor = start(2);
     for node in emptied {
         assert!(matches!(node.stopped_blocking(), Err(Failure::Runtime(_))));
@@ -196,7 +199,7 @@ fn nodes_that_lose_their_disks_do_not_restore_the_backup_as_a_second_cluster() {
 }
 
 #[test]
-fn initial_members_with_different_backups_or_none_found_no_cluster() {
+fn mismatched_backups_prevent_bootstrap() {
     let (cluster, pods) = (Cluster::new(3), Pods::new());
     let (first, second) = (fixture("backup-1-disk.bin"), cluster.data.path().join("backup"));
     let original = used_database();
@@ -207,7 +210,7 @@ fn initial_members_with_different_backups_or_none_found_no_cluster() {
     for [one, two, three] in [by_id, [0, 1, 2].map(|pod| pods.config(pod))] {
         let configs = [one.restore(&first), two.restore(&second), three];
         let nodes = configs.map(|config| Node::<Disk>::start(config).unwrap());
-        wait("two objections at each node with a backup", || {
+        wait("two warnings at each node with a backup", || {
             let [first, second, third] = nodes.each_ref().map(Node::status);
             assert!([&first, &second, &third].iter().all(|status| status.leader.is_none()));
             let warnings = [first, second].map(|status| status.last_warning.unwrap_or_default());
@@ -245,7 +248,7 @@ fn status_shows_origin_and_ignored_restore() {
 }
 
 #[test]
-fn a_sole_initial_member_that_has_lost_its_disk_yields_to_its_cluster() {
+fn wiped_sole_initial_member_exits() {
     let (cluster, backup) = (Cluster::new(1), fixture("backup-1-memory.bin"));
     let start = |id| Node::<Sums<2>>::start(cluster.config(id).restore(&backup)).unwrap();
     let third = listen();
@@ -262,18 +265,19 @@ fn a_sole_initial_member_that_has_lost_its_disk_yields_to_its_cluster() {
     fs::remove_dir_all(cluster.data.path().join("0")).unwrap();
     let first = start(0);
     let stopped = Err(Error::NotExecuted(Reason::Stopped));
-    wait("its exit", || first.read_stale_blocking(|_| ()) == stopped);
+    wait("the node's exit", || first.read_stale_blocking(|_| ()) == stopped);
     assert!(matches!(first.stopped_blocking(), Err(Failure::Runtime(_))));
 }
 
 #[test]
-fn by_name_a_backup_is_restored_once_and_a_lost_volume_is_replaced() {
+fn by_name_restores_once_and_replaces_volumes() {
     let pods = Pods::new();
     let path = pods.0.path().join("backup");
     let empty = Node::<Disk>::start(pods.config(1)).unwrap();
     let without_file = Node::<Disk>::start(pods.config(0).restore(&path)).unwrap();
     assert!(matches!(without_file.stopped_blocking(), Err(Failure::Restore(_))));
     drop(empty);
+
     fs::copy(fixture("backup-1-disk.bin"), &path).unwrap();
     let start = |pod| Node::<Disk>::start(pods.config(pod).restore(&path)).unwrap();
     let mut nodes = Vec::from([0, 1, 2].map(start));
@@ -286,7 +290,7 @@ fn by_name_a_backup_is_restored_once_and_a_lost_volume_is_replaced() {
             fs::remove_file(&path).unwrap();
         }
         let node = start(pod);
-        wait("a vote", || {
+        wait("the promotion", || {
             let status = node.status();
             status.is_ready && status.members.iter().all(|member| member.is_voter)
         });
@@ -296,7 +300,7 @@ fn by_name_a_backup_is_restored_once_and_a_lost_volume_is_replaced() {
 }
 
 #[test]
-fn by_name_the_first_member_imports_a_database_and_the_others_join() {
+fn by_name_only_first_member_imports() {
     let pods = Pods::new();
     for pod in ["0", "1"] {
         let state = pods.0.path().join(pod).join("state");
@@ -305,6 +309,7 @@ fn by_name_the_first_member_imports_a_database_and_the_others_join() {
         database.sums = [(1, 700)].into();
         database.write(&state).unwrap();
     }
+
     let start = |pod| Node::<Disk>::start(pods.config(pod).import());
     assert!(matches!(start(1), Err(Failure::Config(why)) if why.contains("only the first")));
     pods.lose_volume(1);
@@ -344,13 +349,13 @@ fn recovers_from_one_directory<S: Adds>() {
 
 // rqlite#1111: the data of a lone survivor cannot be read.
 #[test]
-fn forced_recovery_applies_the_whole_log_of_one_node() {
+fn forced_recovery_applies_whole_log() {
     recovers_from_one_directory::<Sums>();
     recovers_from_one_directory::<Disk>();
 }
 
 #[test]
-fn forced_recovery_rejects_a_directory_without_data_or_of_another_kind() {
+fn forced_recovery_rejects_unusable_directory() {
     let cluster = used_database();
     let recover = |name| Node::<Sums>::force_recovery(cluster.data.path().join(name), io::sink());
     assert!(matches!(recover("0"), Err(BackupError::Directory(_))));
@@ -363,7 +368,7 @@ fn forced_recovery_rejects_a_directory_without_data_or_of_another_kind() {
 }
 
 #[test]
-fn a_backup_whose_writer_fails_or_whose_node_stops_harms_nothing() {
+fn failed_backup_leaves_node_intact() {
     struct Stops<'a>(&'a Node<Disk>);
 
     impl io::Write for Stops<'_> {

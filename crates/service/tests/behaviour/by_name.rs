@@ -1,4 +1,5 @@
-//! Nodes that have no configured ID: they found a cluster, join it, or replace their former selves.
+//! Bootstrap by name: nodes without a configured ID found a cluster, join it, or replace a lost
+//! node.
 
 use std::net::TcpListener;
 use std::time::{Duration, Instant};
@@ -8,7 +9,7 @@ use service::{Config, Context, Error, Failure, Node, Reason, Service};
 use tempfile::TempDir;
 use testkit::sockets::listen;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Default, Deserialize, Serialize)]
 struct Counter(u64);
@@ -41,7 +42,7 @@ impl Pods {
             (0..3).map(address),
         )
         .listener(self.1[pod].try_clone().unwrap())
-        .timeout(PATIENCE)
+        .timeout(TIMEOUT)
     }
 
     fn start(&self, pod: usize) -> Node<Counter> {
@@ -56,7 +57,7 @@ impl Pods {
 fn wait(node: &Node<Counter>, holds: impl Fn(&service::Status) -> bool) {
     let start = Instant::now();
     while !holds(&node.status()) {
-        assert!(start.elapsed() < PATIENCE, "{node:?}");
+        assert!(start.elapsed() < TIMEOUT, "{node:?}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
@@ -68,7 +69,7 @@ fn wait_for_voters(node: &Node<Counter>, count: usize) {
 }
 
 #[test]
-fn one_configuration_founds_joins_and_replaces() {
+fn same_config_bootstraps_joins_and_replaces() {
     let pods = Pods::new();
     let [first, second, third] = [0, 1, 2].map(|pod| pods.start(pod));
     assert_eq!(first.write_blocking(()), Ok(1));
@@ -91,7 +92,7 @@ fn one_configuration_founds_joins_and_replaces() {
     pods.lose_volume(3);
     let fourth = pods.start(3);
     wait_for_voters(&fourth, 4);
-    assert!(fourth.status().id > removed, "an ID is used once");
+    assert!(fourth.status().id > removed, "an ID is never reused");
 
     let id = first.status().id;
     drop((first, second, third, fourth));
@@ -100,7 +101,7 @@ fn one_configuration_founds_joins_and_replaces() {
 }
 
 #[test]
-fn a_read_replica_joins_by_name_and_reads_at_the_index_of_a_write() {
+fn read_replica_joins_and_reads_own_write() {
     let pods = Pods::new();
     let replica = Node::<Counter>::start(pods.config(3).learner()).unwrap();
     wait(&replica, |it| it.warnings.iter().any(|warning| warning.kind == "starting"));
@@ -113,26 +114,25 @@ fn a_read_replica_joins_by_name_and_reads_at_the_index_of_a_write() {
     let (count, seen) = read.unwrap();
     assert!(count == 1 && seen.index >= written.index && seen.time >= written.time, "{seen:?}");
 
-    let refused = first.transfer_leadership_blocking(replica.status().id).unwrap_err();
-    assert!(refused.to_string().ends_with("it is not a running voter"), "{refused}");
+    let error = first.transfer_leadership_blocking(replica.status().id).unwrap_err();
+    assert!(error.to_string().ends_with("it is not a running voter"), "{error}");
     replica.transfer_leadership_blocking(second.status().id).unwrap();
     wait(&second, |it| it.members.iter().filter(|member| member.lag == Some(0)).count() == 3);
     assert_eq!(second.status().members.iter().filter(|member| member.is_voter).count(), 3);
 }
 
 #[test]
-fn empty_nodes_wait_for_a_silent_member_and_for_a_majority() {
+fn empty_nodes_wait_for_members_and_quorum() {
     let pods = Pods::new();
-    let says = |text| {
+    let warns = |text| {
         move |it: &service::Status| it.last_warning.as_ref().is_some_and(|it| it.contains(text))
     };
-    let impatient =
-        Node::<Counter>::start(pods.config(0).timeout(Duration::from_millis(100))).unwrap();
+    let first = Node::<Counter>::start(pods.config(0).timeout(Duration::from_millis(100))).unwrap();
     let second = pods.start(1);
-    wait(&impatient, says("needs all initial members"));
-    let rejected = impatient.write_blocking(());
+    wait(&first, warns("needs all initial members"));
+    let rejected = first.write_blocking(());
     assert!(matches!(rejected, Err(Error::NotExecuted(Reason::Starting { .. }))), "{rejected:?}");
-    assert_eq!(impatient.shutdown_blocking(), Ok(()));
+    assert_eq!(first.shutdown_blocking(), Ok(()));
 
     let [first, third] = [0, 2].map(|pod| pods.start(pod));
     assert_eq!(third.write_blocking(()), Ok(1));
@@ -142,7 +142,7 @@ fn empty_nodes_wait_for_a_silent_member_and_for_a_majority() {
         pods.start(pod)
     });
     for node in &empty {
-        wait(node, says("has no leader"));
+        wait(node, warns("has no leader"));
         assert_eq!(node.status().id, 0);
     }
 }

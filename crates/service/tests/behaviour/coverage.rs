@@ -1,4 +1,5 @@
-//! `simulate` reaches distant timers and commands that quote a reply, and says what never ran.
+//! Coverage of `simulate`: distant timers, commands that depend on a reply, and the report of
+//! unused variants.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -8,7 +9,7 @@ use service::{Context, Random, Service, Simulation, simulate};
 
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
-/// Leases that nobody can guess: the expiry of each, by its receipt.
+/// The expiry of each lease, by a receipt that a random command cannot guess.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 struct Leases(BTreeMap<u64, Duration>);
 
@@ -55,7 +56,7 @@ fn take(_: &mut Random<'_>) -> Command {
 }
 
 #[test]
-fn a_single_seed_reaches_a_timer_that_is_a_year_away_and_lists_what_never_ran() {
+fn reaches_distant_timer_and_lists_unused_variants() {
     let report = simulate::<Leases>(1, take).unwrap();
     assert!(report.timers_fired > 0 && report.commands["Take"] > 0, "{report}");
     assert!(report.to_string().contains("; commands: Ack 0, Take "), "{report}");
@@ -63,14 +64,14 @@ fn a_single_seed_reaches_a_timer_that_is_a_year_away_and_lists_what_never_ran() 
 }
 
 #[test]
-fn a_timer_that_never_fires_is_inconclusive() {
+fn timer_that_never_fires_is_inconclusive() {
     let violation = simulate::<Leases>(1, |_| Command::Take(Duration::MAX)).unwrap_err();
     assert_eq!(violation.rule, "inconclusive");
     assert!(violation.detail.contains("`on_timer` has run in no seed"), "{violation}");
 }
 
 #[test]
-fn a_command_can_quote_an_earlier_reply() {
+fn command_can_use_earlier_reply() {
     let report =
         Simulation::<Leases>::new().run_with_replies(0..2, |random, replies| {
             match replies.last() {
@@ -82,7 +83,7 @@ fn a_command_can_quote_an_earlier_reply() {
 }
 
 #[test]
-fn the_parameters_of_a_run_can_be_set() {
+fn run_parameters_are_configurable() {
     let second = Duration::from_secs(1);
     let short = || Simulation::<Leases>::new().duration(second / 2);
     let ack = |_: &mut Random<'_>| Command::Ack(0);

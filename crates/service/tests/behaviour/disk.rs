@@ -41,7 +41,7 @@ fn crash(cluster: &Cluster, node: &DiskNode) {
 }
 
 /// The database of node 0 after 25 increments, of which the first has the key `key`.
-fn used() -> (Cluster, (u64, u64)) {
+fn populated_cluster() -> (Cluster, (u64, u64)) {
     let cluster = Cluster::new(1);
     let node = start(&cluster, 0);
     let first = node.write_with_key_blocking("key", (0, 1)).unwrap();
@@ -51,7 +51,7 @@ fn used() -> (Cluster, (u64, u64)) {
 }
 
 /// A new data directory for node 0, with only this database.
-fn beside_a_new_log(database: &File) -> Cluster {
+fn with_database_only(database: &File) -> Cluster {
     let cluster = Cluster::new(1);
     fs::create_dir_all(path(&cluster, 0, "state")).unwrap();
     database.write(&path(&cluster, 0, "state")).unwrap();
@@ -59,11 +59,12 @@ fn beside_a_new_log(database: &File) -> Cluster {
 }
 
 #[test]
-fn a_restart_replays_only_the_entries_after_the_durable_commit_and_keeps_the_keys() {
-    let (cluster, first) = used();
+fn restart_replays_from_last_durable_commit() {
+    let (cluster, first) = populated_cluster();
     let node = start(&cluster, 0);
     increment(&node, 15);
     crash(&cluster, &node);
+
     let node = start(&cluster, 0);
     assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
     assert_eq!(sums(&node), [(0, 40)].into());
@@ -72,7 +73,7 @@ fn a_restart_replays_only_the_entries_after_the_durable_commit_and_keeps_the_key
 }
 
 #[test]
-fn a_node_that_catches_up_commits_once_for_many_entries() {
+fn catch_up_batches_commits() {
     let cluster = Cluster::new(1);
     let start = |id| DiskNode::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
     let node = start(0);
@@ -94,7 +95,7 @@ fn frequent_restarts_do_not_let_the_log_grow() {
 
 // dragonboat#381, hashicorp/raft#307: a state machine cannot report an error of its disk.
 #[test]
-fn a_disk_error_stops_one_node_with_its_reason_and_loses_nothing() {
+fn disk_error_stops_only_affected_node() {
     let cluster = Cluster::new(3);
     let mut nodes = [0, 1, 2].map(|id| start(&cluster, id));
     for (round, method) in [(1, "apply"), (2, "commit")] {
@@ -103,9 +104,11 @@ fn a_disk_error_stops_one_node_with_its_reason_and_loses_nothing() {
         let (broken, other) = (path(&cluster, id, &format!("broken-{method}")), (id + 1) % 3);
         fs::write(&broken, "").unwrap();
         increment(&nodes[other as usize], 3);
+
         let failure = nodes[id as usize].stopped_blocking().unwrap_err().to_string();
         assert!(failure.starts_with(&format!("database: cannot {method}")), "{failure}");
         assert!(failure.ends_with(&format!("bad sector in {method}")), "{failure}");
+
         fs::remove_file(broken).unwrap();
         nodes[id as usize] = start(&cluster, id);
         assert_eq!(sums(&nodes[id as usize]), [(0, 3 * round)].into());
@@ -113,7 +116,7 @@ fn a_disk_error_stops_one_node_with_its_reason_and_loses_nothing() {
 }
 
 #[test]
-fn half_a_command_is_never_committed() {
+fn partial_command_is_never_committed() {
     for fault in ["broken-apply", "broken-panic"] {
         let cluster = Cluster::new(1);
         let start = || DiskNode::start(cluster.config(0).snapshot_entries(1)).unwrap();
@@ -130,20 +133,23 @@ fn half_a_command_is_never_committed() {
 
 // influxdb#1947, braft#111: a cluster starts while only one node has data.
 #[test]
-fn an_imported_database_reaches_a_new_member_as_a_snapshot() {
+fn imported_database_is_sent_as_snapshot() {
     // The second sum makes a part that is longer than several messages.
     let mut existing = File::default();
     existing.sums = [(0, 5), (1, 600_000)].into();
-    let cluster = beside_a_new_log(&existing);
+    let cluster = with_database_only(&existing);
     assert_rejected(cluster.config(0), "no metadata");
+
     let import = || DiskNode::start(cluster.config(0).import()).unwrap();
     increment(&import(), 1);
     let (first, second) = (import(), start(&cluster, 1));
+
     fs::write(path(&cluster, 1, "broken-load"), "").unwrap();
     std::thread::scope(|threads| {
         let add = threads.spawn(|| first.add_blocking(1, cluster.address(1)));
         let failure = second.stopped_blocking().unwrap_err().to_string();
         assert_eq!(failure, "database: cannot load a snapshot: bad sector in load");
+
         fs::remove_file(path(&cluster, 1, "broken-load")).unwrap();
         let second = start(&cluster, 1);
         add.join().unwrap().unwrap();
@@ -155,10 +161,10 @@ fn an_imported_database_reaches_a_new_member_as_a_snapshot() {
 }
 
 #[test]
-fn a_backup_beside_a_new_log_starts_only_as_an_import_and_keeps_keys_and_indexes() {
-    let (old, first) = used();
+fn database_without_log_requires_import() {
+    let (old, first) = populated_cluster();
     let backup = File::read(&path(&old, 0, "state")).unwrap();
-    let cluster = beside_a_new_log(&backup);
+    let cluster = with_database_only(&backup);
     assert_rejected(cluster.config(0), "and the log is empty");
     let node = DiskNode::start(cluster.config(0).import()).unwrap();
     assert_eq!(node.write_with_key_blocking("key", (0, 1)), Ok(first));
@@ -167,15 +173,15 @@ fn a_backup_beside_a_new_log_starts_only_as_an_import_and_keeps_keys_and_indexes
 }
 
 #[test]
-fn a_database_that_is_behind_its_log_is_rejected() {
-    let (cluster, _) = used();
+fn database_behind_log_is_rejected() {
+    let (cluster, _) = populated_cluster();
     fs::remove_dir_all(path(&cluster, 0, "state")).unwrap();
     assert_rejected(cluster.config(0), "the log is compacted");
 }
 
 #[test]
-fn an_index_that_was_not_committed_with_the_metadata_is_rejected() {
-    let (cluster, _) = used();
+fn index_inconsistent_with_metadata_is_rejected() {
+    let (cluster, _) = populated_cluster();
     let mut database = File::read(&path(&cluster, 0, "state")).unwrap();
     database.applied += 1;
     database.write(&path(&cluster, 0, "state")).unwrap();
@@ -184,7 +190,7 @@ fn an_index_that_was_not_committed_with_the_metadata_is_rejected() {
 
 #[cfg(unix)]
 #[test]
-fn a_database_behind_a_symbolic_link_is_rejected() {
+fn symlinked_database_is_rejected() {
     let cluster = Cluster::new(1);
     fs::create_dir_all(path(&cluster, 0, "volume")).unwrap();
     std::os::unix::fs::symlink("volume", path(&cluster, 0, "state")).unwrap();
@@ -192,22 +198,23 @@ fn a_database_behind_a_symbolic_link_is_rejected() {
 }
 
 #[test]
-fn an_import_needs_a_database_and_a_single_initial_member() {
+fn import_requires_database_and_single_member() {
     assert_rejected(Cluster::new(1).config(0).import(), "no database to import");
     let failure = DiskNode::start(Cluster::new(3).config(0).import()).unwrap_err();
     assert!(matches!(&failure, Failure::Config(why) if why.contains("only initial")), "{failure}");
 }
 
 #[test]
-fn an_old_build_does_not_apply_entries_to_a_database_of_a_newer_version() {
+fn old_build_rejects_newer_database() {
     let old = Cluster::new(1);
     let node = Node::<OnDisk<Journal<CORRECT, 2>>>::start(old.config(0).snapshot_entries(1));
     let node = node.unwrap();
     wait("version 2", || node.status().version == 2);
     node.write_blocking((0, 1)).unwrap();
     drop(node);
+
     let backup = File::read(&path(&old, 0, "state")).unwrap();
-    let cluster = beside_a_new_log(&backup);
+    let cluster = with_database_only(&backup);
     let result = DiskNode::start(cluster.config(0).import()).and_then(|it| it.stopped_blocking());
     assert_eq!(result, Err(Failure::Version { in_force: 2, supported: 1 }));
     assert_eq!(File::read(&path(&cluster, 0, "state")).unwrap().applied, backup.applied);

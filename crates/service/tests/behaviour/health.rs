@@ -10,7 +10,7 @@ use service::{BackupError, Config, Context, Error, Node, Reason, Service, Verdic
 
 use crate::nodes::{Cluster, wait};
 
-/// A query can change it at one node, as bad memory would.
+/// A sum that a query can corrupt at one node, as faulty memory would.
 #[derive(Default, Deserialize, Serialize)]
 struct Sum(Cell<u64>);
 

@@ -1,4 +1,4 @@
-//! The state on disk of these tests: one file, which a durable commit writes.
+//! A `DiskService` for tests, with injectable bugs. Each durable commit rewrites a single file.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -110,8 +110,9 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
         let sum = self.transaction.sums.entry(key).or_default();
         *sum += amount;
         let sum = *sum;
+
         self.check("apply")?;
-        assert!(self.check("panic").is_ok(), "as arranged");
+        assert!(self.check("panic").is_ok(), "injected panic");
         if amount == 7 {
             self.transaction.timer = Some(at.time + Duration::from_millis(100));
         }
@@ -133,6 +134,7 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
             };
         }
         self.committed.lock().unwrap().clone_from(&self.transaction);
+
         let is_ignored = BUG == IGNORES_DURABILITY && self.calls.1 > 1 && self.calls.0 > 0;
         // Like most databases, version 2 also writes some commits that need not be durable.
         let is_early = VERSION >= 2 && self.calls.1.is_multiple_of(6);

@@ -9,7 +9,7 @@ use service::{Context, Node, Service, Verdict};
 
 use crate::nodes::{Cluster, wait};
 
-/// While a test holds it, no [`Blobs<GATED>`] is decoded.
+/// Blocks the decoding of [`Blobs<GATED>`] while a test holds it.
 static GATE: Mutex<()> = Mutex::new(());
 
 const PLAIN: u8 = 0;
@@ -47,7 +47,7 @@ fn fill<const KIND: u8>(node: &Node<Blobs<KIND>>) {
 }
 
 #[test]
-fn a_node_serves_while_its_snapshot_is_verified_and_then_restarts_from_it() {
+fn node_serves_during_snapshot_verification() {
     let cluster = Cluster::new(1);
     let start = || Node::<Blobs<GATED>>::start(cluster.config(0)).unwrap();
     let (gate, node) = (GATE.lock(), start());
@@ -64,7 +64,7 @@ fn a_node_serves_while_its_snapshot_is_verified_and_then_restarts_from_it() {
 }
 
 #[test]
-fn a_large_snapshot_that_loses_a_value_never_replaces_the_log() {
+fn lossy_large_snapshot_never_replaces_log() {
     let cluster = Cluster::new(1);
     let node = Node::<Blobs<UNDECODABLE>>::start(cluster.config(0)).unwrap();
     fill(&node);
@@ -75,7 +75,7 @@ fn a_large_snapshot_that_loses_a_value_never_replaces_the_log() {
 }
 
 #[test]
-fn without_room_for_a_temporary_file_the_state_is_encoded_in_memory() {
+fn spool_failure_falls_back_to_memory() {
     let cluster = Cluster::new(1);
     let node = Node::<Blobs<PLAIN>>::start(cluster.config(0)).unwrap();
     std::fs::create_dir(cluster.data.path().join("0/spool")).unwrap();
@@ -84,10 +84,11 @@ fn without_room_for_a_temporary_file_the_state_is_encoded_in_memory() {
 }
 
 #[test]
-fn replicas_whose_hash_maps_have_different_orders_agree() {
+fn replicas_agree_despite_hash_map_order() {
     let cluster = Cluster::new(3);
     let config = |id| cluster.config(id).comparison_interval(Duration::from_millis(50));
-    // The first comparison finds the whole state, so that no rest after an earlier one delays it.
+    // Fill the state before comparisons begin, so that the pause after an earlier one cannot delay
+    // the test.
     let nodes = [0, 1, 2].map(|id| Node::<Blobs<PLAIN>>::start(cluster.config(id)).unwrap());
     fill(&nodes[0]);
     let filled = nodes[0].status().applied;

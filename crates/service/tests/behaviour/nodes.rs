@@ -49,7 +49,7 @@ impl<const VERSION: u32> Service for Store<VERSION> {
         match command {
             Command::Reply(len) => return "x".repeat(len),
             Command::SetTrap => self.trap = Some(Undecodable { _absent: 0 }),
-            Command::Panic => panic!("as commanded"),
+            Command::Panic => panic!("injected panic"),
             Command::Increment | Command::Pad(_) | Command::Trap(_) => {}
         }
         self.count.to_string()
@@ -91,7 +91,7 @@ fn count<const VERSION: u32>(node: &Node<Store<VERSION>>) -> u64 {
 
 /// The rules are those of "Exposition formats" in the documentation of Prometheus.
 #[test]
-fn the_metrics_of_an_idle_node_are_current_and_in_the_text_format() {
+fn metrics_follow_prometheus_text_format() {
     let cluster = Cluster::new(1);
     let node = Node::<Store>::start(cluster.config(0).key_bytes_max(100)).unwrap();
     node.write_with_key_blocking("key", Command::Increment).unwrap();
@@ -118,7 +118,7 @@ fn the_metrics_of_an_idle_node_are_current_and_in_the_text_format() {
 }
 
 #[test]
-fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
+fn key_deduplicates_across_nodes_and_restarts() {
     let cluster = Cluster::new(3);
     let nodes = [0, 1, 2].map(|id| cluster.start(id));
     assert_eq!(nodes[0].write_with_key_blocking("key", Command::Increment).unwrap(), "1");
@@ -129,6 +129,7 @@ fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
     });
     assert_eq!(nodes[1].write_with_key_blocking("key", Command::Increment).unwrap(), "1");
     wait("a snapshot", || nodes[2].status().snapshots_taken > 0);
+
     drop(nodes);
     let nodes = [1, 2].map(|id| cluster.start(id));
     assert_eq!(nodes[1].write_with_key_blocking("key", Command::Increment).unwrap(), "1");
@@ -136,13 +137,14 @@ fn a_key_returns_the_first_reply_at_another_node_and_after_a_restart() {
 }
 
 #[test]
-fn a_node_joins_by_name_and_removes_itself() {
+fn node_joins_and_removes_itself() {
     let cluster = Cluster::new(1);
     let [first, second] = [0, 1].map(|id| cluster.start(id));
     (0..25).for_each(|_| drop(first.write_blocking(Command::Increment)));
     first.add_blocking(1, cluster.address(1)).unwrap();
     assert_eq!(second.write_blocking(Command::Increment).unwrap(), "26");
     assert_eq!(count(&second), 26);
+
     second.remove_blocking(1).unwrap();
     assert_eq!(second.stopped_blocking(), Err(Failure::Removed));
     assert_eq!((count(&first), first.status().members.len()), (26, 1));
@@ -157,27 +159,31 @@ fn added_nodes_restart_without_any_initial_member() {
         let config = cluster.config(id).initial_members([(0, cluster.address(0))]);
         Node::<Store>::start(config.snapshot_entries(1_000)).unwrap()
     };
+
     let nodes = [0, 1, 2].map(start);
     for id in [1, 2] {
         nodes[0].add_blocking(id, cluster.address(id)).unwrap();
     }
     nodes[0].write_blocking(Command::Increment).unwrap();
     assert_eq!(nodes.each_ref().map(count), [1; 3]);
+
     drop(nodes);
     assert_eq!([1, 2].map(start).each_ref().map(count), [1, 1]);
 }
 
 #[test]
-fn watches_wait_for_their_turn_and_displace_no_request() {
+fn watches_do_not_displace_requests() {
     let cluster = Cluster::new(1);
     let node = Node::<Store>::start(cluster.config(0).requests_max(2)).unwrap();
     assert_eq!(count(&node), 0);
+
     let mut cx = task::Context::from_waker(Waker::noop());
     let (release, released) = mpsc::channel::<()>();
     assert!(pin!(node.read_stale(move |_| released.recv())).poll(&mut cx).is_pending());
     let watch = || async { node.watch(|_| 7).next().await };
     let mut watches: Vec<_> = (0..200).map(|_| Box::pin(watch())).collect();
     assert!(watches.iter_mut().all(|watch| watch.as_mut().poll(&mut cx).is_pending()));
+
     let mut write = pin!(node.write(Command::Increment));
     assert!(write.as_mut().poll(&mut cx).is_pending());
     drop(release);
@@ -186,7 +192,7 @@ fn watches_wait_for_their_turn_and_displace_no_request() {
 }
 
 #[test]
-fn a_blocking_call_in_a_query_panics_instead_of_hanging() {
+fn blocking_call_in_query_panics() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
     let inner = node.clone();
@@ -196,11 +202,12 @@ fn a_blocking_call_in_a_query_panics_instead_of_hanging() {
 }
 
 #[test]
-fn a_node_that_hangs_ends_its_requests_and_its_shutdown() {
+fn hung_node_fails_requests_and_shutdown() {
     let cluster = Cluster::new(1);
     let config = cluster.config(0).step_limit(Duration::from_millis(200));
     let node = Node::<Store>::start(config).unwrap();
     assert_eq!(count(&node), 0);
+
     let (release, released) = mpsc::channel::<()>();
     let mut cx = task::Context::from_waker(Waker::noop());
     let mut read = pin!(node.read_stale(move |_| released.recv_timeout(PATIENCE)));
@@ -211,7 +218,7 @@ fn a_node_that_hangs_ends_its_requests_and_its_shutdown() {
 }
 
 #[test]
-fn a_watch_returns_changed_values_and_ends_with_the_node() {
+fn watch_returns_changes_until_shutdown() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
     let mut tens = node.watch(|store| store.count / 10);
@@ -220,6 +227,7 @@ fn a_watch_returns_changed_values_and_ends_with_the_node() {
     (0..10).for_each(|_| drop(node.write_blocking(Command::Increment)));
     let (value, mut tens) = watcher.join().unwrap();
     assert_eq!(value, Ok(1));
+
     let watcher = thread::spawn(move || tens.next_blocking());
     assert_eq!(node.shutdown_blocking(), Ok(()));
     assert_eq!(watcher.join().unwrap(), Err(Error::NotExecuted(Reason::Stopped)));
@@ -228,7 +236,7 @@ fn a_watch_returns_changed_values_and_ends_with_the_node() {
 }
 
 #[test]
-fn a_shutdown_transfers_the_leadership() {
+fn shutdown_transfers_leadership() {
     let cluster = Cluster::new(2);
     let start = |id| Node::start(cluster.config(id).election_timeout(Duration::from_millis(600)));
     let nodes: [Node<Store>; 2] = [0, 1].map(|id| start(id).unwrap());
@@ -237,15 +245,16 @@ fn a_shutdown_transfers_the_leadership() {
     let before = nodes[0].status();
     let leader = before.leader.unwrap() as usize;
     nodes[leader].shutdown_blocking().unwrap();
-    // With pre-vote, one of two nodes cannot raise its term unless it is told to campaign.
+    // With pre-vote, one of two nodes can raise its term only through a leadership transfer.
     wait("the next term", || nodes[1 - leader].status().term > before.term);
 }
 
 #[test]
-fn a_panic_in_a_query_reaches_its_caller_and_one_in_apply_stops_the_node() {
+fn only_panic_in_apply_stops_node() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
     assert!(catch_unwind(AssertUnwindSafe(|| node.read_blocking(|_| panic!("query")))).is_err());
+
     let index = node.status().applied;
     assert_eq!(node.write_blocking(Command::Panic), Err(Error::Unknown(Reason::Stopped)));
     let failure = node.stopped_blocking().unwrap_err();
@@ -257,7 +266,7 @@ fn a_panic_in_a_query_reaches_its_caller_and_one_in_apply_stops_the_node() {
 }
 
 #[test]
-fn unusable_arguments_are_rejected_before_they_reach_the_log() {
+fn invalid_arguments_never_reach_log() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
     let errors = [
@@ -279,7 +288,7 @@ fn unusable_arguments_are_rejected_before_they_reach_the_log() {
 }
 
 #[test]
-fn an_invalid_configuration_names_its_mistake() {
+fn invalid_config_reports_cause() {
     let cluster = Cluster::new(1);
     let error = |config| Node::<Store>::start(config).unwrap_err().to_string();
     let members =
@@ -298,7 +307,7 @@ fn an_invalid_configuration_names_its_mistake() {
 }
 
 #[test]
-fn requests_time_out_with_the_missing_initial_members() {
+fn timeout_reports_missing_initial_members() {
     let cluster = Cluster::new(2);
     let node = Node::<Store>::start(cluster.config(0).timeout(Duration::from_millis(100))).unwrap();
     wait("the status", || node.status().awaited == [1]);
@@ -309,10 +318,11 @@ fn requests_time_out_with_the_missing_initial_members() {
 }
 
 #[test]
-fn abandoned_requests_count_against_the_limit_until_they_end() {
+fn dropped_requests_count_against_limit() {
     let cluster = Cluster::new(1);
     let node = Node::<Store>::start(cluster.config(0).requests_max(2)).unwrap();
     assert_eq!(count(&node), 0);
+
     let (release, released) = mpsc::channel::<()>();
     let mut cx = task::Context::from_waker(Waker::noop());
     assert!(pin!(node.read_stale(move |_| released.recv())).poll(&mut cx).is_pending());
@@ -324,7 +334,7 @@ fn abandoned_requests_count_against_the_limit_until_they_end() {
 }
 
 #[test]
-fn a_reply_that_is_too_long_for_a_link_reaches_a_follower() {
+fn oversized_reply_reaches_follower() {
     let cluster = Cluster::new(2);
     let start = |id| Node::<Store>::start(cluster.config(id).snapshot_entries(1_000)).unwrap();
     let nodes = [0, 1].map(start);
@@ -335,7 +345,7 @@ fn a_reply_that_is_too_long_for_a_link_reaches_a_follower() {
 }
 
 #[test]
-fn a_snapshot_that_does_not_decode_never_replaces_the_log() {
+fn undecodable_snapshot_never_replaces_log() {
     let cluster = Cluster::new(1);
     let node = cluster.start(0);
     node.write_blocking(Command::SetTrap).unwrap();
@@ -350,13 +360,14 @@ fn a_snapshot_that_does_not_decode_never_replaces_the_log() {
 }
 
 #[test]
-fn an_old_build_opens_a_data_directory_until_the_new_version_is_in_force() {
+fn old_build_starts_until_version_is_raised() {
     let cluster = Cluster::new(2);
     let start = |id| Node::<Store<2>>::start(cluster.config(id)).unwrap();
     let (new, old) = (start(0), cluster.start(1));
     (0..12).for_each(|_| drop(new.write_blocking(Command::Increment)));
     drop(new);
     assert_eq!(count(&cluster.start(0)), 12);
+
     drop(old);
     let nodes = [0, 1].map(start);
     wait("version 2", || nodes[0].status().version == 2);
@@ -367,7 +378,7 @@ fn an_old_build_opens_a_data_directory_until_the_new_version_is_in_force() {
 
 #[cfg(feature = "tls")]
 #[test]
-fn nodes_use_tls_with_certificates_for_their_names() {
+fn tls_verifies_host_names() {
     use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
     let cluster = Cluster::new(2);
@@ -384,9 +395,11 @@ fn nodes_use_tls_with_certificates_for_their_names() {
         std::fs::write(&secret, key.serialize_pem()).unwrap();
         Node::<Store>::start(cluster.config(id).tls(service::Tls::read(ca, pem, secret)?))
     };
+
     assert!(matches!(start(0, "127.0.0.1"), Err(Failure::Runtime(_))));
     let [first, second] = [0, 1].map(|id| start(id, "localhost").unwrap());
     assert_eq!(count(&first), 0);
+
     drop(second);
     let _plain = cluster.start(1);
     wait("a rejected link", || {
@@ -396,7 +409,7 @@ fn nodes_use_tls_with_certificates_for_their_names() {
 
 #[cfg(feature = "tracing")]
 #[test]
-fn elections_members_snapshots_and_links_are_traced() {
+fn emits_tracing_events() {
     use std::sync::Mutex;
 
     use tracing::field::Field;
@@ -446,6 +459,8 @@ fn handles_and_futures_can_move_between_threads() {
     ));
     is_send((node.read(|_| ()), node.watch(|_| ()).next(), node.add(1, ""), node.remove(1)));
     is_send((node.shutdown(), node.stopped()));
+
+    // A query that owns the last handle drops it on the node's own thread.
     let (dropped, was_dropped) = mpsc::channel::<()>();
     let (release, released) = mpsc::channel::<()>();
     let last = node.clone();

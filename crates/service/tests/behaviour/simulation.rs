@@ -1,4 +1,5 @@
-//! `simulate` accepts a correct service, and names the cause of each injected bug.
+//! Simulation of in-memory services: a correct service passes, and each injected bug is reported
+//! with its cause.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::marker::PhantomData;
@@ -74,7 +75,7 @@ fn command(random: &mut Random<'_>) -> Command {
 }
 
 #[track_caller]
-fn assert_names(violation: &Violation, rule: &str, parts: &[&str]) {
+fn assert_violation(violation: &Violation, rule: &str, parts: &[&str]) {
     let has_all = parts.iter().all(|part| violation.detail.contains(part));
     assert!(violation.rule == rule && has_all, "{violation}");
 }
@@ -83,55 +84,67 @@ fn violation<const BUG: u8>() -> Violation {
     simulate::<Bank<BUG>>(1, command).unwrap_err()
 }
 
-/// Retries and membership changes in each combination, a seed with batches, a slow network and load.
+/// These seeds cover retries and membership changes in each combination, a seed with batches, a slow network and load.
 /// `CONCORD_SEEDS` lengthens the campaigns.
 fn seeds() -> Range<u64> {
     std::env::var("CONCORD_SEEDS").map_or(0..11, |seeds| 0..seeds.parse().unwrap())
 }
 
 #[test]
-fn a_correct_service_holds_under_faults_snapshots_and_membership_changes() {
+fn correct_service_survives_faults() {
     let report = Simulation::<Bank<CORRECT>>::new().run(seeds(), command).unwrap();
     println!("{report}");
     assert!(report.snapshots_loaded > 0 && report.membership_changes >= 4, "{report}");
 }
 
 #[test]
-fn hash_order_is_named_with_the_first_entry_after_which_nodes_differ() {
+fn detects_dependence_on_hash_order() {
     let parts = ["differ after entry", "first difference: `state.balances."];
-    assert_names(&violation::<HASH_ORDER>(), "divergence", &parts);
+    assert_violation(&violation::<HASH_ORDER>(), "divergence", &parts);
     let parts = ["differ after entry", "first difference: `recent_replies`"];
-    assert_names(&violation::<REPLY_BY_HASH_ORDER>(), "divergence", &parts);
+    assert_violation(&violation::<REPLY_BY_HASH_ORDER>(), "divergence", &parts);
 }
 
 #[test]
-fn the_field_that_a_snapshot_loses_is_named() {
-    assert_names(&violation::<LOST_COUNTER>(), "snapshot", &["`state.transfers` is 1, against 0"]);
-    assert_names(&violation::<LOST_KEYS>(), "snapshot", &["first difference: `state.seen_keys`"]);
+fn detects_field_missing_from_snapshot() {
+    assert_violation(
+        &violation::<LOST_COUNTER>(),
+        "snapshot",
+        &["`state.transfers` is 1, against 0"],
+    );
+    assert_violation(
+        &violation::<LOST_KEYS>(),
+        "snapshot",
+        &["first difference: `state.seen_keys`"],
+    );
 }
 
 #[test]
-fn a_stored_clock_is_named_although_no_client_reads_it() {
-    assert_names(&violation::<CLOCK_MICROS>(), "divergence", &["after entry", "`state.stamp`"]);
+fn detects_unread_system_time_in_state() {
+    assert_violation(&violation::<CLOCK_MICROS>(), "divergence", &["after entry", "`state.stamp`"]);
 }
 
 #[test]
-fn a_stored_clock_in_seconds_is_named() {
-    assert_names(&violation::<CLOCK_SECONDS>(), "divergence", &["after entry", "`state.stamp`"]);
+fn detects_system_time_in_seconds() {
+    assert_violation(
+        &violation::<CLOCK_SECONDS>(),
+        "divergence",
+        &["after entry", "`state.stamp`"],
+    );
 }
 
 #[test]
-fn an_expiry_by_the_system_clock_is_named() {
+fn detects_expiry_by_system_clock() {
     let parts = ["after entry", "`state.expiries."];
-    assert_names(&violation::<EXPIRY_BY_CLOCK>(), "divergence", &parts);
+    assert_violation(&violation::<EXPIRY_BY_CLOCK>(), "divergence", &parts);
 }
 
 #[test]
-fn a_stall_reports_nodes_and_folds_retries() {
+fn stall_reports_nodes_and_folds_retries() {
     // No write can complete in this time.
     let simulation = Simulation::<Bank<CORRECT>>::new().timeout(Duration::from_micros(1));
     let violation = simulation.clients(1).run(0..1, |_| Command::ChargeAnyone).unwrap_err();
-    assert_names(&violation, "progress", &["of load without faults, n0 has completed no"]);
+    assert_violation(&violation, "progress", &["of load without faults, n0 has completed no"]);
 
     assert_eq!(violation.nodes.len(), 3);
     assert!(violation.nodes.iter().any(|state| state.contains("leader in term")), "{violation}");
@@ -142,14 +155,14 @@ fn a_stall_reports_nodes_and_folds_retries() {
 }
 
 #[test]
-fn a_simulation_without_seeds_is_no_success() {
+fn simulation_without_seeds_is_inconclusive() {
     assert_eq!(simulate::<Bank<CORRECT>>(0, command).unwrap_err().rule, "inconclusive");
 }
 
 const UNDECLARED_FIELD: u8 = 1;
 const EARLY_BEHAVIOUR: u8 = 2;
 
-/// Version 2 has a variant in front, a field in a command, and a field in the state.
+/// Version 2 adds a first command variant, a field in a command, and a field in the state.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 struct NewBank<const BUG: u8> {
     #[serde(flatten)]
@@ -221,13 +234,13 @@ fn upgrade<const BUG: u8>(seeds: Range<u64>) -> Result<service::Report, Violatio
 }
 
 #[test]
-fn a_correct_upgrade_holds_under_faults_and_rollbacks() {
+fn correct_upgrade_survives_faults_and_rollbacks() {
     let report = upgrade::<CORRECT>(seeds()).unwrap();
     println!("{report}");
     assert!(report.upgrades >= 12 && report.rollbacks > 0, "{report}");
 }
 
-/// A service that is only its types: the reply to every command is `R::default()`.
+/// A stateless service with the given types. The reply to every command is `R::default()`.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(bound = "")]
 struct Typed<C, R> {
@@ -263,20 +276,20 @@ struct Skipping {
 }
 
 #[test]
-fn a_new_field_without_a_default_is_named() {
+fn detects_new_field_without_default() {
     let simulation = Simulation::<Typed<WithTip, ()>>::new().upgrade_from::<Typed<Plain, ()>>();
     let violation = simulation.run(0..1, |_| WithTip { tip: 1 }).unwrap_err();
-    assert_names(&violation, "upgrade", &["cannot decode an old command: missing field `tip`"]);
+    assert_violation(&violation, "upgrade", &["cannot decode an old command: missing field `tip`"]);
 }
 
 #[test]
-fn a_reply_that_does_not_decode_is_named() {
+fn detects_undecodable_reply() {
     let violation = simulate::<Typed<(), Skipping>>(1, |_| ()).unwrap_err();
-    assert_names(&violation, "encoding", &["a reply cannot be decoded: missing field `note`"]);
+    assert_violation(&violation, "encoding", &["a reply cannot be decoded: missing field `note`"]);
 }
 
 #[test]
-fn a_timer_that_stays_due_is_named() {
+fn detects_timer_that_stays_due() {
     #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
     struct Stuck(Option<Duration>);
     impl Service for Stuck {
@@ -291,7 +304,7 @@ fn a_timer_that_stays_due_is_named() {
             self.0
         }
     }
-    assert_names(
+    assert_violation(
         &simulate::<Stuck>(1, |_| ()).unwrap_err(),
         "panic",
         &["`next_timer` is still due"],
@@ -299,8 +312,8 @@ fn a_timer_that_stays_due_is_named() {
 }
 
 #[test]
-fn a_new_field_without_a_version_is_named() {
-    assert_names(
+fn detects_new_field_without_version() {
+    assert_violation(
         &upgrade::<UNDECLARED_FIELD>(0..8).unwrap_err(),
         "upgrade",
         &["unknown field `Deposit.fee`"],
@@ -308,8 +321,8 @@ fn a_new_field_without_a_version_is_named() {
 }
 
 #[test]
-fn a_result_that_changes_before_its_version_is_named() {
-    assert_names(
+fn detects_behaviour_change_before_upgrade() {
+    assert_violation(
         &upgrade::<EARLY_BEHAVIOUR>(0..8).unwrap_err(),
         "divergence",
         &["`state.bank.total`"],

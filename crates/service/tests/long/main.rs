@@ -8,7 +8,7 @@ use service::Report;
 
 const SEEDS: u64 = 500;
 
-/// Runs a campaign, and checks that it has reached what both kinds of state have in common.
+/// Runs a campaign, and checks the coverage that applies to both kinds of state.
 fn run(state: State) -> Vec<Report> {
     let reports =
         campaigns::run(state, Options::default(), 0..transport::testing::times(SEEDS)).unwrap();
@@ -21,14 +21,14 @@ fn run(state: State) -> Vec<Report> {
 }
 
 #[test]
-fn a_state_in_memory_holds() {
+fn in_memory_campaign_passes() {
     for report in run(State::InMemory) {
         assert!(report.commands.values().chain(report.replies.values()).all(|count| *count > 0));
     }
 }
 
 #[test]
-fn a_state_on_disk_holds() {
+fn on_disk_campaign_passes() {
     for report in run(State::OnDisk) {
         assert!(report.disk_errors > 0 && report.databases_rolled_back > 0, "{report}");
     }
@@ -53,17 +53,17 @@ fn short_founding_sequences_hold() {
 }
 
 #[test]
-fn two_rejected_nodes_found_no_cluster() {
+fn two_rejected_nodes_cannot_form_cluster() {
     enumerate(State::InMemory, &["by-id,3+0,unstated,lose:1+2,stop:3"]);
 }
 
 #[test]
-fn different_backups_enter_no_cluster() {
+fn different_backups_never_share_cluster() {
     enumerate(State::InMemory, &["by-id,3+0,new,newer:1,newer:2,older:3,older:2"]);
 }
 
 #[test]
-fn a_reused_address_changes_neither_cluster() {
+fn reused_address_changes_neither_cluster() {
     let sequences = [
         "by-name,3+0,stated,replace:3,foreign-node:3",
         "by-name,3+0,stated,foreign-node:3,lose:1+2",
@@ -74,7 +74,7 @@ fn a_reused_address_changes_neither_cluster() {
 }
 
 #[test]
-fn a_new_member_rejects_a_foreign_node() {
+fn new_member_rejects_foreign_node() {
     enumerate(
         State::InMemory,
         &[
@@ -85,6 +85,6 @@ fn a_new_member_rejects_a_foreign_node() {
 }
 
 #[test]
-fn a_new_leader_finds_a_moved_node() {
+fn new_leader_finds_moved_node() {
     enumerate(State::InMemory, &["by-id,1+2,stated,foreign-node:3,replace:1"]);
 }

@@ -88,6 +88,7 @@ impl Tables {
             learners,
             retired,
         } = decode(&head.1)?;
+
         let sessions = sessions.into_iter().map(|(node, (id, version, ended_below))| {
             (node, Session { id, version, ended_below, outcomes: BTreeMap::new() })
         });
@@ -104,6 +105,7 @@ impl Tables {
             retired,
             changes,
         };
+
         for (key, value) in rows {
             match decode(&key)? {
                 Row::Head => {}
@@ -196,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rows_equal_the_tables_after_each_commit_of_their_changes() {
+    fn rows_match_tables_after_each_commit() {
         let (mut tables, rows, node) = (Tables::default(), &mut Rows::new(), NodeId(1));
         tables.mark_all();
         for (previous, session) in [(0, 1), (1, 2)] {
@@ -219,6 +221,7 @@ mod tests {
                 assert!(commit(&mut tables, rows) <= 5, "a commit has only the changes");
             }
         }
+
         tables.mark_all();
         commit(&mut tables, &mut Rows::new());
         tables.forget(node);

@@ -1,4 +1,4 @@
-//! The view of a backup, and the digest of a database.
+//! Tests of backup views and digest scans.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ fn open(directory: &Path) -> StateMachine {
 }
 
 #[test]
-fn a_backup_ends_when_its_database_is_closed() {
+fn backup_fails_when_database_closes() {
     let directory = tempfile::tempdir().unwrap();
     let mut machine = open(directory.path());
     let before_installation = machine.export().unwrap();
@@ -80,7 +80,7 @@ fn a_backup_ends_when_its_database_is_closed() {
 }
 
 #[test]
-fn an_error_of_the_digest_halts_the_node() {
+fn digest_error_halts_node() {
     let directory = tempfile::tempdir().unwrap();
     let mut machine = open(directory.path());
     machine.apply(Index(1), &Entry::Stamped(Time::ZERO, Action::Compare));
@@ -89,7 +89,7 @@ fn an_error_of_the_digest_halts_the_node() {
 }
 
 #[test]
-fn a_backlog_of_comparisons_begins_one_scan() {
+fn comparison_backlog_starts_one_scan() {
     let mut machine = machine(Build::of::<Sum>());
     let mut compare = |index, seconds| {
         let time = Time::ZERO + Duration::from_secs(seconds);
@@ -97,7 +97,7 @@ fn a_backlog_of_comparisons_begins_one_scan() {
         machine.comparison.get_mut().scanning()
     };
     assert_eq!(compare(1, 60), Some(Index(1)));
-    assert_eq!(compare(2, 61), Some(Index(2)), "two nodes have requested one together");
+    assert_eq!(compare(2, 61), Some(Index(2)), "a concurrent comparison restarts the scan");
     assert_eq!(compare(3, 120), Some(Index(2)));
     assert_eq!(compare(4, 180), Some(Index(2)));
 }

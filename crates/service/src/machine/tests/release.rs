@@ -1,4 +1,5 @@
-//! Under entry version 1, this release writes the bytes of release 91fbe0d5.
+//! Format compatibility: under entry version 1, this release writes the same bytes as release
+//! 91fbe0d5.
 
 use raft_core::Position;
 use transport::Recover;
@@ -38,8 +39,8 @@ fn encoded<T: Serialize + serde::de::DeserializeOwned>(value: &T) -> String {
     bytes.escape_ascii().to_string()
 }
 
-/// That release has written the file. Never regenerate it.
+/// Release 91fbe0d5 wrote the fixture. Never regenerate it.
 #[test]
-fn entry_version_1_has_the_entries_snapshots_and_rows_of_its_release() {
+fn entry_version_1_matches_released_format() {
     assert_eq!(transcript(), include_str!("../../../tests/data/entry-version-1.txt").trim_end());
 }

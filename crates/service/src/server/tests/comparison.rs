@@ -50,20 +50,20 @@ impl Test {
 }
 
 #[test]
-fn by_default_a_diverged_node_is_reported_by_all_and_still_serves() {
+fn unfenced_diverged_node_is_reported_but_serves() {
     let mut test = Test::compared(with_one::<Twice<1>>(IDS[0], false));
     for node in IDS {
         assert_eq!(test.verdicts(node), [Diverged, Agrees, Agrees]);
     }
     let status = test.status(IDS[0]);
     assert_eq!((status.verdict, status.is_ready), (Diverged, true));
-    assert!(status.leader > Some(1), "it has handed over");
+    assert!(status.leader > Some(1), "the diverged leader has transferred leadership");
     assert_eq!(test.call(IDS[0], increment(false)), Ok(2));
     assert!(test.call(IDS[1], Operation::Transfer(IDS[0])).is_err());
 }
 
 #[test]
-fn a_fenced_leader_hands_over_and_serves_again_once_it_is_repaired() {
+fn fenced_leader_hands_over_and_recovers() {
     let mut test = Test::compared(with_one::<Twice<1>>(IDS[0], true));
     let status = test.status(IDS[0]);
     assert!(!status.is_ready && status.leader > Some(1), "{status:?}");
@@ -79,7 +79,7 @@ fn a_fenced_leader_hands_over_and_serves_again_once_it_is_repaired() {
 }
 
 #[test]
-fn a_fenced_leader_replies_to_no_forwarded_write() {
+fn fenced_leader_holds_forwarded_writes() {
     let mut test = Test::led_by_first(with_one::<Twice<1>>(IDS[0], true));
     test.call(IDS[0], increment(false)).unwrap();
     test.cluster.run_until(|it| it.running(IDS[0]).unwrap().comparisons.is_fenced()).unwrap();
@@ -108,7 +108,7 @@ fn builds_of_different_versions_are_not_compared() {
 }
 
 #[test]
-fn nothing_is_compared_while_a_member_runs_an_earlier_release() {
+fn earlier_release_disables_comparisons() {
     let test = Test::compared(|id| {
         let mut settings = with_one::<Old>(id, false)(id);
         if id == IDS[2] {
@@ -123,12 +123,14 @@ fn nothing_is_compared_while_a_member_runs_an_earlier_release() {
 }
 
 #[test]
-fn a_slow_comparison_is_followed_by_a_hundred_times_its_duration() {
+fn slow_comparison_delays_next_one() {
     let mut test = Test::led_by_first(with_one::<Old>(IDS[0], false));
     test.cluster.run_until(|it| it.running(IDS[0]).unwrap().is_scanning()).unwrap();
     test.cluster.advance(SECOND / 10);
     test.run(SECOND);
     let first = test.status(IDS[0]).compared;
+
+    // The comparison took 100 ms, so the next one is due after 10 s.
     test.run(8 * SECOND);
     assert!(first > 0 && test.status(IDS[0]).compared == first);
     test.run(3 * SECOND);
@@ -217,7 +219,7 @@ fn divergence_stays_contained_under_random_faults() {
             let node = IDS[random.choose(3) as usize];
             test.begin(IDS[1], increment(false));
             for _ in 0..random.choose(5) {
-                test.one_delay();
+                test.deliver_in_flight();
             }
             match random.choose(4) {
                 0 => test.cluster.partition(&[node]),

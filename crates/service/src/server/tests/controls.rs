@@ -1,4 +1,5 @@
-//! Joins by name, learners, transfers, versions on request, waiting reads, and the figures of a status.
+//! Tests of operator controls: joins by name, learners, leadership transfers, manual version
+//! raises, stale reads and status metrics.
 
 use super::*;
 use crate::server::changes::ADMISSION;
@@ -24,7 +25,7 @@ fn on_request<S: Service>(id: NodeId) -> Settings {
 }
 
 #[test]
-fn a_joiner_that_is_removed_does_not_return() {
+fn removed_joiner_cannot_rejoin() {
     let mut test = Test::new();
     test.cluster.crash(SPARE, 0).unwrap();
     let learn = Change::Learn(SPARE, "n4:1".into());
@@ -41,23 +42,25 @@ fn a_joiner_that_is_removed_does_not_return() {
 }
 
 #[test]
-fn a_node_that_is_added_inherits_no_session_of_its_id() {
+fn added_node_does_not_inherit_session() {
     let mut test = Test::new();
     test.begin(IDS[0], Operation::Remove(IDS[0]));
     let campaigns = |it: &Cluster<Server>| it.running(IDS[1]).unwrap().status().leader.is_none();
     test.cluster.run_until(campaigns).unwrap();
     test.cluster.crash(IDS[0], 0).unwrap();
 
-    // As after an import, the call reaches the next leader before that forgets the session.
+    // As after an import, the call reaches the next leader before it discards the session.
     test.call(IDS[1], Operation::Add(IDS[0], "new:1".into())).unwrap_err();
     let member = test.status(IDS[1]).members.remove(0);
     assert_eq!((member.address, member.version), (Some("new:1".into()), None));
 }
 
 #[test]
-fn a_learner_that_has_caught_up_is_not_promoted_before_its_session_is_open() {
+fn learner_is_not_promoted_without_session() {
     let mut test = Test::new();
     let add = test.begin(IDS[0], Operation::Add(SPARE, "n4:1".into()));
+
+    // Drop forwarded calls, so that the learner catches up but cannot open its session.
     let end = test.cluster.now() + SECOND;
     while test.cluster.now() < end {
         test.cluster.tick().unwrap();
@@ -68,12 +71,13 @@ fn a_learner_that_has_caught_up_is_not_promoted_before_its_session_is_open() {
             }
         }
     }
+
     assert_eq!((test.roles()[3], test.status(IDS[0]).members[3].lag), ((4, false), Some(0)));
     assert_eq!(test.finish(add), Ok(0));
 }
 
 #[test]
-fn a_learner_by_choice_serves_and_is_promoted_only_after_a_start_without_the_option() {
+fn permanent_learner_serves_without_promotion() {
     let mut test = Test::configured(|id| {
         let mut settings = settings::<Old>(id);
         settings.limits.stays_learner = id == SPARE;
@@ -94,7 +98,7 @@ fn a_learner_by_choice_serves_and_is_promoted_only_after_a_start_without_the_opt
 }
 
 #[test]
-fn any_node_transfers_the_leadership_to_a_named_voter() {
+fn any_node_can_request_leadership_transfer() {
     let mut test = Test::new();
     for (caller, leader) in [(IDS[1], IDS[2]), (IDS[1], IDS[2]), (IDS[2], IDS[0])] {
         assert_eq!(test.call(caller, Operation::Transfer(leader)), Ok(0));
@@ -105,7 +109,7 @@ fn any_node_transfers_the_leadership_to_a_named_voter() {
 }
 
 #[test]
-fn a_new_build_runs_everywhere_and_is_rolled_back_until_the_version_is_requested() {
+fn rollback_works_until_version_is_raised() {
     let mut test = Test::led_by_first(on_request::<Old>);
     IDS.into_iter().for_each(|node| test.restart_with(on_request::<New>(node)));
     test.run(5 * SECOND);
@@ -124,7 +128,7 @@ fn a_new_build_runs_everywhere_and_is_rolled_back_until_the_version_is_requested
 }
 
 #[test]
-fn a_stale_read_waits_for_its_entry_until_its_timeout() {
+fn stale_read_waits_for_index_or_timeout() {
     let mut test = Test::new();
     test.cluster.partition(&[IDS[2]]);
     test.call(IDS[0], increment(false)).unwrap();
@@ -140,7 +144,7 @@ fn a_stale_read_waits_for_its_entry_until_its_timeout() {
 }
 
 #[test]
-fn a_handover_ends_only_after_the_peers_have_had_time_to_find_the_next_leader() {
+fn handover_waits_for_peers_to_find_leader() {
     let mut test = Test::new();
     let handover = test.begin(IDS[0], Operation::StepDown);
     let write = test.begin(IDS[2], increment(false));
@@ -152,7 +156,7 @@ fn a_handover_ends_only_after_the_peers_have_had_time_to_find_the_next_leader() 
 }
 
 #[test]
-fn the_status_shows_a_silent_follower_the_log_and_a_key_table_that_fills_and_empties() {
+fn status_reports_lag_log_and_key_table() {
     let mut test = Test::led_by_first(|id| {
         let mut settings = settings::<Old>(id);
         (settings.limits.key_bytes_max, settings.limits.key_window) = (200, 5 * SECOND);
@@ -182,7 +186,7 @@ fn the_status_shows_a_silent_follower_the_log_and_a_key_table_that_fills_and_emp
     assert_eq!((status.keys, status.key_bytes, status.problems), (0, 0, Vec::new()));
 }
 
-/// A node of the release that knows entry version 2.
+/// A node of the release that supports entry version 2.
 fn previous_release(id: NodeId) -> Settings {
     let mut settings = on_request::<Old>(id);
     settings.build.entry_versions.supported = 2;
@@ -222,7 +226,7 @@ fn reservation_of_previous_release_stays_open() {
 }
 
 #[test]
-fn raise_names_only_the_member_that_holds_it_back() {
+fn raise_version_reports_only_blocking_member() {
     let upgrades: [fn(NodeId) -> Settings; 2] = [on_request::<Old>, on_request::<New>];
     let situations = [(IDS[0], false), (IDS[0], true), (IDS[1], false), (IDS[2], false)];
     for (upgraded, (leader, is_down)) in

@@ -1,4 +1,5 @@
-//! The entry version: its agreement beside an earlier release, and who admits idempotency keys.
+//! Tests of the entry version: agreement in a cluster with mixed releases, and admission of
+//! idempotency keys.
 
 use super::*;
 use crate::entry::ENTRY_VERSION;
@@ -24,7 +25,7 @@ fn small_table<S: Service>(id: NodeId) -> Settings {
     settings
 }
 
-/// A node of the release that knows only entry version 1.
+/// A node of the release that supports only entry version 1.
 fn earlier_release(id: NodeId) -> Settings {
     let mut settings = small_table::<Old>(id);
     settings.build.entry_versions.supported = 1;
@@ -64,7 +65,7 @@ impl Test {
 }
 
 #[test]
-fn replicas_that_encode_replies_differently_apply_the_same_writes() {
+fn replicas_agree_despite_different_reply_sizes() {
     for (verbose, admitted) in [(IDS[0], 6), (IDS[2], 8)] {
         let mut test = Test::led_by_first(|id| {
             if id == verbose { small_table::<Verbose>(id) } else { small_table::<Old>(id) }
@@ -75,7 +76,7 @@ fn replicas_that_encode_replies_differently_apply_the_same_writes() {
 }
 
 #[test]
-fn a_build_with_longer_replies_replays_every_acknowledged_write() {
+fn replay_with_longer_replies_keeps_all_writes() {
     let mut test = Test::led_by_first(small_table::<Old>);
     assert_eq!(test.fill_table(IDS[0]), 8);
     IDS.into_iter().for_each(|node| test.restart_with(small_table::<Verbose>(node)));
@@ -83,7 +84,7 @@ fn a_build_with_longer_replies_replays_every_acknowledged_write() {
 }
 
 #[test]
-fn a_full_table_returns_known_keys_and_has_room_again_after_a_quiet_window() {
+fn full_table_frees_keys_while_idle() {
     let mut test = Test::led_by_first(|id| {
         let mut settings = small_table::<Old>(id);
         settings.limits.key_window = 3 * SECOND;
@@ -96,7 +97,7 @@ fn a_full_table_returns_known_keys_and_has_room_again_after_a_quiet_window() {
 }
 
 #[test]
-fn a_new_cluster_logs_no_key_before_the_newest_entry_version() {
+fn keyed_write_waits_for_newest_entry_version() {
     let mut test = Test::starting::<Old>();
     test.cluster.crash(IDS[2], 0).unwrap();
     let write = test.begin(IDS[0], keyed(0));
@@ -107,7 +108,7 @@ fn a_new_cluster_logs_no_key_before_the_newest_entry_version() {
 }
 
 #[test]
-fn beside_an_earlier_release_the_log_has_only_entries_of_version_1() {
+fn mixed_releases_log_only_version_1_entries() {
     for last in IDS {
         let mut test = Test::led_by_first(earlier_release);
         for node in IDS.into_iter().filter(|&node| node != last) {
@@ -126,7 +127,7 @@ fn beside_an_earlier_release_the_log_has_only_entries_of_version_1() {
     }
 }
 
-/// Node 1 leads. It and node 2 are upgraded, and node 3 is not.
+/// Nodes 1 and 2 are upgraded, and node 3 is not. Node 1 is the leader.
 fn half_upgraded() -> Test {
     let mut test =
         Test::led_by_first(
@@ -140,9 +141,9 @@ fn half_upgraded() -> Test {
 }
 
 #[test]
-fn a_node_that_was_rolled_back_holds_the_entry_version_back() {
+fn rolled_back_node_blocks_entry_version() {
     let mut test = half_upgraded();
-    // Its last note is still recent when the last node is upgraded.
+    // Node 2's last note is still recent when the last node is upgraded.
     test.reboot(earlier_release(IDS[1]));
     test.run(SECOND / 5);
     assert!(test.status(IDS[1]).is_ready);
@@ -151,7 +152,7 @@ fn a_node_that_was_rolled_back_holds_the_entry_version_back() {
 }
 
 #[test]
-fn a_node_that_is_down_holds_the_entry_version_back() {
+fn stopped_node_blocks_entry_version() {
     let mut test = half_upgraded();
     test.cluster.crash(IDS[1], usize::MAX).unwrap();
     test.run(2 * SECOND);
@@ -162,7 +163,7 @@ fn a_node_that_is_down_holds_the_entry_version_back() {
 }
 
 #[test]
-fn a_learner_of_an_earlier_release_holds_the_entry_version_back_until_it_is_removed() {
+fn learner_blocks_entry_version_until_removed() {
     let mut test = half_upgraded();
     test.cluster.crash(SPARE, 0).unwrap();
     test.call(IDS[0], Operation::Add(SPARE, "n4:1".into())).unwrap_err();

@@ -1,4 +1,4 @@
-//! Round trips that take most of the timeout, or more.
+//! Tests with high latency: a round trip takes most of the timeout, or more.
 
 use super::*;
 
@@ -39,7 +39,7 @@ impl Test {
 }
 
 #[test]
-fn the_late_response_to_an_earlier_copy_completes_a_request() {
+fn late_response_completes_resent_request() {
     let mut test = slow_cluster(ONE_WAY * 11 / 2);
     let follower = test.follower();
     for operation in [increment(false), Operation::Read(count())] {
@@ -50,9 +50,11 @@ fn the_late_response_to_an_earlier_copy_completes_a_request() {
 }
 
 #[test]
-fn nodes_become_ready_with_a_timeout_below_the_round_trip_and_then_log_nothing() {
+fn nodes_become_ready_despite_short_timeout() {
     let mut test = slow_cluster(ONE_WAY);
     assert!(IDS.iter().all(|&node| test.status(node).is_ready));
+
+    // An idle cluster appends no further entries.
     let applied = |test: &Test| test.cluster.running(IDS[0]).unwrap().machine().applied_index();
     let before = applied(&test);
     test.run_slowly(50);
@@ -60,7 +62,7 @@ fn nodes_become_ready_with_a_timeout_below_the_round_trip_and_then_log_nothing()
 }
 
 #[test]
-fn a_request_ends_at_its_timeout() {
+fn request_fails_at_its_timeout() {
     let mut test = slow_cluster(ONE_WAY * 2);
     let request = test.begin(test.follower(), Operation::Remove(SPARE));
     test.cluster.wire.clear();
@@ -71,7 +73,7 @@ fn a_request_ends_at_its_timeout() {
 }
 
 #[test]
-fn a_rejection_of_the_second_copy_of_a_change_is_no_proof_against_the_first() {
+fn rejected_retry_of_change_is_unknown() {
     let mut test = Test::new();
     test.cluster.crash(IDS[2], 0).unwrap();
     let request = test.begin(IDS[1], Operation::Remove(IDS[0]));

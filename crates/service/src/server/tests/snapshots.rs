@@ -1,4 +1,4 @@
-//! Snapshots of a state in memory, and clusters that begin with the one of a backup.
+//! Tests of in-memory snapshots, and of clusters that start from a backup.
 
 use std::path::Path;
 
@@ -6,12 +6,13 @@ use super::*;
 use crate::backup::Restore;
 
 #[test]
-fn no_two_nodes_take_their_snapshots_at_the_same_entries() {
+fn nodes_stagger_their_snapshots() {
     let mut test = Test::led_by_first(|id| {
         let mut settings = settings::<Old>(id);
         settings.limits.snapshot_entries = 40;
         settings
     });
+
     let mut snapshots = BTreeSet::new();
     for _ in 0..130 {
         test.call(IDS[0], increment(false)).unwrap();
@@ -20,11 +21,12 @@ fn no_two_nodes_take_their_snapshots_at_the_same_entries() {
             snapshots.extend(snapshot.map(|it| (it.position().index, node)));
         }
     }
+
     let indexes: BTreeSet<Index> = snapshots.iter().map(|(index, _)| *index).collect();
     assert!(snapshots.len() >= 9 && indexes.len() == snapshots.len(), "{snapshots:?}");
 }
 
-/// Writes the backup of a counter after so many commands, and returns the settings that restore it.
+/// Writes the backup of a counter after this many commands, and returns the settings that restore it.
 fn backup(path: &Path, commands: u64) -> impl Fn(NodeId) -> Settings {
     let mut test = Test::new();
     (0..commands).for_each(|_| _ = test.call(IDS[0], increment(false)).unwrap());
@@ -37,7 +39,7 @@ fn backup(path: &Path, commands: u64) -> impl Fn(NodeId) -> Settings {
     }
 }
 
-/// Node 1 has crashed with so many records of the restore on its disk. The others have not started.
+/// Node 1 has crashed with this many records of the restore on its disk. The others have not started.
 fn interrupted(settings: impl Fn(NodeId) -> Settings, records: usize) -> Test {
     let mut cluster = Cluster::<Server>::new(IDS, settings);
     cluster.sync_at_once(false);
@@ -48,7 +50,7 @@ fn interrupted(settings: impl Fn(NodeId) -> Settings, records: usize) -> Test {
 }
 
 #[test]
-fn a_restore_survives_a_crash_after_any_of_its_records() {
+fn restore_survives_crash_after_any_record() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let settings = backup(file.path(), 5);
     for records in 0..=4 {
@@ -63,7 +65,7 @@ fn a_restore_survives_a_crash_after_any_of_its_records() {
 }
 
 #[test]
-fn a_restored_cluster_knows_no_node_of_the_old_one() {
+fn restore_drops_old_sessions_and_addresses() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let mut test = interrupted(backup(file.path(), 5), 0);
     test.cluster.restart(IDS[0]).unwrap();
@@ -74,7 +76,7 @@ fn a_restored_cluster_knows_no_node_of_the_old_one() {
 }
 
 #[test]
-fn an_interrupted_restore_continues_only_with_its_backup() {
+fn interrupted_restore_requires_same_backup() {
     let [first, second] = [(); 2].map(|()| tempfile::NamedTempFile::new().unwrap());
     let (first, second) = (backup(first.path(), 5), backup(second.path(), 6));
     let mut test = interrupted(first, 2);
@@ -88,7 +90,7 @@ fn an_interrupted_restore_continues_only_with_its_backup() {
 }
 
 #[test]
-fn a_node_with_a_backup_is_new_until_it_starts() {
+fn restoring_node_looks_empty_before_start() {
     let file = tempfile::NamedTempFile::new().unwrap();
     let restoring = Server::recover(&backup(file.path(), 5)(IDS[0]), Vec::new()).unwrap();
     let empty = Server::recover(&settings::<Old>(IDS[0]), Vec::new()).unwrap();
