@@ -1,5 +1,6 @@
 //! Guides.
 
+/// [identity]: runtime
 /// [snapshots]: operations#snapshots-of-a-large-state
 ///
 #[doc = include_str!("../docs/backup.md")]
@@ -10,7 +11,9 @@ pub mod design {}
 
 /// [backup]: backup
 /// [divergence]: divergence
+/// [identity]: runtime
 /// [testing]: testing
+/// [trait]: crate::DiskService
 ///
 #[doc = include_str!("../docs/disk.md")]
 pub mod disk {}
@@ -26,8 +29,8 @@ pub mod divergence {}
 pub mod monitoring {}
 
 /// [backup]: backup
+/// [identity]: runtime
 /// [monitoring]: monitoring
-/// [upgrades]: upgrades#upgrading-concord
 ///
 #[doc = include_str!("../docs/operations.md")]
 pub mod operations {}

@@ -2,6 +2,7 @@
 //! [design]: crate::docs::design
 //! [disk]: crate::docs::disk
 //! [divergence]: crate::docs::divergence
+//! [identity]: runtime
 //! [monitoring]: crate::docs::monitoring
 //! [operations]: crate::docs::operations
 //! [testing]: crate::docs::testing
