@@ -1,6 +1,7 @@
 //! One node of a job queue in memory that measures its own pauses, for `cargo xtask bench state`.
 //!
-//! It answers each line of its input with one line. The pauses are CPU time, as Linux reports it.
+//! It prints one line of output for each line of input. Pauses are measured in CPU time, as Linux
+//! reports it.
 
 use std::collections::BTreeMap;
 use std::error::Error;

@@ -29,6 +29,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         }
         return server::serve(config, &format!("127.0.0.1:{}", 21_410 + id));
     }
+
     let (program, data) = (env::current_exe()?, tempfile::tempdir()?);
     let nodes = ["1", "2", "3"].map(|id| {
         let mut command = Command::new(&program);
@@ -36,6 +37,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         command.env_remove("LEDGER_CLUSTER_ID");
         command.arg(id).arg(data.path().join(id)).args(&arguments).stdin(Stdio::piped()).spawn()
     });
+
     println!("Press Enter to stop the nodes and delete their data.");
     io::stdin().read_line(&mut String::new())?;
     for node in nodes {

@@ -40,6 +40,7 @@ fn run() -> Result<(), DiskError> {
         println!("{USAGE}\n{COMMANDS}");
         return Ok(());
     }
+
     let [id, directory, address, members, ref flags @ ..] = arguments[..] else {
         return Err(USAGE.into());
     };
@@ -54,6 +55,7 @@ fn run() -> Result<(), DiskError> {
         ["--import"] => config.import(),
         _ => return Err(USAGE.into()),
     })?;
+
     println!("started");
     let handle = node.clone();
     thread::spawn(move || {

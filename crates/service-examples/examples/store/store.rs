@@ -128,7 +128,8 @@ impl DiskService for Store {
         Ok(())
     }
 
-    /// A larger store is not compared. It would keep this sum in a table, and update it with each row.
+    /// A store above [`DIGEST_BYTES_MAX`] is not compared. To support one, keep this sum in a
+    /// table, and update it with each row.
     fn digest(&mut self) -> Result<Option<u64>, DiskError> {
         // A read transaction would miss the commands since the last commit.
         let table = self.transaction()?.open_table(DATA)?;

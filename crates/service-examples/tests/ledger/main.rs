@@ -1,9 +1,9 @@
 //! The example `ledger` as real processes, through kills, a join, a removal, an upgrade and a restore.
 //!
-//! Clients repeat each transfer with its key until it succeeds. Every transfer moves one unit to
-//! the client's own account, so its reply shows whether all earlier ones applied exactly once. The
-//! test waits for conditions, never for a time. This program is also the nodes: it starts itself
-//! with arguments.
+//! Clients retry each transfer with its idempotency key until it succeeds. Every transfer moves one
+//! unit to the client's own account, so its reply shows whether all earlier ones applied exactly
+//! once. The test waits for conditions, never for a fixed time. To run a node, the test binary
+//! starts itself with arguments.
 
 mod v1;
 mod v2;
@@ -19,16 +19,17 @@ use std::{env, fs, thread};
 
 use serde_json::{Value, json};
 
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const FUNDS: u64 = 1_000_000;
 const CLIENTS: usize = 3;
 
-/// Node `id` has the port `base + id` for peers, and 5 more for HTTP.
+/// Node `id` listens on port `base + id` for peers, and on `base + id + 5` for HTTP.
 #[derive(Clone, Copy)]
 struct Ports(u16);
 
 impl Ports {
-    /// Below the ephemeral range, so that no outgoing connection takes the port of a dead node.
+    /// Finds free ports below the ephemeral range, so that no outgoing connection takes the port of
+    /// a dead node.
     fn find() -> Self {
         let is_free = |port| TcpListener::bind(("127.0.0.1", port)).is_ok();
         let mut bases = (21_420..21_500).step_by(10);
@@ -46,7 +47,7 @@ impl Ports {
     /// The status code and the body. `None`: no complete response.
     fn request(self, id: u32, line: &str, body: &str) -> Option<(u16, Vec<u8>)> {
         let mut stream = TcpStream::connect(self.http(id)).ok()?;
-        stream.set_read_timeout(Some(PATIENCE)).ok()?;
+        stream.set_read_timeout(Some(TIMEOUT)).ok()?;
         let headers = format!("content-type: application/json\r\ncontent-length: {}", body.len());
         stream.write_all(format!("{line} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes()).ok()?;
         let mut response = Vec::new();
@@ -60,7 +61,7 @@ impl Ports {
         serde_json::from_slice(&body).ok()
     }
 
-    /// Repeats a request at one node after the other, from `first` on.
+    /// Retries a request at the nodes in turn, starting with `first`, until it succeeds.
     fn until_done(self, first: u64, line: &str, body: &str) -> Value {
         let mut ids = (first..).map(|attempt| 1 + (attempt % 4) as u32);
         wait(line, || self.json(ids.next()?, line, body))
@@ -77,7 +78,7 @@ fn wait<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
         if let Some(result) = attempt() {
             return result;
         }
-        assert!(start.elapsed() < PATIENCE, "waited too long for {what}");
+        assert!(start.elapsed() < TIMEOUT, "waited too long for {what}");
         thread::sleep(Duration::from_millis(10));
     }
 }
@@ -149,6 +150,7 @@ impl Cluster<'_> {
             let (_, page) = ports.request(1, "GET /metrics", "")?;
             str::from_utf8(&page).ok()?.contains("\nconcord_ready 1\n").then_some(())
         });
+
         for _ in 0..3 {
             let leader = self.leader();
             self.kill(leader);
@@ -171,6 +173,7 @@ impl Cluster<'_> {
             self.replace(id, version);
             self.progress(&format!("node {id} runs version {version}"));
         }
+
         let rejection = "not executed: the command needs version 2, and the cluster runs version 1";
         wait("a rejection", || {
             let (code, text) = ports.request(3, "PUT /transfers/fee", &with_fee)?;
@@ -213,11 +216,11 @@ impl Cluster<'_> {
         assert_eq!(balances, expected_balances(restored));
         for (name, (&acknowledged, restored)) in acknowledged.iter().zip(restored).enumerate() {
             assert!(restored >= acknowledged, "client {name}: {restored} of {acknowledged}");
-            // Each key has its first reply, so the balance is the number of keys.
+            // Each key returns its original reply, so the balance equals the key's number.
             (1..=restored).for_each(|key| transfer(ports, name, key, key));
         }
 
-        // The option stays in the configuration, and undoes no later transfer.
+        // `Config::restore` stays in the configuration, and must not undo later transfers.
         (0..CLIENTS).for_each(|name| transfer(ports, name, restored[name] + 1, 0));
         (1..=3).for_each(|id| self.kill(id));
         (1..=3).for_each(|id| self.start(id, 2));
@@ -243,7 +246,7 @@ impl Drop for Cluster<'_> {
     }
 }
 
-/// Ends the test when a thread ends, also by a panic.
+/// Stops the test when a thread exits or panics.
 struct EndOnDrop<'a>(&'a AtomicBool);
 
 impl Drop for EndOnDrop<'_> {
@@ -252,7 +255,7 @@ impl Drop for EndOnDrop<'_> {
     }
 }
 
-/// The balances after so many transfers of each client, and the one with a fee.
+/// The balances after the given number of transfers per client, plus the transfer with a fee.
 fn expected_balances([first, second, third]: [u64; CLIENTS]) -> Value {
     let bank = FUNDS - first - second - third - 10;
     json!({ "0": first, "1": second, "2": third, "shop": 9, "bank": bank })
@@ -301,6 +304,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "PUT /transfers/funds",
         &json!({ "to": "bank", "amount": FUNDS }).to_string(),
     );
+
     let (backup, acknowledged) = thread::scope(|threads| {
         let _guard = EndOnDrop(is_over);
         for (name, count) in transfers.iter().enumerate() {
