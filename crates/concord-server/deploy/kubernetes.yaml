@@ -17,7 +17,7 @@ spec:
     - { name: peers, port: 7379, targetPort: peers }
     - { name: metrics, port: 9121, targetPort: metrics }
 ---
-# The address for clients. It leads to ready nodes only.
+# The address for clients. It routes to ready nodes only.
 apiVersion: v1
 kind: Service
 metadata:
@@ -101,7 +101,7 @@ spec:
               value: ""
             - name: CONCORD_ADVERTISE
               value: $(POD).$(DOMAIN)
-            # The node that `ctl` asks when it runs in this pod.
+            # The node that `ctl` connects to when it runs in this pod.
             - name: CONCORD_SERVER
               value: $(POD).$(DOMAIN):6379
             - name: CONCORD_MEMORY_MAX

@@ -24,7 +24,7 @@ enum Command {
     Ctl(Ctl),
 }
 
-/// Runs the command that the arguments of this process name.
+/// Runs the subcommand that is given on the command line.
 pub fn main(version: &'static str) -> ExitCode {
     program::set_name("concord-server");
     finish(match parse(version) {
@@ -37,26 +37,29 @@ pub fn main(version: &'static str) -> ExitCode {
 /// usage error.
 pub fn parse<C: Parser>(version: &'static str) -> C {
     let mut command = C::command().version(version);
-    let mut words: Vec<_> = std::env::args_os().collect();
-    let name = words.get(1).filter(|name| *name == "serve" || *name == "ctl");
+    let mut args: Vec<_> = std::env::args_os().collect();
+    let name = args.get(1).filter(|name| *name == "serve" || *name == "ctl");
     let subcommand = name.and_then(|name| command.find_subcommand(name));
-    let implied = subcommand.map_or(Vec::new(), |it| environment::arguments(it, &words));
+    let implied = subcommand.map_or(Vec::new(), |it| environment::arguments(it, &args));
+
     if name.is_some_and(|name| name == "serve") {
         let own = command.get_subcommands().filter(|it| matches!(it.get_name(), "serve" | "ctl"));
         for variable in environment::unknown(own) {
             log!("warning: {variable} is ignored, because there is no such option");
         }
     }
-    let rest = words.split_off(words.len().min(2));
-    words.extend_from_slice(&implied);
-    words.extend(rest);
-    if environment::has_option(&words, "config") {
+
+    let rest = args.split_off(args.len().min(2));
+    args.extend_from_slice(&implied);
+    args.extend(rest);
+    if environment::has_option(&args, "config") {
         // The file may have the required options, so they are checked once it is read.
         let relax =
             |serve: clap::Command| serve.mut_args(|it| it.requires(Resettable::<Id>::Reset));
         command = command.mut_subcommand("serve", relax);
     }
-    let matches = command.try_get_matches_from_mut(words).unwrap_or_else(|error| {
+
+    let matches = command.try_get_matches_from_mut(args).unwrap_or_else(|error| {
         if error.use_stderr() && !implied.is_empty() {
             log!("note: CONCORD_ variables add {}", implied.join(" ".as_ref()).display());
         }

@@ -6,10 +6,10 @@ mod compact;
 pub(crate) mod identity;
 mod import;
 pub(crate) mod members;
-mod reach;
 mod rescue;
 mod restore;
 pub(crate) mod retry;
+mod router;
 mod status;
 mod stopped;
 pub(crate) mod volume;
@@ -24,7 +24,7 @@ use crate::exit::{BadInput, Ending};
 use crate::program;
 use crate::say::say;
 use client::{Access, Client};
-use reach::Reach;
+use router::Router;
 
 /// Inspects and administers a cluster.
 ///
@@ -61,11 +61,11 @@ pub struct Ctl {
     #[arg(long, global = true, value_name = "ID", value_parser = identity::parse)]
     cluster_id: Option<NonZeroU64>,
     #[command(subcommand)]
-    work: Work,
+    action: Action,
 }
 
 #[derive(clap::Subcommand, Debug)]
-enum Work {
+enum Action {
     /// Shows the state and the problems of every node.
     Status {
         /// Print one JSON object per node.
@@ -75,7 +75,7 @@ enum Work {
         #[arg(long)]
         compare: bool,
     },
-    /// Removes a node from the cluster. It exits when it learns of that.
+    /// Removes a node from the cluster. The node exits when it learns of its removal.
     Remove {
         /// Node ID.
         node: u32,
@@ -87,7 +87,7 @@ enum Work {
     },
     /// Replaces the log of each node with a snapshot, to free disk space.
     ///
-    /// The nodes take turns, and keep serving clients.
+    /// The nodes compact one at a time, and keep serving clients.
     Compact,
     /// Writes a point-in-time backup of all keys while the cluster runs.
     Backup {
@@ -146,13 +146,13 @@ impl Ctl {
     /// Runs the subcommand.
     pub fn run(&self) -> Result<Ending, BadInput> {
         self.check_directories()?;
-        if let Work::Fork { data, new_id } = &self.work {
+        if let Action::Fork { data, new_id } = &self.action {
             return identity::fork(data, *new_id);
         }
-        if let Work::Rescue { data, lost, before, accept_loss } = &self.work {
+        if let Action::Rescue { data, lost, before, accept_loss } = &self.action {
             return rescue::run(data, lost, before.map(Index), *accept_loss);
         }
-        if let Work::Verify { file } = &self.work {
+        if let Action::Verify { file } = &self.action {
             let verified =
                 backup::open(file).and_then(|mut it| backup::verify(&mut it, &mut |_| {}));
             let verified = verified.map_err(|error| BadInput::at(file.display(), error))?;
@@ -160,72 +160,75 @@ impl Ctl {
             verified.warn_if_partial(file);
             return Ok(Ending::Holds);
         }
-        if let Work::Backup { file, folder: Some(folder), before } = &self.work {
+        if let Action::Backup { file, folder: Some(folder), before } = &self.action {
             return stopped::backup(folder, before.map(Index), file);
         }
+
         let access = Access::read(self.password_file.as_deref(), self.tls_ca.as_deref())?;
         let access = access.with_tls_name(&self.server, self.tls_name.clone());
-        let here = |error: io::Error| BadInput::at(&self.server, error);
+        let server_error = |error: io::Error| BadInput::at(&self.server, error);
         let mut client = self.connect(&access)?;
-        let reach = |client: &mut Client| Reach::new(&access, &self.server, client).map_err(here);
-        match &self.work {
-            Work::Status { json, compare } => {
-                let reach = reach(&mut client)?;
-                return status::run(&mut client, &reach, *json, *compare).map_err(here);
+        let router =
+            |client: &mut Client| Router::new(&access, &self.server, client).map_err(server_error);
+
+        match &self.action {
+            Action::Status { json, compare } => {
+                let router = router(&mut client)?;
+                return status::run(&mut client, &router, *json, *compare).map_err(server_error);
             }
-            Work::Remove { node } => {
-                let reach = reach(&mut client)?;
-                let removed = members::remove(&mut client, &reach, *node);
+            Action::Remove { node } => {
+                let router = router(&mut client)?;
+                let removed = members::remove(&mut client, &router, *node);
                 removed.map_err(|error| BadInput::at("remove", error))?;
                 say!(
                     "node {node} was removed, and exits if it is running: delete its data directory"
                 );
             }
-            Work::Transfer { node } => {
-                let leader = members::transfer(&mut client, *node).map_err(here)?;
+            Action::Transfer { node } => {
+                let leader = members::transfer(&mut client, *node).map_err(server_error)?;
                 say!("node {leader} leads");
             }
-            Work::Compact => {
-                let reach = reach(&mut client)?;
-                compact::run(&mut client, &reach)?;
+            Action::Compact => {
+                let router = router(&mut client)?;
+                compact::run(&mut client, &router)?;
             }
-            Work::Backup { file, .. } => {
-                let reach = reach(&mut client)?;
-                let mut source = backup::begin(client, &reach).map_err(here)?;
+            Action::Backup { file, .. } => {
+                let router = router(&mut client)?;
+                let mut source = backup::begin(client, &router).map_err(server_error)?;
                 let len = backup::write(&mut source, file);
                 let len = len.map_err(|error| BadInput::at(file.display(), error))?;
                 backup::report(file, &format!("{}: {len} bytes", file.display()));
             }
-            Work::Restore { file } => restore::run(&mut client, file)?,
-            Work::Import(import) => return import.run(client),
-            Work::Verify { .. } | Work::Rescue { .. } | Work::Fork { .. } => {}
+            Action::Restore { file } => restore::run(&mut client, file)?,
+            Action::Import(import) => return import.run(client),
+            Action::Verify { .. } | Action::Rescue { .. } | Action::Fork { .. } => {}
         }
         Ok(Ending::Holds)
     }
 
     /// Connects to `--server`, and checks `--cluster-id`.
     fn connect(&self, access: &Access) -> Result<Client, BadInput> {
-        let here = |error: io::Error| BadInput::at(&self.server, error);
+        let server_error = |error: io::Error| BadInput::at(&self.server, error);
         let mut client =
-            reach::connect(access, &self.server).map_err(|error| match error.kind() {
+            router::connect(access, &self.server).map_err(|error| match error.kind() {
                 io::ErrorKind::ConnectionRefused => {
                     let why = "no node listens here; --server names another one. A node with \
                                --initial-members listens only once it has an ID: see its log";
                     BadInput::at(&self.server, why)
                 }
-                _ => here(error),
+                _ => server_error(error),
             })?;
-        identity::expect(&mut client, self.cluster_id).map_err(here)?;
+        identity::expect(&mut client, self.cluster_id).map_err(server_error)?;
         Ok(client)
     }
 
     /// Checks `--cluster-id` for the commands that work on data directories.
     fn check_directories(&self) -> Result<(), BadInput> {
-        let directories = match &self.work {
-            Work::Rescue { data, .. } | Work::Backup { folder: Some(data), .. } => {
+        let directories = match &self.action {
+            Action::Rescue { data, .. } | Action::Backup { folder: Some(data), .. } => {
                 std::slice::from_ref(data)
             }
-            Work::Fork { data, .. } => data,
+            Action::Fork { data, .. } => data,
             _ => &[],
         };
         directories.iter().try_for_each(|data| identity::expect_in(data, self.cluster_id))

@@ -17,14 +17,14 @@ pub(crate) fn variables(command: &Command) -> impl Iterator<Item = (&Arg, String
 
 /// The arguments for the variables that are set, unless their options are among `given`.
 pub(crate) fn arguments(command: &Command, given: &[OsString]) -> Vec<OsString> {
-    let mut words = Vec::new();
+    let mut args = Vec::new();
     for (option, variable) in variables(command) {
         let long = option.get_long().unwrap_or_default();
         let value = std::env::var_os(variable).filter(|_| !has_option(given, long));
         let takes_value = option.get_action().takes_values();
-        words.extend(value.and_then(|value| argument(long, takes_value, value)));
+        args.extend(value.and_then(|value| argument(long, takes_value, value)));
     }
-    words
+    args
 }
 
 /// The variables with the prefix that are set, but belong to no option of these commands.
@@ -43,11 +43,11 @@ fn is_injected(name: &str, value: &str) -> bool {
     name.contains("_SERVICE_") || name.contains("_PORT_") || value.starts_with("tcp://")
 }
 
-/// Whether the option `--long` is among the words.
-pub(crate) fn has_option(words: &[OsString], long: &str) -> bool {
-    words.iter().any(|word| {
-        let word = word.to_string_lossy();
-        word.strip_prefix("--").and_then(|rest| rest.split('=').next()) == Some(long)
+/// Whether the option `--long` is among the arguments.
+pub(crate) fn has_option(args: &[OsString], long: &str) -> bool {
+    args.iter().any(|arg| {
+        let arg = arg.to_string_lossy();
+        arg.strip_prefix("--").and_then(|rest| rest.split('=').next()) == Some(long)
     })
 }
 
@@ -57,14 +57,14 @@ fn argument(long: &str, takes_value: bool, value: OsString) -> Option<OsString> 
     if text.is_empty() || text.starts_with("tcp://") && long.ends_with("port") {
         return None;
     }
-    let mut word = OsString::from(format!("--{long}"));
+    let mut arg = OsString::from(format!("--{long}"));
     match text.as_str() {
         "false" | "0" | "no" if !takes_value => return None,
         "true" | "1" | "yes" if !takes_value => {}
         // The parser rejects any other value of a flag.
-        _ => word.extend(["=".into(), value]),
+        _ => arg.extend(["=".into(), value]),
     }
-    Some(word)
+    Some(arg)
 }
 
 #[cfg(test)]
@@ -72,14 +72,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_variable_becomes_an_argument_unless_it_is_empty_false_or_injected() {
-        let word = |long, takes_value, value: &str| argument(long, takes_value, value.into());
-        assert_eq!(word("data", true, "/Data"), Some("--data=/Data".into()));
-        assert_eq!(word("open", false, "True"), Some("--open".into()));
-        assert_eq!(word("open", false, "off"), Some("--open=off".into()));
-        assert_eq!(word("step-limit", true, "0"), Some("--step-limit=0".into()));
-        assert_eq!([word("open", false, "0"), word("data", true, "")], [None, None]);
-        assert_eq!(word("port", true, "tcp://10.0.0.1:6379"), None);
+    fn converts_variables_to_arguments() {
+        let arg = |long, takes_value, value: &str| argument(long, takes_value, value.into());
+        assert_eq!(arg("data", true, "/Data"), Some("--data=/Data".into()));
+        assert_eq!(arg("open", false, "True"), Some("--open".into()));
+        assert_eq!(arg("open", false, "off"), Some("--open=off".into()));
+        assert_eq!(arg("step-limit", true, "0"), Some("--step-limit=0".into()));
+        assert_eq!([arg("open", false, "0"), arg("data", true, "")], [None, None]);
+        assert_eq!(arg("port", true, "tcp://10.0.0.1:6379"), None);
         let given = ["--port=1".into(), "--tls-ca".into()];
         assert_eq!(["port", "tls-ca", "tls"].map(|it| has_option(&given, it)), [true, true, false]);
     }

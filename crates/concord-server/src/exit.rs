@@ -46,9 +46,9 @@ impl BadInput {
         Self(message.to_string())
     }
 
-    /// An error caused by `place`, such as an option, a file or an address.
-    pub fn at(place: impl fmt::Display, message: impl fmt::Display) -> Self {
-        Self(format!("{place}: {message}"))
+    /// An error caused by `origin`, such as an option, a file or an address.
+    pub fn at(origin: impl fmt::Display, message: impl fmt::Display) -> Self {
+        Self(format!("{origin}: {message}"))
     }
 }
 

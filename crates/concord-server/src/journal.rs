@@ -38,7 +38,7 @@ impl Journal {
     }
 
     /// Sets the term for subsequent lines.
-    pub(crate) fn enter(&self, term: u64) {
+    pub(crate) fn set_term(&self, term: u64) {
         self.term.store(term, Ordering::Relaxed);
     }
 

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 /// The capacity of a queue, in lines.
 const LINES_MAX: usize = 1_024;
 /// How long an exiting server waits for its last lines to be written.
-const PARTING_MAX: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 static NOTES: Output = Output::new();
 static LOG: Output = Output::new();
@@ -30,14 +30,14 @@ struct Output {
     /// Lines that could not be written.
     lost: AtomicU64,
     /// Queued lines.
-    open: AtomicU64,
+    queued: AtomicU64,
     /// The queue of the writer thread, if this is a server.
     lines: OnceLock<SyncSender<String>>,
 }
 
 impl Output {
     const fn new() -> Self {
-        Self { lost: AtomicU64::new(0), open: AtomicU64::new(0), lines: OnceLock::new() }
+        Self { lost: AtomicU64::new(0), queued: AtomicU64::new(0), lines: OnceLock::new() }
     }
 
     fn begin(&'static self, mut out: impl Write + Send + 'static) {
@@ -46,7 +46,7 @@ impl Output {
         let spawned = thread.spawn(move || {
             for line in lines {
                 write_or_count(&mut out, &self.lost, format_args!("{line}"));
-                self.open.fetch_sub(1, Ordering::Release);
+                self.queued.fetch_sub(1, Ordering::Release);
             }
         });
         if spawned.is_ok() {
@@ -58,9 +58,9 @@ impl Output {
         let Some(lines) = self.lines.get() else {
             return write_or_count(out, &self.lost, text);
         };
-        self.open.fetch_add(1, Ordering::Relaxed);
+        self.queued.fetch_add(1, Ordering::Relaxed);
         if lines.try_send(text.to_string()).is_err() {
-            self.open.fetch_sub(1, Ordering::Relaxed);
+            self.queued.fetch_sub(1, Ordering::Relaxed);
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
     }
@@ -75,8 +75,8 @@ pub(crate) fn begin_server() {
 /// Waits briefly for the queues to drain.
 pub(crate) fn end_server() {
     let begin = Instant::now();
-    let waits = |output: &Output| output.open.load(Ordering::Acquire) > 0;
-    while begin.elapsed() < PARTING_MAX && (waits(&NOTES) || waits(&LOG)) {
+    let is_pending = |output: &Output| output.queued.load(Ordering::Acquire) > 0;
+    while begin.elapsed() < DRAIN_TIMEOUT && (is_pending(&NOTES) || is_pending(&LOG)) {
         std::thread::sleep(Duration::from_millis(1));
     }
 }
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn lost_lines_are_counted_and_reported_in_the_next_one() {
+    fn next_line_reports_lost_lines() {
         let mut disk = Disk { is_full: false, text: Vec::new() };
         let lost = AtomicU64::new(0);
         for (at, is_full) in [false, true, true, true, false, false].into_iter().enumerate() {

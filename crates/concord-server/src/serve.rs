@@ -36,7 +36,7 @@ use crate::journal::{Journal, Level};
 use crate::program;
 use crate::say::note;
 
-/// Notices that wait to be logged. Further ones are dropped.
+/// The capacity of the queue of notices to log. Further notices are dropped.
 const NOTICES_MAX: usize = 64;
 
 /// The polling interval for signals and for the exit of a node.
@@ -44,7 +44,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// File descriptors reserved for the write-ahead log, the peer links, and 256 unidentified
 /// connections to the peer port.
-const FILES_KEPT: u64 = 300;
+const RESERVED_FILES: u64 = 300;
 
 /// Runs a node of a Redis-compatible server, replicated with Raft.
 ///
@@ -178,7 +178,7 @@ pub struct Serve {
     until_eof: bool,
 }
 
-/// A node that knows its ID and its peers, and has its ports.
+/// A node whose ID and peers are determined, and whose ports are bound.
 struct Prepared {
     topology: Topology,
     local: Local,
@@ -197,15 +197,15 @@ impl Serve {
     }
 
     fn serve(&self, config: Option<&Path>) -> Result<Ending, BadInput> {
-        let kept = join::file(&self.data);
+        let saved = join::file(&self.data);
         let has_members = !self.member.is_empty() || !self.initial_members.is_empty();
-        if self.local.is_none() && !has_members && kept.exists() {
-            return file::read(&kept, config)?.serve_as_told();
+        if self.local.is_none() && !has_members && saved.exists() {
+            return file::read(&saved, config)?.serve_with_options();
         }
-        self.serve_as_told()
+        self.serve_with_options()
     }
 
-    fn serve_as_told(&self) -> Result<Ending, BadInput> {
+    fn serve_with_options(&self) -> Result<Ending, BadInput> {
         crate::say::begin_server();
         let stop = Arc::new(AtomicBool::new(false));
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
@@ -241,6 +241,7 @@ impl Serve {
         if !self.await_network(stop) {
             return Ok(Ending::Holds);
         }
+
         let http = self.listen_for_http()?;
         let probes = http.as_ref().map(StartupProbes::start).transpose()?;
         let Some(prepared) = self.prepare(tls.as_ref(), stop)? else {
@@ -249,9 +250,11 @@ impl Serve {
         let Prepared { topology, local, clients, links, mut bootstrap } = prepared;
         let (members, naming) = self.naming(&topology, &local);
         let own = Member { id: topology.own.id(), ..local.resolved };
+
         let journal = Arc::new(Journal::new(own.id.0, self.log_level));
         let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
         let logger = notices::log(notices, Arc::clone(&journal))?;
+
         let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
             .step_limit(self.step_limit)
             .on_notice(move |notice| drop(notify.try_send(notice)));
@@ -264,6 +267,7 @@ impl Serve {
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
         }
+
         let config = ServerConfig {
             runtime,
             node: self.node_config(&topology)?,
@@ -273,13 +277,15 @@ impl Serve {
             clients_max: self.clients(),
         };
         let mut contacts = Contacts::new(naming.clone());
-        let ended = |error: &Error, contacts: &Contacts| self.ended(error, &topology.own, contacts);
+        let exit_error =
+            |error: &Error, contacts: &Contacts| self.exit_error(error, &topology.own, contacts);
         let server = Server::start_with_names(config, tls.clone(), naming);
-        let server = server.map_err(|error| ended(&error, &contacts))?;
+        let server = server.map_err(|error| exit_error(&error, &contacts))?;
         let mut admitted = bootstrap.map(|bootstrap| self.admitted(bootstrap, own.id));
-        contacts.learn(&server);
+        contacts.refresh(&server);
         drop(probes);
         http.map(|listener| server.observe(listener)).transpose()?;
+
         let address = server.address();
         note!("node {} serves clients at {address}", own.id.0);
         if !self.until_eof {
@@ -289,6 +295,7 @@ impl Serve {
         if self.is_joining() {
             self.promote(&topology)?;
         }
+
         let listed = if self.is_joining() || admitted.is_some() { &[][..] } else { &members };
         let mut watch = watch::Watch::new(&journal, tls.clone(), listed);
         while server.runtime().is_running() && !stop.load(Ordering::Relaxed) {
@@ -297,11 +304,12 @@ impl Serve {
                 watch.renewed(self.tls.renew(tls.as_ref(), &topology.own, own.peer_address.ip()));
             }
             if let Some(admitted) = &mut admitted {
-                admitted.look(&server);
+                admitted.poll(&server);
             }
-            contacts.learn(&server);
-            watch.look(&server);
+            contacts.refresh(&server);
+            watch.poll(&server);
         }
+
         if stop.load(Ordering::Relaxed) {
             journal.info("stops after a signal");
         }
@@ -313,7 +321,7 @@ impl Serve {
             if let (Error::Panicked { reason }, Some(text)) = (&mut error, failed_entry) {
                 *reason = text;
             }
-            ended(&error, &contacts)
+            exit_error(&error, &contacts)
         })?;
         journal.info("has stopped");
         Ok(Ending::Holds)
@@ -322,9 +330,9 @@ impl Serve {
     /// The client limit that the file descriptor limit allows. A node that cannot open its next log
     /// segment would exit.
     fn clients(&self) -> usize {
-        let files = rlimit::increase_nofile_limit(self.clients_max as u64 + FILES_KEPT);
+        let files = rlimit::increase_nofile_limit(self.clients_max as u64 + RESERVED_FILES);
         let files = files.unwrap_or(u64::MAX);
-        let free = files.saturating_sub(FILES_KEPT).max(files / 4);
+        let free = files.saturating_sub(RESERVED_FILES).max(files / 4);
         let clients = self.clients_max.min(usize::try_from(free).unwrap_or(usize::MAX));
         if clients < self.clients_max {
             note!("at most {clients} clients, because this process may open only {files} files");
@@ -346,7 +354,8 @@ impl Serve {
         Access::read(self.password_file.as_deref(), self.tls.authority())
     }
 
-    /// Determines the topology, and binds the ports. `None`: a signal has ended the wait for an ID.
+    /// Determines the topology, and binds the ports. Returns `None` if a signal interrupts the wait
+    /// for an ID.
     fn prepare(&self, tls: Option<&Tls>, stop: &AtomicBool) -> Result<Option<Prepared>, BadInput> {
         if self.initial_members.is_empty() {
             let Some(topology) = self.topology(tls, stop)? else { return Ok(None) };
@@ -357,10 +366,12 @@ impl Serve {
             let links = self.listen_for_peers(&local)?;
             return Ok(Some(Prepared { topology, local, clients, links, bootstrap: None }));
         }
+
         let names = self.names()?;
         let local = self.local(&names.0, tls)?;
         local.warn_of_loopback(&names.0);
-        // A check only: during the wait, a client should be refused instead of left hanging.
+        // Only check that the port is free: during the wait, connections should be refused instead
+        // of hanging.
         drop(listener::listen(local.bound.client_address)?);
         let links = self.listen_for_peers(&local)?;
         let Some((topology, bootstrap)) = self.bootstrap(names, &links, tls, stop)? else {
@@ -376,6 +387,7 @@ impl Serve {
         } else {
             raft_core::Config::new(topology.own.id(), topology.voters.iter().copied())
         };
+
         let timeout = self.election_timeout;
         // Each call checks the two intervals against each other, so the heartbeat is set twice.
         let raft = raft
@@ -385,6 +397,7 @@ impl Serve {
             .map_err(|error| BadInput::at("--member", error))?
             .members_change()
             .fate_patience(Duration::from_secs(1).max(2 * timeout));
+
         let mut node = NodeConfig::new(raft).memory_max(self.memory_max.unwrap_or_default());
         node = node.eviction(self.memory_policy).comparison_interval(self.compare_interval);
         // A request must outlast an election.
@@ -396,7 +409,7 @@ impl Serve {
     }
 }
 
-/// The names that Redis has in `maxmemory-policy`.
+/// Parses the policy names of Redis's `maxmemory-policy`.
 fn policies() -> impl TypedValueParser<Value = Eviction> {
     let names = PossibleValuesParser::new(Eviction::names());
     names.map(|name| Eviction::from_name(&name).unwrap_or_default())

@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_version_names_the_commit_of_the_last_reflog_entry() {
+    fn version_uses_last_reflog_entry() {
         let first = "000000000000 0123456789ab A <a> 1 +0000\tclone\n";
         let second = "0123456789ab fedcba987654 A <a> 2 +0000\tcommit: a b\n";
         let version = |reflog: &str| text(commit(reflog.as_bytes()));

@@ -22,7 +22,7 @@ impl Drop for Node {
 }
 
 #[test]
-fn a_write_to_a_node_is_in_the_backup_of_its_data_directory() {
+fn offline_backup_contains_acknowledged_write() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = |name| directory.path().join(name).to_str().expect("UTF-8").to_owned();
     let (data, backup) = (path("data"), path("backup.resp"));
@@ -62,7 +62,7 @@ fn a_write_to_a_node_is_in_the_backup_of_its_data_directory() {
 }
 
 #[test]
-fn a_member_that_is_listed_twice_is_rejected() {
+fn duplicate_member_is_rejected() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().to_str().expect("UTF-8");
     let members = ["--member=1=127.0.0.1:8101", "--member=1=127.0.0.1:8102"];
@@ -73,7 +73,7 @@ fn a_member_that_is_listed_twice_is_rejected() {
 }
 
 #[test]
-fn a_misspelt_variable_is_named_without_its_value() {
+fn unknown_variable_is_reported_without_value() {
     let output = Command::new(SERVER)
         .args(["serve", "--help"])
         .env_clear()
@@ -92,7 +92,7 @@ fn a_misspelt_variable_is_named_without_its_value() {
 }
 
 #[test]
-fn a_join_with_a_given_id_warns_of_its_reuse() {
+fn join_with_explicit_id_warns() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().to_str().expect("UTF-8");
     // The node exits before it opens a socket, because it is not listed.
@@ -103,7 +103,7 @@ fn a_join_with_a_given_id_warns_of_its_reuse() {
 }
 
 #[test]
-fn the_test_tools_are_not_included() {
+fn test_tools_are_not_included() {
     for command in ["sim", "explore", "check"] {
         assert_eq!(run(&[command, "--help"]).status.code(), Some(2), "{command}");
     }

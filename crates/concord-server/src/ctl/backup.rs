@@ -21,8 +21,8 @@ use runtime::AtomicFile;
 
 use super::client::{Client, info};
 use super::members::members;
-use super::reach::Reach;
-use super::retry::{PAUSE, order};
+use super::retry::{PAUSE, request_with_retries};
+use super::router::Router;
 use super::status;
 use crate::program;
 use crate::say::{log, say};
@@ -33,9 +33,10 @@ const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
 /// How long a backup waits for a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
-/// Makes a node take a snapshot that includes every acknowledged write: the queried one if it can, or else the leader.
-pub(super) fn begin(mut client: Client, reach: &Reach<'_>) -> io::Result<Client> {
-    client.allow_long_steps()?;
+/// Takes a snapshot that includes every acknowledged write: on the queried node if possible, or
+/// else on the leader.
+pub(super) fn begin(mut client: Client, router: &Router<'_>) -> io::Result<Client> {
+    client.extend_timeouts()?;
     if matches!(catch_up(&mut client), Ok(true)) {
         return Ok(client);
     }
@@ -43,16 +44,17 @@ pub(super) fn begin(mut client: Client, reach: &Reach<'_>) -> io::Result<Client>
     if let Some(divergence) = status::divergence(&info(&mut client)?) {
         log!("warning: {divergence}. Trying the leader instead");
     }
-    begin_at_leader(&mut client, reach)
+    begin_at_leader(&mut client, router)
 }
 
-/// Waits until a node has applied every acknowledged write, and has taken a snapshot. `false`: it has stopped catching up.
+/// Waits until a node has applied every acknowledged write, and has taken a snapshot. Returns
+/// `false` if it stops making progress.
 fn catch_up(node: &mut Client) -> io::Result<bool> {
     let number = |text: &str| text.parse::<u64>().map_err(Error::other);
-    let position = node.ask_text(&["CLUSTER", "POSITION"])?;
+    let position = node.request_text(&["CLUSTER", "POSITION"])?;
     let (mut applied, mut since) = (0, Instant::now());
     while since.elapsed() < ELECTION_MAX {
-        let now = number(&order(node, &["CLUSTER", "SNAPSHOT", &position])?)?;
+        let now = number(&request_with_retries(node, &["CLUSTER", "SNAPSHOT", &position])?)?;
         if now >= number(&position)? {
             return Ok(true);
         }
@@ -64,22 +66,24 @@ fn catch_up(node: &mut Client) -> io::Result<bool> {
     Ok(false)
 }
 
-/// For a node that lags, has diverged, or runs an earlier release.
-fn begin_at_leader(client: &mut Client, reach: &Reach<'_>) -> io::Result<Client> {
+/// Takes the snapshot on the leader. This is the fallback if the queried node lags, has diverged,
+/// or runs an earlier release.
+fn begin_at_leader(client: &mut Client, router: &Router<'_>) -> io::Result<Client> {
     let start = Instant::now();
     loop {
         let first = &members(client)?[0];
-        let kept = match info(client)?.get("raft_leader_id") {
-            // The list then begins with the queried node, whose own address is out of reach.
-            Some(leader) if leader == "none" && reach.is_forwarded() => Ok(None),
-            _ => reach.connect_verified(first).and_then(keep),
+        let attempt = match info(client)?.get("raft_leader_id") {
+            // Without a leader, the list begins with the queried node, whose own address is
+            // unreachable from here.
+            Some(leader) if leader == "none" && router.is_forwarded() => Ok(None),
+            _ => router.connect_verified(first).and_then(snapshot_if_leader),
         };
-        if let Ok(Some(leader)) = kept {
+        if let Ok(Some(leader)) = attempt {
             return Ok(leader);
         }
         if start.elapsed() > ELECTION_MAX {
             let error = "no node leads, so a backup could lack acknowledged writes; see: {program} ctl status";
-            return Err(kept.err().unwrap_or_else(|| Error::other(program::fill(error))));
+            return Err(attempt.err().unwrap_or_else(|| Error::other(program::fill(error))));
         }
         std::thread::sleep(PAUSE);
     }
@@ -88,17 +92,17 @@ fn begin_at_leader(client: &mut Client, reach: &Reach<'_>) -> io::Result<Client>
 /// Makes a node take a snapshot, if it is the leader. A follower may lack acknowledged writes, and
 /// a new leader may not have applied them. So the node must lead in one term from before a
 /// linearizable read until after the snapshot.
-fn keep(mut node: Client) -> io::Result<Option<Client>> {
+fn snapshot_if_leader(mut node: Client) -> io::Result<Option<Client>> {
     let Some(term) = term_as_leader(&mut node)? else {
         return Ok(None);
     };
-    node.allow_long_steps()?;
-    node.ask(&["DBSIZE"])?;
-    node.ask(&["BACKUP", "BEGIN"])?;
+    node.extend_timeouts()?;
+    node.request(&["DBSIZE"])?;
+    node.request(&["BACKUP", "BEGIN"])?;
     Ok((term_as_leader(&mut node)? == Some(term)).then_some(node))
 }
 
-/// The term in which this node leads, if it does.
+/// The current term, if this node is the leader.
 fn term_as_leader(node: &mut Client) -> io::Result<Option<String>> {
     let mut info = info(node)?;
     let leads = info.get("raft_role").is_some_and(|role| role == "leader");
@@ -110,11 +114,12 @@ type Parts<'a> = &'a mut dyn FnMut() -> io::Result<Option<Vec<u8>>>;
 
 /// Writes a node's snapshot, and returns its length. A file appears only when it is complete.
 pub(super) fn write(node: &mut Client, path: &Path) -> io::Result<u64> {
-    // This saves the transfer. The snapshot is checked too, since the restore may just have ended.
-    if matches!(node.ask(&["GET", Restore::MARKER]), Ok(Some(_))) {
+    // Fail early, to avoid the transfer. The snapshot is checked too, because the restore may have
+    // finished after it was taken.
+    if matches!(node.request(&["GET", Restore::MARKER]), Ok(Some(_))) {
         return Err(half_restored());
     }
-    write_parts(path, &mut || node.ask(&["BACKUP", "NEXT"]))
+    write_parts(path, &mut || node.request(&["BACKUP", "NEXT"]))
 }
 
 /// Writes the keys of a machine, and returns their length.
@@ -148,16 +153,16 @@ fn is_standard_output(path: &Path) -> bool {
 
 fn write_parts(path: &Path, parts: Parts<'_>) -> io::Result<u64> {
     if is_standard_output(path) {
-        return write_whole(parts, &mut io::stdout().lock());
+        return write_with_trailer(parts, &mut io::stdout().lock());
     }
     let mut output = AtomicFile::create(path)?;
-    let len = write_whole(parts, &mut output)?;
+    let len = write_with_trailer(parts, &mut output)?;
     output.commit()?;
     Ok(len)
 }
 
-/// After an error the last command is missing, so the reader of a stream detects it too.
-fn write_whole(parts: Parts<'_>, output: &mut dyn Write) -> io::Result<u64> {
+/// After an error the trailer is missing, so the reader of a stream also detects the failure.
+fn write_with_trailer(parts: Parts<'_>, output: &mut dyn Write) -> io::Result<u64> {
     let mut output = BufWriter::new(output);
     let mut len = 0;
     let mut sum = Hasher::new();
@@ -177,7 +182,7 @@ fn write_whole(parts: Parts<'_>, output: &mut dyn Write) -> io::Result<u64> {
 
 fn has_marker(mut commands: &[u8]) -> io::Result<bool> {
     while let Some(command) = next_command(&mut commands)? {
-        if marker(&command.words()).is_some() {
+        if marker(&command.args()).is_some() {
             return Ok(true);
         }
     }
@@ -200,13 +205,13 @@ fn half_restored() -> Error {
     ))
 }
 
-/// The text of the last command.
+/// The text of the trailer, which is the last command.
 fn text(len: u64, sum: Option<Hasher>) -> String {
     let sum = sum.map_or(String::new(), |sum| format!("crc32 {:08x}, ", sum.finalize()));
     format!("{sum}{END} {len}")
 }
 
-/// The last command.
+/// Encodes the trailer.
 fn end(text: &str) -> Vec<u8> {
     [ECHO, format!("${}\r\n{text}\r\n", text.len()).as_bytes()].concat()
 }
@@ -258,7 +263,7 @@ pub(super) fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
     Ok(Box::new(BufReader::new(File::open(path)?)))
 }
 
-/// The receiver of the commands of a backup.
+/// A callback for the commands of a backup.
 pub(super) type Sink<'a> = &'a mut dyn FnMut(&[&[u8]]) -> io::Result<()>;
 
 /// Visits every command but the trailer, verifies the trailer, and returns its text.
@@ -282,25 +287,25 @@ pub(super) fn each_command(file: &mut impl BufRead, visit: Sink<'_>) -> io::Resu
         }
         len += command.len() as u64;
         sum.update(command);
-        visit(&encoded.words())?;
+        visit(&encoded.args())?;
     }
 }
 
 /// A command in its RESP encoding.
 struct Encoded {
     bytes: Vec<u8>,
-    words: Vec<Range<usize>>,
+    args: Vec<Range<usize>>,
 }
 
 impl Encoded {
-    fn words(&self) -> Vec<&[u8]> {
-        self.words.iter().map(|word| &self.bytes[word.clone()]).collect()
+    fn args(&self) -> Vec<&[u8]> {
+        self.args.iter().map(|word| &self.bytes[word.clone()]).collect()
     }
 }
 
 /// The next command; `None` at the end of the file.
 fn next_command(file: &mut impl BufRead) -> io::Result<Option<Encoded>> {
-    let (mut bytes, mut words) = (Vec::new(), Vec::new());
+    let (mut bytes, mut args) = (Vec::new(), Vec::new());
     let Some(count) = number(file, b'*', &mut bytes)? else {
         return Ok(None);
     };
@@ -311,9 +316,9 @@ fn next_command(file: &mut impl BufRead) -> io::Result<Option<Encoded>> {
         if read as u64 != len || !bytes.ends_with(b"\r\n") {
             return Ok(None);
         }
-        words.push(start..bytes.len() - 2);
+        args.push(start..bytes.len() - 2);
     }
-    Ok(Some(Encoded { bytes, words }))
+    Ok(Some(Encoded { bytes, args }))
 }
 
 fn number(file: &mut impl BufRead, kind: u8, out: &mut Vec<u8>) -> io::Result<Option<u64>> {
@@ -353,21 +358,21 @@ mod tests {
     }
 
     #[test]
-    fn a_file_that_was_cut_anywhere_is_refused() {
-        for whole in [backup(true), backup(false)] {
-            for len in 0..whole.len() {
-                assert!(read(&whole[..len]).is_err(), "{len} bytes");
+    fn truncated_backup_is_rejected() {
+        for intact in [backup(true), backup(false)] {
+            for len in 0..intact.len() {
+                assert!(read(&intact[..len]).is_err(), "{len} bytes");
             }
-            assert_eq!(read(&whole).expect("a whole file"), 2);
-            assert!(read(&[&whole[..], b"x"].concat()).is_err());
+            assert_eq!(read(&intact).expect("a complete backup"), 2);
+            assert!(read(&[&intact[..], b"x"].concat()).is_err());
         }
     }
 
     #[test]
-    fn a_flip_of_any_bit_is_refused() {
-        let whole = backup(true);
-        for bit in 0..whole.len() * 8 {
-            let mut file = whole.clone();
+    fn any_bit_flip_is_detected() {
+        let intact = backup(true);
+        for bit in 0..intact.len() * 8 {
+            let mut file = intact.clone();
             file[bit / 8] ^= 1 << (bit % 8);
             assert!(read(&file).is_err(), "bit {bit}");
         }

@@ -11,11 +11,11 @@ use runtime::{Stream, TlsClient};
 
 use crate::exit::BadInput;
 
-/// How long a node may take to reply, unless a long step delays it.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// The same for a backup or a restore, which waits out long steps.
-const LONG_PATIENCE: Duration = Duration::from_secs(120);
-const DIAL_MAX: Duration = Duration::from_secs(3);
+/// The default read and write timeout.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for a backup or a restore, during which a slow command may block the node.
+const LONG_TIMEOUT: Duration = Duration::from_secs(120);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const LINE_BYTES_MAX: u64 = 1 << 16;
 const BULK_BYTES_MAX: u64 = 1 << 30;
 /// How deeply the arrays of a reply may be nested.
@@ -28,16 +28,16 @@ pub(crate) struct Access {
     user: Option<String>,
     password: Option<String>,
     tls: Option<TlsClient>,
-    /// An address, and the name that its certificate has instead of its host.
+    /// An address, and the name against which its certificate is verified.
     tls_name: Option<(String, String)>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Client {
     stream: Stream<TcpStream>,
-    /// Bytes received, of which the first `taken` are used.
+    /// Received bytes, of which the first `consumed` have been read.
     input: Vec<u8>,
-    taken: usize,
+    consumed: usize,
 }
 
 /// A reply of any type.
@@ -62,7 +62,8 @@ impl Access {
         Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)?, tls_name: None })
     }
 
-    /// Uses TLS, if there is a file, and trusts its certificates as authorities or as a server's own.
+    /// Enables TLS if a file is given. Its certificates are trusted as CAs, or as pinned server
+    /// certificates.
     pub(super) fn with_pinned(self, file: Option<&Path>) -> Result<Self, BadInput> {
         Ok(Self { tls: file.map(TlsClient::read_pinned).transpose()?, ..self })
     }
@@ -85,15 +86,15 @@ impl Access {
         let host = renamed.map_or(host, |(_, name)| name);
         let mut last = Error::other("the name has no address");
         for address in resolve(address)? {
-            match TcpStream::connect_timeout(&address, DIAL_MAX) {
+            match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
                 Ok(stream) => {
-                    stream.set_read_timeout(Some(PATIENCE))?;
-                    stream.set_write_timeout(Some(PATIENCE))?;
+                    stream.set_read_timeout(Some(TIMEOUT))?;
+                    stream.set_write_timeout(Some(TIMEOUT))?;
                     stream.set_nodelay(true)?;
                     let mut client = Client {
                         stream: Stream::connect(stream, self.tls.as_ref(), host)?,
                         input: Vec::new(),
-                        taken: 0,
+                        consumed: 0,
                     };
                     if let Some(password) = &self.password {
                         client.authenticate(self.user.as_deref(), password)?;
@@ -110,14 +111,14 @@ impl Access {
 impl Client {
     /// Sends a command, and returns its reply: a string, the digits of an integer, or `None` for
     /// nil. An error reply is an error.
-    pub(crate) fn ask(&mut self, words: &[&str]) -> io::Result<Option<Vec<u8>>> {
-        self.send(&words.iter().map(|word| word.as_bytes()).collect::<Vec<_>>())?;
+    pub(crate) fn request(&mut self, args: &[&str]) -> io::Result<Option<Vec<u8>>> {
+        self.send(&args.iter().map(|arg| arg.as_bytes()).collect::<Vec<_>>())?;
         self.reply()
     }
 
-    /// As [`ask`](Self::ask), for a reply that is a text.
-    pub(crate) fn ask_text(&mut self, words: &[&str]) -> io::Result<String> {
-        let reply = self.ask(words)?.unwrap_or_default();
+    /// Like [`request`](Self::request), for a UTF-8 reply.
+    pub(crate) fn request_text(&mut self, args: &[&str]) -> io::Result<String> {
+        let reply = self.request(args)?.unwrap_or_default();
         String::from_utf8(reply).map_err(Error::other)
     }
 
@@ -134,14 +135,14 @@ impl Client {
         Ok((bytes > 0).then_some(bytes))
     }
 
-    pub(crate) fn allow_long_steps(&self) -> io::Result<()> {
-        self.stream.socket().set_read_timeout(Some(LONG_PATIENCE))?;
-        self.stream.socket().set_write_timeout(Some(LONG_PATIENCE))
+    pub(crate) fn extend_timeouts(&self) -> io::Result<()> {
+        self.stream.socket().set_read_timeout(Some(LONG_TIMEOUT))?;
+        self.stream.socket().set_write_timeout(Some(LONG_TIMEOUT))
     }
 
-    pub(crate) fn send(&mut self, words: &[&[u8]]) -> io::Result<()> {
+    pub(crate) fn send(&mut self, args: &[&[u8]]) -> io::Result<()> {
         let mut request = Vec::new();
-        encode(words, &mut request);
+        encode(args, &mut request);
         self.write(&request)
     }
 
@@ -169,11 +170,11 @@ impl Client {
 
     fn authenticate(&mut self, user: Option<&str>, password: &str) -> io::Result<()> {
         let reply = match user {
-            Some(user) => self.ask(&["AUTH", user, password]),
-            None => self.ask(&["AUTH", password]),
+            Some(user) => self.request(&["AUTH", user, password]),
+            None => self.request(&["AUTH", password]),
         };
         match reply {
-            // This error of Redis quotes the arguments.
+            // Redis quotes the arguments in this error, which would reveal the password.
             Err(error) if error.to_string().contains("unknown command") => {
                 Err(Error::other("the server has no command AUTH"))
             }
@@ -243,9 +244,9 @@ impl Client {
 
 impl BufRead for Client {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.taken == self.input.len() {
+        if self.consumed == self.input.len() {
             self.input.clear();
-            self.taken = 0;
+            self.consumed = 0;
         }
         // The TLS handshake yields no application data.
         while self.input.is_empty() {
@@ -255,11 +256,11 @@ impl BufRead for Client {
                 _ => {}
             }
         }
-        Ok(&self.input[self.taken..])
+        Ok(&self.input[self.consumed..])
     }
 
     fn consume(&mut self, count: usize) {
-        self.taken += count;
+        self.consumed += count;
     }
 }
 
@@ -276,15 +277,15 @@ fn closed() -> Error {
 }
 
 /// Appends a request in the Redis protocol.
-pub(super) fn encode(words: &[&[u8]], out: &mut Vec<u8>) {
+pub(super) fn encode(args: &[&[u8]], out: &mut Vec<u8>) {
     let mut out = Replies::new(out, 2);
-    out.array(words.len());
-    words.iter().for_each(|word| out.bulk(word));
+    out.array(args.len());
+    args.iter().for_each(|arg| out.bulk(arg));
 }
 
 /// The values of `INFO` by their names.
 pub(super) fn info(client: &mut Client) -> io::Result<BTreeMap<String, String>> {
-    let info = client.ask_text(&["INFO"])?;
+    let info = client.request_text(&["INFO"])?;
     let lines = info.lines().filter_map(|line| line.split_once(':'));
     Ok(lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
 }
@@ -318,7 +319,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_without_a_port_is_explained() {
+    fn resolve_rejects_address_without_port() {
         assert_eq!(resolve("localhost").unwrap_err().to_string(), "expected HOST:PORT");
         assert_eq!(resolve("[::1]:7").unwrap(), [SocketAddr::from(([0, 0, 0, 0, 0, 0, 0, 1], 7))]);
     }

@@ -1,27 +1,27 @@
 //! `ctl compact`: makes each member replace its log with a snapshot.
 //!
-//! The members take turns, so that at most one of them spends its disk and memory on this. A member
-//! that fails does not keep the others from their turn.
+//! The members compact one at a time, so that at most one of them is under the extra disk and
+//! memory load. If one fails, the others are still compacted.
 
 use std::io::{self, Error};
 use std::time::{Duration, Instant};
 
 use super::client::Client;
 use super::members::{Entry, members};
-use super::reach::Reach;
-use super::retry::{PAUSE, is_open};
+use super::retry::{PAUSE, is_retryable};
+use super::router::Router;
 use crate::exit::BadInput;
 use crate::say::say;
 
 /// How long one member may take.
-const PATIENCE: Duration = Duration::from_secs(3_600);
+const TIMEOUT: Duration = Duration::from_secs(3_600);
 
-pub(super) fn run(client: &mut Client, reach: &Reach<'_>) -> Result<(), BadInput> {
+pub(super) fn run(client: &mut Client, router: &Router<'_>) -> Result<(), BadInput> {
     let members = members(client).map_err(|error| BadInput::at("compact", error))?;
     let mut failures = Vec::new();
     // The leader comes last.
     for member @ Entry { node, address, .. } in members.iter().rev() {
-        match compact(reach, member) {
+        match compact(router, member) {
             Ok(index) => say!("node {node}: compacted up to log entry {index}"),
             Err(error) => failures.push(format!("node {node} at {address}: {error}")),
         }
@@ -29,12 +29,12 @@ pub(super) fn run(client: &mut Client, reach: &Reach<'_>) -> Result<(), BadInput
     if failures.is_empty() { Ok(()) } else { Err(BadInput::at("compact", failures.join("; "))) }
 }
 
-/// Returns the entry that the member's snapshot covers at least.
-fn compact(reach: &Reach<'_>, member: &Entry) -> io::Result<String> {
+/// Returns a log index that the member's snapshot includes.
+fn compact(router: &Router<'_>, member: &Entry) -> io::Result<String> {
     let begin = Instant::now();
     let mut index = u64::MAX.to_string();
-    while begin.elapsed() < PATIENCE {
-        match reach.ask(member, &["CLUSTER", "COMPACT", &index]) {
+    while begin.elapsed() < TIMEOUT {
+        match router.request(member, &["CLUSTER", "COMPACT", &index]) {
             Ok(reply) => match reply.split_once(' ') {
                 Some(("done", index)) => return Ok(index.to_owned()),
                 Some(("pending", pending)) => pending.clone_into(&mut index),
@@ -43,7 +43,7 @@ fn compact(reach: &Reach<'_>, member: &Entry) -> io::Result<String> {
             Err(error) if error.to_string().starts_with("ERR unknown subcommand") => {
                 return Err(Error::other("its release cannot compact on request: upgrade it"));
             }
-            Err(error) if is_open(&error) => {}
+            Err(error) if is_retryable(&error) => {}
             Err(error) => return Err(error),
         }
         std::thread::sleep(PAUSE);

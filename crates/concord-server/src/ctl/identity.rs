@@ -1,4 +1,5 @@
-//! Cluster IDs in commands: `--cluster-id`, which makes any other cluster reject a command, and `ctl fork`.
+//! Cluster IDs in `ctl`: the `--cluster-id` check, which keeps a command from running against the
+//! wrong cluster, and `ctl fork`.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, Error};
@@ -18,14 +19,15 @@ use crate::say::say;
 
 /// Parses the value of `--cluster-id`.
 pub(crate) fn parse(text: &str) -> Result<NonZeroU64, String> {
-    let is_whole = text.len() == 16 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-    let id = u64::from_str_radix(text, 16).ok().filter(|_| is_whole).and_then(NonZeroU64::new);
+    let is_well_formed = text.len() == 16 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
+    let id =
+        u64::from_str_radix(text, 16).ok().filter(|_| is_well_formed).and_then(NonZeroU64::new);
     id.ok_or_else(|| "expected 16 hexadecimal digits, not all zero".to_owned())
 }
 
 /// The ID of a server's cluster. `None`: the cluster is new, or the server runs an earlier release.
 pub(crate) fn of(client: &mut Client) -> io::Result<Option<NonZeroU64>> {
-    match client.ask_text(&["CLUSTER", "ID"]) {
+    match client.request_text(&["CLUSTER", "ID"]) {
         Err(error) if error.to_string().starts_with("ERR unknown subcommand") => Ok(None),
         reply => Ok(parse(&reply?).ok()),
     }
@@ -37,7 +39,7 @@ pub(crate) fn expect(client: &mut Client, expected: Option<NonZeroU64>) -> io::R
     compare(of(client)?, expected).map_err(|text| Error::other(format!("this node {text}")))
 }
 
-/// The same for a data directory.
+/// Fails unless the data directory belongs to the expected cluster, if there is one.
 pub(super) fn expect_in(data: &Path, expected: Option<NonZeroU64>) -> Result<(), BadInput> {
     let Some(expected) = expected else { return Ok(()) };
     let found =
@@ -59,18 +61,23 @@ pub(super) fn fork(directories: &[PathBuf], id: Option<NonZeroU64>) -> Result<En
     // The hasher's keys are random.
     let random = || NonZeroU64::MIN | RandomState::new().build_hasher().finish();
     let id = id.unwrap_or_else(random);
+
     let (mut logs, mut members) = (Vec::<StoppedLog>::new(), Vec::new());
     for data in directories {
-        let here = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
+        let dir_error = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
         let opened = StoppedLog::open::<<Node as Process>::Record>(data);
-        let (log, records) = opened.map_err(|error| here(&error))?;
+        let (log, records) = opened.map_err(|error| dir_error(&error))?;
         if logs.iter().any(|other| other.node() == log.node()) {
-            return Err(here(&format_args!("a second data directory of node {}", log.node().0)));
+            return Err(dir_error(&format_args!(
+                "a second data directory of node {}",
+                log.node().0
+            )));
         }
-        let node = stopped::recover(log.node(), records).map_err(|error| here(&error))?;
+        let node = stopped::recover(log.node(), records).map_err(|error| dir_error(&error))?;
         members.extend(node.raft().members().map_or(Vec::new(), Members::ids));
         logs.push(log);
     }
+
     for (log, data) in logs.iter_mut().zip(directories) {
         let before =
             StoppedLog::cluster_id_in(data).and_then(|before| log.fork(id).map(|()| before));
@@ -78,6 +85,7 @@ pub(super) fn fork(directories: &[PathBuf], id: Option<NonZeroU64>) -> Result<En
         let verb = if before == Some(id) { "already belongs" } else { "now belongs" };
         say!("{}: node {} {verb} to cluster {id:016x}", data.display(), log.node().0);
     }
+
     let mut others: Vec<String> = Vec::new();
     for member in members.iter().filter(|&&id| logs.iter().all(|log| log.node() != id)) {
         let number = member.0.to_string();

@@ -5,7 +5,7 @@
 //! | measure | the source | warn if the keys may not fit; only if the cluster has a memory limit |
 //! | copy | the source | write each key |
 //! | verify | the source | read each key again, and compare every element and the deadline |
-//! | extra keys | the cluster | name the keys that the source lacks; not with `--replace` |
+//! | extra keys | the cluster | report the keys that the source lacks; not with `--replace` |
 //!
 //! The key [`MARKER`] names the source until the last pass has ended. An import with `--replace`
 //! needs no marker. Without that option:
@@ -22,7 +22,7 @@
 //! - The source receives only reads.
 //! - A key appears in the cluster complete and with its deadline, or not at all. So a batch of keys
 //!   can be repeated after a leader change, and the whole import after an interruption.
-//! - Every key of the source is verified, or named, or expires within [`EXPIRY_MARGIN_MS`].
+//! - Every key of the source is verified, or reported as failed, or expires within [`EXPIRY_MARGIN_MS`].
 
 mod functions;
 mod memory;
@@ -60,7 +60,7 @@ const EXPIRY_MARGIN_MS: i64 = 2 * SKEW_MAX_MS;
 /// Copies all keys and functions from a running Redis or Valkey server.
 ///
 /// Stop the writers of that server first. The copy is verified, and each key that is missing or
-/// differs is named. If interrupted, run the command again.
+/// differs is reported. If interrupted, run the command again.
 #[derive(clap::Args, Debug)]
 #[command(after_help = program::fill("\
 Examples:
@@ -88,7 +88,7 @@ struct Run {
     source: Source,
     target: Target,
     progress: Progress,
-    /// The keys that have been named.
+    /// The keys that have been reported as failed.
     failed: BTreeSet<Vec<u8>>,
 }
 
@@ -101,9 +101,10 @@ impl Import {
         let staging = format!("{MARKER}:{name}").into_bytes();
         let target = Target::new(Server::new(client, None)?, staging);
         let mut run = Run { source, target, progress: Progress::new(), failed: BTreeSet::new() };
+
         let is_repeated = self.admit(&mut run, &name);
         let is_repeated = is_repeated.map_err(|error| BadInput::at("import", error))?;
-        run.all(&name, self.replace, is_repeated).map_err(|error| {
+        run.run_passes(&name, self.replace, is_repeated).map_err(|error| {
             let hint = "The import is incomplete: remove the cause, and run the same command again";
             BadInput::at("import", format_args!("{error}\n{hint}"))
         })
@@ -123,28 +124,31 @@ impl Import {
         Ok(Source::new(Server::new(client, Some(name))?, url.database)?)
     }
 
-    /// Decides whether the import may start, without writing. `true`: an earlier one was interrupted.
+    /// Decides whether the import may start, without writing. Returns whether an earlier import was interrupted.
     fn admit(&self, run: &mut Run, name: &str) -> io::Result<bool> {
         let reject = |text: String| Err(io::Error::other(text));
+
         // With a forgotten `--server`, the cluster is the source, and the advice below would empty it.
         let target = &mut run.target.server;
-        if !is_concord(&target.ask(&[b"INFO"])?.lossy()) {
-            return reject("the server is no Concord node: --server names the cluster".into());
+        if !is_concord(&target.request(&[b"INFO"])?.lossy()) {
+            return reject("the server is not a Concord node: --server names the cluster".into());
         }
+
         let source = &mut run.source.server;
-        if is_concord(&source.ask(&[b"INFO"])?.lossy()) {
+        if is_concord(&source.request(&[b"INFO"])?.lossy()) {
             let id = target.call(&[b"CLUSTER", b"ID"])?.lossy();
             let source_id = source.call(&[b"CLUSTER", b"ID"])?.lossy();
             if id.is_empty() || source_id.is_empty() {
                 return reject(format!(
                     "{name} may be a node of the same cluster, because one of the two has no \
-                     cluster ID yet: check --server, and try again in some seconds"
+                     cluster ID yet: check --server, and try again in a few seconds"
                 ));
             }
             if id == source_id {
                 return reject(format!("{name} is a node of the same cluster: check --server"));
             }
         }
+
         if run.source.is_stale {
             return reject(format!(
                 "{name} is a replica without a link to its primary, and may lack writes: import \
@@ -157,13 +161,16 @@ impl Import {
                  each primary in turn, with --replace"
             ));
         }
+
         let (mut marker, mut keys) = (String::new(), 0);
-        persist(&mut || {
-            marker = target.ask(&[b"GET", MARKER.as_bytes()])?.lossy();
-            keys = target.ask(&[b"DBSIZE"])?.number().unwrap_or(0);
+        with_retries(&mut || {
+            marker = target.request(&[b"GET", MARKER.as_bytes()])?.lossy();
+            keys = target.request(&[b"DBSIZE"])?.number().unwrap_or(0);
             Ok(())
         })?;
-        // The two readings of the source enclose that of the cluster, so a delay is no skew.
+
+        // Read the source's clock before and after the cluster's, so that network delay is not
+        // mistaken for skew.
         let before_ms = run.source.server.time_ms()?;
         let own_ms = target.time_ms()?;
         let skew_ms = (before_ms - own_ms).max(own_ms - run.source.server.time_ms()?);
@@ -174,6 +181,7 @@ impl Import {
                 skew_ms / 1_000
             ));
         }
+
         let is_repeated = marker == name;
         if self.replace || is_repeated || keys == 0 {
             return Ok(is_repeated);
@@ -188,28 +196,32 @@ impl Import {
 }
 
 impl Run {
-    fn all(&mut self, name: &str, replaces: bool, is_repeated: bool) -> io::Result<Ending> {
+    fn run_passes(&mut self, name: &str, replaces: bool, is_repeated: bool) -> io::Result<Ending> {
         self.warn_of_memory(replaces && !is_repeated)?;
 
         let marker = MARKER.as_bytes();
         if !replaces {
-            self.order(&[b"SET", marker, name.as_bytes()])?;
+            self.execute(&[b"SET", marker, name.as_bytes()])?;
         }
+
         let (mut libraries, mut libraries_failed) = (0, 0);
-        persist(&mut || {
+        with_retries(&mut || {
             let (source, target) = (&mut self.source.server, &mut self.target.server);
             (libraries, libraries_failed) = functions::copy(source, target, replaces)?;
             Ok(())
         })?;
+
         self.pass(Pass::Copy)?;
-        self.order(&[b"DEL", &self.target.staging.clone(), CHUNKS])?;
+        self.execute(&[b"DEL", &self.target.staging.clone(), CHUNKS])?;
         let verified = self.pass(Pass::Verify)?;
         if !replaces {
-            self.name_extra_keys()?;
+            self.report_extra_keys()?;
         }
+
         if !replaces || is_repeated {
-            self.order(&[b"DEL", marker])?;
+            self.execute(&[b"DEL", marker])?;
         }
+
         self.progress.clear();
         self.source.notes.iter().for_each(|note| log!("note: {note}"));
         say!("{name}: {verified} keys and {libraries} function libraries copied and verified");
@@ -226,20 +238,23 @@ impl Run {
 
     /// Copies or verifies every key of the source, and returns the number of successes.
     fn pass(&mut self, pass: Pass) -> io::Result<u64> {
-        let total = self.source.server.ask(&[b"DBSIZE"])?.number().unwrap_or(0);
+        let total = self.source.server.request(&[b"DBSIZE"])?.number().unwrap_or(0);
         let verb = if pass == Pass::Copy { "copying" } else { "verifying" };
         self.progress.begin(verb, total.unsigned_abs());
+
         let (mut cursor, mut successes) = (Some(b"0".to_vec()), 0);
         while let Some(position) = cursor {
             let mut names;
             (cursor, names) = self.source.server.scan(&position)?;
             let scanned = names.len();
             names.retain(|name| !self.failed.contains(name));
+
             let mut problems = Vec::new();
-            persist(&mut || {
+            with_retries(&mut || {
                 problems = self.batch(pass, &names)?;
                 Ok(())
             })?;
+
             let mut suspects = Vec::new();
             for (name, problem) in names.into_iter().zip(problems) {
                 match problem {
@@ -247,8 +262,8 @@ impl Run {
                     None => successes += 1,
                 }
             }
-            let lasting = lasting(&mut self.source.server, suspects)?;
-            self.report(lasting);
+            let failures = without_expiring_keys(&mut self.source.server, suspects)?;
+            self.report(failures);
             self.progress.advance(scanned);
         }
         Ok(successes)
@@ -257,7 +272,7 @@ impl Run {
     /// Copies or verifies some keys, and returns the problem of each.
     fn batch(&mut self, pass: Pass, names: &[Vec<u8>]) -> io::Result<Vec<Option<String>>> {
         self.target.start(pass, names.len());
-        let mut keys = self.source.survey(names)?;
+        let mut keys = self.source.read_metadata(names)?;
         for index in 0..keys.len() {
             self.source.prefetch(&mut keys[index..])?;
             self.target.select(index);
@@ -274,12 +289,12 @@ impl Run {
         self.target.finish()
     }
 
-    /// Names the keys that were deleted from the source after an attempt had copied them.
-    fn name_extra_keys(&mut self) -> io::Result<()> {
+    /// Reports the keys that were deleted from the source after an attempt had copied them.
+    fn report_extra_keys(&mut self) -> io::Result<()> {
         let mut cursor = Some(b"0".to_vec());
         self.progress.begin("looking for extra keys", self.progress.total());
         while let Some(position) = cursor.take() {
-            persist(&mut || {
+            with_retries(&mut || {
                 let (next, names) = self.target.server.scan(&position)?;
                 let found = self.source.server.for_keys(b"EXISTS", &names)?;
                 let mut extra = Vec::new();
@@ -288,8 +303,8 @@ impl Run {
                         extra.push((name.clone(), "the source does not have it".to_owned()));
                     }
                 }
-                let lasting = lasting(&mut self.target.server, extra)?;
-                self.report(lasting);
+                let failures = without_expiring_keys(&mut self.target.server, extra)?;
+                self.report(failures);
                 self.progress.advance(names.len());
                 cursor = next;
                 Ok(())
@@ -300,36 +315,36 @@ impl Run {
 
     fn report(&mut self, problems: Vec<(Vec<u8>, String)>) {
         for (name, problem) in problems {
-            self.progress.say(&format!("key {}: {problem}", quote(&name)));
+            self.progress.print(&format!("key {}: {problem}", quote(&name)));
             self.failed.insert(name);
         }
     }
 
-    fn order(&mut self, words: &[&[u8]]) -> io::Result<()> {
-        persist(&mut || self.target.server.ask(words).map(drop))
+    fn execute(&mut self, args: &[&[u8]]) -> io::Result<()> {
+        with_retries(&mut || self.target.server.request(args).map(drop))
     }
 }
 
 /// Drops the problems of keys that are gone from `server`, or are about to expire there.
-fn lasting(
+fn without_expiring_keys(
     server: &mut Server,
     mut problems: Vec<(Vec<u8>, String)>,
 ) -> io::Result<Vec<(Vec<u8>, String)>> {
     problems.iter().for_each(|(name, _)| server.queue(&[b"PTTL", name]));
-    let mut lives = server.flush()?.into_iter().map(|reply| reply.number());
-    problems.retain(|_| !matches!(lives.next(), Some(Some(-2 | 0..=EXPIRY_MARGIN_MS))));
+    let mut ttls = server.flush()?.into_iter().map(|reply| reply.number());
+    problems.retain(|_| !matches!(ttls.next(), Some(Some(-2 | 0..=EXPIRY_MARGIN_MS))));
     Ok(problems)
 }
 
 /// Repeats an idempotent step while the cluster has no leader.
-fn persist(step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<()> {
+fn with_retries(step: &mut dyn FnMut() -> io::Result<()>) -> io::Result<()> {
     let mut first_failure = None;
     loop {
         match step() {
             Err(error)
-                if retry::is_open(&error)
+                if retry::is_retryable(&error)
                     && first_failure.get_or_insert_with(Instant::now).elapsed()
-                        < retry::PATIENCE =>
+                        < retry::TIMEOUT =>
             {
                 std::thread::sleep(retry::PAUSE);
             }

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use transport::NodeId;
 
 use super::client::{Client, info};
-use super::reach::{Reach, node_id};
-use super::retry::{PATIENCE, PAUSE, order};
+use super::retry::{PAUSE, TIMEOUT, request_with_retries};
+use super::router::{Router, node_id};
 use crate::program;
 
 /// A line of `CLUSTER NODES`.
@@ -56,7 +56,7 @@ pub(super) fn nodes(info: &BTreeMap<String, String>, field: &str) -> Vec<u32> {
 
 /// The members whose addresses a node knows.
 pub(crate) fn listed(client: &mut Client) -> io::Result<Vec<Entry>> {
-    let text = client.ask_text(&["CLUSTER", "NODES"])?;
+    let text = client.request_text(&["CLUSTER", "NODES"])?;
     let entries: Option<Vec<Entry>> = text.lines().map(parse).collect();
     let entries = entries.filter(|entries| !entries.is_empty());
     entries
@@ -66,28 +66,32 @@ pub(crate) fn listed(client: &mut Client) -> io::Result<Vec<Entry>> {
 /// How long a cluster may need to elect a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
-/// Removes a node. If possible, the request goes to another node, because this one exits when it learns of it.
-pub(super) fn remove(client: &mut Client, reach: &Reach<'_>, node: u32) -> io::Result<()> {
+/// Removes a node. If possible, the request goes to another member, because the node exits when it
+/// learns of its removal.
+pub(super) fn remove(client: &mut Client, router: &Router<'_>, node: u32) -> io::Result<()> {
     let known = members(client)?;
     if !known.iter().any(|member| member.node == node) {
         return Err(Error::other(format!("no member has the number {node}")));
     }
-    await_leader(client, reach, &known)?;
+
+    await_leader(client, router, &known)?;
     if members(client)?[0].node == node && known.len() > 1 {
         // A leadership transfer avoids an election timeout. If it fails, the removal proceeds
         // anyway.
         let _ = transfer(client, None);
     }
-    let forget =
-        |client: &mut Client| order(client, &["CLUSTER", "FORGET", &node.to_string()]).map(drop);
+
+    let forget = |client: &mut Client| {
+        request_with_retries(client, &["CLUSTER", "FORGET", &node.to_string()]).map(drop)
+    };
     if node_id(client)? != Some(node) {
         return forget(client);
     }
-    let mut others = known.iter().filter(|member| member.node != node && !reach.is_forwarded());
-    if let Some(mut other) = others.find_map(|member| reach.connect_verified(member).ok()) {
+    let mut others = known.iter().filter(|member| member.node != node && !router.is_forwarded());
+    if let Some(mut other) = others.find_map(|member| router.connect_verified(member).ok()) {
         return forget(&mut other);
     }
-    forget(client).map_err(|error| match client.ask(&["PING"]) {
+    forget(client).map_err(|error| match client.request(&["PING"]) {
         Ok(_) => error,
         Err(_) => Error::other(format!(
             "node {node} has exited before it replied, as a removed node does. Query another node: {} ctl status",
@@ -101,13 +105,13 @@ pub(super) fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32
     let before = members(client)?[0].node;
     let number = node.map(|node| node.to_string());
     match &number {
-        Some(number) => order(client, &["FAILOVER", "TO", number])?,
-        None => order(client, &["FAILOVER"])?,
+        Some(number) => request_with_retries(client, &["FAILOVER", "TO", number])?,
+        None => request_with_retries(client, &["FAILOVER"])?,
     };
     let begin = Instant::now();
     loop {
         let leader = members(client)?[0].node;
-        if node.map_or(leader != before, |node| leader == node) || begin.elapsed() > PATIENCE {
+        if node.map_or(leader != before, |node| leader == node) || begin.elapsed() > TIMEOUT {
             return Ok(leader);
         }
         std::thread::sleep(PAUSE);
@@ -115,14 +119,14 @@ pub(super) fn transfer(client: &mut Client, node: Option<u32>) -> io::Result<u32
 }
 
 /// Waits for a leader, and fails early if the cluster has no quorum.
-fn await_leader(client: &mut Client, reach: &Reach<'_>, known: &[Entry]) -> io::Result<()> {
+fn await_leader(client: &mut Client, router: &Router<'_>, known: &[Entry]) -> io::Result<()> {
     let begin = Instant::now();
     while info(client)?.get("raft_leader_id").is_none_or(|leader| leader == "none") {
         if begin.elapsed() < ELECTION_MAX {
             std::thread::sleep(PAUSE);
             continue;
         }
-        let absent = known.iter().filter(|member| reach.ask(member, &["PING"]).is_err());
+        let absent = known.iter().filter(|member| router.request(member, &["PING"]).is_err());
         let absent: Vec<String> =
             absent.map(|member| format!("{} at {}", member.node, member.address)).collect();
         return Err(Error::other(format!(
@@ -148,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_of_cluster_nodes_are_read() {
+    fn parses_cluster_nodes_line() {
         let line = "000000000000000000000000000000000000000a [::1]:6379@7379 myself,master - 0 0 1 connected 0-16383";
         let expected = Entry { node: 10, address: "[::1]:6379".into(), peer_port: 7379 };
         assert_eq!(parse(line), Some(expected));

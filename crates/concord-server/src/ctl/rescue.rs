@@ -25,28 +25,32 @@ pub(super) fn run(
     before: Option<Index>,
     is_accepted: bool,
 ) -> Result<Ending, BadInput> {
-    let here = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
+    let dir_error = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
     if let Some(node) = node_of_local(data) {
         let hint =
             format!("this directory holds several nodes: name one, such as {}", node.display());
-        return Err(here(&hint));
+        return Err(dir_error(&hint));
     }
+
     let opened = StoppedLog::open::<Record>(data);
-    let (mut log, records) = opened.map_err(|error| here(&error))?;
+    let (mut log, records) = opened.map_err(|error| dir_error(&error))?;
     let node = log.node();
-    let members = Members::majority([node]).map_err(|error| here(&error))?;
-    let config = Config::joining(node).map_err(|error| here(&error))?;
+    let members = Members::majority([node]).map_err(|error| dir_error(&error))?;
+    let config = Config::joining(node).map_err(|error| dir_error(&error))?;
     let dropped = before.map(|before| {
         let recovered = stopped::recover(node, records.clone())?;
         stopped::describe_tail(recovered.raft().log(), before)
     });
-    let dropped = dropped.transpose().map_err(|error| here(&error))?;
+    let dropped = dropped.transpose().map_err(|error| dir_error(&error))?;
+
     let rescue = Rescue::plan(&config.members_change(), records, members);
-    let mut rescue = rescue.map_err(|error| here(&error))?;
+    let mut rescue = rescue.map_err(|error| dir_error(&error))?;
     let end = rescue.loss().last;
     if let Some(before) = before {
-        rescue = rescue.before(before).ok_or_else(|| here(&"the log does not hold that entry"))?;
+        rescue =
+            rescue.before(before).ok_or_else(|| dir_error(&"the log does not hold that entry"))?;
     }
+
     let cluster_id = StoppedLog::cluster_id_in(data).ok().flatten();
     if let Some(id) = cluster_id {
         say!("cluster ID: {id:016x}");
@@ -64,15 +68,18 @@ pub(super) fn run(
         );
         return Err(BadInput::at("rescue", error));
     }
-    let copy = copy(data).map_err(|error| here(&error))?;
+
+    let copy = copy(data).map_err(|error| dir_error(&error))?;
     say!("{}: a copy of the original data directory", copy.display());
+
     let lost_voters = rescue.loss().lost_voters.clone();
     let records: Vec<Stored<Record>> = rescue.accept_loss(log.newest());
-    log.append(&records).map_err(|error| here(&error))?;
-    let mut given_up = lost_voters;
-    given_up.extend(lost.iter().copied().map(NodeId));
-    given_up.retain(|&id| id != node);
-    log.give_up_peers_and(&given_up).map_err(|error| here(&error))?;
+    log.append(&records).map_err(|error| dir_error(&error))?;
+    let mut abandoned = lost_voters;
+    abandoned.extend(lost.iter().copied().map(NodeId));
+    abandoned.retain(|&id| id != node);
+    log.give_up_peers_and(&abandoned).map_err(|error| dir_error(&error))?;
+
     say!(
         "node {} is the only member now: start it with its options, and add others with {} serve --join",
         node.0,
@@ -103,6 +110,7 @@ fn explain(
         [] => "all other members".to_owned(),
         lost => format!("the members {}", lost.join(", ")),
     };
+
     say!(
         "node {node} of cluster {}: its log ends with entry {} of term {}",
         log.cluster(),
@@ -132,16 +140,16 @@ fn explain(
 /// Copies the data directory, or leaves nothing behind.
 fn copy(data: &Path) -> io::Result<PathBuf> {
     let target = volume::companion(&data.canonicalize()?, "before-rescue");
-    let there = |error: io::Error| {
+    let target_error = |error: io::Error| {
         let exists = error.kind() == io::ErrorKind::AlreadyExists;
         let hint = if exists { "; move the copy of the earlier rescue away" } else { "" };
         io::Error::other(format!("{}: {error}{hint}", target.display()))
     };
-    runtime::files::private_directory().create(&target).map_err(there)?;
+    runtime::files::private_directory().create(&target).map_err(target_error)?;
     if let Err(error) = copy_files(data, &target) {
         // A partial copy may have filled the disk, and would block the next attempt.
         let _ = fs::remove_dir_all(&target);
-        return Err(there(error));
+        return Err(target_error(error));
     }
     Ok(target)
 }

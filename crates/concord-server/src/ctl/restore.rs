@@ -10,7 +10,7 @@
 //! | of another backup | any | reject |
 //!
 //! Under a memory limit, a [dry run](RestoreDryRun) precedes the first write. A backup that contains a marker is itself
-//! incomplete, so that marker takes the place of ours at the end.
+//! incomplete, so that marker replaces ours at the end.
 
 use std::fs::File;
 use std::io::{self, BufReader, Error, Seek};
@@ -22,11 +22,11 @@ use redis_machine::{Restore, RestoreDryRun, RestorePlan, RestoreScan};
 
 use super::backup::{self, Sink, Verified};
 use super::client::{Client, Reply, encode, info};
-use super::retry::{PATIENCE, PAUSE, order};
+use super::retry::{PAUSE, TIMEOUT, request_with_retries};
 use crate::exit::BadInput;
 use crate::say::{log, say};
 
-/// The length of the pipeline.
+/// The pipeline depth.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// A verified backup. It stays open, so a newer file with its name does not affect the restore.
@@ -36,24 +36,24 @@ struct Backup {
 }
 
 pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
-    let there = |error: Error| BadInput::at(file.display(), error);
+    let file_error = |error: Error| BadInput::at(file.display(), error);
     let mut scan = RestoreScan::default();
-    let backup = Backup::open(file, &mut scan).map_err(there)?;
+    let backup = Backup::open(file, &mut scan).map_err(file_error)?;
 
-    client.allow_long_steps().map_err(there)?;
-    let marker = client.ask_text(&["GET", Restore::MARKER]).map_err(there)?;
+    client.extend_timeouts().map_err(file_error)?;
+    let marker = client.request_text(&["GET", Restore::MARKER]).map_err(file_error)?;
     admit(client, &marker, &backup.verified).map_err(|error| BadInput::at("restore", error))?;
     let restore = scan.finish(!marker.is_empty());
-    let limit_bytes = client.memory_limit().map_err(there)?;
+    let limit_bytes = client.memory_limit().map_err(file_error)?;
     let plan = limit_bytes.map(|limit_bytes| backup.plan(&restore, limit_bytes));
-    let plan = plan.transpose().map_err(there)?;
+    let plan = plan.transpose().map_err(file_error)?;
 
     write(client, &backup, &restore, plan, !marker.is_empty()).map_err(|error| {
         let hint = "The restore is incomplete: remove the cause, and run the same command again";
         BadInput::at(file.display(), format_args!("{error}\n{hint}"))
     })?;
 
-    let keys = client.ask_text(&["DBSIZE"]).map_err(there)?;
+    let keys = client.request_text(&["DBSIZE"]).map_err(file_error)?;
     say!("{}: {keys} keys", file.display());
     backup.verified.warn_if_partial(file);
     if backup.verified.marker.is_some() {
@@ -67,7 +67,7 @@ pub(super) fn run(client: &mut Client, file: &Path) -> Result<(), BadInput> {
 /// Checks that the cluster is empty, or has an interrupted restore of this backup.
 fn admit(client: &mut Client, marker: &str, verified: &Verified) -> io::Result<()> {
     if marker.is_empty() {
-        let keys = client.ask_text(&["DBSIZE"])?;
+        let keys = client.request_text(&["DBSIZE"])?;
         if keys != "0" {
             return Err(Error::other(format!(
                 "the cluster has {keys} keys; delete them first, with FLUSHALL at the node of --server"
@@ -75,7 +75,7 @@ fn admit(client: &mut Client, marker: &str, verified: &Verified) -> io::Result<(
         }
     } else if marker != verified.end {
         return Err(Error::other(format!(
-            "the restore of another backup was interrupted: give that command again, or delete the keys first, \
+            "the restore of another backup was interrupted: run that command again, or delete the keys first, \
              with FLUSHALL at the node of --server. The end of that file is: {marker}"
         )));
     }
@@ -170,7 +170,7 @@ fn write(
 ) -> io::Result<()> {
     let set_marker = ["SET", Restore::MARKER, &backup.verified.end];
     if !is_repeated {
-        client.ask(&set_marker)?;
+        client.request(&set_marker)?;
     } else if plan.is_some() {
         // The plan assumes an empty cluster, and the earlier attempt may have filled it.
         backup.send(client, restore, &|_, request| request[0] == b"DEL")?;
@@ -184,14 +184,14 @@ fn write(
     send_transaction(client, keep_marker.into_iter().chain(plan.deferred()).collect())?;
 
     if evicted_keys(client)? != evicted_before {
-        // The marker may be among them.
-        client.ask(&set_marker)?;
+        // The marker itself may have been evicted.
+        client.request(&set_marker)?;
         return Err(Error::other(
             "keys were evicted during the restore: stop the other clients, or raise the memory limit",
         ));
     }
     if older_marker.is_none() {
-        client.ask(&["DEL", Restore::MARKER])?;
+        client.request(&["DEL", Restore::MARKER])?;
     }
     Ok(())
 }
@@ -201,7 +201,7 @@ fn send_transaction(client: &mut Client, requests: Vec<Vec<&[u8]>>) -> io::Resul
     if requests.is_empty() {
         return Ok(());
     }
-    client.ask(&["MULTI"])?;
+    client.request(&["MULTI"])?;
     for batch in requests.chunks(IN_FLIGHT_MAX) {
         let mut bytes = Vec::new();
         batch.iter().for_each(|request| encode(request, &mut bytes));
@@ -218,7 +218,7 @@ fn send_transaction(client: &mut Client, requests: Vec<Vec<&[u8]>>) -> io::Resul
 /// The node's count of evictions, once it has applied every acknowledged write.
 fn evicted_keys(client: &mut Client) -> io::Result<Option<String>> {
     // Before cluster version 3 there is neither this command nor eviction.
-    let position = order(client, &["CLUSTER", "POSITION"]).ok();
+    let position = request_with_retries(client, &["CLUSTER", "POSITION"]).ok();
     let position = position.and_then(|text| text.parse::<u64>().ok());
 
     let begin = Instant::now();
@@ -228,7 +228,7 @@ fn evicted_keys(client: &mut Client) -> io::Result<Option<String>> {
         if applied >= position {
             return Ok(info.remove("evicted_keys"));
         }
-        if begin.elapsed() > PATIENCE {
+        if begin.elapsed() > TIMEOUT {
             return Err(Error::other("the node of --server lags behind its leader"));
         }
         std::thread::sleep(PAUSE);

@@ -7,7 +7,7 @@ use super::client::Client;
 use crate::program;
 
 /// How long a membership change may take.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
 /// The start of the part of an error that names unreachable members.
@@ -15,8 +15,8 @@ const OUT_OF_REACH: &str = "Out of reach: ";
 
 /// Sends a command, and retries while it is blocked or its outcome is unknown. Gives up at the
 /// second error that names unreachable members, because an election would have finished by then.
-pub(crate) fn order(client: &mut Client, words: &[&str]) -> io::Result<String> {
-    retry(|| client.ask_text(words))
+pub(crate) fn request_with_retries(client: &mut Client, args: &[&str]) -> io::Result<String> {
+    retry(|| client.request_text(args))
 }
 
 fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> {
@@ -30,7 +30,7 @@ fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> 
         };
         let text = error.to_string();
         without_quorum += u32::from(text.contains(OUT_OF_REACH));
-        if is_open(&error) && without_quorum < 2 && begin.elapsed() < PATIENCE {
+        if is_retryable(&error) && without_quorum < 2 && begin.elapsed() < TIMEOUT {
             is_unknown |= text.starts_with("UNKNOWN");
             std::thread::sleep(PAUSE);
             continue;
@@ -45,8 +45,8 @@ fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> 
     }
 }
 
-/// The error after an attempt whose outcome is unknown. That a later one was not executed says
-/// nothing about it.
+/// The error after an attempt whose outcome is unknown. The command may have been executed even if
+/// later attempts were rejected.
 fn still_unknown(kind: io::ErrorKind, last: &str) -> io::Error {
     let mut text = "UNKNOWN The command may have been executed, or may be yet".to_owned();
     if let Some(start) = last.find(OUT_OF_REACH) {
@@ -58,7 +58,7 @@ fn still_unknown(kind: io::ErrorKind, last: &str) -> io::Error {
 }
 
 /// Whether the command should be retried.
-pub(crate) fn is_open(error: &io::Error) -> bool {
+pub(crate) fn is_retryable(error: &io::Error) -> bool {
     let text = error.to_string();
     let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
     codes.iter().any(|code| text.starts_with(code))
@@ -70,8 +70,10 @@ pub(crate) fn is_transient(error: &io::Error) -> bool {
     let text = error.to_string();
     let states = ["MISCONF", "max number of clients", "no running majority"];
     match error.kind() {
-        // An error reply has this kind, and an error of the network never has.
-        io::ErrorKind::Other => is_open(error) || states.iter().any(|state| text.contains(state)),
+        // Error replies have this kind, and network errors never do.
+        io::ErrorKind::Other => {
+            is_retryable(error) || states.iter().any(|state| text.contains(state))
+        }
         io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData | io::ErrorKind::Unsupported => {
             false
         }
@@ -89,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_outcome_stays_unknown_through_retries() {
+    fn unknown_outcome_persists_across_retries() {
         let down = "CLUSTERDOWN No leader, and it was not executed. Out of reach: 3";
         assert!(outcome(&[down, down]).starts_with(down));
         assert_eq!(outcome(&["UNKNOWN lost", down]), "OK");

@@ -6,8 +6,8 @@
 //! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`]. An earlier release, which reports no readiness, has neither problem |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
-//! | unfinished join or replacement | it does not vote, or the leader lists it as a learner. A successor is one from the removal of the node that it replaces |
-//! | diverged, or different | the verdict on its digest, as any node knows it |
+//! | unfinished join or replacement | it does not vote, or the leader lists it as a learner. A replacement counts as a learner once the node that it replaces is removed |
+//! | diverged, or different | the verdict on its digest, as reported by any node |
 //! | removed | the queried node is not in its own list of members |
 
 mod digests;
@@ -22,7 +22,7 @@ use transport::NodeId;
 
 use super::client::{Client, info};
 use super::members::{Entry, members, nodes};
-use super::reach::Reach;
+use super::router::Router;
 use crate::exit::Ending;
 use crate::program;
 use crate::say::say;
@@ -42,12 +42,12 @@ const FIELDS: [(&str, &str); 6] = [
 /// The time within which a healthy node applies a committed entry.
 const LAG_MAX: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
-/// Clocks that are kept by NTP differ by some milliseconds.
+/// The largest tolerated clock skew, in seconds. With NTP, clocks differ by a few milliseconds.
 const CLOCK_DIFFERENCE_MAX: f64 = 2.0;
 
 /// A node's response to `INFO`.
 #[derive(Debug, Default)]
-struct Look {
+struct NodeInfo {
     info: BTreeMap<String, String>,
     /// Its clock minus this machine's, in seconds. `None` if its release does not report the time.
     clock: Option<f64>,
@@ -55,8 +55,8 @@ struct Look {
 
 struct Row {
     entry: Entry,
-    look: io::Result<Look>,
-    /// Entries that it lacks.
+    response: io::Result<NodeInfo>,
+    /// The number of entries by which the node lags.
     behind: u64,
     health: Vec<Problem>,
     report: Option<Report>,
@@ -65,7 +65,7 @@ struct Row {
 
 pub(super) fn run(
     client: &mut Client,
-    reach: &Reach<'_>,
+    router: &Router<'_>,
     is_json: bool,
     compares: bool,
 ) -> io::Result<Ending> {
@@ -75,45 +75,50 @@ pub(super) fn run(
     let is_removed = !entries.iter().any(|entry| Some(entry.node.into()) == queried);
     let nodes: Vec<u32> = entries.iter().map(|entry| entry.node).collect();
     let requested = compares.then(|| digests::compare(client, &nodes)).transpose()?;
-    let look = |entry: Entry| {
-        let look = Look::at(&entry, reach);
-        Row::new(entry, look)
+
+    let query = |entry: Entry| {
+        let response = NodeInfo::fetch(&entry, router);
+        Row::new(entry, response)
     };
-    let mut rows: Vec<Row> = entries.into_iter().map(look).collect();
-    let has_leader = find_problems(&mut rows, reach);
+    let mut rows: Vec<Row> = entries.into_iter().map(query).collect();
+    let has_leader = find_problems(&mut rows, router);
     find_differences(&mut rows, requested);
-    let mut exists = |key| has_leader && matches!(client.ask(&["GET", key]), Ok(Some(_)));
+
+    let mut exists = |key| has_leader && matches!(client.request(&["GET", key]), Ok(Some(_)));
     let markers =
         [(redis_machine::Restore::MARKER, "a restore"), (super::import::MARKER, "an import")];
     let partial = markers.into_iter().find(|&(key, _)| exists(key));
-    let mut is_well = has_leader && !is_removed && partial.is_none();
+    let mut is_healthy = has_leader && !is_removed && partial.is_none();
+
     if !is_json {
         say!("node  clients at              role       votes  term  applied       keys");
     }
     for row in &rows {
-        is_well &= row.problems.is_empty();
+        is_healthy &= row.problems.is_empty();
         if is_json {
             say!("{}", row.object());
         } else {
             say!("{}", row.line());
         }
     }
+
     // The version of an unreachable node is unknown.
-    let rules = rows.iter().filter_map(|row| {
-        let info = &row.look.as_ref().ok()?.info;
-        let rules = |name| number(info, name).and_then(|rules| rules.try_into().ok());
-        Some((row.entry.node, rules("raft_rules_known"), rules("raft_rules")))
+    let versions = rows.iter().filter_map(|row| {
+        let info = &row.response.as_ref().ok()?.info;
+        let versions = |name| number(info, name).and_then(|versions| versions.try_into().ok());
+        Some((row.entry.node, versions("raft_rules_known"), versions("raft_rules")))
     });
-    let rules: Vec<_> = rules.collect();
+    let versions: Vec<_> = versions.collect();
     if is_json {
-        return Ok(if is_well { Ending::Holds } else { Ending::Violated });
+        return Ok(if is_healthy { Ending::Holds } else { Ending::Violated });
     }
+
     let reports: Vec<_> = rows.iter().map(|row| row.report.as_ref()).collect();
     if let Some(agreement) = digests::agreement(&reports) {
         say!("{agreement}");
     }
-    if let Some(held_back) = held_back(&rules) {
-        say!("{held_back}");
+    if let Some(upgrade_notice) = upgrade_notice(&versions) {
+        say!("{upgrade_notice}");
     }
     if is_removed {
         let node = queried.unwrap_or_default();
@@ -125,48 +130,49 @@ pub(super) fn run(
     if !has_leader {
         say!("no node leads: the cluster answers nothing until a majority is up");
     }
-    Ok(if is_well { Ending::Holds } else { Ending::Violated })
+    Ok(if is_healthy { Ending::Holds } else { Ending::Violated })
 }
 
-/// Finds the problems of all nodes. Returns whether a node leads.
-fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
-    let leader = rows.iter().filter_map(|row| row.look.as_ref().ok());
-    let leader = leader.filter(|look| is(&look.info, "raft_role", "leader"));
-    let leader = leader.max_by_key(|look| number(&look.info, "raft_current_term"));
+/// Finds the problems of all nodes. Returns whether there is a leader.
+fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
+    let leader = rows.iter().filter_map(|row| row.response.as_ref().ok());
+    let leader = leader.filter(|response| is(&response.info, "raft_role", "leader"));
+    let leader = leader.max_by_key(|response| number(&response.info, "raft_current_term"));
     let has_leader = leader.is_some();
-    let applied = leader.and_then(|look| number(&look.info, "raft_applied_index"));
-    let reference = reference_clock(rows, leader.and_then(|look| look.clock));
-    let learners = leader.map_or(Vec::new(), |look| nodes(&look.info, "raft_learners"));
-    let members = leader.map_or(Vec::new(), |look| nodes(&look.info, "raft_members"));
+    let applied = leader.and_then(|response| number(&response.info, "raft_applied_index"));
+    let reference = reference_clock(rows, leader.and_then(|response| response.clock));
+    let learners = leader.map_or(Vec::new(), |response| nodes(&response.info, "raft_learners"));
+    let members = leader.map_or(Vec::new(), |response| nodes(&response.info, "raft_members"));
 
-    // The queried node may not have learned of them yet.
+    // Add the members that only the leader knows so far.
     for &node in members.iter().chain(&learners) {
         if rows.iter().all(|row| row.entry.node != node) {
             let entry = Entry::without_address(node);
-            let look = Look::at(&entry, reach);
-            rows.push(Row::new(entry, look));
+            let response = NodeInfo::fetch(&entry, router);
+            rows.push(Row::new(entry, response));
         }
     }
 
-    settle(rows, applied.unwrap_or_default(), reach);
+    settle(rows, applied.unwrap_or_default(), router);
     for row in rows {
-        let look = match &row.look {
-            Ok(look) => look,
+        let response = match &row.response {
+            Ok(response) => response,
             Err(error) => {
                 row.problems.push(format!("does not answer: {error}"));
                 let node = row.entry.node;
                 if learners.contains(&node) {
                     row.problems.push(format!(
-                        "its join is incomplete: start it again, or remove it: {} ctl remove {node}{}", program::name(), reach.cluster_option()
+                        "its join is incomplete: start it again, or remove it: {} ctl remove {node}{}", program::name(), router.cluster_option()
                     ));
                 }
                 continue;
             }
         };
-        if is(&look.info, "disk_full", "1") {
+
+        if is(&response.info, "disk_full", "1") {
             row.problems.push("its disk is full".into());
         }
-        if !is(&look.info, "raft_is_voter", "1") || learners.contains(&row.entry.node) {
+        if !is(&response.info, "raft_is_voter", "1") || learners.contains(&row.entry.node) {
             row.problems.push("it is joining, and does not vote yet".into());
         } else if row.behind > 0 {
             row.problems.push(format!("behind by {} entries", row.behind));
@@ -177,14 +183,14 @@ fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
                 Problem::Unlinked(peer) => row.problems.push(format!("no link to node {}", peer.0)),
                 // Each of the problems above is a more precise reason.
                 Problem::NotReady if row.problems.is_empty() => {
-                    let reason = look.info.get("raft_readiness").map_or("?", String::as_str);
+                    let reason = response.info.get("raft_readiness").map_or("?", String::as_str);
                     row.problems.push(format!("not ready: {reason}"));
                 }
                 Problem::NotReady | Problem::Unreachable => {}
             }
         }
 
-        if let (Some((clock, whose)), Some(own)) = (reference, look.clock)
+        if let (Some((clock, whose)), Some(own)) = (reference, response.clock)
             && (own - clock).abs() > CLOCK_DIFFERENCE_MAX
         {
             let (by, side) = ((own - clock).abs(), if own > clock { "ahead of" } else { "behind" });
@@ -196,17 +202,17 @@ fn find_problems(rows: &mut Vec<Row>, reach: &Reach<'_>) -> bool {
 
 /// Determines the lag and the health of each node that responds. It has [`LAG_MAX`] to apply the
 /// leader's entry `applied`, and to become ready and linked, as after a leadership transfer.
-fn settle(rows: &mut [Row], applied: u64, reach: &Reach<'_>) {
+fn settle(rows: &mut [Row], applied: u64, router: &Router<'_>) {
     let members: Vec<NodeId> = rows.iter().map(|row| NodeId(row.entry.node)).collect();
     let is_pending = |row: &Row| row.behind > 0 || !row.health.is_empty();
     let begin = Instant::now();
     loop {
         let problems = health::problems(&members, |node| {
             let row = rows.iter().find(|row| row.entry.node == node.0)?;
-            Some(row.look.as_ref().ok()?.health(&members))
+            Some(row.response.as_ref().ok()?.health(&members))
         });
         for row in &mut *rows {
-            let Ok(Look { info, .. }) = &row.look else { continue };
+            let Ok(NodeInfo { info, .. }) = &row.response else { continue };
             row.behind = applied.saturating_sub(number(info, "raft_applied_index").unwrap_or(0));
             if info.contains_key("raft_is_ready") {
                 let own = problems.iter().filter(|(node, _)| node.0 == row.entry.node);
@@ -219,8 +225,8 @@ fn settle(rows: &mut [Row], applied: u64, reach: &Reach<'_>) {
 
         std::thread::sleep(PAUSE);
         for row in rows.iter_mut().filter(|row| is_pending(row)) {
-            if let Ok(again) = Look::at(&row.entry, reach) {
-                row.look = Ok(again);
+            if let Ok(again) = NodeInfo::fetch(&row.entry, router) {
+                row.response = Ok(again);
             }
         }
     }
@@ -228,19 +234,20 @@ fn settle(rows: &mut [Row], applied: u64, reach: &Reach<'_>) {
 
 /// Adds the results of the comparison of states.
 fn find_differences(rows: &mut [Row], requested: Option<u64>) {
-    for at in 0..rows.len() {
-        let infos = rows.iter().filter_map(|row| Some(&row.look.as_ref().ok()?.info));
-        let own = rows[at].look.as_ref().ok().map(|look| &look.info);
+    for index in 0..rows.len() {
+        let infos = rows.iter().filter_map(|row| Some(&row.response.as_ref().ok()?.info));
+        let own = rows[index].response.as_ref().ok().map(|response| &response.info);
         let infos: Vec<_> = infos.filter(|info| digests::is_comparable(own, info)).collect();
-        let report = Report::latest(rows[at].entry.node, &infos);
-        rows[at].problems.extend(digests::problem(report.as_ref(), requested));
-        rows[at].report = report;
+        let report = Report::latest(rows[index].entry.node, &infos);
+        rows[index].problems.extend(digests::problem(report.as_ref(), requested));
+        rows[index].report = report;
     }
 }
 
 /// The clock with which the others are compared, and whose it is: the leader's, unless a majority agrees on another one.
 fn reference_clock(rows: &[Row], leader: Option<f64>) -> Option<(f64, &'static str)> {
-    let clocks: Vec<f64> = rows.iter().filter_map(|row| row.look.as_ref().ok()?.clock).collect();
+    let clocks: Vec<f64> =
+        rows.iter().filter_map(|row| row.response.as_ref().ok()?.clock).collect();
     let has_majority = |clock: &f64| {
         let near = clocks.iter().filter(|&other| (other - clock).abs() <= CLOCK_DIFFERENCE_MAX);
         2 * near.count() > rows.len()
@@ -262,23 +269,24 @@ fn number(info: &BTreeMap<String, String>, name: &str) -> Option<u64> {
 /// Names the members that need an upgrade, because they block a newer cluster version or do not
 /// support the active one. Each member comes with the newest version that it supports and its
 /// active version. A release without cluster versions reports neither.
-fn held_back(members: &[(u32, Option<u32>, Option<u32>)]) -> Option<String> {
+fn upgrade_notice(members: &[(u32, Option<u32>, Option<u32>)]) -> Option<String> {
     let newest = members.iter().filter_map(|&(_, known, _)| known).max()?;
-    let begun = members.iter().filter_map(|&(.., begun)| begun).max()?;
-    let holding = members.iter().filter(|&&(_, known, _)| known.unwrap_or(0) < newest);
-    let holding: Vec<String> = holding.map(|(node, ..)| node.to_string()).collect();
-    let nodes = holding.join(", ");
-    (!holding.is_empty()).then(|| match begun < newest {
+    let active = members.iter().filter_map(|&(.., active)| active).max()?;
+    let outdated = members.iter().filter(|&&(_, known, _)| known.unwrap_or(0) < newest);
+    let outdated: Vec<String> = outdated.map(|(node, ..)| node.to_string()).collect();
+    let nodes = outdated.join(", ");
+    (!outdated.is_empty()).then(|| match active < newest {
         true => format!("cluster version {newest} takes effect when these nodes are upgraded: {nodes}"),
-        false => format!("these nodes do not support cluster version {begun}, and catch up when they are upgraded: {nodes}"),
+        false => format!("these nodes do not support cluster version {active}, and catch up when they are upgraded: {nodes}"),
     })
 }
 
-impl Look {
-    fn at(entry: &Entry, reach: &Reach<'_>) -> io::Result<Self> {
+impl NodeInfo {
+    fn fetch(entry: &Entry, router: &Router<'_>) -> io::Result<Self> {
         let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
-        let (text, round_trip) = reach.ask_timed(entry, &["INFO"])?;
+        let (text, round_trip) = router.request_timed(entry, &["INFO"])?;
         let middle = now() - round_trip.as_secs_f64() / 2.0;
+
         let lines = text.lines().filter_map(|line| line.split_once(':'));
         let mut info: BTreeMap<String, String> =
             lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
@@ -300,17 +308,17 @@ impl Look {
 }
 
 impl Row {
-    const fn new(entry: Entry, look: io::Result<Look>) -> Self {
-        Self { entry, look, behind: 0, health: Vec::new(), report: None, problems: Vec::new() }
+    const fn new(entry: Entry, response: io::Result<NodeInfo>) -> Self {
+        Self { entry, response, behind: 0, health: Vec::new(), report: None, problems: Vec::new() }
     }
 
     fn line(&self) -> String {
         let Entry { node, address, .. } = &self.entry;
         let problems = self.problems.join("; ");
-        let Ok(look) = &self.look else {
+        let Ok(response) = &self.response else {
             return format!("{node:<4}  {address:<22}  {problems}");
         };
-        let value = |name: &str| look.info.get(name).map_or("?", String::as_str);
+        let value = |name: &str| response.info.get(name).map_or("?", String::as_str);
         let votes = if value("raft_is_voter") == "1" { "yes" } else { "no" };
         let line = format!(
             "{node:<4}  {address:<22}  {:<9}  {votes:<5}  {:<4}  {:<12}  {:<12}  {problems}",
@@ -334,12 +342,12 @@ impl Row {
             object["verdict"] = verdict.as_str().into();
             object["verdict_index"] = (*verdict_index).into();
         }
-        match &self.look {
+        match &self.response {
             Err(error) => object["error"] = error.to_string().into(),
-            Ok(look) => {
+            Ok(response) => {
                 object["behind"] = self.behind.into();
                 for (name, key) in FIELDS.into_iter().chain([("keys", "keys")]) {
-                    let value = look.info.get(name).map_or("", String::as_str);
+                    let value = response.info.get(name).map_or("", String::as_str);
                     object[key] = match value.parse::<u64>() {
                         Ok(flag) if matches!(key, "votes" | "disk_full") => (flag == 1).into(),
                         Ok(number) => number.into(),
@@ -367,38 +375,39 @@ mod tests {
             more,
         ];
         let info = info.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-        Row::new(entry, Ok(Look { info, clock: Some(clock) }))
+        Row::new(entry, Ok(NodeInfo { info, clock: Some(clock) }))
     }
 
     #[test]
-    fn whatever_is_wrong_with_a_node_is_named() {
+    fn reports_problems_of_each_node() {
         let access = Access::read(None, None).expect("no files");
         let mut rows = vec![
             row(1, "leader", "10", 0.1, ("disk_full", "0")),
             row(2, "follower", "10", 0.3, ("disk_full", "1")),
             row(3, "follower", "4", 0.0, ("disk_full", "0")),
             row(4, "follower", "10", -5.9, ("disk_full", "0")),
-            // It receives the log.
+            // A learner that is catching up.
             row(5, "follower", "2", 0.0, ("raft_is_voter", "0")),
         ];
-        assert!(find_problems(&mut rows, &Reach::direct(&access)));
+
+        assert!(find_problems(&mut rows, &Router::direct(&access)));
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         let clock = "its clock is 6.0 s behind that of the leader";
         let joining = "it is joining, and does not vote yet";
         assert_eq!(problems, ["", "its disk is full", "behind by 6 entries", clock, joining]);
         assert!(!find_problems(
             &mut vec![row(1, "candidate", "10", 0.0, ("disk_full", "0"))],
-            &Reach::direct(&access)
+            &Router::direct(&access)
         ));
     }
 
     #[test]
-    fn unready_unlinked_and_unlisted_members_are_named() {
+    fn reports_unready_unlinked_and_unlisted_members() {
         let access = Access::read(None, None).expect("no files");
         let row = |node, role, fields: &[(&str, &str)]| {
             let mut row = row(node, role, "10", 0.0, ("link_n1", "up"));
             let fields = fields.iter().map(|&(name, value)| (name.into(), value.into()));
-            row.look.as_mut().unwrap().info.extend(fields);
+            row.response.as_mut().unwrap().info.extend(fields);
             row
         };
         let mut rows = vec![
@@ -413,33 +422,33 @@ mod tests {
             row(4, "follower", &[("link_n2", "up")]),
         ];
 
-        find_problems(&mut rows, &Reach::direct(&access));
+        find_problems(&mut rows, &Router::direct(&access));
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         let unlisted = "does not answer: its address is unknown";
         assert_eq!(problems, ["", "not ready: no leader", "no link to node 4", "", unlisted]);
     }
 
     #[test]
-    fn a_leader_with_a_wrong_clock_is_named_instead_of_its_followers() {
+    fn clock_skew_is_attributed_to_leader() {
         let access = Access::read(None, None).expect("no files");
         let row = |node, role, clock| row(node, role, "10", clock, ("disk_full", "0"));
         let mut rows =
             vec![row(1, "leader", 60.0), row(2, "follower", 0.0), row(3, "follower", 0.2)];
-        find_problems(&mut rows, &Reach::direct(&access));
+        find_problems(&mut rows, &Router::direct(&access));
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         assert_eq!(problems, ["its clock is 60.0 s ahead of that of the majority", "", ""]);
     }
 
     #[test]
-    fn a_join_that_was_given_up_names_the_command_that_ends_it() {
+    fn abandoned_join_suggests_remove_command() {
         let access = Access::read(None, None).expect("no files");
         let absent = |node| Row {
-            look: Err(io::Error::other("refused")),
+            response: Err(io::Error::other("refused")),
             ..row(node, "follower", "0", 0.0, ("disk_full", "0"))
         };
         let leader = row(1, "leader", "10", 0.0, ("raft_learners", "12,5"));
         let mut rows = vec![leader, absent(2), absent(5)];
-        assert!(find_problems(&mut rows, &Reach::direct(&access)));
+        assert!(find_problems(&mut rows, &Router::direct(&access)));
         let problems: Vec<_> = rows.iter().map(|row| row.problems.join("; ")).collect();
         assert_eq!(problems[1], "does not answer: refused");
         assert!(problems[2].ends_with("remove it: concord ctl remove 5"), "{}", problems[2]);
@@ -447,13 +456,13 @@ mod tests {
     }
 
     #[test]
-    fn the_nodes_to_upgrade_are_named_until_the_rules_begin() {
+    fn upgrade_notice_lists_outdated_nodes() {
         let old = |node| (node, None, None);
-        assert_eq!(held_back(&[old(1), old(2)]), None);
-        let text = held_back(&[old(1), (2, Some(1), Some(0)), old(3)]).unwrap();
+        assert_eq!(upgrade_notice(&[old(1), old(2)]), None);
+        let text = upgrade_notice(&[old(1), (2, Some(1), Some(0)), old(3)]).unwrap();
         assert!(text.ends_with("upgraded: 1, 3"), "{text}");
-        assert_eq!(held_back(&[(1, Some(1), Some(1)), (2, Some(1), Some(1))]), None);
-        let text = held_back(&[(1, Some(1), Some(1)), old(4)]).unwrap();
+        assert_eq!(upgrade_notice(&[(1, Some(1), Some(1)), (2, Some(1), Some(1))]), None);
+        let text = upgrade_notice(&[(1, Some(1), Some(1)), old(4)]).unwrap();
         assert!(
             text.starts_with("these nodes do not support cluster version 1")
                 && text.ends_with(": 4"),

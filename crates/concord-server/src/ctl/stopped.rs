@@ -17,16 +17,18 @@ type Record = <Node as Process>::Record;
 /// How many command names describe an entry.
 const NAMES_MAX: usize = 5;
 
-/// Writes the state after all log entries, or after those below `before`. Only a majority knows which of them are committed.
+/// Writes the state after all log entries, or after those below `before`. A single node cannot determine which of them are committed.
 pub(super) fn backup(data: &Path, before: Option<Index>, file: &Path) -> Result<Ending, BadInput> {
-    let here = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
-    let (stopped, records) = StoppedLog::open::<Record>(data).map_err(|error| here(&error))?;
-    let node = recover(stopped.node(), records).map_err(|error| here(&error))?;
+    let dir_error = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
+    let (stopped, records) = StoppedLog::open::<Record>(data).map_err(|error| dir_error(&error))?;
+    let node = recover(stopped.node(), records).map_err(|error| dir_error(&error))?;
     let log = node.raft().log();
+
     let omitted = before.map(|before| describe_tail(log, before));
-    let omitted = omitted.transpose().map_err(|error| here(&error))?;
+    let omitted = omitted.transpose().map_err(|error| dir_error(&error))?;
     let last = before.map_or(log.last().index, |before| Index(before.0 - 1));
-    let machine = replay(&node, last).map_err(|error| here(&error))?;
+
+    let machine = replay(&node, last).map_err(|error| dir_error(&error))?;
     let len = write_machine(&machine, file);
     let len = len.map_err(|error| BadInput::at(file.display(), error))?;
     report(
@@ -45,7 +47,8 @@ pub(super) fn recover(node: NodeId, records: Vec<Stored<Record>>) -> io::Result<
     Node::recover(&NodeConfig::new(config.members_change()), records).map_err(Error::other)
 }
 
-/// Describes the entries from `first` on, with the command names of that one. Fails unless the log holds it.
+/// Describes the entries from `first` on, including the command names of entry `first`. Fails
+/// unless the log contains that entry.
 pub(super) fn describe_tail(log: &Log<Command>, first: Index) -> io::Result<String> {
     let (base, last, index) = (log.base().index.0, log.last().index.0, first.0);
     let reject = |reason: String| Err(Error::other(format!("--before {index}: {reason}")));
@@ -62,6 +65,7 @@ pub(super) fn describe_tail(log: &Log<Command>, first: Index) -> io::Result<Stri
             "this node's log ends with entry {last}. Omit --before, or use another node's data directory"
         ));
     }
+
     let content = log.command(first).flatten().map_or_else(|| "no command".to_owned(), names);
     Ok(if index == last {
         format!("entry {index} ({content})")
@@ -110,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_entry_of_the_log_can_be_omitted() {
+    fn describe_tail_rejects_index_outside_log() {
         let mut log = Log::after(Position { term: Term(1), index: Index(4) });
         let command = Command { time_ms: 0, calls: Calls::new([&["set", "key", "secret"][..]; 6]) };
         log.append(Batch::commands(Term(1), Index(5), [command]).expect("a command"));

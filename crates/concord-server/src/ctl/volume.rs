@@ -1,4 +1,4 @@
-//! The place for a second directory that belongs to a data directory.
+//! Location of a companion directory, such as a copy of a data directory.
 //!
 //! It is next to the data directory, unless that is a volume: the file system around a container's volume is read-only, or
 //! disappears with the container.

@@ -21,9 +21,9 @@ const LOST: &str =
   {remove} {node}
   {join}
 If the cluster has never served a client, empty the data directories of all its nodes instead, and start them again.";
-const GIVEN_UP: &str = "Join under a new number with a new data directory:
+const ABANDONED: &str = "Join under a new number with a new data directory:
   {join}";
-const STRANGER: &str =
+const NOT_A_MEMBER: &str =
     "Nothing has changed there: editing --member adds and replaces no members. To add this node:
   {join}
 To replace a lost member, remove that one as well:
@@ -61,7 +61,8 @@ Then choose:
 - to continue with this node's data, stop the other nodes for good, and recover this one:
   {program} ctl rescue {data}";
 
-/// For an old copy. Without a leader it may be one of the few that are left.
+/// Advice for an outdated copy of a data directory. If there is no leader, it may be one of the few
+/// surviving copies.
 const NO_LEADER: &str = "Do not delete {data}: no leader of the cluster was found, so its data may still be needed. Start the other members. If no majority of them can run, as after volume snapshots were restored, stop all nodes, and recover the one with the newest data:
   {program} ctl rescue DIR
 Once the cluster has a leader, start this node again for the next steps, and keep {data} until then.";
@@ -85,31 +86,32 @@ const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for 
 const UNVERIFIED: &str = "First check that {server} belongs to your cluster, because this node cannot: if it does not, correct the address instead.\n";
 
 const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
-const LEARN_PAUSE: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 /// The connection timeout when probing a member.
-const DIAL_MAX: Duration = Duration::from_millis(300);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// The addresses of other members, from the list of this node and from its log.
+/// The addresses of other members, from this node's options and from its log.
 pub(super) struct Contacts {
     /// Its endpoints take precedence over those in the log.
     naming: Naming,
     logged: Vec<Endpoint>,
-    learned: Option<Instant>,
+    refreshed: Option<Instant>,
 }
 
 impl Contacts {
     pub(super) const fn new(naming: Naming) -> Self {
-        Self { naming, logged: Vec::new(), learned: None }
+        Self { naming, logged: Vec::new(), refreshed: None }
     }
 
     /// Refreshes the addresses periodically, because the log is unavailable once the node has
     /// exited.
-    pub(super) fn learn(&mut self, server: &Server) {
-        let is_recent = self.learned.is_some_and(|learned| learned.elapsed() < LEARN_PAUSE);
+    pub(super) fn refresh(&mut self, server: &Server) {
+        let is_recent =
+            self.refreshed.is_some_and(|refreshed| refreshed.elapsed() < REFRESH_INTERVAL);
         if is_recent || self.naming.ignores_log {
             return;
         }
-        self.learned = Some(Instant::now());
+        self.refreshed = Some(Instant::now());
         if let Some(mut logged) = server.runtime().inspect(Node::endpoints) {
             logged.retain(|it| self.naming.endpoints.iter().all(|listed| listed.id() != it.id()));
             self.logged = logged;
@@ -122,11 +124,12 @@ impl Contacts {
         let others = self.naming.endpoints.iter().chain(&self.logged);
         let known = others.clone().find(|it| it.id() == peer && peer != own.id());
         let known = known.filter(|it| it.ports().0 > 0);
-        let answers = |it: &&Endpoint| {
-            let dial = |found: Member| TcpStream::connect_timeout(&found.client_address, DIAL_MAX);
+        let is_reachable = |it: &&Endpoint| {
+            let dial =
+                |found: Member| TcpStream::connect_timeout(&found.client_address, CONNECT_TIMEOUT);
             it.client() != own.client() && member::look_up(it).and_then(dial).is_ok()
         };
-        let server = known.or_else(|| others.rev().find(answers))?;
+        let server = known.or_else(|| others.rev().find(is_reachable))?;
         // The certificates may be valid only for IP addresses.
         let resolved = member::look_up(server).ok().filter(|_| !self.naming.shows_names);
         Some(resolved.map_or(server.client().to_owned(), |it| it.client_address.to_string()))
@@ -135,12 +138,17 @@ impl Contacts {
 
 impl Serve {
     /// The error with which the node exits, followed by recovery steps if a peer rejected it.
-    pub(super) fn ended(&self, error: &Error, own: &Endpoint, contacts: &Contacts) -> BadInput {
+    pub(super) fn exit_error(
+        &self,
+        error: &Error,
+        own: &Endpoint,
+        contacts: &Contacts,
+    ) -> BadInput {
         let (peer, template) = match error {
             Error::OtherFolder { peer, .. } | Error::OldFolder { peer, .. } => (*peer, LOST),
             Error::PeerRolledBack { peer, .. } => (*peer, ROLLED_BACK),
-            Error::GivenUp { peer, .. } => (*peer, GIVEN_UP),
-            Error::Stranger { peer, .. } => (*peer, STRANGER),
+            Error::GivenUp { peer, .. } => (*peer, ABANDONED),
+            Error::Stranger { peer, .. } => (*peer, NOT_A_MEMBER),
             Error::OtherHistory { peer, .. } => (*peer, OTHER_HISTORY),
             Error::Removed { peer, .. } => (*peer, REMOVED),
             Error::OtherSurvivor { peer, .. } => (*peer, SURVIVOR),
@@ -178,7 +186,7 @@ impl Serve {
 
     /// The cluster ID of the data directory, unless the advice is to join a cluster that may have another one.
     fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
-        let is_leaving = [OTHER_HISTORY, SURVIVOR, GIVEN_UP].contains(&advice);
+        let is_leaving = [OTHER_HISTORY, SURVIVOR, ABANDONED].contains(&advice);
         // A node that has founded a second cluster has the ID of that one.
         let is_second = advice == LOST && self.has_verdict("second-cluster");
         let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten().or(self.cluster_id);
@@ -198,11 +206,11 @@ impl Serve {
         identity::of(&mut self.client(server)?).ok()?
     }
 
-    /// Whether a member knows a leader, at the latest after an election.
+    /// Whether a member reports a leader within the time of an election.
     fn has_leader(&self, server: &str) -> bool {
         let Some(mut client) = self.client(server) else { return false };
         let deadline = Instant::now() + (4 * self.election_timeout).min(ELECTION_WAIT_MAX);
-        while let Ok(info) = client.ask_text(&["INFO"]) {
+        while let Ok(info) = client.request_text(&["INFO"]) {
             let mut leaders = info.lines().filter_map(|it| it.strip_prefix("raft_leader_id:"));
             if leaders.any(|id| id != "none") {
                 return true;
@@ -221,6 +229,7 @@ impl Serve {
         let id = own_id.or_else(|| self.cluster_of(server.as_deref()?));
         let id = id.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"));
         let server = server.unwrap_or_else(|| "HOST:PORT".to_owned());
+
         let file = self.password_file.as_deref().map(Path::display);
         let password = file.map(|file| format!(" --password-file {file}"));
         let password = password.unwrap_or_default();
@@ -229,6 +238,7 @@ impl Serve {
         let tls: Vec<String> = all.collect();
         let authority = tls.first().map_or("", String::as_str);
         let tls = tls.concat();
+
         let cluster = match self.cluster.as_str() {
             "concord" => String::new(),
             name => format!(" --cluster {name}"),
@@ -237,13 +247,15 @@ impl Serve {
         let mut address = if has_default_ports { own.client().to_owned() } else { own.to_string() };
         address.extend(self.listen.iter().map(|listen| format!(" --listen {listen}")));
         let data = self.data.display().to_string();
+
         let program = program::name();
         let remove = format!("{program} ctl --server {server}{id}{password}{authority} remove");
         let new = volume::companion(&self.data, "new").display().to_string();
         let join = format!(
             "{program} serve --join {server} --address {address} --data {new}{cluster}{id}{password}{tls}"
         );
-        let words = [
+
+        let substitutions = [
             ("{remove}", remove),
             ("{join}", join),
             ("{server}", server),
@@ -255,7 +267,7 @@ impl Serve {
         if own_id.is_none() {
             text.insert_str(0, UNVERIFIED);
         }
-        for (name, value) in words {
+        for (name, value) in substitutions {
             text = text.replace(name, &value);
         }
         text
@@ -287,7 +299,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_advice_names_a_member_that_answers_if_the_peer_is_unknown() {
+    fn unknown_peer_falls_back_to_reachable_member() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let member = |id, client_address| {

@@ -1,6 +1,8 @@
-//! Waits at the start: for names and addresses that come late in a boot, and for a contact.
+//! Startup retries: waits for DNS names and IP addresses that appear late during boot, and for the
+//! contact node of `--join`.
 //!
-//! An exit would look like a wrong option, after which a supervisor does not start the node again.
+//! An exit would look like a configuration error, after which a supervisor does not restart the
+//! node.
 
 use std::io::{self, ErrorKind};
 use std::net::TcpListener;
@@ -17,7 +19,7 @@ use crate::say::{log, note};
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);
 const REMINDER_PAUSE: Duration = Duration::from_secs(60);
 
-/// Logs a lasting obstacle when it changes, and otherwise once a minute.
+/// Rate limiter for a persistent warning: logs it when it changes, and otherwise once a minute.
 #[derive(Default)]
 pub(super) struct Reminder(Option<(Instant, String)>);
 
@@ -31,7 +33,8 @@ impl Reminder {
     }
 }
 
-/// Repeats an attempt, which fails with what it lacks. `None`: a signal has come first.
+/// Retries `attempt`, whose error describes the missing resource. Returns `None` if a signal
+/// interrupts the wait.
 pub(super) fn wait<T>(
     stop: &AtomicBool,
     mut attempt: impl FnMut() -> Result<T, String>,
@@ -40,7 +43,7 @@ pub(super) fn wait<T>(
     loop {
         match attempt() {
             Ok(value) => return Some(value),
-            Err(obstacle) => reminder.warn(format!("this node waits for {obstacle}")),
+            Err(missing) => reminder.warn(format!("this node waits for {missing}")),
         }
 
         let retry_at = Instant::now() + RETRY_PAUSE;
@@ -54,8 +57,8 @@ pub(super) fn wait<T>(
 }
 
 impl Serve {
-    /// Waits until the names that this node needs resolve, and this machine has the addresses at
-    /// which it listens. `false`: a signal has come first.
+    /// Waits until the names that this node needs resolve, and this machine has the addresses on
+    /// which it listens. Returns `false` if a signal interrupts the wait.
     ///
     /// Malformed options are left to the code that uses them.
     pub(super) fn await_network(&self, stop: &AtomicBool) -> bool {

@@ -20,7 +20,7 @@ pub(super) struct Admitted {
     own: NodeId,
     members: Vec<(NodeId, String)>,
     is_joining: bool,
-    /// The length of a list below three, until it has been warned of.
+    /// The number of initial members, if it is below three and the warning has not been logged yet.
     short_list: Option<usize>,
 }
 
@@ -33,22 +33,24 @@ impl Serve {
             if member::is_wildcard(&endpoint) {
                 return Err(BadInput::at(
                     "--initial-members",
-                    format_args!("nobody can dial {text}"),
+                    format_args!("{text} is a wildcard address"),
                 ));
             }
             listed.push(endpoint);
         }
+
         let default = match self.advertise {
             Some(_) => listed.first().cloned(),
             None => host_name().and_then(|host| own_address(&host, &listed)),
         };
-        let why = "the host name does not tell this node's address: give --advertise";
+        let why = "cannot derive this node's address from its host name: give --advertise";
         let default = default.ok_or_else(|| BadInput::at("--initial-members", why))?;
         let own = self.advertised(id, Some(&default))?;
         Ok((own, listed.iter().map(Endpoint::to_string).collect()))
     }
 
-    /// Waits until this node has an ID in a cluster. `None`: a signal has come first.
+    /// Waits until this node has an ID in a cluster. Returns `None` if a signal interrupts the
+    /// wait.
     pub(super) fn bootstrap(
         &self,
         (own, listed): (Endpoint, Vec<String>),
@@ -106,12 +108,13 @@ impl Serve {
 }
 
 impl Admitted {
-    pub(super) fn look(&mut self, server: &Server) {
+    pub(super) fn poll(&mut self, server: &Server) {
         let members = self.controller.members();
         let new = members.iter().filter(|member| !self.members.contains(member));
         new.filter_map(|(id, text)| Endpoint::parse(*id, text))
             .for_each(|endpoint| server.introduce_endpoint(endpoint));
         self.members = members;
+
         if let Some(listed) = self.short_list.take_if(|listed| self.members.len() > *listed) {
             log!(
                 "warning: --initial-members names only {listed} of the members. If those lose their data, they found a second cluster: set --cluster-id, or list at least three on every node"
@@ -130,7 +133,8 @@ fn host_name() -> Option<String> {
     Some(name.trim().to_ascii_lowercase())
 }
 
-/// The listed address with this host name, or else one like the first: with its domain and ports.
+/// The listed address with this host name. An unlisted host gets the domain and the ports of the
+/// first address.
 fn own_address(host: &str, listed: &[Endpoint]) -> Option<Endpoint> {
     let is_own = |it: &&Endpoint| it.host() == host || it.host().split('.').next() == Some(host);
     let mut matches = listed.iter().filter(is_own);
@@ -148,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_host_name_and_the_list_give_the_own_address() {
+    fn derives_own_address_from_host_name() {
         let own = |host, list: &[&str]| {
             let list: Vec<_> =
                 list.iter().filter_map(|it| Endpoint::parse(NodeId(0), it)).collect();

@@ -25,25 +25,27 @@ use crate::exit::BadInput;
 pub(super) fn read(first: &Path, second: Option<&Path>) -> Result<Serve, BadInput> {
     let command = Serve::augment_args(clap::Command::new("concord serve")).args_override_self(true);
     let given = command_line(&command);
-    let mut words = vec![OsString::from("concord serve")];
+    let mut args = vec![OsString::from("concord serve")];
     for file in [first].into_iter().chain(second) {
-        words.extend(arguments(file, &given)?);
+        args.extend(arguments(file, &given)?);
     }
-    words.extend(given);
-    let there = |error: clap::Error| BadInput::at(first.display(), reason(&error));
-    Serve::from_arg_matches(&command.try_get_matches_from(words).map_err(there)?).map_err(there)
+    args.extend(given);
+    let file_error = |error: clap::Error| BadInput::at(first.display(), reason(&error));
+    Serve::from_arg_matches(&command.try_get_matches_from(args).map_err(file_error)?)
+        .map_err(file_error)
 }
 
 /// The options in a file, as arguments that the `given` ones will follow.
 fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput> {
-    let there = |message: String| BadInput::at(file.display(), message);
-    let text = std::fs::read_to_string(file).map_err(|error| there(error.to_string()))?;
-    let table = DeTable::parse(&text).map_err(|error| there(error.to_string()))?;
-    let mut words = Vec::new();
+    let file_error = |message: String| BadInput::at(file.display(), message);
+    let text = std::fs::read_to_string(file).map_err(|error| file_error(error.to_string()))?;
+    let table = DeTable::parse(&text).map_err(|error| file_error(error.to_string()))?;
+
+    let mut args = Vec::new();
     for (key, value) in table.get_ref() {
         let key = key.get_ref();
         if key == "config" {
-            return Err(there("a configuration file cannot contain `config`".into()));
+            return Err(file_error("a configuration file cannot contain `config`".into()));
         }
         // The parser would join the two lists, as it does for `member`.
         if key == "initial-members" && environment::has_option(given, key) {
@@ -54,21 +56,21 @@ fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput>
             one => vec![one],
         };
         for value in values {
-            let word = match value {
+            let arg = match value {
                 DeValue::String(text) => format!("--{key}={text}"),
                 DeValue::Integer(number) => format!("--{key}={number}"),
                 DeValue::Boolean(true) => format!("--{key}"),
                 DeValue::Boolean(false) => continue,
                 _ => {
-                    return Err(there(format!(
+                    return Err(file_error(format!(
                         "{key}: expected a string, an integer, a boolean or an array of strings"
                     )));
                 }
             };
-            words.push(word.into());
+            args.push(arg.into());
         }
     }
-    Ok(words)
+    Ok(args)
 }
 
 /// The first paragraph of an error, which is all that concerns a file.
@@ -80,14 +82,14 @@ fn reason(error: &clap::Error) -> String {
 
 /// The options of the environment and those after `serve`, without `--config`.
 fn command_line(command: &clap::Command) -> Vec<OsString> {
-    let given: Vec<_> = std::env::args_os().skip_while(|word| word != "serve").skip(1).collect();
-    let mut words = environment::arguments(command, &given).into_iter().chain(given);
+    let given: Vec<_> = std::env::args_os().skip_while(|arg| arg != "serve").skip(1).collect();
+    let mut args = environment::arguments(command, &given).into_iter().chain(given);
     let mut kept = Vec::new();
-    while let Some(word) = words.next() {
-        if word == "--config" {
-            words.next();
-        } else if !word.to_string_lossy().starts_with("--config=") {
-            kept.push(word);
+    while let Some(arg) = args.next() {
+        if arg == "--config" {
+            args.next();
+        } else if !arg.to_string_lossy().starts_with("--config=") {
+            kept.push(arg);
         }
     }
     kept

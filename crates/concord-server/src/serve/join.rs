@@ -10,13 +10,13 @@
 //! | `CLUSTER VOTE` makes it a voter once it has caught up | any member | idempotent |
 //! | `joined = true` is saved in `node.toml` | this node | |
 //!
-//! A step is retried until it succeeds or is rejected for good.
+//! A step is retried until it succeeds or is rejected permanently.
 //!
 //! # Invariants
 //!
 //! - A node that has an ID starts without its contact.
 //! - A node with `joined = true` sends none of these commands, so a removed node does not rejoin.
-//! - A join changes neither a data directory nor a cluster that is known to be another one.
+//! - A join never modifies a data directory or a cluster that is known to have another cluster ID.
 
 mod promotion;
 mod saved;
@@ -39,7 +39,8 @@ use crate::ctl::retry::is_transient;
 use crate::exit::BadInput;
 
 impl Serve {
-    /// Obtains a node ID and the membership, and saves them. `None`: a signal has come first.
+    /// Obtains a node ID and the membership, and saves them. Returns `None` if a signal interrupts
+    /// the wait.
     pub(super) fn begin_join(
         &self,
         contact: &str,
@@ -65,10 +66,12 @@ impl Serve {
         let Some(outcome) = outcome else { return Ok(None) };
         let (cluster_id, topology) = outcome.map_err(|error| at_contact(contact, error))?;
 
-        let is_far = |it: &Endpoint| {
+        let is_remote = |it: &Endpoint| {
             member::look_up(it).is_ok_and(|it| !it.client_address.ip().is_loopback())
         };
-        if local.resolved.client_address.ip().is_loopback() && topology.members.iter().any(is_far) {
+        if local.resolved.client_address.ip().is_loopback()
+            && topology.members.iter().any(is_remote)
+        {
             let error = "the other members cannot reach 127.0.0.1: give --advertise";
             return Err(at_contact(contact, error));
         }
@@ -79,7 +82,7 @@ impl Serve {
         Ok(Some(topology))
     }
 
-    /// For a node that has an ID: fails if the options ask it to join another cluster than its own.
+    /// Fails if a node that already has an ID is configured to join a different cluster.
     pub(super) fn check_contact(&self, contact: &str) -> Result<(), BadInput> {
         let access = self.access()?;
         let saved = Saved::read(&self.data).unwrap_or_default();
@@ -92,14 +95,16 @@ impl Serve {
             };
         }
 
-        // Another cluster may have taken over the original contact's address. That stops no member.
+        // Another cluster may have taken over the original contact's address. That must not stop a
+        // member.
         let is_original = match &saved.contact {
             Some(original) => original == contact,
             // An earlier release has not recorded it.
             None => saved.has_joined,
         };
         let wanted = match self.cluster_id {
-            // The ID of an open join is an option too, but not one that the operator has stated.
+            // An unfinished join saves its cluster ID as an option too, but the operator did not
+            // state that ID.
             Some(stated) if saved.cluster_id != Some(stated) => Some(stated),
             _ if is_original => None,
             _ => access.connect(contact).and_then(|mut it| identity::of(&mut it)).ok().flatten(),
@@ -137,11 +142,11 @@ fn has_log(data: &Path) -> bool {
 /// Obtains a node ID and the membership from a member.
 fn reserve(client: &mut Client, own: &Endpoint, local: &Local) -> io::Result<Topology> {
     let mut reserve = |client_address: &str, peer_address: &str| {
-        client.ask_text(&["CLUSTER", "JOIN", client_address, peer_address])
+        client.request_text(&["CLUSTER", "JOIN", client_address, peer_address])
     };
     let number = match reserve(own.client(), own.peer()) {
-        // The log takes names from cluster version 5 on, and this node then records its own. Until
-        // then, peers without an address for it respond on its links.
+        // The log accepts host names from cluster version 5 on, and this node then records its
+        // name. Until then, peers without its address reply over the connections that it opens.
         Err(error) if error.to_string().starts_with("ERR") && local.needs_name => {
             reserve("0.0.0.0:0", "0.0.0.0:0")
         }
@@ -153,7 +158,7 @@ fn reserve(client: &mut Client, own: &Endpoint, local: &Local) -> io::Result<Top
     }?;
 
     // Earlier releases list their members only by IP address.
-    let addresses = client.ask_text(&["CLUSTER", "ADDRESSES"]).or_else(|_| {
+    let addresses = client.request_text(&["CLUSTER", "ADDRESSES"]).or_else(|_| {
         let line = |it: &Entry| format!("{}={}@{}\n", it.node, it.address, it.peer_port);
         listed(client).map(|members| members.iter().map(line).collect())
     })?;

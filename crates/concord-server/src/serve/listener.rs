@@ -7,7 +7,7 @@ use socket2::{Domain, Socket, Type};
 
 use crate::exit::BadInput;
 
-/// That of the standard library. The server raises it for its client and peer ports.
+/// The standard library's default. The server raises it for its client and peer ports.
 const BACKLOG: i32 = 128;
 
 pub(super) fn listen(address: SocketAddr) -> Result<TcpListener, BadInput> {
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_machine_without_ipv6_listens_on_ipv4() {
+    fn falls_back_to_ipv4_without_ipv6() {
         let listener = or_ipv4(Err(ErrorKind::Unsupported.into()), 0).unwrap();
         assert_eq!(listener.local_addr().unwrap().ip(), Ipv4Addr::UNSPECIFIED);
         assert!(or_ipv4(Err(ErrorKind::AddrInUse.into()), 0).is_err());

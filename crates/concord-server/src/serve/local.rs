@@ -2,7 +2,7 @@
 //!
 //! | a node | action |
 //! |---|---|
-//! | was killed or crashed | restart it after [`ABSENCE`] |
+//! | was killed or crashed | restart it after [`RESTART_DELAY`] |
 //! | exited with code 2 | none, because a restart would fail in the same way |
 
 use std::io::{BufRead, BufReader};
@@ -18,7 +18,7 @@ use crate::exit::{BAD_INPUT, BadInput, Ending};
 use crate::say::note;
 
 /// The delay before a restart, so that users can observe the failover.
-const ABSENCE: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 struct Node {
     id: u32,
@@ -28,9 +28,9 @@ struct Node {
 
 enum State {
     Running,
-    /// It ended at this time.
-    Absent(Instant),
-    Refused,
+    /// The process exited at this time, and will be restarted.
+    Exited(Instant),
+    Failed,
 }
 
 pub(super) fn run(serve: &Serve, count: u32, stop: &AtomicBool) -> Result<Ending, BadInput> {
@@ -38,6 +38,7 @@ pub(super) fn run(serve: &Serve, count: u32, stop: &AtomicBool) -> Result<Ending
     if last + 1_000 > u32::from(u16::MAX) {
         return Err(BadInput::at("--port", "it must be below 64500"));
     }
+
     let mut nodes = Vec::new();
     for id in 1..=count {
         let process = start(serve, id, count)?;
@@ -46,26 +47,29 @@ pub(super) fn run(serve: &Serve, count: u32, stop: &AtomicBool) -> Result<Ending
     for node in &mut nodes {
         let line = first_line(&mut node.process);
         if line.is_empty() {
-            // It has said why on standard error.
+            // The node has printed the reason to standard error.
             return Err(BadInput::new(format_args!("node {} did not start", node.id)));
         }
         note!("{line}, process {}", node.process.id());
     }
+
     let (port, tls) = (serve.port(), serve.tls.for_redis_cli());
     note!("");
     note!("connect to any of them:  redis-cli -p {port}{tls}");
     note!("find the leader:         redis-cli -p {port}{tls} info raft");
     note!("kill a node:             kill -9 PROCESS");
     note!("stop all:                Ctrl-C; the data stays in {}", serve.data.display());
+
     while !stop.load(Ordering::Relaxed) {
         std::thread::sleep(PAUSE);
         for node in &mut nodes {
-            node.attend(serve, count)?;
+            node.supervise(serve, count)?;
         }
-        if nodes.iter().all(|node| matches!(node.state, State::Refused)) {
+        if nodes.iter().all(|node| matches!(node.state, State::Failed)) {
             return Err(BadInput::new("no node is left"));
         }
     }
+
     // A node exits when its standard input closes.
     for node in &mut nodes {
         drop(node.process.stdin.take());
@@ -77,24 +81,24 @@ pub(super) fn run(serve: &Serve, count: u32, stop: &AtomicBool) -> Result<Ending
 }
 
 impl Node {
-    fn attend(&mut self, serve: &Serve, count: u32) -> Result<(), BadInput> {
+    fn supervise(&mut self, serve: &Serve, count: u32) -> Result<(), BadInput> {
         match self.state {
             State::Running => {
                 let Ok(Some(status)) = self.process.try_wait() else {
                     return Ok(());
                 };
                 let id = self.id;
-                // It has said why on standard error.
+                // The node has printed the reason to standard error.
                 if status.code() == Some(BAD_INPUT.into()) {
                     note!("node {id} has exited ({status}) and is not started again");
-                    self.state = State::Refused;
+                    self.state = State::Failed;
                 } else {
-                    let seconds = ABSENCE.as_secs();
+                    let seconds = RESTART_DELAY.as_secs();
                     note!("node {id} has exited ({status}) and starts again in {seconds} s");
-                    self.state = State::Absent(Instant::now());
+                    self.state = State::Exited(Instant::now());
                 }
             }
-            State::Absent(ended) if ended.elapsed() >= ABSENCE => {
+            State::Exited(exited_at) if exited_at.elapsed() >= RESTART_DELAY => {
                 self.process = start(serve, self.id, count)?;
                 self.state = State::Running;
                 let line = first_line(&mut self.process);
@@ -102,7 +106,7 @@ impl Node {
                     note!("{line}, process {}", self.process.id());
                 }
             }
-            State::Absent(_) | State::Refused => {}
+            State::Exited(_) | State::Failed => {}
         }
         Ok(())
     }
@@ -115,6 +119,7 @@ fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
     for (_, variable) in environment::variables(&Serve::augment_args(clap::Command::new("serve"))) {
         command.env_remove(variable);
     }
+
     command.args(["serve", "--until-eof", "--cluster", &serve.cluster]);
     command.arg("--data").arg(serve.data.join(id.to_string()));
     command.args(["--node", &id.to_string()]);
@@ -139,6 +144,7 @@ fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
     for (option, file) in serve.tls.options() {
         command.arg(option).arg(file);
     }
+
     command.stdin(Stdio::piped()).stdout(Stdio::piped());
     command.spawn().map_err(BadInput::new)
 }

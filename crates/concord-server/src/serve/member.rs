@@ -10,14 +10,14 @@ use crate::ctl::client::resolve;
 use crate::exit::BadInput;
 
 /// The default peer port is the client port plus this offset, as in Redis Cluster.
-const PEER_PORTS: u16 = 1_000;
+const PEER_PORT_OFFSET: u16 = 1_000;
 
 /// Parses the value of `--member`: `NUMBER=HOST:PORT[@PEER_PORT]`.
 pub(super) fn parse(text: &str) -> Result<Endpoint, BadInput> {
-    let refuse = |why: &str| BadInput::at(format_args!("--member {text}"), why);
-    let (id, rest) = text.split_once('=').ok_or_else(|| refuse("expected NUMBER=HOST:PORT"))?;
-    let id = id.parse().map_err(|_| refuse("the number before = must be 0 to 4294967295"))?;
-    address(NodeId(id), rest, None).map_err(refuse)
+    let reject = |why: &str| BadInput::at(format_args!("--member {text}"), why);
+    let (id, rest) = text.split_once('=').ok_or_else(|| reject("expected NUMBER=HOST:PORT"))?;
+    let id = id.parse().map_err(|_| reject("the number before = must be 0 to 4294967295"))?;
+    address(NodeId(id), rest, None).map_err(reject)
 }
 
 /// Parses the value of another option, in which the client and peer port default to `ports`.
@@ -46,18 +46,19 @@ fn address(id: NodeId, text: &str, ports: Option<(u16, u16)>) -> Result<Endpoint
         _ if client.parse::<u32>().is_ok() => return Err(EXPECTED),
         _ => (client.to_owned(), None),
     };
+
     let port = port.or(ports.map(|ports| ports.0)).ok_or(EXPECTED)?;
     let peer_port: u16 = match (peer_port, ports) {
         (Some(text), _) => text.parse().map_err(|_| "the port after @ must be 1 to 65535")?,
         (None, Some(ports)) if ports.0 == port => ports.1,
         (None, _) => port
-            .checked_add(PEER_PORTS)
-            .ok_or("the port must be below 64536, or the port for members follow after an @")?,
+            .checked_add(PEER_PORT_OFFSET)
+            .ok_or("the port must be below 64536, unless the peer port follows after an @")?,
     };
     Endpoint::new(id, &format!("{host}:{port}"), &format!("{host}:{peer_port}")).ok_or(EXPECTED)
 }
 
-/// The member at the first address of its name.
+/// Resolves a member's host name, and uses the first address.
 pub(super) fn look_up(endpoint: &Endpoint) -> io::Result<Member> {
     let client_address = resolve(endpoint.client())?[0];
     let mut peer_address = client_address;
@@ -65,21 +66,21 @@ pub(super) fn look_up(endpoint: &Endpoint) -> io::Result<Member> {
     Ok(Member { id: endpoint.id(), peer_address, client_address })
 }
 
-/// The member without a lookup: a name has the IP address 0.0.0.0.
+/// Converts an endpoint without a DNS lookup: a host name becomes the IP address 0.0.0.0.
 pub(super) fn unresolved(endpoint: &Endpoint) -> Member {
     let ((client, peer), ip) = (endpoint.ports(), Ipv4Addr::UNSPECIFIED);
     let (client_address, peer_address) = ((ip, client).into(), (ip, peer).into());
     endpoint.member().unwrap_or(Member { id: endpoint.id(), peer_address, client_address })
 }
 
-/// Whether the host is 0.0.0.0 or `::`, which nobody can dial.
+/// Whether the host is 0.0.0.0 or `::`, which peers cannot connect to.
 pub(super) fn is_wildcard(endpoint: &Endpoint) -> bool {
     endpoint.host().parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
 }
 
 /// A client port with its default peer port, which is 0 if the sum overflows.
 pub(super) fn ports(client: u16) -> (u16, u16) {
-    (client, client.checked_add(PEER_PORTS).unwrap_or(0))
+    (client, client.checked_add(PEER_PORT_OFFSET).unwrap_or(0))
 }
 
 #[cfg(test)]
@@ -87,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_keeps_its_name_and_takes_the_ports_that_it_lacks() {
+    fn address_keeps_name_and_defaults_ports() {
         let parsed = |text| address(NodeId(1), text, Some((10, 20))).map(|it| it.to_string());
         for (text, expected) in [
             ("Store-0.store", "store-0.store:10@20"),

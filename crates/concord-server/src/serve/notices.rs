@@ -1,6 +1,7 @@
 //! Logging of the runtime's notices.
 //!
-//! They have a thread of their own: the main thread waits for the node during a long step, and the notice about that step must not.
+//! A dedicated thread logs them, because the main thread blocks on the node during a long step, and
+//! the notice about that step must not be delayed.
 
 use std::sync::Arc;
 use std::sync::mpsc::Receiver;
@@ -13,11 +14,11 @@ use super::advice;
 use crate::exit::BadInput;
 use crate::journal::Journal;
 
-/// A peer that repeats a bad message each second costs one line a minute.
+/// Limits the log to one line a minute if a peer keeps sending an invalid message.
 const LINK_NOTICE_PAUSE: Duration = Duration::from_secs(60);
 
-/// Logs notices until the node has exited. The exit itself is reported with advice, elsewhere: for that, the thread
-/// returns the notice about an entry that has failed.
+/// Logs notices until the node has exited. The caller reports the exit itself, with recovery
+/// advice. If a log entry could not be applied, the thread returns the notice about it.
 pub(super) fn log(
     notices: Receiver<Notice>,
     journal: Arc<Journal>,

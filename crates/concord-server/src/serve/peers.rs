@@ -9,7 +9,7 @@ use transport::{NodeId, Process as _};
 
 use crate::journal::{Journal, Level};
 
-/// Clocks that differ by more make keys expire at other times than their users expect.
+/// The largest tolerated clock skew. Beyond it, keys expire at unexpected times.
 const CLOCK_MS_MAX: u64 = 2_000;
 
 #[derive(Debug)]
@@ -18,12 +18,12 @@ pub(super) struct Peers {
     listed: Vec<NodeId>,
     /// The members for which a new node waits, as they were printed.
     awaited: Vec<NodeId>,
-    /// Whether it had a log when it began to wait.
+    /// Whether this node had a log when it began to wait.
     had_log: bool,
     /// Peers whose clocks are skewed.
     clocks: SortedSet<NodeId>,
     /// Whether this node's clock differs from the majority's.
-    is_odd: bool,
+    is_skewed: bool,
 }
 
 impl Peers {
@@ -34,12 +34,12 @@ impl Peers {
             awaited: Vec::new(),
             had_log: false,
             clocks: SortedSet::new(),
-            is_odd: false,
+            is_skewed: false,
         }
     }
 
-    pub(super) fn look(&mut self, server: &Server, status: &Status, journal: &Journal) {
-        self.tell_awaited(server, status, journal);
+    pub(super) fn poll(&mut self, server: &Server, status: &Status, journal: &Journal) {
+        self.log_awaited(server, status, journal);
         self.compare_list(server, journal);
         let clocks: Vec<_> =
             status.links.iter().map(|link| (link.peer, link.clock_ahead_ms)).collect();
@@ -51,7 +51,7 @@ impl Peers {
         }
     }
 
-    /// Blames the clocks that differ from the majority's: this node's own, or those of peers.
+    /// Reports the clocks that differ from the majority's: this node's own, or those of peers.
     fn compare_clocks(&mut self, peers: &[(NodeId, Option<i64>)]) -> Vec<Result<String, String>> {
         let known = || peers.iter().filter_map(|&(_, ahead_ms)| ahead_ms);
         let is_majority = |ahead_ms: &i64| {
@@ -59,15 +59,17 @@ impl Peers {
             2 * near.count() > peers.len() + 1
         };
         let majority_ms = [0].into_iter().chain(known()).find(is_majority).filter(|&ms| ms != 0);
-        let was_odd = std::mem::replace(&mut self.is_odd, majority_ms.is_some());
+
+        let was_skewed = std::mem::replace(&mut self.is_skewed, majority_ms.is_some());
         if let Some(majority_ms) = majority_ms {
             let seconds = majority_ms.unsigned_abs() as f64 / 1_000.0;
             let side = if majority_ms < 0 { "ahead of" } else { "behind" };
             let text =
                 format!("the clock of this node is {seconds:.1} s {side} that of the majority");
-            return (!was_odd).then_some(Err(text)).into_iter().collect();
+            return (!was_skewed).then_some(Err(text)).into_iter().collect();
         }
-        let agrees = was_odd && is_majority(&0);
+
+        let agrees = was_skewed && is_majority(&0);
         let own =
             agrees.then(|| Ok("the clock of this node agrees with the majority again".into()));
         let others =
@@ -75,7 +77,7 @@ impl Peers {
         own.into_iter().chain(others).collect()
     }
 
-    fn tell_awaited(&mut self, server: &Server, status: &Status, journal: &Journal) {
+    fn log_awaited(&mut self, server: &Server, status: &Status, journal: &Journal) {
         if self.awaited == status.awaited {
             return;
         }
@@ -84,6 +86,7 @@ impl Peers {
             self.had_log = has_log == Some(true);
         }
         self.awaited.clone_from(&status.awaited);
+
         let why = |id: &NodeId| {
             let link = status.links.iter().find(|link| link.peer == *id);
             let reason = link.and_then(|link| link.down.as_deref());
@@ -157,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rescued_node_waits_for_no_first_meeting() {
+    fn rescued_node_logs_its_own_wait_message() {
         let text = |awaited, had_log| {
             awaited_text(awaited, had_log).map_or(String::new(), |(_, text)| text)
         };
@@ -168,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn the_odd_clock_is_blamed_also_when_it_is_the_own() {
+    fn skew_is_attributed_to_minority_clock() {
         let mut peers = Peers::new(&[]);
         let mut compare =
             |two, three| peers.compare_clocks(&[(NodeId(2), two), (NodeId(3), three)]);
@@ -181,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_clock_is_told_once_and_its_end_too() {
+    fn skew_and_recovery_are_logged_once() {
         let mut peers = Peers::new(&[]);
         let mut compare = |ahead_ms| peers.compare_clock(NodeId(2), ahead_ms);
         assert_eq!(compare(1_900), None);

@@ -33,7 +33,7 @@ impl Files {
         tls.map(|tls| Some(tls.accept_ip_certificates())).map_err(BadInput::new)
     }
 
-    /// Reads the files again for a node that uses `tls`. `false`: it uses none.
+    /// Reloads the files into `tls`. Returns `false` if TLS is off.
     pub(super) fn renew(
         &self,
         tls: Option<&Tls>,
@@ -70,7 +70,7 @@ impl Files {
     }
 }
 
-/// Checks that the certificate matches this node's host, or the IP address of that. Otherwise only
+/// Checks that the certificate matches this node's host name or IP address. Otherwise only
 /// the peers would report the mismatch.
 pub(super) fn check(tls: &Tls, own: &Endpoint, ip: IpAddr) -> Result<(), BadInput> {
     if member::is_wildcard(own) || tls.check_host(&ip.to_string()).is_ok() {

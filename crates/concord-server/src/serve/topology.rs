@@ -16,7 +16,7 @@ use crate::say::log;
 #[derive(Clone)]
 pub(super) struct Topology {
     pub(super) own: Endpoint,
-    /// This node included.
+    /// All members, including this node.
     pub(super) members: Vec<Endpoint>,
     /// Empty if the node takes its membership from the log.
     pub(super) voters: Vec<NodeId>,
@@ -33,7 +33,8 @@ pub(super) struct Local {
 }
 
 impl Local {
-    /// Warns if this node's own name means loopback here, and probably something else to its peers.
+    /// Warns if this node's name resolves to loopback here. Its peers probably resolve it to
+    /// another address.
     pub(super) fn warn_of_loopback(&self, own: &Endpoint) {
         if !is_loopback_alias(own, &self.resolved) {
             return;
@@ -41,7 +42,7 @@ impl Local {
         let consequence = if self.bound.client_address.ip().is_loopback() {
             "other machines cannot reach this node: give --listen, or correct /etc/hosts"
         } else {
-            "clients and peers are told the name instead"
+            "clients and peers are given the name instead"
         };
         let ip = self.resolved.client_address.ip();
         log!(
@@ -52,8 +53,8 @@ impl Local {
 }
 
 impl Serve {
-    /// The topology that `--member` or `--join` gives, or that of a single node. `None`: a signal
-    /// has ended the wait for the contact.
+    /// The topology from `--member` or `--join`, or that of a single node. Returns `None` if a
+    /// signal interrupts the wait for the contact.
     pub(super) fn topology(
         &self,
         tls: Option<&Tls>,
@@ -74,6 +75,7 @@ impl Serve {
                 self.node.unwrap_or_default()
             );
         }
+
         let has_joined = self.join.is_some() || self.joined;
         let mut members: Vec<Endpoint> = Vec::new();
         for text in &self.member {
@@ -84,6 +86,7 @@ impl Serve {
             }
             members.push(member);
         }
+
         let listed = members.iter_mut().find(|member| Some(member.id().0) == self.node);
         let listed = listed.ok_or_else(|| {
             let node = self.node.unwrap_or_default();
@@ -116,12 +119,13 @@ impl Serve {
             ports = local.ports();
             default = Some(local).filter(|local| !member::is_wildcard(local));
         }
+
         let Some(text) = self.advertise.as_ref().or(self.address.as_ref()) else {
             return default.map_or_else(|| member::option("--port", id, "127.0.0.1", ports), Ok);
         };
         let own = member::option("--advertise", id, text, ports)?;
         if member::is_wildcard(&own) {
-            let why = "nobody can connect to this address: pass it to --listen";
+            let why = "this is a wildcard address: pass it to --listen";
             return Err(BadInput::at(format_args!("--advertise {text}"), why));
         }
         Ok(own)
@@ -140,12 +144,14 @@ impl Serve {
                 BadInput::at(own.client(), format_args!("{error}; --listen needs no lookup"))
             })?,
         };
+
         if !bound.client_address.ip().is_loopback() && self.password_file.is_none() && !self.open {
             return Err(BadInput::at(
                 bound.client_address,
                 "other machines can reach this address: give --password-file, or --open to serve them without one",
             ));
         }
+
         let ip = resolved.peer_address.ip();
         tls.map_or(Ok(()), |tls| tls::check(tls, own, ip))?;
         let lacks_ip = tls.is_some_and(|tls| tls.check_host(&ip.to_string()).is_err());

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_have_the_units_of_kubernetes_and_of_redis() {
+    fn parses_kubernetes_and_redis_size_units() {
         for text in ["512M", "512m", "512Mi", "512MiB", "512mb", "524288Ki", "536870912"] {
             assert_eq!(bytes(text), Ok(512 << 20), "{text}");
         }
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn an_election_timeout_in_milliseconds_needs_its_unit() {
+    fn election_timeout_rejects_bare_milliseconds() {
         for text in ["1500ms", "1.5s", "1.5"] {
             assert_eq!(election_timeout(text), Ok(Duration::from_millis(1_500)), "{text}");
         }

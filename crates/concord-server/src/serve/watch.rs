@@ -13,10 +13,10 @@ use super::peers::Peers;
 use crate::journal::Journal;
 
 /// How long a link may be down without a warning. A restart takes less.
-const ABSENCE_MAX: Duration = Duration::from_secs(10);
+const DOWNTIME_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_secs(1);
 /// The smallest clock step that is logged. NTP makes smaller ones routinely.
-const LEAP_MIN: Duration = Duration::from_millis(500);
+const CLOCK_STEP_MIN: Duration = Duration::from_millis(500);
 /// A daily warning starts this long before the certificate expires.
 const RENEWAL: Duration = Duration::from_secs(30 * 86_400);
 const DAY: Duration = Duration::from_secs(86_400);
@@ -28,15 +28,15 @@ pub(super) struct Watch<'a> {
     journal: &'a Journal,
     tls: Option<Tls>,
     refusals: Vec<Error>,
-    /// Since when a peer has been out of reach, and the reason that was printed.
+    /// For each unreachable peer, the time at which its link went down, and the logged reason.
     absent: SortedMap<NodeId, (Instant, String)>,
     /// The IP address at which each host name was last reached.
     reached: Vec<(NodeId, IpAddr)>,
-    looked: Option<Instant>,
+    last_poll: Option<Instant>,
     is_disk_full: bool,
     members: String,
     clocks: Clocks,
-    /// When the end of the certificate was reported.
+    /// When the last warning about the certificate's expiry was logged.
     renewal: Option<Instant>,
     peers: Peers,
 }
@@ -49,7 +49,7 @@ impl<'a> Watch<'a> {
             refusals: Vec::new(),
             absent: SortedMap::new(),
             reached: Vec::new(),
-            looked: None,
+            last_poll: None,
             is_disk_full: false,
             members: String::new(),
             clocks: (Instant::now(), SystemTime::now()),
@@ -58,12 +58,13 @@ impl<'a> Watch<'a> {
         }
     }
 
-    /// Writes what has happened since the last call.
-    pub(super) fn look(&mut self, server: &Server) {
-        self.look_at_clock((Instant::now(), SystemTime::now()));
+    /// Logs the changes since the last call.
+    pub(super) fn poll(&mut self, server: &Server) {
+        self.check_clock((Instant::now(), SystemTime::now()));
         for warning in server.events() {
-            self.hear(warning, server);
+            self.log_event(warning, server);
         }
+
         let runtime = server.runtime();
         let is_full = runtime.is_disk_full();
         match std::mem::replace(&mut self.is_disk_full, is_full) {
@@ -73,6 +74,7 @@ impl<'a> Watch<'a> {
             true if !is_full => self.journal.info("the disk has room again"),
             _ => {}
         }
+
         for refusal in runtime.refusals() {
             // A rejected node of an earlier release does not exit, and retries every second.
             if !self.refusals.contains(&refusal) {
@@ -80,15 +82,16 @@ impl<'a> Watch<'a> {
                 self.refusals.push(refusal);
             }
         }
-        if self.looked.get_or_insert_with(Instant::now).elapsed() < PAUSE {
+
+        if self.last_poll.get_or_insert_with(Instant::now).elapsed() < PAUSE {
             return;
         }
-        self.looked = Some(Instant::now());
-        self.look_at_links(server);
-        self.look_at_certificate();
+        self.last_poll = Some(Instant::now());
+        self.check_links(server);
+        self.check_certificate();
     }
 
-    fn hear(&mut self, warning: Warning, server: &Server) {
+    fn log_event(&mut self, warning: Warning, server: &Server) {
         let seen = server.runtime().inspect(|node| {
             let raft = node.raft();
             let members = raft.members().map(|all| {
@@ -100,7 +103,8 @@ impl<'a> Watch<'a> {
         let Some((term, members)) = seen else {
             return;
         };
-        self.journal.enter(term);
+
+        self.journal.set_term(term);
         if warning.is_fault() {
             return self.journal.warn(warning);
         }
@@ -111,6 +115,7 @@ impl<'a> Watch<'a> {
             // Nothing is committed yet: this is only the `--member` list.
             return;
         }
+
         let (voters, learners) = members.unwrap_or_default();
         let mut text = format!("the members are {}", list(&voters));
         if !learners.is_empty() {
@@ -123,11 +128,12 @@ impl<'a> Watch<'a> {
         }
     }
 
-    fn look_at_links(&mut self, server: &Server) {
+    fn check_links(&mut self, server: &Server) {
         let Some(status) = server.runtime().status() else {
             return;
         };
-        self.peers.look(server, &status, self.journal);
+        self.peers.poll(server, &status, self.journal);
+
         for link in status.links {
             let (node, ip) = (link.peer.0, link.address.ip());
             let address = link.name.clone().unwrap_or_else(|| link.address.to_string());
@@ -148,27 +154,28 @@ impl<'a> Watch<'a> {
                 }
                 continue;
             };
+
             let absent = self.absent.entry(link.peer);
             let (since, printed) = absent.or_insert((Instant::now(), String::new()));
-            if since.elapsed() >= ABSENCE_MAX && *printed != reason {
+            if since.elapsed() >= DOWNTIME_MAX && *printed != reason {
                 self.journal.warn(format_args!("no link to node {node} at {address}: {reason}"));
                 *printed = reason;
             }
         }
     }
 
-    fn look_at_clock(&mut self, now: Clocks) {
+    fn check_clock(&mut self, now: Clocks) {
         let before = std::mem::replace(&mut self.clocks, now);
-        if let Some((direction, seconds)) = leap(before, now) {
+        if let Some((direction, seconds)) = clock_step(before, now) {
             self.journal.warn(format_args!(
                 "the clock of this machine went {direction} by {seconds:.1} s: it was set, or the machine slept"
             ));
         }
     }
 
-    fn look_at_certificate(&mut self) {
-        let is_told = self.renewal.is_some_and(|told| told.elapsed() < DAY);
-        let expires = self.tls.as_ref().and_then(Tls::expires).filter(|_| !is_told);
+    fn check_certificate(&mut self) {
+        let has_warned = self.renewal.is_some_and(|warned_at| warned_at.elapsed() < DAY);
+        let expires = self.tls.as_ref().and_then(Tls::expires).filter(|_| !has_warned);
         let left = expires.map(|end| end.duration_since(SystemTime::now()).unwrap_or_default());
         if let Some(left) = left.filter(|left| *left < RENEWAL) {
             self.renewal = Some(Instant::now());
@@ -195,13 +202,13 @@ impl<'a> Watch<'a> {
 }
 
 /// The direction and size in seconds of a large step of the wall clock.
-fn leap(before: Clocks, now: Clocks) -> Option<(&'static str, f64)> {
+fn clock_step(before: Clocks, now: Clocks) -> Option<(&'static str, f64)> {
     let expected = before.1 + now.0.duration_since(before.0);
-    let (direction, leap) = match now.1.duration_since(expected) {
-        Ok(leap) => ("forward", leap),
+    let (direction, step) = match now.1.duration_since(expected) {
+        Ok(step) => ("forward", step),
         Err(error) => ("back", error.duration()),
     };
-    (leap >= LEAP_MIN).then_some((direction, leap.as_secs_f64()))
+    (step >= CLOCK_STEP_MIN).then_some((direction, step.as_secs_f64()))
 }
 
 fn list(ids: &[u32]) -> String {
@@ -214,16 +221,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_was_set_is_told_from_time_that_passed() {
+    fn distinguishes_clock_step_from_elapsed_time() {
         let (steady, wall) = (Instant::now(), SystemTime::now());
         let (hour, moment) = (Duration::from_secs(3_600), Duration::from_secs(10));
-        assert_eq!(leap((steady, wall), (steady + hour, wall + hour)), None);
+        assert_eq!(clock_step((steady, wall), (steady + hour, wall + hour)), None);
         assert_eq!(
-            leap((steady, wall), (steady + hour, wall + hour + moment)),
+            clock_step((steady, wall), (steady + hour, wall + hour + moment)),
             Some(("forward", 10.0))
         );
         assert_eq!(
-            leap((steady, wall), (steady + hour, wall + hour - moment)),
+            clock_step((steady, wall), (steady + hour, wall + hour - moment)),
             Some(("back", 10.0))
         );
     }

@@ -18,7 +18,7 @@ impl Store {
     fn start(options: &[&str]) -> Self {
         let site = Site::new();
         let node = site.single(options);
-        node.wait("+OK", |node| node.ask("CONFIG SET script-max-steps 50000000"));
+        node.wait("+OK", |node| node.request("CONFIG SET script-max-steps 50000000"));
         let client = wait_for("a node", || Client::connect(site.ports[0]));
         Self { client, node, site }
     }
@@ -48,7 +48,7 @@ fn mode(path: &Path) -> u32 {
 }
 
 #[test]
-fn backups_at_the_same_time_are_all_intact() {
+fn concurrent_backups_are_intact() {
     let mut store = Store::start(&[]);
     store.fill(300);
     let script = "for name in shop.hourly shop.daily shop.daily; do ctl backup $name & jobs=\"$jobs $!\"; done
@@ -59,7 +59,7 @@ fn backups_at_the_same_time_are_all_intact() {
 }
 
 #[test]
-fn a_backup_streams_to_standard_output_and_through_pipes() {
+fn backup_streams_to_stdout_and_pipes() {
     let mut store = Store::start(&[]);
     store.fill(50);
     for script in [
@@ -84,10 +84,10 @@ fn a_backup_streams_to_standard_output_and_through_pipes() {
 }
 
 #[test]
-fn the_backup_of_a_full_cluster_restores_under_its_limit_also_when_repeated() {
+fn full_cluster_restores_under_same_memory_limit() {
     let mut store = Store::start(&["--memory-max", "1M"]);
     store.fill(150);
-    // One script takes the keys from below the limit to a fifth above it.
+    // One script raises the memory usage from below the limit to 20 % above it.
     let script = "for i = 1, 60 do redis.call('SET', 'late' .. i, string.rep('v', 3000)) end";
     store.client.ask(&[b"EVAL", script.as_bytes(), b"0"]);
     let restored = format!("full: {} keys", store.keys());
@@ -105,11 +105,11 @@ fn the_backup_of_a_full_cluster_restores_under_its_limit_also_when_repeated() {
         store.client.run("CONFIG SET maxmemory 1mb");
         store.shell("ctl restore full").expect(0, &[&restored]);
     }
-    assert!(store.node.ask("INFO").contains("evicted_keys:0\r"));
+    assert!(store.node.request("INFO").contains("evicted_keys:0\r"));
 }
 
 #[test]
-fn a_backup_that_cannot_fit_is_rejected_before_the_first_write() {
+fn oversized_backup_is_rejected_before_writing() {
     let mut store = Store::start(&["--memory-max", "8M", "--memory-policy", "allkeys-lru"]);
     store.fill(300);
     store.shell("ctl backup large").expect(0, &[]);
@@ -124,7 +124,7 @@ fn a_backup_that_cannot_fit_is_rejected_before_the_first_write() {
 }
 
 #[test]
-fn a_restore_during_which_keys_are_evicted_fails_and_stays_marked() {
+fn eviction_fails_restore_and_keeps_marker() {
     let mut store = Store::start(&["--memory-max", "1M", "--memory-policy", "allkeys-random"]);
     store.fill(150);
     store.shell("ctl backup file").expect(0, &[]);
@@ -139,20 +139,20 @@ fn a_restore_during_which_keys_are_evicted_fails_and_stays_marked() {
 }
 
 #[test]
-fn a_half_restored_cluster_is_not_backed_up() {
+fn backup_fails_during_unfinished_restore() {
     let mut store = Store::start(&[]);
     store.client.run("SET key value");
     store.shell("ctl backup file").expect(0, &[]);
     store.client.run("SET concord:restore unfinished");
     store.shell("ctl backup file").expect(2, &["a restore is running or was interrupted"]);
 
-    // The snapshot is checked too, which is all that a stopped node has.
+    // An offline backup finds the marker in the snapshot.
     store.shell("cp -R 1 copy; ctl backup --folder copy file").expect(2, &["was interrupted"]);
     store.shell("ctl verify file").expect(0, &["intact, 1 commands"]);
 }
 
 #[test]
-fn a_backup_of_a_half_restored_cluster_restores_with_its_marker() {
+fn partial_backup_restores_with_its_marker() {
     let mut store = Store::start(&[]);
     let commands = "*3\r\n$3\r\nSET\r\n$15\r\nconcord:restore\r\n$5\r\nolder\r\n*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n";
     let end = format!("end of backup after {}", commands.len());
@@ -166,7 +166,7 @@ fn a_backup_of_a_half_restored_cluster_restores_with_its_marker() {
 }
 
 #[test]
-fn new_data_and_backups_are_private_and_existing_ones_keep_their_modes() {
+fn new_files_are_private_and_existing_modes_preserved() {
     let store = Store::start(&[]);
     store.shell("umask 022; ctl backup file").expect(0, &[]);
     let data = store.site.data(1);
@@ -179,7 +179,7 @@ fn new_data_and_backups_are_private_and_existing_ones_keep_their_modes() {
     store.shell("chmod 750 1; chmod 640 1/identity file; ctl backup file").expect(0, &[]);
     let Store { node, site, .. } = store;
     drop(node);
-    site.single(&[]).wait("+OK", |node| node.ask("SET key value"));
+    site.single(&[]).wait("+OK", |node| node.request("SET key value"));
     let paths = [data.clone(), data.join("identity"), site.path().join("file")];
     assert_eq!(paths.map(|path| mode(&path)), [0o750, 0o640, 0o640]);
 }

@@ -22,7 +22,7 @@ fn shell(directory: &Path, script: &str) {
 
 // Python verifies this way from 3.13 on: redis/redis-py, issue 3685.
 #[test]
-fn the_certificates_of_the_guides_pass_strict_verification() {
+fn guide_certificates_pass_strict_verification() {
     if !has_openssl() {
         return;
     }
@@ -66,7 +66,7 @@ echo 'basicConstraints = CA:FALSE' > signed.ext
 openssl x509 -req -in signed.csr -CA own.crt -CAkey own.key -CAcreateserial -extfile signed.ext -out signed.crt";
 
 #[test]
-fn an_import_accepts_exactly_the_certificate_that_it_is_given() {
+fn import_trusts_only_given_certificates() {
     if !has_openssl() {
         return;
     }

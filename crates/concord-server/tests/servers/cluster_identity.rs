@@ -6,40 +6,45 @@ use std::process::Command;
 use std::time::Duration;
 use std::{fs, thread};
 
-use crate::harness::{Node, Outcome, SERVER, Site, ask, ctl, ctl_until, hear, run, send, wait_for};
+use crate::harness::{
+    Node, Outcome, SERVER, Site, ctl, ctl_until, request, run, send, wait_for, wait_for_reply,
+};
 
 /// Starts all members, and waits for the cluster ID.
-fn found(site: &Site, value: &str) -> ([Node; 3], String) {
+fn start_cluster(site: &Site, value: &str) -> ([Node; 3], String) {
     let nodes = [1, 2, 3].map(|node| site.member(node, site.ports, &[]));
-    hear(site.ports[0], &format!("SET site {value}"), "+OK");
+    wait_for_reply(site.ports[0], &format!("SET site {value}"), "+OK");
     let ids = site.ports.map(|port| {
-        wait_for("an ID", || Some(ask(port, "CLUSTER ID")).filter(|id| id.len() == 16))
+        wait_for("an ID", || Some(request(port, "CLUSTER ID")).filter(|id| id.len() == 16))
     });
     assert!(ids.iter().all(|id| *id == ids[0]), "{ids:?}");
     (nodes, ids[0].clone())
 }
 
 #[test]
-fn a_stale_address_stops_no_member_and_the_advice_harms_no_other_cluster() {
+fn stale_address_harms_neither_cluster() {
     let (own, other) = (Site::new(), Site::new());
-    let ((nodes, id), (_others, _)) = (found(&own, "own"), found(&other, "other"));
+    let ((nodes, id), (_others, _)) = (start_cluster(&own, "own"), start_cluster(&other, "other"));
     drop(nodes);
+
     let stale = [own.ports[0], own.ports[1], other.ports[2]];
-    // It stays without a quorum until it has logged the cause.
+    // Keep node 1 without a quorum until it has logged the cause.
     let mut one = own.member(1, stale, &[]);
     wait_for("a warning", || {
         assert!(one.is_running(), "{}", one.log());
         one.log().contains("it belongs to another cluster").then_some(())
     });
+
     let _two = own.member(2, stale, &[]);
-    hear(own.ports[0], "GET site", "own");
+    wait_for_reply(own.ports[0], "GET site", "own");
     // A slow node counts as unreachable at first. The attempts are few, so that a mutant fails soon.
     let mut attempts = (0..20).map(|_| ctl(own.ports[0], &["status"]));
     let Outcome(code, text) =
         attempts.find(|it| it.1.contains("another cluster")).expect("a cause");
     assert!(code == 1 && text.contains("leads to another cluster"), "{text}");
 
-    // An empty node with such an address waits, because its namesake there is running.
+    // An empty node with stale addresses waits, because the other cluster has a running node with
+    // its ID.
     fs::remove_dir_all(own.data(3)).expect("a directory");
     let empty = own.member(3, [other.ports[0], other.ports[1], own.ports[2]], &[]);
     wait_for("a warning", || empty.log().contains("another process runs as node 3").then_some(()));
@@ -47,28 +52,31 @@ fn a_stale_address_stops_no_member_and_the_advice_harms_no_other_cluster() {
 
     let mut lost = own.member(3, own.ports, &[]);
     wait_for("an exit", || (!lost.is_running()).then_some(()));
-    let said = lost.log();
+    let output = lost.log();
     let commands: Vec<&str> =
-        said.lines().filter_map(|line| line.strip_prefix("  concord-server ")).collect();
-    assert!(commands.len() == 2 && said.contains("First check that"), "{said}");
-    assert!(!said.contains("second cluster") && !said.contains("rescued"), "{said}");
+        output.lines().filter_map(|line| line.strip_prefix("  concord-server ")).collect();
+    assert!(commands.len() == 2 && output.contains("First check that"), "{output}");
+    assert!(!output.contains("second cluster") && !output.contains("rescued"), "{output}");
+
+    // The suggested commands must fail against the other cluster.
     for command in &commands {
-        let mut words: Vec<&str> = command.split(' ').collect();
+        let mut args: Vec<&str> = command.split(' ').collect();
         let wrong = format!("127.0.0.1:{}", other.ports[0]);
-        words[2] = &wrong;
-        let Outcome(code, text) = run(&words);
+        args[2] = &wrong;
+        let Outcome(code, text) = run(&args);
         assert!(code == 2 && text.contains(&format!("is for cluster {id}")), "{command}: {text}");
     }
-    assert_eq!(ask(other.ports[0], "CLUSTER NODES").lines().count(), 3);
+    assert_eq!(request(other.ports[0], "CLUSTER NODES").lines().count(), 3);
     let Outcome(code, text) = run(&commands[0].split(' ').collect::<Vec<_>>());
     assert!(code == 0 && text.contains("node 3 was removed"), "{text}");
 }
 
 #[test]
-fn a_sole_initial_member_that_lost_its_disk_stops_or_does_not_start() {
+fn sole_initial_member_exits_after_disk_loss() {
     let site = Site::new();
     let first = site.single(&[]);
-    hear(site.ports[0], "SET site first", "+OK");
+    wait_for_reply(site.ports[0], "SET site first", "+OK");
+
     let contact = format!("127.0.0.1:{}", site.ports[0]);
     let start = |node: usize, options: &[&str]| {
         let (name, port) = (node.to_string(), site.ports[node - 1]);
@@ -78,10 +86,11 @@ fn a_sole_initial_member_that_lost_its_disk_stops_or_does_not_start() {
         let joiner =
             start(node, &["--join", &contact, "--port", &site.ports[node - 1].to_string()]);
         joiner.wait("is a member", Node::log);
-        wait_for("an ID", || (joiner.ask("CLUSTER ID").len() == 16).then_some(()));
+        wait_for("an ID", || (joiner.request("CLUSTER ID").len() == 16).then_some(()));
         joiner
     });
-    let id = others[0].ask("CLUSTER ID");
+
+    let id = others[0].request("CLUSTER ID");
     first.wait(&format!("add --cluster-id {id}"), Node::log);
     ctl_until(0, site.ports[0], &["status"]);
     drop((first, others));
@@ -95,18 +104,18 @@ fn a_sole_initial_member_that_lost_its_disk_stops_or_does_not_start() {
     serve(&["--cluster-id", &id]).expect(2, &["would found a cluster"]);
 
     let mut second = site.single(&[]);
-    hear(site.ports[0], "SET site second", "+OK");
+    wait_for_reply(site.ports[0], "SET site second", "+OK");
     let _others = [2, 3].map(|node| start(node, &[]));
     wait_for("an exit", || (!second.is_running()).then_some(()));
-    hear(site.ports[1], "GET site", "first");
+    wait_for_reply(site.ports[1], "GET site", "first");
     let advice = ["its disk was lost", "second cluster", "backup --folder", "verdict is deleted"];
     serve(&[]).expect(2, &advice);
 }
 
 #[test]
-fn an_old_copy_without_a_leader_is_kept_for_a_rescue() {
+fn stale_copy_without_leader_suggests_rescue() {
     let site = Site::new();
-    let ([one, _, _], _) = found(&site, "old");
+    let ([one, _, _], _) = start_cluster(&site, "old");
     let copy = site.path().join("copy");
     drop(one);
     fs::create_dir(&copy).expect("a directory");
@@ -115,58 +124,61 @@ fn an_old_copy_without_a_leader_is_kept_for_a_rescue() {
     }
 
     let [one, two] = [1, 2].map(|node| site.member(node, site.ports, &[]));
-    hear(site.ports[0], "SET site new", "+OK");
+    wait_for_reply(site.ports[0], "SET site new", "+OK");
     let identity = || fs::read(site.data(2).join("identity")).expect("a file");
     // The second of these writes has a token that the copy lacks.
     for _ in 0..2 {
         let before = identity();
         wait_for("a newer mark", || {
-            ask(site.ports[0], "INCR n");
+            request(site.ports[0], "INCR n");
             (identity() != before).then_some(())
         });
     }
+
     drop((one, two));
     fs::remove_dir_all(site.data(1)).expect("a directory");
     fs::rename(copy, site.data(1)).expect("a directory");
 
     let [mut old, _two] = [1, 2].map(|node| site.member(node, site.ports, &[]));
     wait_for("an exit", || (!old.is_running()).then_some(()));
-    let said = old.log();
-    assert!(said.contains("no leader of the cluster was found") && said.contains("ctl rescue"));
+    let output = old.log();
+    assert!(output.contains("no leader of the cluster was found") && output.contains("ctl rescue"));
 }
 
 #[test]
-fn forked_copies_form_a_cluster_of_their_own() {
+fn forked_copies_form_separate_cluster() {
     let (original, copies) = (Site::new(), Site::new());
-    let (nodes, id) = found(&original, "original");
+    let (nodes, id) = start_cluster(&original, "original");
     let path = |site: &Site, node| site.data(node).display().to_string();
     assert!(run(&["ctl", "fork", &path(&original, 1)]).1.contains("another process"));
     drop(nodes);
+
     for node in [1, 2] {
         fs::create_dir(copies.data(node)).expect("a directory");
         for file in fs::read_dir(original.data(node)).expect("a directory").flatten() {
             fs::copy(file.path(), copies.data(node).join(file.file_name())).expect("a copy");
         }
     }
+
     let (first, second) = (path(&copies, 1), path(&copies, 2));
     assert_eq!(run(&["ctl", "fork", &first, &path(&copies, 3)]).0, 2, "a missing directory");
     let Outcome(code, text) = run(&["ctl", "fork", "--cluster-id", &id, &first]);
     assert!(code == 0 && text.contains("The other members are 2, 3"), "{text}");
     let next = text.lines().find_map(|line| line.strip_prefix("  concord-server ")).expect(&text);
-    let words: Vec<&str> =
-        next.split(' ').map(|word| if word == "DIR" { &second } else { word }).collect();
-    assert!(run(&words).1.contains("now belongs") && run(&words).1.contains("already belongs"));
+    let args: Vec<&str> =
+        next.split(' ').map(|arg| if arg == "DIR" { &second } else { arg }).collect();
+    assert!(run(&args).1.contains("now belongs") && run(&args).1.contains("already belongs"));
     assert_eq!(run(&["ctl", "rescue", "--cluster-id", &id, &first, "--accept-loss"]).0, 2);
 
     // The copies still have the address of the third original, which has no leader.
     let mut third = original.member(3, original.ports, &[]);
     let ports = [copies.ports[0], copies.ports[1], original.ports[2]];
     let _copies = [1, 2].map(|node| copies.member(node, ports, &[]));
-    hear(ports[0], "GET site", "original");
-    hear(ports[0], "SET site copy", "+OK");
-    hear(ports[0], "INFO", "link_n3:it belongs to another cluster");
+    wait_for_reply(ports[0], "GET site", "original");
+    wait_for_reply(ports[0], "SET site copy", "+OK");
+    wait_for_reply(ports[0], "INFO", "link_n3:it belongs to another cluster");
     let _first = original.member(1, original.ports, &[]);
-    hear(original.ports[2], "GET site", "original");
+    wait_for_reply(original.ports[2], "GET site", "original");
     assert!(third.is_running());
 }
 
@@ -191,15 +203,15 @@ fn forward(port: u16) -> u16 {
 }
 
 #[test]
-fn ctl_needs_only_one_forwarded_port_of_a_follower() {
+fn ctl_works_through_forwarded_follower_port() {
     let site = Site::new();
-    let (_nodes, _) = found(&site, "kept");
+    let (_nodes, _) = start_cluster(&site, "kept");
     let port = forward(site.ports[1]);
     wait_for("node 1 leads", || {
         (ctl(port, &["transfer", "1"]).1 == "node 1 leads\n").then_some(())
     });
     let accepted = |node: u32| {
-        let info = ask(port, &format!("CLUSTER RELAY {node} INFO stats"));
+        let info = request(port, &format!("CLUSTER RELAY {node} INFO stats"));
         info.lines().find(|line| line.starts_with("total_connections_received")).map(str::to_owned)
     };
     let others = || [1, 3].map(|node| wait_for("a relayed reply", || accepted(node)));
@@ -213,16 +225,17 @@ fn ctl_needs_only_one_forwarded_port_of_a_follower() {
     );
     let file = site.path().join("backup").display().to_string();
     ctl_until(0, port, &["backup", &file]);
-    hear(port, "FLUSHALL", "+OK");
+    wait_for_reply(port, "FLUSHALL", "+OK");
     ctl(port, &["restore", &file]).expect(0, &[]);
-    hear(port, "GET site", "kept");
-    assert!(ask(port, "CLUSTER RELAY 1 GET site").contains("cannot be relayed"));
-    assert!(ask(port, "CLUSTER RELAY 9 PING").contains("no link to node 9"));
+    wait_for_reply(port, "GET site", "kept");
+
+    assert!(request(port, "CLUSTER RELAY 1 GET site").contains("cannot be relayed"));
+    assert!(request(port, "CLUSTER RELAY 9 PING").contains("no link to node 9"));
     let mut early = send(port, "CLUSTER SNAPSHOT 99999999\r\nBACKUP NEXT").expect("a node").lines();
     assert!(early.nth(1).expect("a line").expect("a reply").contains("BACKUP BEGIN first"));
     wait_for("a setting of the whole cluster", || {
-        ask(port, "CONFIG SET maxmemory 64mb");
-        ask(port, "CLUSTER RELAY 1 INFO memory").contains("maxmemory:67108864").then_some(())
+        request(port, "CONFIG SET maxmemory 64mb");
+        request(port, "CLUSTER RELAY 1 INFO memory").contains("maxmemory:67108864").then_some(())
     });
     assert_eq!(others(), before, "ctl has dialled another node");
 
@@ -230,15 +243,15 @@ fn ctl_needs_only_one_forwarded_port_of_a_follower() {
     let Outcome(code, text) = ctl(port, &["remove", "2"]);
     assert!(code == 0 || text.contains("as a removed node does"), "{text}");
     wait_for("one member", || {
-        (ask(site.ports[0], "CLUSTER NODES").lines().count() == 1).then_some(())
+        (request(site.ports[0], "CLUSTER NODES").lines().count() == 1).then_some(())
     });
 }
 
 #[cfg(feature = "tls")]
 #[test]
-fn a_certificate_behind_a_forwarded_port_is_verified_against_the_given_name() {
+fn tls_name_overrides_forwarded_host() {
     let site = Site::new();
-    crate::harness::certify(site.path(), &["127.0.0.1".into()]);
+    crate::harness::write_certificates(site.path(), &["127.0.0.1".into()]);
     let authority = format!("--tls-ca={}", site.path().join("ca.crt").display());
     let _node = site.single(&[&authority, "--tls-cert=tls.crt", "--tls-key=tls.key"]);
     let server = format!("localhost:{}", forward(site.ports[0]));
@@ -250,15 +263,16 @@ fn a_certificate_behind_a_forwarded_port_is_verified_against_the_given_name() {
 }
 
 #[test]
-fn a_node_that_is_cut_off_closes_its_subscribers_and_blocked_clients() {
+fn isolated_node_disconnects_subscribers_and_blocked_clients() {
     let site = Site::new();
-    let ([_one, two, three], _) = found(&site, "value");
+    let ([_one, two, three], _) = start_cluster(&site, "value");
     let clients =
         ["SUBSCRIBE news", "BLPOP jobs 0"].map(|it| send(site.ports[0], it).expect("a node"));
-    hear(site.ports[0], "INFO", "pubsub_channels:1");
-    hear(site.ports[0], "INFO", "blocked_clients:1");
-    // The first attempt of the pop is before this write.
-    hear(site.ports[0], "SET site other", "+OK");
+    wait_for_reply(site.ports[0], "INFO", "pubsub_channels:1");
+    wait_for_reply(site.ports[0], "INFO", "blocked_clients:1");
+    // The first attempt of `BLPOP` precedes this write.
+    wait_for_reply(site.ports[0], "SET site other", "+OK");
+
     drop((two, three));
     let [subscriber, blocked] = clients.map(|client| {
         // A mutant must fail within a minute. The node's timer does not depend on its speed.
@@ -269,32 +283,33 @@ fn a_node_that_is_cut_off_closes_its_subscribers_and_blocked_clients() {
 }
 
 #[test]
-fn ctl_has_a_place_at_the_client_limit() {
+fn ctl_connects_despite_client_limit() {
     let site = Site::new();
     let port = site.ports[0];
     let _node = site.single(&["--clients-max=1"]);
-    let _only = wait_for("the only place", || {
+    let _only = wait_for("the only client slot", || {
         let (mut client, mut line) = (send(port, "PING")?, String::new());
         client.read_line(&mut line).ok().filter(|_| line == "+PONG\r\n").map(|_| client)
     });
-    // More than the reserve holds.
+    // Open more connections than are reserved for `ctl`.
     for _ in 0..20 {
-        assert_eq!(ask(port, "SET key value"), "-ERR max number of clients reached");
+        assert_eq!(request(port, "SET key value"), "-ERR max number of clients reached");
     }
     ctl_until(0, port, &["status"]);
 }
 
 #[test]
-fn a_rescue_keeps_its_copy_inside_a_volume() {
+fn rescue_keeps_copy_inside_volume() {
     let site = Site::new();
     let node = site.single(&[]);
-    hear(site.ports[0], "SET key value", "+OK");
+    wait_for_reply(site.ports[0], "SET key value", "+OK");
     drop(node);
+
     let script = "mkdir data && mount -t tmpfs volume data && cp 1/* data && \
                   \"$0\" ctl rescue data --accept-loss && ls data/before-rescue/identity";
     let unshare = |script| {
-        let words = ["--map-root-user", "--mount", "sh", "-c", script, SERVER];
-        Command::new("unshare").args(words).current_dir(site.path()).output()
+        let args = ["--map-root-user", "--mount", "sh", "-c", script, SERVER];
+        Command::new("unshare").args(args).current_dir(site.path()).output()
     };
     if !unshare("true").is_ok_and(|output| output.status.success()) {
         return println!("tool absent: unshare");

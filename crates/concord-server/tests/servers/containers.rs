@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use runtime::TlsClient;
 
-use crate::harness::{certify, wait_for};
+use crate::harness::{wait_for, write_certificates};
 use clients::{Clients, PASSWORD};
 use engine::{Engine, Pod, is_inside};
 use files::{Manifest, Spec};
@@ -32,7 +32,7 @@ impl Scenario<'_> {
     }
 
     /// Starts the first pod, which must wait alone, and then the others.
-    fn found(&mut self, pods: &[Spec]) {
+    fn bootstrap(&mut self, pods: &[Spec]) {
         self.create(&pods[..1]);
         self.engine.wait("liveness of a pod alone", |engine| engine.pods()[0].is_live());
         std::thread::sleep(Duration::from_secs(1));
@@ -70,7 +70,7 @@ impl Scenario<'_> {
         self.engine.delete_volume(pod);
         self.create(pods);
         self.settle(&format!("{} lost its volume", pod.host));
-        assert!(self.id(pod) > old, "a node ID is used again");
+        assert!(self.id(pod) > old, "a node ID was reused");
     }
 
     /// Loses two of three volumes, and forces the recovery of the third.
@@ -118,7 +118,7 @@ impl Scenario<'_> {
         self.engine.publish();
     }
 
-    /// Waits until all pods are ready, and meanwhile leads the clients to those that are.
+    /// Waits until all pods are ready, and meanwhile routes the clients to the ready ones.
     fn await_readiness(&mut self, what: &str) {
         self.engine.wait(what, |engine| {
             let ready = engine.pods().iter().filter(|pod| pod.is_ready());
@@ -180,20 +180,25 @@ fn engine_with_password(directory: &str) -> Engine {
 }
 
 #[test]
-fn the_stateful_set_survives_new_ips_restarts_lost_volumes_and_scaling() {
+fn stateful_set_survives_restarts_volume_loss_and_scaling() {
     let mut manifest = Manifest::read();
     if !is_inside() {
         return;
     }
+
     let engine = engine_with_password("concord-password");
     let certificates = engine.path().join("concord-tls");
     fs::create_dir(&certificates).expect("a directory");
-    certify(&certificates, &[format!("*.{}", manifest.domain()), manifest.client_name()]);
+    write_certificates(
+        &certificates,
+        &[format!("*.{}", manifest.domain()), manifest.client_name()],
+    );
     let authority = TlsClient::read(certificates.join("ca.crt")).expect("a CA");
     let clients = Clients::new(Some((authority, manifest.client_name())));
     let initial = &manifest.pods();
+
     Scenario::run(engine, &clients, |scenario| {
-        scenario.found(initial);
+        scenario.bootstrap(initial);
         scenario.move_all(initial);
         scenario.roll(initial);
         initial.iter().for_each(|pod| scenario.lose_volume(pod));
@@ -225,13 +230,13 @@ fn the_stateful_set_survives_new_ips_restarts_lost_volumes_and_scaling() {
 }
 
 #[test]
-fn the_compose_file_survives_new_ips_a_lost_volume_and_quorum_loss() {
+fn compose_survives_volume_and_quorum_loss() {
     let services = files::compose();
     if !is_inside() {
         return;
     }
     Scenario::run(engine_with_password("secrets"), &Clients::new(None), |scenario| {
-        scenario.found(&services);
+        scenario.bootstrap(&services);
         scenario.move_all(&services);
         scenario.lose_volume(&services[0]);
         scenario.lose_quorum(&services);
@@ -239,7 +244,7 @@ fn the_compose_file_survives_new_ips_a_lost_volume_and_quorum_loss() {
 }
 
 #[test]
-fn the_image_alone_is_one_node_that_needs_a_password() {
+fn image_runs_single_node_and_requires_password() {
     let mut spec = files::image("0123456789ab");
     if !is_inside() {
         return;
@@ -249,6 +254,7 @@ fn the_image_alone_is_one_node_that_needs_a_password() {
         assert_eq!(scenario.engine.pod(&spec).wait_for_exit(), 2);
         assert!(scenario.engine.pod(&spec).log().contains("password"));
         scenario.engine.delete(&spec);
+
         spec.set("CONCORD_PASSWORD_FILE", "/run/secrets/password");
         spec.secrets.push(("secrets".into(), "/run/secrets".into()));
         // Docker gives each new container another host name.

@@ -1,4 +1,4 @@
-//! A replica with a wrong value, in real processes: the operator's view, from detection to repair.
+//! Divergence of a replica, from detection to repair, with real processes.
 
 use raft_core::{Batch, Record};
 use redis_machine::Calls;
@@ -38,24 +38,28 @@ impl Cluster {
         self.kill(node);
         let opened = StoppedLog::open::<Record<redis_machine::Command>>(self.site.data(node));
         let (mut log, records) = opened.unwrap();
-        let is_it = |it: &redis_machine::Command| it.calls.to_string().starts_with("SET balance");
-        let change = |command: &redis_machine::Command| match is_it(command) {
+
+        let sets_balance =
+            |it: &redis_machine::Command| it.calls.to_string().starts_with("SET balance");
+        let change = |command: &redis_machine::Command| match sets_balance(command) {
             true => redis_machine::Command {
                 calls: Calls::new([&["SET", "balance", balance][..]]),
                 ..*command
             },
             false => command.clone(),
         };
+
         let batches = records.iter().filter_map(|stored| match &stored.record {
             Record::Append(batch) => Some(batch),
             _ => None,
         });
-        for batch in batches.skip_while(|batch| !batch.entries().iter().any(is_it)) {
+        for batch in batches.skip_while(|batch| !batch.entries().iter().any(sets_balance)) {
             let changed =
                 Batch::commands(batch.term(), batch.first(), batch.entries().iter().map(change));
             let record = Record::Append(changed.unwrap_or_else(|| batch.clone()));
             log.append(&[Stored { token: log.newest().next(), record }]).unwrap();
         }
+
         drop(log);
         self.start(node, "0");
     }
@@ -68,26 +72,32 @@ impl Cluster {
 }
 
 #[test]
-fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
+fn diverged_leader_is_fenced_until_repaired() {
     let mut cluster = Cluster::new();
     let healthy = ["all nodes had the same state at entry", "exit code 0"];
-    expect(&["+OK"], || cluster.node(1).ask("SET balance 1000"));
+    expect(&["+OK"], || cluster.node(1).request("SET balance 1000"));
     expect(&healthy, || cluster.ctl(&["status", "--compare"]));
 
     cluster.tamper(2, "9000");
     expect(&[":9000"], || {
-        cluster.ctl(&["transfer", "2"]) + &cluster.node(1).ask("INCRBY balance 0")
+        cluster.ctl(&["transfer", "2"]) + &cluster.node(1).request("INCRBY balance 0")
     });
     expect(&["diverged from the majority at entry", "exit code 1"], || {
         cluster.ctl(&["status", "--compare"])
     });
-    expect(&[":1000"], || cluster.node(1).ask("INCRBY balance 0"));
+    expect(&[":1000"], || cluster.node(1).request("INCRBY balance 0"));
     expect(&[r#""verdict":"diverged""#, "exit code 1"], || cluster.ctl(&["status", "--json"]));
     expect(&["has diverged, and must not lead"], || cluster.ctl(&["transfer", "2"]));
     for command in ["GET balance", "BACKUP BEGIN"] {
-        expect(&["-CLUSTERDOWN The data of this node differs"], || cluster.node(2).ask(command));
+        expect(&["-CLUSTERDOWN The data of this node differs"], || {
+            cluster.node(2).request(command)
+        });
     }
-    assert_eq!(cluster.node(2).ask("CLUSTER SNAPSHOT 1"), ":0", "it offers `ctl backup` no state");
+    assert_eq!(
+        cluster.node(2).request("CLUSTER SNAPSHOT 1"),
+        ":0",
+        "a diverged node must not offer a snapshot"
+    );
 
     let file = cluster.site.path().join("backup");
     ctl(cluster.site.ports[1], &["backup", file.to_str().unwrap()])
@@ -107,7 +117,7 @@ fn a_diverged_leader_is_reported_and_fenced_until_it_is_repaired() {
 
     cluster.tamper(2, "1000");
     expect(&healthy, || cluster.ctl(&["status"]));
-    expect(&[":1000"], || cluster.node(2).ask("INCRBY balance 0"));
+    expect(&[":1000"], || cluster.node(2).request("INCRBY balance 0"));
 
     // This comparison is periodic, not requested.
     cluster.tamper(2, "9000");

@@ -1,4 +1,4 @@
-//! The handover of a leader that is stopped while the cluster executes a slow command.
+//! Leadership transfer at shutdown, while the cluster executes a slow command.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use crate::harness::{Client, Node, Site, wait_for};
 const STEP: Duration = Duration::from_secs(4);
 
 fn field(node: &Node, name: &str) -> Option<String> {
-    let info = node.ask("INFO");
+    let info = node.request("INFO");
     info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).map(str::to_owned)
 }
 
@@ -31,11 +31,11 @@ fn run_slow_script(leader: &mut Client) {
 }
 
 #[test]
-fn a_leader_that_is_stopped_during_a_slow_step_waits_for_it_and_hands_over() {
+fn stopped_leader_hands_over_after_slow_command() {
     let site = Site::new();
     // The limit leaves room for a machine that slows down during the test.
     let mut nodes = [1, 2, 3].map(|node| site.member(node, site.ports, &["--step-limit", "50"]));
-    nodes[0].wait("+OK", |node| node.ask("CONFIG SET script-max-steps 10000000000"));
+    nodes[0].wait("+OK", |node| node.request("CONFIG SET script-max-steps 10000000000"));
     let leads = |node: &Node| field(node, "raft_role").is_some_and(|role| role == "leader");
     let leader = wait_for("a leader", || nodes.iter().position(leads));
     let pid = field(&nodes[leader], "process_id").expect("a process ID");

@@ -11,21 +11,21 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use tempfile::TempDir;
 use testkit::process::poll;
 
-pub(crate) use client::{ask, hear, send};
-pub(crate) use testkit::process::{Process, TIMEOUT as PATIENCE, expect, wait_for};
+pub(crate) use client::{request, send, wait_for_reply};
+pub(crate) use testkit::process::{Process, TIMEOUT, expect, wait_for};
 pub(crate) use testkit::resp::{Client, Reply};
 
-/// The binary under test. CI names the one that it ships.
+/// The binary under test. CI substitutes the release binary.
 pub(crate) const SERVER: &str = match option_env!("TEST_CONCORD_SERVER") {
     Some(path) => path,
     None => env!("CARGO_BIN_EXE_concord-server"),
 };
 
-/// Reserves a client port until this process exits, and with it the ports at these distances:
+/// Reserves a client port until this process exits, and with it the ports at these offsets:
 ///
-/// | distance | use |
+/// | offset | use |
 /// |---|---|
-/// | 1 | a peer port that an address names |
+/// | 1 | an explicit peer port |
 /// | 2 | HTTP |
 /// | 1,000 | the default peer port |
 /// | 10,000 | the bus of a Redis Cluster |
@@ -36,12 +36,12 @@ pub(crate) fn reserve_port() -> u16 {
     testkit::process::reserve_port(&candidates, &[0, 1, 2, 1_000, 10_000])
 }
 
-/// The exit code of a command, and both its outputs.
+/// The exit code of a command, and its combined standard output and error.
 #[derive(Debug)]
 pub(crate) struct Outcome(pub(crate) i32, pub(crate) String);
 
 impl Outcome {
-    /// Runs a command. One that does not exit fails the test.
+    /// Runs a command, and fails the test if it does not exit.
     pub(crate) fn of(command: &mut Command) -> Self {
         let log = tempfile::NamedTempFile::new().expect("a file");
         let mut process = Process::start(command, log.path());
@@ -56,20 +56,20 @@ impl Outcome {
     }
 }
 
-pub(crate) fn run(words: &[&str]) -> Outcome {
-    Outcome::of(Command::new(SERVER).args(words))
+pub(crate) fn run(args: &[&str]) -> Outcome {
+    Outcome::of(Command::new(SERVER).args(args))
 }
 
-pub(crate) fn ctl(port: u16, words: &[&str]) -> Outcome {
-    run(&[&["ctl", "--server", &format!("127.0.0.1:{port}")], words].concat())
+pub(crate) fn ctl(port: u16, args: &[&str]) -> Outcome {
+    run(&[&["ctl", "--server", &format!("127.0.0.1:{port}")], args].concat())
 }
 
 /// Repeats a `ctl` command until it exits with this code, and returns that output.
 #[track_caller]
-pub(crate) fn ctl_until(code: i32, port: u16, words: &[&str]) -> String {
-    poll(|| match ctl(port, words) {
+pub(crate) fn ctl_until(code: i32, port: u16, args: &[&str]) -> String {
+    poll(|| match ctl(port, args) {
         Outcome(found, text) if found == code => Ok(text),
-        other => Err(format!("ctl {words:?}: {other:#?}")),
+        other => Err(format!("ctl {args:?}: {other:#?}")),
     })
 }
 
@@ -139,11 +139,11 @@ impl Node {
         self.process.0.try_wait().expect("a state").is_none()
     }
 
-    pub(crate) fn ask(&self, command: &str) -> String {
-        ask(self.port, command)
+    pub(crate) fn request(&self, command: &str) -> String {
+        request(self.port, command)
     }
 
-    /// The HTTP response, or nothing after an error.
+    /// The HTTP response, or an empty string after an error.
     pub(crate) fn probe(&self, path: &str) -> String {
         let stream = send(self.port + 2, &format!("GET {path} HTTP/1.1\r\n"));
         stream.and_then(|stream| io::read_to_string(stream).ok()).unwrap_or_default()
@@ -171,15 +171,17 @@ impl Drop for Node {
 }
 
 /// Writes `ca.crt`, and `tls.crt` and `tls.key` for these names.
-pub(crate) fn certify(directory: &Path, names: &[String]) {
+pub(crate) fn write_certificates(directory: &Path, names: &[String]) {
     let mut params = CertificateParams::new(Vec::new()).expect("names");
     params.distinguished_name.push(DnType::CommonName, "test CA");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let key = KeyPair::generate().expect("a key");
     let authority = CertifiedIssuer::self_signed(params, key).expect("an authority");
+
     let key = KeyPair::generate().expect("a key");
     let params = CertificateParams::new(names).expect("names");
     let certificate = params.signed_by(&key, &authority).expect("a signature");
+
     for (name, text) in [
         ("ca.crt", authority.pem()),
         ("tls.crt", certificate.pem()),

@@ -4,7 +4,7 @@ pub(crate) mod migration;
 
 use std::fs;
 
-use crate::harness::{Client, Reply, certify, reserve_port, wait_for};
+use crate::harness::{Client, Reply, reserve_port, wait_for, write_certificates};
 use migration::{Action, Migration, interfere, relay, url};
 
 /// The start of the verify pass: the second `DBSIZE` that the source receives.
@@ -70,9 +70,10 @@ fn assert_all_copied(pair: &mut Migration) {
 }
 
 #[test]
-fn every_type_is_copied_with_its_deadline() {
+fn copies_every_type_with_its_deadline() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     pair.import(&[]).expect(0, &["0 keys"]);
+
     let binary = b"\xff\x00\r\n key";
     let source = &mut pair.source;
     source.ask(&[b"SET", b"", b""]);
@@ -119,7 +120,7 @@ fn every_type_is_copied_with_its_deadline() {
 }
 
 #[test]
-fn streams_keep_their_groups_consumers_and_pending_entries() {
+fn streams_keep_groups_and_pending_entries() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     repeat(&mut pair.source, 2_100, "call('XADD', 'jobs', i .. '-1', 'n', i, 'n', '')");
     pair.source.run(
@@ -144,7 +145,7 @@ fn streams_keep_their_groups_consumers_and_pending_entries() {
 }
 
 #[test]
-fn each_key_that_cannot_be_copied_is_named() {
+fn reports_keys_that_cannot_be_copied() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     pair.source.run("SET good 1; SETRANGE huge 8388608 x; ZADD json 1 a; SET concord:import x");
     repeat(&mut pair.source, 1, "call('RPUSH', 'bad\\255', 'a', string.rep('x', 2^23 + 1))");
@@ -160,6 +161,7 @@ fn each_key_that_cannot_be_copied_is_named() {
         pair.source.run("HEXPIRE many 1000 FIELDS 1 2999");
         expected.extend(["key \"fields\": it has fields with deadlines", "key \"many\": it has"]);
     }
+
     // An entry above the size of a request needs a script, for which this budget is too small.
     repeat(&mut pair.source, 1, "call('XADD', 'wide', '*', string.rep('f', 1e5), ('v'):rep(2^23))");
     pair.target.run("CONFIG SET script-max-steps 1000");
@@ -176,7 +178,7 @@ fn each_key_that_cannot_be_copied_is_named() {
 }
 
 #[test]
-fn verification_names_every_kind_of_difference() {
+fn verification_reports_every_kind_of_difference() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     let streams = ["entries", "last", "groups", "consumers", "pending"];
     for key in streams {
@@ -188,6 +190,7 @@ fn verification_names_every_kind_of_difference() {
         "MSET same 1 string 1 type 1 lost 1 mortal 1; SET immortal 1 EX 1000;
          RPUSH list a b; SADD set a b; SADD more a; HSET hash f 1; ZADD scores 0.1 a",
     );
+
     let changes = "SET string 2; DEL type lost; SADD type 1; EXPIRE mortal 1000; PERSIST immortal;
          LSET list 1 c; SREM set b; SADD set c; SADD more b; HSET hash f 2; SET extra 1;
          ZADD scores 0.10000000000000002 a; DEL entries; XADD entries 1-1 f w; XSETID last 2-0;
@@ -215,13 +218,14 @@ fn verification_names_every_kind_of_difference() {
     ] {
         assert!(output.contains(&format!("key \"{key}\": {problem}")), "{key}: {output}");
     }
+
     pair.target.run("DEL extra");
     pair.import(&["--replace"]).expect(0, &[]);
     assert_all_copied(&mut pair);
 }
 
 #[test]
-fn a_key_that_expires_during_the_import_is_no_failure_and_leaves_nothing() {
+fn key_expiring_during_import_is_skipped() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     for (moment, key) in [((1, "STRLEN"), "string"), ((2, "LRANGE"), "list"), ((2, "SSCAN"), "set")]
     {
@@ -236,7 +240,7 @@ fn a_key_that_expires_during_the_import_is_no_failure_and_leaves_nothing() {
 }
 
 #[test]
-fn an_interrupted_import_leaves_no_partial_key_and_runs_again() {
+fn interrupted_import_leaves_no_partial_key() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     repeat(&mut pair.source, 3_000, "call('RPUSH', 'list', string.rep(i, 200))");
     let mut reads = 0;
@@ -244,17 +248,19 @@ fn an_interrupted_import_leaves_no_partial_key_and_runs_again() {
         reads += u32::from(requests.contains("LRANGE"));
         if reads == 6 && requests.contains("LRANGE") { Action::Disconnect } else { Action::Forward }
     });
+
     pair.import_from(&url(port), &[]).expect(2, &["run the same command again"]);
     // The marker and the staging key.
     assert_eq!(pair.target.run("KEYS concord:import*").list().len(), 2);
     assert_eq!(pair.target.run("EXISTS list").text(), "0");
+
     pair.import(&[]).expect(2, &[&format!("an import from 127.0.0.1:{port}/0 was interrupted")]);
     pair.import_from(&url(port), &[]).expect(0, &["1 keys"]);
     assert_all_copied(&mut pair);
 }
 
 #[test]
-fn a_lost_leader_is_waited_for_and_full_memory_stops_the_import() {
+fn retries_without_leader_and_stops_on_oom() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     pair.source.run("RPUSH list a b");
     let mut is_first = true;
@@ -277,7 +283,7 @@ fn a_lost_leader_is_waited_for_and_full_memory_stops_the_import() {
 }
 
 #[test]
-fn keys_of_the_cluster_are_overwritten_only_on_request() {
+fn overwrites_keys_only_with_replace() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     pair.source.run("SELECT 3; RPUSH both new");
     pair.target.run("SET both old EX 1000; SET own 1");
@@ -292,16 +298,16 @@ fn keys_of_the_cluster_are_overwritten_only_on_request() {
 }
 
 #[test]
-fn the_source_is_never_taken_for_the_cluster() {
+fn import_into_source_is_rejected() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     pair.source.run("SET key 1");
     let (source, target) = (pair.source_port, pair.target_port);
-    pair.import_into(source, &url(source), &["--replace"]).expect(2, &["no Concord node"]);
+    pair.import_into(source, &url(source), &["--replace"]).expect(2, &["not a Concord node"]);
     pair.import_into(target, &url(target), &["--replace"]).expect(2, &["the same cluster"]);
 }
 
 #[test]
-fn a_replica_without_its_primary_is_rejected() {
+fn disconnected_replica_is_rejected() {
     let Some(mut pair) = Migration::new(&[]) else { return };
     let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = silent.local_addr().expect("an address").port();
@@ -312,7 +318,7 @@ fn a_replica_without_its_primary_is_rejected() {
 }
 
 #[test]
-fn a_shard_and_a_wrong_clock_are_rejected() {
+fn shard_and_clock_skew_are_rejected() {
     let Some(mut pair) = Migration::new(&["--cluster-enabled", "yes"]) else { return };
     pair.import(&[]).expect(2, &["a node of a Redis Cluster"]);
     pair.source.run(
@@ -335,9 +341,9 @@ fn a_shard_and_a_wrong_clock_are_rejected() {
 }
 
 #[test]
-fn passwords_and_tls_work_and_no_message_shows_a_password() {
+fn authenticates_without_revealing_password() {
     let certificates = tempfile::tempdir().expect("a directory");
-    certify(certificates.path(), &["127.0.0.1".into()]);
+    write_certificates(certificates.path(), &["127.0.0.1".into()]);
     let file = |name| certificates.path().join(name).to_str().expect("UTF-8").to_owned();
     let (authority, tls_port) = (file("ca.crt"), reserve_port().to_string());
     let Some(mut pair) = Migration::new(&[
@@ -354,6 +360,7 @@ fn passwords_and_tls_work_and_no_message_shows_a_password() {
     ]) else {
         return;
     };
+
     pair.source.run(
         "AUTH s3cret@/; MSET public 1 private 2;
          ACL SETUSER reader on >s3cret2 ~public +@read +info +time +select",
@@ -362,6 +369,7 @@ fn passwords_and_tls_work_and_no_message_shows_a_password() {
         pair.source.run("ACL SETUSER reader +function|list");
     }
     fs::write(pair.site.path().join("password"), "s3cret@/\n").expect("a file");
+
     let (plain, tls) = (format!("127.0.0.1:{}", pair.source_port), format!("127.0.0.1:{tls_port}"));
     let echo = "-ERR unknown command 'AUTH', with args beginning with: 's3cret'\r\n";
     let without_auth = relay(pair.source_port, None, |_| Action::Reply(echo.into()));

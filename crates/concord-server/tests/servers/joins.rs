@@ -5,7 +5,7 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 
-use crate::harness::{Node, Outcome, Site, ctl_until, hear, run, wait_for};
+use crate::harness::{Node, Outcome, Site, ctl_until, run, wait_for, wait_for_reply};
 
 fn options(site: &Site, node: usize, contact: u16) -> [String; 3] {
     [
@@ -35,7 +35,7 @@ fn interrupt_join(site: &Site) {
 }
 
 fn with_cluster_id(node: Node) -> Node {
-    wait_for("an ID", || (node.ask("CLUSTER ID").len() == 16).then_some(()));
+    wait_for("an ID", || (node.request("CLUSTER ID").len() == 16).then_some(()));
     node
 }
 
@@ -53,7 +53,7 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 }
 
 #[test]
-fn a_join_waits_for_its_contact() {
+fn join_waits_for_contact() {
     let site = Site::new();
     let two = join(&site, 2, site.ports[0]);
     two.wait("refused", Node::log);
@@ -64,7 +64,7 @@ fn a_join_waits_for_its_contact() {
 }
 
 #[test]
-fn a_join_without_the_password_exits() {
+fn join_without_password_exits() {
     let site = Site::new();
     fs::write(site.path().join("secret"), "sesame").expect("a file");
     let _one = site.single(&["--password-file", "secret"]);
@@ -73,45 +73,47 @@ fn a_join_without_the_password_exits() {
 }
 
 #[test]
-fn a_voter_with_an_open_join_needs_no_contact() {
+fn voter_finishes_join_without_contact() {
     let site = Site::new();
     let [one, _two] = pair(&site);
     interrupt_join(&site);
     let file = site.data(3).join("node.toml");
-    let open = fs::read(&file).expect("a file");
+    let unfinished = fs::read(&file).expect("a file");
     join(&site, 3, site.ports[0]).wait("is a member", Node::log);
 
     // The contact fails before its last reply.
     drop(one);
-    fs::write(&file, open).expect("a file");
+    fs::write(&file, unfinished).expect("a file");
     let three = join(&site, 3, site.ports[0]);
-    hear(site.ports[1], "SET key value", "+OK");
+    wait_for_reply(site.ports[1], "SET key value", "+OK");
     three.wait("joined = true", |_| fs::read_to_string(&file).expect("a file"));
 }
 
 #[test]
-fn another_cluster_at_the_contacts_address_is_ignored() {
+fn other_cluster_at_contact_address_is_ignored() {
     let site = Site::new();
     let [one, two] = pair(&site);
     interrupt_join(&site);
     ctl_until(0, site.ports[1], &["remove", "1"]);
     drop((one, two));
 
-    // It has another peer port, so that only the join can reach it.
+    // The other cluster uses a different peer port, so that only the join request can reach it.
     let address = format!("--listen=127.0.0.1:{}@{}", site.ports[0], site.ports[0] + 1);
     let other =
         with_cluster_id(site.serve("other", site.ports[0], &["--data=other", &address], &[]));
     let [two, three] = [2, 3].map(|node| join(&site, node, site.ports[0]));
     wait_for("the join", || {
         let log = three.log();
-        assert!(!log.contains("has not joined:") && other.ask("INFO").contains("raft_learners:\r"));
+        assert!(
+            !log.contains("has not joined:") && other.request("INFO").contains("raft_learners:\r")
+        );
         log.contains("is a member").then_some(())
     });
-    two.wait("raft_members:2,3\r", |node| node.ask("INFO"));
+    two.wait("raft_members:2,3\r", |node| node.request("INFO"));
 }
 
 #[test]
-fn a_join_on_another_clusters_directory_changes_nothing() {
+fn join_leaves_foreign_directory_unchanged() {
     let [site, other] = [Site::new(), Site::new()];
     let contact = other.single(&[]);
     let nodes = pair(&site);
@@ -125,5 +127,5 @@ fn a_join_on_another_clusters_directory_changes_nothing() {
         fail_to_join(&site, node, other.ports[0]).expect(2, &["nothing was changed"]);
         assert!(files(&site.data(node)) == before, "node {node}");
     }
-    assert_eq!(contact.ask("CLUSTER JOIN 0.0.0.0:0 0.0.0.0:0"), ":2", "no ID was allocated");
+    assert_eq!(contact.request("CLUSTER JOIN 0.0.0.0:0 0.0.0.0:0"), ":2", "no ID was allocated");
 }

@@ -1,4 +1,4 @@
-//! Addresses of both families, names that mean loopback, and queries in the requests of probes.
+//! Listeners: IPv4 and IPv6, host names that resolve to loopback, and query strings in probes.
 
 use std::net::{Ipv6Addr, TcpListener, TcpStream};
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::harness::{Outcome, SERVER, Site};
 
 #[test]
-fn a_probe_ignores_its_query() {
+fn probe_ignores_query_string() {
     let site = Site::new();
     let node = site.single(&["--metrics-port", &(site.ports[0] + 2).to_string()]);
     node.wait_until_ready();
@@ -16,8 +16,8 @@ fn a_probe_ignores_its_query() {
     node.wait("404", |node| node.probe("/other?/live"));
 }
 
-/// Runs a shell script in a network of its own, with this hosts file. `serve` starts a node there,
-/// and waits for it. `None`: this machine cannot.
+/// Runs a shell script in a new network namespace, with this hosts file. The shell function `serve`
+/// starts a node, and waits for it. Returns `None` if this machine lacks the tools.
 fn isolated(hosts: &str, script: &str) -> Option<Outcome> {
     let directory = tempfile::tempdir().expect("a directory");
     std::fs::write(directory.path().join("hosts"), hosts).expect("a file");
@@ -41,7 +41,7 @@ fn isolated(hosts: &str, script: &str) -> Option<Outcome> {
 }
 
 #[test]
-fn the_image_listens_on_both_families() {
+fn image_listens_on_ipv4_and_ipv6() {
     let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0))
         .and_then(|listener| TcpStream::connect(listener.local_addr()?));
     if has_ipv6.is_err() {
@@ -63,21 +63,21 @@ fn the_image_listens_on_both_families() {
 
 // Debian maps a machine's own name to 127.0.1.1: jepsen-io/jepsen, issue 615.
 #[test]
-fn a_name_that_means_loopback_here_is_told_as_a_name_with_a_warning() {
+fn loopback_alias_is_advertised_by_name() {
     let run = |options: &str| {
         let script = format!(
             "host=127.0.1.1; serve --node 1 --member 1=db-1.example.org:6379 {options}
-             echo told: $(redis-cli -h $host sentinel get-master-addr-by-name mymaster)"
+             echo advertised: $(redis-cli -h $host sentinel get-master-addr-by-name mymaster)"
         );
         isolated("127.0.0.1 localhost\n127.0.1.1 db-1.example.org\n", &script)
     };
     let Some(outcome) = run("--listen 0.0.0.0") else { return };
-    outcome.expect(0, &["told: db-1.example.org 6379", "loopback address 127.0.1.1"]);
+    outcome.expect(0, &["advertised: db-1.example.org 6379", "loopback address 127.0.1.1"]);
     run("").expect("namespaces").expect(0, &["other machines cannot reach this node"]);
 }
 
 #[test]
-fn a_node_waits_for_an_address_that_the_machine_does_not_have_yet() {
+fn node_waits_for_unassigned_address() {
     let site = Site::new();
     // This address is reserved for documentation. The node only tries to bind it.
     let mut node = site.single(&["--listen", "192.0.2.1", "--open"]);

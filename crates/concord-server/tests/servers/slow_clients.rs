@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use crate::harness::{Client, Site, wait_for};
 
-/// Longer than the silence after which an idle connection is closed.
+/// Longer than the timeout after which an unresponsive idle connection is closed.
 const PAUSE: Duration = Duration::from_secs(26);
 
 // Linux applies `TCP_USER_TIMEOUT` to a closed receive window too: golang/go, issue 31490.
 #[test]
-fn a_subscriber_that_pauses_with_a_full_window_loses_nothing() {
+fn paused_subscriber_loses_no_messages() {
     let site = Site::new();
     let node = site.single(&[]);
-    node.wait(":0", |node| node.ask("PUBLISH jobs early"));
+    node.wait(":0", |node| node.request("PUBLISH jobs early"));
     let connect = || wait_for("a node", || Client::connect(site.ports[0]));
     let mut subscriber = connect();
     subscriber.run("SUBSCRIBE jobs");

@@ -9,7 +9,7 @@ fn members_without_a_known_address_are_checked() {
     let port = site.ports[0];
     ctl_until(0, port, &["status"]);
 
-    // The first node that switches to names does not know which member has which of them.
+    // The first node that switches to `--initial-members` cannot map the addresses to member IDs.
     drop(one);
     let names = site.ports.map(|port| format!("127.0.0.1:{port}"));
     let metrics = format!("--metrics-port={}", port + 2);
@@ -31,7 +31,7 @@ fn members_without_a_known_address_are_checked() {
 }
 
 #[test]
-fn a_node_without_a_leader_is_not_ready() {
+fn node_without_leader_is_not_ready() {
     let site = Site::new();
     let [one, two, three] = [1, 2, 3].map(|node| site.member(node, site.ports, &[]));
     ctl_until(0, site.ports[0], &["status"]);

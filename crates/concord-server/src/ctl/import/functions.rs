@@ -8,7 +8,7 @@ use crate::say::say;
 
 const LIST: &[&[u8]] = &[b"FUNCTION", b"LIST", b"WITHCODE"];
 
-/// Copies and verifies all libraries, and names those that fail. Returns the numbers of successes
+/// Copies and verifies all libraries, and reports those that fail. Returns the numbers of successes
 /// and failures.
 pub(super) fn copy(
     source: &mut Server,
@@ -24,6 +24,7 @@ pub(super) fn copy(
         }
         libraries => libraries,
     };
+
     let mut replies = Vec::new();
     for code in libraries.list().iter().map(code) {
         replies.push(if code.len() > redis_machine::VALUE_BYTES_MAX {
@@ -34,7 +35,8 @@ pub(super) fn copy(
             target.call(&[b"FUNCTION", b"LOAD", code])?
         });
     }
-    let loaded = target.ask(LIST)?;
+
+    let loaded = target.request(LIST)?;
     let mut failures = 0;
     for (library, reply) in libraries.list().iter().zip(&replies) {
         // An error does not count if an earlier attempt has loaded the same code.

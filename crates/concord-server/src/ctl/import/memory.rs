@@ -6,17 +6,17 @@
 use std::io;
 
 use super::source::{Key, Kind};
-use super::{Run, persist};
+use super::{Run, with_retries};
 use crate::say::log;
 
-/// The weight of a key besides its name and its value.
+/// The overhead of a key, in addition to its name and value.
 const KEY_BYTES: u64 = 104;
 
 impl Run {
-    /// `keeps_keys`: the keys that the cluster has now need memory too.
+    /// Warns if the keys may not fit. With `keeps_keys`, the cluster's existing keys count too.
     pub(super) fn warn_of_memory(&mut self, keeps_keys: bool) -> io::Result<()> {
         let mut limit_bytes = None;
-        persist(&mut || {
+        with_retries(&mut || {
             limit_bytes = self.target.server.memory_limit()?;
             Ok(())
         })?;
@@ -24,7 +24,7 @@ impl Run {
 
         let mut needed_bytes = self.measure()?;
         if keeps_keys {
-            let info = self.target.server.ask(&[b"INFO", b"memory"])?.lossy();
+            let info = self.target.server.request(&[b"INFO", b"memory"])?.lossy();
             let used =
                 info.lines().find_map(|line| line.strip_prefix("used_memory:")?.parse().ok());
             needed_bytes = needed_bytes.saturating_add(used.unwrap_or(0));
@@ -40,16 +40,16 @@ impl Run {
         Ok(())
     }
 
-    /// Estimates the weight of all keys of the source, without reading their values.
+    /// Estimates the memory usage of all keys of the source, without reading their values.
     fn measure(&mut self) -> io::Result<u64> {
-        let total = self.source.server.ask(&[b"DBSIZE"])?.number().unwrap_or(0);
+        let total = self.source.server.request(&[b"DBSIZE"])?.number().unwrap_or(0);
         self.progress.begin("measuring", total.unsigned_abs());
 
         let mut bytes = 0_u64;
         let mut cursor = Some(b"0".to_vec());
         while let Some(position) = cursor {
             let (next, names) = self.source.server.scan(&position)?;
-            let keys = self.source.survey(&names)?;
+            let keys = self.source.read_metadata(&names)?;
             bytes = keys.iter().flatten().map(weight_bytes).fold(bytes, u64::saturating_add);
             self.progress.advance(names.len());
             cursor = next;
@@ -58,7 +58,8 @@ impl Run {
     }
 }
 
-/// The estimated weight of a key: its name and a string twice, and elements four and a half times.
+/// The estimated memory usage of a key. The name and a string value count twice, and the elements
+/// of a collection 4.5 times.
 fn weight_bytes(key: &Key<'_>) -> u64 {
     // Without `MEMORY USAGE`, only the number of elements is known.
     let bytes = key.bytes.unwrap_or(key.len);

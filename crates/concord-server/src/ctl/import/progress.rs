@@ -36,7 +36,7 @@ impl Progress {
     }
 
     /// Prints a result, without breaking the bar.
-    pub(super) fn say(&self, line: &str) {
+    pub(super) fn print(&self, line: &str) {
         self.bar.suspend(|| say!("{line}"));
     }
 

@@ -41,12 +41,12 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) fn new(client: Client, source: Option<String>) -> io::Result<Self> {
-        client.allow_long_steps()?;
+        client.extend_timeouts()?;
         Ok(Self { client, source, requests: Vec::new(), count: 0 })
     }
 
-    pub(super) fn queue(&mut self, words: &[&[u8]]) {
-        encode(words, &mut self.requests);
+    pub(super) fn queue(&mut self, args: &[&[u8]]) {
+        encode(args, &mut self.requests);
         self.count += 1;
     }
 
@@ -55,8 +55,8 @@ impl Server {
         self.count = 0;
     }
 
-    /// Sends the queued requests, and returns one reply for each. An error reply of the cluster
-    /// that says nothing about a key, such as a lost leader or a lack of memory, is an error.
+    /// Sends the queued requests, and returns one reply for each. Fails if the cluster returns an
+    /// error that is not specific to a key, such as a missing leader or a lack of memory.
     pub(super) fn flush(&mut self) -> io::Result<Vec<Reply>> {
         let replies = self.client.pipeline(&self.requests, self.count);
         self.discard();
@@ -68,20 +68,20 @@ impl Server {
     }
 
     /// Sends one request. The reply may be an error.
-    pub(super) fn call(&mut self, words: &[&[u8]]) -> io::Result<Reply> {
+    pub(super) fn call(&mut self, args: &[&[u8]]) -> io::Result<Reply> {
         debug_assert_eq!(self.count, 0, "no reply is dropped");
-        self.queue(words);
+        self.queue(args);
         Ok(self.flush()?.pop().unwrap_or_default())
     }
 
     /// Sends one request that must succeed.
-    pub(super) fn ask(&mut self, words: &[&[u8]]) -> io::Result<Reply> {
-        match self.call(words)? {
+    pub(super) fn request(&mut self, args: &[&[u8]]) -> io::Result<Reply> {
+        match self.call(args)? {
             Reply::Error(text) if text.starts_with("NOAUTH") => {
                 let prefix = if self.source.is_some() { "source-" } else { "" };
                 Err(self.error(&format!("{text} Give --{prefix}password-file.")))
             }
-            Reply::Error(text) => Err(self.error(&format!("{}: {text}", words[0].escape_ascii()))),
+            Reply::Error(text) => Err(self.error(&format!("{}: {text}", args[0].escape_ascii()))),
             reply => Ok(reply),
         }
     }
@@ -94,7 +94,7 @@ impl Server {
 
     /// Returns the next cursor, unless the scan has ended, and some keys.
     pub(super) fn scan(&mut self, cursor: &[u8]) -> io::Result<Page> {
-        let page = self.ask(&[b"SCAN", cursor, b"COUNT", BATCH_KEYS])?.into_page();
+        let page = self.request(&[b"SCAN", cursor, b"COUNT", BATCH_KEYS])?.into_page();
         page.ok_or_else(|| self.error("SCAN: unexpected reply"))
     }
 
@@ -103,7 +103,7 @@ impl Server {
     }
 
     pub(super) fn time_ms(&mut self) -> io::Result<i64> {
-        self.ask(&[b"TIME"])?.time_ms().ok_or_else(|| self.error("TIME: unexpected reply"))
+        self.request(&[b"TIME"])?.time_ms().ok_or_else(|| self.error("TIME: unexpected reply"))
     }
 
     fn error(&self, text: &str) -> io::Error {
@@ -117,10 +117,10 @@ fn check_cluster(reply: &Reply) -> io::Result<()> {
     };
     let error = io::Error::other(text.clone());
     let is_full = text.starts_with("OOM") || text.starts_with("MISCONF");
-    if is_full || retry::is_open(&error) { Err(error) } else { Ok(()) }
+    if is_full || retry::is_retryable(&error) { Err(error) } else { Ok(()) }
 }
 
-/// A cursor, unless the scan has ended, and the words that it found.
+/// The next cursor, unless the scan has ended, and the returned strings.
 pub(super) type Page = (Option<Vec<u8>>, Vec<Vec<u8>>);
 
 /// Accessors. A reply of another type counts as empty.
@@ -134,7 +134,7 @@ impl Reply {
     }
 
     /// The elements of an array of strings, or a single string.
-    pub(super) fn into_words(self) -> Vec<Vec<u8>> {
+    pub(super) fn into_strings(self) -> Vec<Vec<u8>> {
         let elements = match self {
             Self::List(elements) => elements,
             reply => vec![reply],
@@ -145,8 +145,8 @@ impl Reply {
 
     pub(super) fn into_page(self) -> Option<Page> {
         let Self::List(mut parts) = self else { return None };
-        let (words, cursor) = (parts.pop()?.into_words(), parts.pop()?.into_words().pop()?);
-        Some((Some(cursor).filter(|cursor| cursor != b"0"), words))
+        let (strings, cursor) = (parts.pop()?.into_strings(), parts.pop()?.into_strings().pop()?);
+        Some((Some(cursor).filter(|cursor| cursor != b"0"), strings))
     }
 
     pub(super) fn is_unknown_command(&self) -> bool {
@@ -191,7 +191,7 @@ pub(super) fn quote(name: &[u8]) -> String {
     format!("\"{}\"{}", shown.escape_ascii(), if shown.len() < name.len() { "..." } else { "" })
 }
 
-/// The text of a connection error. That of the operating system for a timeout is misleading.
+/// Describes a connection error. The operating system's message for a timeout is misleading.
 pub(super) fn explain(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::WouldBlock => "no reply in time".into(),
@@ -204,5 +204,5 @@ pub(super) fn explain(error: &io::Error) -> String {
 
 /// Whether a TLS error is about the issuer or the names of a certificate.
 fn is_untrusted(error: &str) -> bool {
-    ["authority", "not valid for"].iter().any(|words| error.contains(words))
+    ["authority", "not valid for"].iter().any(|phrase| error.contains(phrase))
 }

@@ -46,7 +46,7 @@ pub(super) struct Key<'a> {
 }
 
 /// A key, or the reason why it cannot be copied.
-pub(super) type Surveyed<'a> = Result<Key<'a>, String>;
+pub(super) type KeyResult<'a> = Result<Key<'a>, String>;
 
 pub(super) struct Source {
     pub(super) server: Server,
@@ -65,10 +65,11 @@ pub(super) struct Source {
 impl Source {
     /// Selects the database, and finds out what the server supports.
     pub(super) fn new(mut server: Server, database: u32) -> io::Result<Self> {
-        let info = server.ask(&[b"INFO"])?.lossy();
+        let info = server.request(&[b"INFO"])?.lossy();
         if database != 0 {
-            server.ask(&[b"SELECT", database.to_string().as_bytes()])?;
+            server.request(&[b"SELECT", database.to_string().as_bytes()])?;
         }
+
         let (mut is_shard, mut notes) = (false, Vec::new());
         for line in info.lines() {
             // A Concord cluster reports cluster mode too, but each node has all keys.
@@ -83,7 +84,8 @@ impl Source {
                 notes.push(format!("database {other} has {keys} keys, which this run left out"));
             }
         }
-        // Without arguments, a command that exists has another error.
+
+        // Probe for the commands: one that exists fails with an arity error instead.
         let has_deadlines = !server.call(&[b"PEXPIRETIME"])?.is_unknown_command();
         let has_field_deadlines = !server.call(&[b"HPTTL"])?.is_unknown_command();
         let is_stale = info.contains("\nmaster_link_status:down") && !is_concord(&info);
@@ -91,7 +93,10 @@ impl Source {
     }
 
     /// Reads the type, the deadline and the size of each key.
-    pub(super) fn survey<'a>(&mut self, names: &'a [Vec<u8>]) -> io::Result<Vec<Surveyed<'a>>> {
+    pub(super) fn read_metadata<'a>(
+        &mut self,
+        names: &'a [Vec<u8>],
+    ) -> io::Result<Vec<KeyResult<'a>>> {
         for name in names {
             self.server.queue(&[b"TYPE", name]);
             if self.has_deadlines {
@@ -101,6 +106,7 @@ impl Source {
                 self.server.queue(&[b"TIME"]);
             }
         }
+
         let mut replies = self.server.flush()?.into_iter();
         let mut keys = Vec::new();
         for name in names {
@@ -116,25 +122,28 @@ impl Source {
             }
             keys.push(key);
         }
+
         let mut replies = self.server.flush()?.into_iter();
-        for surveyed in &mut keys {
-            if let Ok(key) = surveyed
+        for result in &mut keys {
+            if let Ok(key) = result
                 && let Err(text) = problem(key.measure(&mut replies))?
             {
-                *surveyed = Err(text);
+                *result = Err(text);
             }
         }
         Ok(keys)
     }
 
-    /// Makes sure that the first of these keys has its first part, and reads ahead for the others.
-    pub(super) fn prefetch(&mut self, keys: &mut [Surveyed<'_>]) -> io::Result<()> {
-        let is_due = |key: &Key<'_>| key.kind != Kind::Stream && key.first.is_none();
-        if !matches!(keys.first(), Some(Ok(key)) if is_due(key)) {
+    /// Fetches the first part of `keys[0]` unless it is already there, and reads ahead for the
+    /// other keys.
+    pub(super) fn prefetch(&mut self, keys: &mut [KeyResult<'_>]) -> io::Result<()> {
+        let needs_prefetch = |key: &Key<'_>| key.kind != Kind::Stream && key.first.is_none();
+        if !matches!(keys.first(), Some(Ok(key)) if needs_prefetch(key)) {
             return Ok(());
         }
+
         let (mut chosen, mut total) = (Vec::new(), 0);
-        for key in keys.iter_mut().flatten().filter(|key| is_due(key)) {
+        for key in keys.iter_mut().flatten().filter(|key| needs_prefetch(key)) {
             if total >= PREFETCH_BYTES {
                 break;
             }
@@ -142,17 +151,19 @@ impl Source {
             self.request_part(key, b"0");
             chosen.push(key);
         }
+
         for (key, reply) in chosen.iter_mut().zip(self.server.flush()?) {
             let page = key.page(reply, b"0");
-            if let Ok((_, words)) = &page {
-                self.request_field_deadlines(key, words);
+            if let Ok((_, strings)) = &page {
+                self.request_field_deadlines(key, strings);
             }
             key.first = Some(page);
         }
+
         let mut replies = self.server.flush()?.into_iter();
         for key in chosen {
-            if let Some(Ok((_, words))) = &key.first
-                && self.may_have_field_deadlines(key, words)
+            if let Some(Ok((_, strings))) = &key.first
+                && self.may_have_field_deadlines(key, strings)
                 && let Err(failure) = check_fields(replies.next().unwrap_or_default())
             {
                 key.first = Some(Err(failure));
@@ -171,32 +182,36 @@ impl Source {
         if key.kind == Kind::Stream {
             return stream::read(&mut self.server, key, target, progress);
         }
-        let (mut cursor, mut words) = key.first.take().ok_or_else(Failure::changed)??;
-        let size = key.name.len() + words.iter().map(|word| bytes(&[word])).sum::<usize>();
+
+        let (mut cursor, mut strings) = key.first.take().ok_or_else(Failure::changed)??;
+        let size = key.name.len() + strings.iter().map(|string| bytes(&[string])).sum::<usize>();
         let is_small = cursor.is_none() && size <= PART_BYTES;
         let width = key.kind.width();
-        // The transaction of a small value cannot be withdrawn, so this test precedes it.
-        if is_small && key.kind != Kind::String && words.len() as u64 != key.len * width as u64 {
+        // The transaction of a small value cannot be cancelled once it is queued, so check first.
+        if is_small && key.kind != Kind::String && strings.len() as u64 != key.len * width as u64 {
             return Err(Failure::changed());
         }
+
         let name = target.begin(key, (!is_small).then(RestoreScan::default))?;
         let mut count = 0;
         loop {
-            let mut rest = &words[..];
+            let mut rest = &strings[..];
             while !rest.is_empty() {
                 let (part, later) = rest.split_at(part_len(rest, width));
                 key.describe(&name, count, part, target)?;
                 count += (part.len() / width) as u64;
                 rest = later;
             }
+
             let Some(position) = cursor else { break };
             progress.advance(0);
             self.request_part(key, &position);
             let reply = self.server.flush()?.pop().unwrap_or_default();
-            (cursor, words) = key.page(reply, &position)?;
-            self.request_field_deadlines(key, &words);
+            (cursor, strings) = key.page(reply, &position)?;
+            self.request_field_deadlines(key, &strings);
             self.server.flush()?.into_iter().try_for_each(check_fields)?;
         }
+
         // A scan may return an element twice, but omits one only if it was removed.
         if key.kind != Kind::String && count < key.len {
             return Err(Failure::changed());
@@ -221,17 +236,17 @@ impl Source {
         }
     }
 
-    fn request_field_deadlines(&mut self, key: &Key<'_>, words: &[Vec<u8>]) {
-        if self.may_have_field_deadlines(key, words) {
-            let count = (words.len() / 2).to_string();
+    fn request_field_deadlines(&mut self, key: &Key<'_>, strings: &[Vec<u8>]) {
+        if self.may_have_field_deadlines(key, strings) {
+            let count = (strings.len() / 2).to_string();
             let mut request = vec![&b"HPTTL"[..], key.name, b"FIELDS", count.as_bytes()];
-            request.extend(words.iter().step_by(2).map(Vec::as_slice));
+            request.extend(strings.iter().step_by(2).map(Vec::as_slice));
             self.server.queue(&request);
         }
     }
 
-    fn may_have_field_deadlines(&self, key: &Key<'_>, words: &[Vec<u8>]) -> bool {
-        self.has_field_deadlines && key.kind == Kind::Hash && !words.is_empty()
+    fn may_have_field_deadlines(&self, key: &Key<'_>, strings: &[Vec<u8>]) -> bool {
+        self.has_field_deadlines && key.kind == Kind::Hash && !strings.is_empty()
     }
 }
 
@@ -246,6 +261,7 @@ impl<'a> Key<'a> {
         if name.len() > VALUE_BYTES_MAX {
             return Err(too_large("its name", name.len() as u64));
         }
+
         let kind = match kind.accepted()?.text() {
             b"string" => Kind::String,
             b"list" => Kind::List,
@@ -259,6 +275,7 @@ impl<'a> Key<'a> {
                 return Err(Failure::Key(format!("the type {other} is not supported")));
             }
         };
+
         let deadline_ms = match (deadline.accepted()?.number(), base_ms) {
             (Some(-1), _) => None,
             (Some(ms @ 0..), Some(base_ms)) => Some(ms.saturating_add(base_ms)),
@@ -272,7 +289,7 @@ impl<'a> Key<'a> {
         (PART_BYTES as u64 / self.element_bytes()).clamp(1, PART_ELEMENTS_MAX)
     }
 
-    /// Takes the key's length and, unless it is a string, its memory usage.
+    /// Parses the key's length and, unless it is a string, its memory usage.
     fn measure(&mut self, replies: &mut dyn Iterator<Item = Reply>) -> Result<(), Failure> {
         let count = |reply: Reply| reply.number().map(i64::unsigned_abs);
         let len = replies.next().unwrap_or_default();
@@ -309,30 +326,31 @@ impl<'a> Key<'a> {
     /// Interprets the reply to [`Source::request_part`].
     fn page(&self, reply: Reply, cursor: &[u8]) -> Result<Page, Failure> {
         let reply = reply.accepted()?;
-        let (next, words) = match self.kind {
+        let (next, strings) = match self.kind {
             Kind::Set | Kind::Hash if !self.is_one_part() => {
                 reply.into_page().ok_or_else(Failure::changed)?
             }
             kind => {
-                let words = reply.into_words();
-                if words.is_empty() {
+                let strings = reply.into_strings();
+                if strings.is_empty() {
                     return Err(Failure::changed());
                 }
                 let next = index(cursor) + self.part_elements();
                 let has_more = kind != Kind::String && next < self.len;
-                (has_more.then(|| next.to_string().into_bytes()), words)
+                (has_more.then(|| next.to_string().into_bytes()), strings)
             }
         };
-        let is_whole = words.len().is_multiple_of(self.kind.width());
-        if is_whole { Ok((next, words)) } else { Err(Failure::changed()) }
+        let is_complete = strings.len().is_multiple_of(self.kind.width());
+        if is_complete { Ok((next, strings)) } else { Err(Failure::changed()) }
     }
 
-    /// Passes the write and the check of the elements from index `first` on to `target`.
+    /// Passes the write and the check for these elements to `target`. `first` is the index of the
+    /// first element.
     fn describe(
         &self,
         name: &[u8],
         first: u64,
-        words: &[Vec<u8>],
+        strings: &[Vec<u8>],
         target: &mut Target,
     ) -> Result<(), Failure> {
         let (write, check): (&[u8], &[u8]) = match self.kind {
@@ -342,10 +360,11 @@ impl<'a> Key<'a> {
             Kind::Hash => (b"HSET", b"HMGET"),
             Kind::SortedSet => (b"ZADD", b"ZMSCORE"),
         };
-        let range = [first, first + words.len() as u64 - 1].map(|index| index.to_string());
+
+        let range = [first, first + strings.len() as u64 - 1].map(|index| index.to_string());
         let (mut write, mut check) = (vec![write, name], vec![check, self.name]);
         let mut expected = Vec::new();
-        for element in words.chunks(self.kind.width()) {
+        for element in strings.chunks(self.kind.width()) {
             let (head, tail) = (&element[0][..], &element[element.len() - 1][..]);
             match self.kind {
                 Kind::Hash => write.extend([head, tail]),
@@ -364,6 +383,7 @@ impl<'a> Key<'a> {
         if self.kind == Kind::List {
             check.extend(range.iter().map(String::as_bytes));
         }
+
         target.write(&write)?;
         match self.kind {
             Kind::String => target.check("value", &check, expected.swap_remove(0)),
@@ -384,7 +404,7 @@ impl Kind {
         }
     }
 
-    /// The words of one element.
+    /// The number of strings per element.
     const fn width(self) -> usize {
         if matches!(self, Self::Hash | Self::SortedSet) { 2 } else { 1 }
     }
@@ -395,11 +415,12 @@ pub(super) fn is_concord(info: &str) -> bool {
     info.contains("\nraft_leader_id:")
 }
 
-/// How many of these words make one write: whole elements of [`PART_BYTES`], or a single one.
-fn part_len(words: &[Vec<u8>], width: usize) -> usize {
+/// The number of strings in the next write: as many whole elements as fit into [`PART_BYTES`], but
+/// at least one.
+fn part_len(strings: &[Vec<u8>], width: usize) -> usize {
     let mut total = 0;
-    let fitting = words.iter().take_while(|word| {
-        total += bytes(&[word]);
+    let fitting = strings.iter().take_while(|string| {
+        total += bytes(&[string]);
         total <= PART_BYTES
     });
     (fitting.count() / width).max(1) * width
@@ -407,7 +428,7 @@ fn part_len(words: &[Vec<u8>], width: usize) -> usize {
 
 /// Checks the reply of `HPTTL`. A copy without the deadlines would keep such fields for ever.
 fn check_fields(reply: Reply) -> Result<(), Failure> {
-    if reply.accepted()?.list().iter().all(|life| life.number() == Some(-1)) {
+    if reply.accepted()?.list().iter().all(|ttl| ttl.number() == Some(-1)) {
         return Ok(());
     }
     Err(Failure::Key("it has fields with deadlines, which are not supported".into()))
@@ -432,9 +453,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hash_with_one_expiring_field_is_rejected() {
-        let lives = |last: &str| Reply::List(["-1", last].map(|it| Reply::Text(it.into())).into());
-        assert!(check_fields(lives("-1")).is_ok());
-        assert!(check_fields(lives("5000")).is_err());
+    fn hash_with_expiring_field_is_rejected() {
+        let ttls = |last: &str| Reply::List(["-1", last].map(|it| Reply::Text(it.into())).into());
+        assert!(check_fields(ttls("-1")).is_ok());
+        assert!(check_fields(ttls("5000")).is_err());
     }
 }

@@ -14,7 +14,7 @@ use crate::ctl::client::Reply;
 /// No range can begin after this ID.
 const ID_MAX: &[u8] = b"18446744073709551615-18446744073709551615";
 
-/// The receiver of a part, with the request that read it.
+/// A callback for each part, which also receives the request that read it.
 type Visit<'a> = &'a mut dyn FnMut(&mut Server, &[&[u8]], &Reply) -> Result<(), Failure>;
 
 pub(super) fn read(
@@ -23,10 +23,10 @@ pub(super) fn read(
     target: &mut Target,
     progress: &mut Progress,
 ) -> Result<(), Failure> {
-    let (ask_info, ask_groups): (&[&[u8]], &[&[u8]]) =
+    let (info_request, groups_request): (&[&[u8]], &[&[u8]]) =
         (&[b"XINFO", b"STREAM", key.name], &[b"XINFO", b"GROUPS", key.name]);
-    let info = source.call(ask_info)?.accepted()?;
-    let groups = source.call(ask_groups)?.accepted()?;
+    let info = source.call(info_request)?.accepted()?;
+    let groups = source.call(groups_request)?.accepted()?;
     let orphans = find_orphans(source, key, &groups, &target.staging)?;
     let name = &target.begin(key, Some(orphans))?[..];
 
@@ -60,13 +60,13 @@ pub(super) fn read(
         ("entries-added", Some(added.to_vec())),
         ("max-deleted-entry-id", Some(deleted.to_vec())),
     ];
-    target.check("last ID or counters", ask_info, Expected::Fields(counters))?;
+    target.check("last ID or counters", info_request, Expected::Fields(counters))?;
 
     for group in groups.list() {
         read_group(source, key, name, group, target)?;
     }
     let names = ["name", "pending", "last-delivered-id", "entries-read"];
-    target.check("groups", ask_groups, fields_of_each(&groups, &names))?;
+    target.check("groups", groups_request, fields_of_each(&groups, &names))?;
     target.commit(key)
 }
 

@@ -4,7 +4,7 @@
 //! *check*, a read with its expected reply. The copy pass sends only the writes, and the verify pass
 //! only the checks. Both are queued, and each queue of writes is one transaction.
 //!
-//! | value | how it becomes visible at once |
+//! | value | how it becomes visible atomically |
 //! |---|---|
 //! | small | `DEL`, its write and its deadline are in one transaction |
 //! | large, or a stream | it is built under a staging key, and renamed after every write has succeeded |
@@ -35,7 +35,7 @@ pub(super) enum Expected {
     /// Anything but an error.
     Any,
     Text(Vec<u8>),
-    /// A floating-point number. Versions of Redis print different digits for the same one.
+    /// A floating-point number. Versions of Redis print different digits for the same value.
     Score(Vec<u8>),
     Deadline(i64),
     List(Vec<Self>),
@@ -102,8 +102,9 @@ impl Target {
         Ok(std::mem::take(&mut self.problems))
     }
 
-    /// Begins a key, and returns the name for its writes. `staged` is absent for a value of at most
-    /// [`PART_BYTES`] in one write; otherwise it knows the pending entries that left their stream.
+    /// Begins a key, and returns the key name to write to. `staged` is `None` for a value of at
+    /// most [`PART_BYTES`] in one write. Otherwise it holds the pending entries that were deleted
+    /// from their stream.
     pub(super) fn begin(
         &mut self,
         key: &Key<'_>,
@@ -112,31 +113,33 @@ impl Target {
         if key.name == MARKER.as_bytes() || key.name == self.staging {
             return Err(Failure::Key("the import itself uses this name".into()));
         }
+
         self.staged = staged.map(|scan| scan.finish(false));
         let name = if self.staged.is_some() { self.staging.clone() } else { key.name.to_vec() };
         if self.pass == Pass::Copy {
             self.make_room(key.name.len())?;
             self.queue_write(&[b"DEL", &name]);
         }
-        // Without this check, every other one of a missing key would fail with a vague message.
+
+        // Without this check, a missing key would fail the later checks with a vague message.
         self.check("existence", &[b"EXISTS", key.name], Expected::Text(b"1".to_vec()))?;
         let len = Expected::Text(key.len.to_string().into_bytes());
         self.check("type or length", &[key.kind.len_command(), key.name], len)?;
         Ok(name)
     }
 
-    pub(super) fn write(&mut self, words: &[&[u8]]) -> Result<(), Failure> {
+    pub(super) fn write(&mut self, args: &[&[u8]]) -> Result<(), Failure> {
         if self.pass == Pass::Verify {
             return Ok(());
         }
-        if let Some(word) = words.iter().find(|word| word.len() > VALUE_BYTES_MAX) {
-            return Err(too_large("an element", word.len() as u64));
+        if let Some(arg) = args.iter().find(|arg| arg.len() > VALUE_BYTES_MAX) {
+            return Err(too_large("an element", arg.len() as u64));
         }
         let Some(mut staged) = self.staged.take() else {
-            self.queue_write(words);
+            self.queue_write(args);
             return Ok(());
         };
-        staged.read(words, |words| self.stage(words))?;
+        staged.read(args, |args| self.stage(args))?;
         self.staged = Some(staged);
         Ok(())
     }
@@ -144,18 +147,18 @@ impl Target {
     pub(super) fn check(
         &mut self,
         subject: &'static str,
-        words: &[&[u8]],
+        args: &[&[u8]],
         expected: Expected,
     ) -> Result<(), Failure> {
         if self.pass == Pass::Copy {
             return Ok(());
         }
-        if bytes(words) > CHECK_BYTES_MAX || words.iter().any(|word| word.len() > VALUE_BYTES_MAX) {
+        if bytes(args) > CHECK_BYTES_MAX || args.iter().any(|arg| arg.len() > VALUE_BYTES_MAX) {
             return Err(Failure::Key("it is too large to verify".into()));
         }
-        let bytes = bytes(words) + expected.bytes();
+        let bytes = bytes(args) + expected.bytes();
         self.make_room(bytes)?;
-        self.server.queue(words);
+        self.server.queue(args);
         self.queued.push(Queued { key: self.current, subject, expected });
         self.queued_bytes += bytes;
         Ok(())
@@ -168,7 +171,7 @@ impl Target {
             return self.check("deadline", &[b"PEXPIRETIME", key.name], expected);
         }
         if let Some(staged) = self.staged.take() {
-            staged.finish(|words| self.stage(words))?;
+            staged.finish(|args| self.stage(args))?;
             self.flush()?;
             if self.problems[self.current].is_some() {
                 return Ok(());
@@ -181,19 +184,19 @@ impl Target {
         Ok(())
     }
 
-    fn stage(&mut self, words: &[&[u8]]) -> io::Result<()> {
-        self.make_room(bytes(words))?;
-        self.queue_write(words);
+    fn stage(&mut self, args: &[&[u8]]) -> io::Result<()> {
+        self.make_room(bytes(args))?;
+        self.queue_write(args);
         Ok(())
     }
 
-    fn queue_write(&mut self, words: &[&[u8]]) {
+    fn queue_write(&mut self, args: &[&[u8]]) {
         if self.queued.is_empty() {
             self.server.queue(&[b"MULTI"]);
         }
-        self.server.queue(words);
+        self.server.queue(args);
         self.queued.push(Queued { key: self.current, subject: "", expected: Expected::Any });
-        self.queued_bytes += bytes(words);
+        self.queued_bytes += bytes(args);
     }
 
     /// Flushes the queue if `bytes` more would overfill it. The server stops reading from a client
@@ -209,6 +212,7 @@ impl Target {
         if queued.is_empty() {
             return Ok(());
         }
+
         if self.pass == Pass::Copy {
             self.server.queue(&[b"EXEC"]);
         }
@@ -216,6 +220,7 @@ impl Target {
         if self.pass == Pass::Copy {
             replies = results(replies, queued.len())?;
         }
+
         for (Queued { key, subject, expected }, reply) in queued.into_iter().zip(replies) {
             if expected.matches(&reply) {
                 continue;
@@ -292,9 +297,9 @@ fn results(mut replies: Vec<Reply>, len: usize) -> io::Result<Vec<Reply>> {
     }
 }
 
-/// An upper bound of the size of these words in a request.
-pub(super) fn bytes(words: &[&[u8]]) -> usize {
-    words.iter().map(|word| word.len() + 12).sum()
+/// An upper bound on the encoded size of these arguments.
+pub(super) fn bytes(args: &[&[u8]]) -> usize {
+    args.iter().map(|arg| arg.len() + 12).sum()
 }
 
 pub(super) fn too_large(what: &str, bytes: u64) -> Failure {

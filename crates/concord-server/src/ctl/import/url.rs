@@ -23,6 +23,7 @@ impl Url {
             Some(("rediss" | "valkeys", rest)) => (true, rest),
             _ => return Err(FORM),
         };
+
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (user, password) = match login.split_once(':') {
             Some(both) => both,
@@ -31,17 +32,19 @@ impl Url {
         };
         let (user, password) = (decode(user)?, decode(password)?);
         if has_password_file && password.is_some() {
-            return Err("it has a password, and so has --source-password-file: give only one");
+            return Err("it has a password, and so does --source-password-file: give only one");
         }
         if user.is_some() && password.is_none() && !has_password_file {
             return Err("it has a user without a password: give --source-password-file");
         }
+
         let (address, database) = rest.split_once('/').unwrap_or((rest, ""));
         let database = if database.is_empty() { 0 } else { database.parse().or(Err(FORM))? };
         let (host, port): (_, u16) = match address.rsplit_once(':') {
             Some((host, port)) if !address.ends_with(']') => (host, port.parse().or(Err(FORM))?),
             _ => (address, 6379),
         };
+
         let ipv6 = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
         let is_allowed =
             |c: char| c.is_ascii_alphanumeric() || ".-_".contains(c) || c == ':' && ipv6.is_some();
@@ -77,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_of_a_url_is_read() {
+    fn parses_all_url_components() {
         for (text, has_file, name, user, password) in [
             ("redis://old", false, "old:6379/0", None, None),
             ("rediss://[::1]/", false, "[::1]:6379/0", None, None),
@@ -95,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_malformed_url_is_rejected() {
+    fn malformed_url_is_rejected() {
         for rest in ["", "me:word", "old?password=word", "old/x", "old:65536", "::1", ":%4@old"] {
             assert!(Url::parse(&format!("redis://{rest}"), false).is_err(), "{rest}");
         }

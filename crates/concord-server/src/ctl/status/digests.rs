@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use super::{PAUSE, is};
 use crate::ctl::client::{Client, info};
 
-/// How long other nodes may take after the queried one has its digest, besides the time that it took.
+/// How long to wait for the other nodes once the queried node has its digest, in addition to the
+/// duration of its scan.
 const REPORT_MAX: Duration = Duration::from_secs(5);
 
 /// A line `raft_digest_NODE` of `INFO`.
@@ -32,19 +33,21 @@ impl Report {
         })
     }
 
-    /// The latest that any of these nodes knows about one. At one entry, a decision replaces `differs`.
+    /// The latest report about `node` in any of `infos`. At the same index, a conclusive verdict
+    /// overrides `differs`.
     pub(super) fn latest(node: u32, infos: &[&BTreeMap<String, String>]) -> Option<Self> {
         let reports = infos.iter().filter_map(|info| Self::of(node, info));
         reports.max_by_key(|it| {
-            // A divergence outlasts later comparisons that decide nothing.
+            // A divergence persists through later inconclusive comparisons.
             let at = if it.verdict == "diverged" { it.index } else { it.verdict_index };
             (it.index, at, it.verdict == "agrees", it.verdict == "diverged")
         })
     }
 }
 
-/// Whether the verdicts in `other` apply to a node. One with another digest version only remembers what it knew before an
-/// upgrade, and no comparison would ever correct that. `own` is absent if the node is unreachable.
+/// Whether the verdicts in `other` apply to the node whose `INFO` is `own`. A peer with another
+/// digest version only has verdicts from before an upgrade, which no comparison would ever correct.
+/// `own` is `None` if the node is unreachable.
 pub(super) fn is_comparable(
     own: Option<&BTreeMap<String, String>>,
     other: &BTreeMap<String, String>,
@@ -55,7 +58,7 @@ pub(super) fn is_comparable(
 
 /// Begins a comparison, waits for these nodes to take part, and returns its entry.
 pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
-    let index = client.ask_text(&["CLUSTER", "COMPARE"]).map_err(|error| {
+    let index = client.request_text(&["CLUSTER", "COMPARE"]).map_err(|error| {
         io::Error::other(format!(
             "cannot compare (it needs a leader and cluster version 5): {error}"
         ))
@@ -94,12 +97,12 @@ pub(super) fn problem(report: Option<&Report>, requested: Option<u64>) -> Option
     }
 }
 
-/// If a node knows that it has diverged: a sentence that says so, and names one that agrees.
+/// If the node reports that it has diverged, returns a message that also suggests a healthy node.
 pub(in crate::ctl) fn divergence(info: &BTreeMap<String, String>) -> Option<String> {
     let has = |node, verdict| Report::of(node, info).is_some_and(|it| it.verdict == verdict);
     let own = info.get("raft_node_id")?.parse().ok().filter(|&own| has(own, "diverged"))?;
 
-    let mut text = format!("node {own} has diverged from the majority, and gives no backup");
+    let mut text = format!("node {own} has diverged from the majority, and cannot be backed up");
     let mut compared = info.keys().filter_map(|it| it.strip_prefix("raft_digest_")?.parse().ok());
     if let Some(other) = compared.find(|&node| has(node, "agrees")) {
         text.push_str(&format!("; node {other} agrees"));
@@ -130,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_verdict_of_any_node_counts() {
+    fn latest_verdict_wins() {
         let verdict = |lines| latest(lines).unwrap().verdict;
         assert_eq!(verdict(&[(9, "agrees", 9), (5, "diverged", 5)]), "agrees");
         assert_eq!(verdict(&[(9, "diverged", 5), (9, "differs", 9)]), "diverged");
@@ -140,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn verdicts_of_another_digest_version_do_not_count() {
+    fn verdicts_of_other_digest_versions_are_ignored() {
         let [old, new] =
             ["1", "2"].map(|it| BTreeMap::from([("raft_digest_version".into(), it.into())]));
         assert!(!is_comparable(Some(&new), &old));
@@ -148,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_was_not_compared_on_request_is_a_problem() {
+    fn missed_requested_comparison_is_reported() {
         let old = latest(&[(9, "agrees", 5)]);
         assert_eq!(problem(old.as_ref(), None), None);
         assert_eq!(problem(old.as_ref(), Some(9)).unwrap(), "not compared at entry 9");

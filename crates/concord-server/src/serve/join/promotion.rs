@@ -1,4 +1,4 @@
-//! The promotion of a joining node that runs: first to a learner, then to a voter.
+//! Promotion of a running node that is joining: first to learner, then to voter.
 
 use std::io;
 use std::num::NonZeroU64;
@@ -24,7 +24,7 @@ struct Promotion {
     cluster_id: Option<NonZeroU64>,
     data: PathBuf,
     topology: Topology,
-    /// A learner never asks to be added again: it may have been removed meanwhile.
+    /// A learner never repeats its request to be added, because it may have been removed meanwhile.
     is_learner: bool,
 }
 
@@ -36,7 +36,7 @@ enum Failure {
 }
 
 impl Serve {
-    /// Completes an open join in the background.
+    /// Completes an unfinished join in the background.
     pub(in crate::serve) fn promote(&self, topology: &Topology) -> Result<(), BadInput> {
         let saved = Saved::read(&self.data).unwrap_or_default();
         let Some(contact) = self.join.clone().filter(|_| !saved.has_joined) else { return Ok(()) };
@@ -63,18 +63,16 @@ impl Promotion {
             let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten();
             self.cluster_id = stored.or(self.cluster_id);
 
-            let mut obstacles = Vec::new();
+            let mut errors = Vec::new();
             for server in self.servers() {
                 match self.attempt(&server) {
                     Ok(()) => return self.report_success(),
                     Err(Failure::Rejected(error)) => return self.report_rejection(&error),
-                    Err(Failure::Unavailable(error)) => {
-                        obstacles.push(format!("{server}: {error}"))
-                    }
+                    Err(Failure::Unavailable(error)) => errors.push(format!("{server}: {error}")),
                 }
             }
 
-            reminder.warn(format!("node {node} has not joined yet: {}", obstacles.join("; ")));
+            reminder.warn(format!("node {node} has not joined yet: {}", errors.join("; ")));
             std::thread::sleep(RETRY_PAUSE);
         }
     }
@@ -127,13 +125,14 @@ impl Promotion {
     }
 }
 
-/// Requests a membership change. It waits for another change, and for this node to catch up.
-fn request(client: &mut Client, words: &[&str]) -> Result<(), Failure> {
-    /// After so many, the operator is told why the node waits.
+/// Requests a membership change. Retries while another change is in progress, or this node is
+/// catching up.
+fn request(client: &mut Client, args: &[&str]) -> Result<(), Failure> {
+    /// After this many attempts, the reason for the wait is logged.
     const ATTEMPTS_MAX: u32 = 25;
 
     let mut attempts = 1;
-    while let Err(error) = client.ask(words) {
+    while let Err(error) = client.request(args) {
         let text = error.to_string();
         if text.starts_with("ERR") && !is_transient(&error) {
             return Err(Failure::Rejected(error));

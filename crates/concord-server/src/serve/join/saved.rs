@@ -10,13 +10,13 @@ use toml::de::DeTable;
 use crate::ctl::identity;
 use crate::serve::topology::Topology;
 
-/// The state of a join. It is read apart from the options, because the command line overrides them.
+/// The state of a join. It is read separately from the options, because the command line overrides them.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
     /// Earlier releases drop it when the join is complete.
     pub(super) contact: Option<String>,
     /// The cluster that has allocated the node's ID. It is dropped when the join is complete,
-    /// because `ctl fork` would outdate it.
+    /// because `ctl fork` would make it stale.
     pub(super) cluster_id: Option<NonZeroU64>,
     pub(super) has_joined: bool,
 }

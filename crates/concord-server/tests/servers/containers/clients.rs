@@ -11,16 +11,16 @@ use consistency::{
 };
 use runtime::{Stream, TlsClient};
 
-use crate::harness::{Client, PATIENCE, Reply, wait_for};
+use crate::harness::{Client, Reply, TIMEOUT, wait_for};
 
 pub(super) const PASSWORD: &str = "open-sesame";
 const CLIENTS: usize = 3;
-const TIMEOUT: Duration = Duration::from_secs(2);
+const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Clients {
     /// The CA, and the name that the certificate must have.
     tls: Option<(TlsClient, String)>,
-    /// The pods that the service leads to.
+    /// The pods that the service routes to.
     pub(super) endpoints: Mutex<Vec<SocketAddr>>,
     /// The number of acknowledged writes.
     pub(super) writes: AtomicU64,
@@ -67,17 +67,20 @@ impl Clients {
             }
             scenario();
         });
+
         let keys = self.begin.elapsed().as_secs();
         for &address in &*self.endpoints.lock().expect("endpoints") {
             let mut client = None;
             for key in (0..=keys).map(|key| key.to_string()) {
-                wait_for("a final read", || self.ask(&mut client, address, &key, None));
+                wait_for("a final read", || self.request(&mut client, address, &key, None));
             }
         }
-        let recorder = std::mem::replace(&mut *self.recorder.lock().expect("it"), Recorder::new());
+
+        let recorder =
+            std::mem::replace(&mut *self.recorder.lock().expect("a recorder"), Recorder::new());
         let (operations, model, begin) =
             (recorder.finish(), KeyValue::new(Value::Nil), Instant::now());
-        let mut keep_going = || begin.elapsed() < PATIENCE;
+        let mut keep_going = || begin.elapsed() < TIMEOUT;
         match check_linearizable(&model, &operations, &Limits::default(), &mut keep_going) {
             Verdict::Holds(_) => println!("{} operations are linearizable", operations.len()),
             Verdict::Violated(violation) => {
@@ -90,8 +93,8 @@ impl Clients {
     }
 
     pub(super) fn connect(&self, address: SocketAddr) -> Option<Client<Connection>> {
-        let socket = TcpStream::connect_timeout(&address, TIMEOUT).ok()?;
-        socket.set_read_timeout(Some(TIMEOUT)).ok()?;
+        let socket = TcpStream::connect_timeout(&address, SOCKET_TIMEOUT).ok()?;
+        socket.set_read_timeout(Some(SOCKET_TIMEOUT)).ok()?;
         socket.set_nodelay(true).ok()?;
         let (tls, name) = self.tls.as_ref().map(|(tls, name)| (tls, name.as_str())).unzip();
         let stream = Stream::connect(socket, tls, name.unwrap_or_default()).ok()?;
@@ -100,7 +103,8 @@ impl Clients {
         matches!(reply, Reply::Text(_)).then_some(client)
     }
 
-    /// One client. It changes its node now and then, and its key every second, for short histories.
+    /// Runs one client. It switches nodes periodically, and keys every second, which keeps the
+    /// history of each key short.
     fn run(&self, number: usize) {
         let mut client = None;
         for turn in (0_usize..).take_while(|_| !self.must_stop.load(Relaxed)) {
@@ -113,15 +117,16 @@ impl Clients {
             if turn % 25 == 0 {
                 client = None;
             }
+
             // An append shows whether it was lost, or executed twice.
             let suffix = (turn % 2 == 0).then(|| format!("{number}.{turn};"));
             let key = self.begin.elapsed().as_secs().to_string();
-            self.ask(&mut client, address, &key, suffix.as_deref());
+            self.request(&mut client, address, &key, suffix.as_deref());
         }
     }
 
-    /// Appends to a key or reads it, and records that. `Some`: it succeeded.
-    fn ask(
+    /// Appends to a key or reads it, and records the operation. Returns `Some` on success.
+    fn request(
         &self,
         client: &mut Option<Client<Connection>>,
         address: SocketAddr,
@@ -129,15 +134,17 @@ impl Clients {
         suffix: Option<&str>,
     ) -> Option<()> {
         let mut connected = client.take().or_else(|| self.connect(address))?;
-        let (words, input) = match suffix {
+        let (args, input) = match suffix {
             Some(suffix) => (vec!["APPEND", key, suffix], KvInput::append(key, suffix)),
             None => (vec!["GET", key], KvInput::get(key)),
         };
+
         let now = || self.begin.elapsed().as_nanos() as u64;
         let recorder = || self.recorder.lock().expect("a recorder");
         let process = ProcessId(self.processes.fetch_add(1, Relaxed));
         let id = recorder().invoke(process, input, now()).expect("a new process");
-        let reply = connected.call(&words.into_iter().map(str::as_bytes).collect::<Vec<_>>());
+
+        let reply = connected.call(&args.into_iter().map(str::as_bytes).collect::<Vec<_>>());
         let output = match reply {
             Some(Reply::Text(_)) if suffix.is_some() => KvOutput::Done,
             Some(Reply::Text(text)) if text == "(nil)" => KvOutput::Value(Value::Nil),
@@ -152,6 +159,7 @@ impl Clients {
                 return None;
             }
         };
+
         recorder().ok(id, output, now()).expect("an open operation");
         self.writes.fetch_add(suffix.is_some().into(), Relaxed);
         *client = Some(connected);

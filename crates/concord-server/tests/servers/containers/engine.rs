@@ -2,7 +2,7 @@
 //!
 //! | a container has | through |
 //! |---|---|
-//! | a new IP at each start | a network namespace, on a bridge that leads nowhere else |
+//! | a new IP at each start | a network namespace, on an isolated bridge |
 //! | names of the others | its own hosts file |
 //! | its host name, and the server as process 1 | UTS and PID namespaces |
 //! | a read-only root, its volume and its secrets | a mount namespace, with this machine's `/usr` |
@@ -38,6 +38,7 @@ pub(super) fn is_inside() -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
     }
+
     let isolated = |script: String| {
         let mut command = Command::new("unshare");
         command.args(["--map-root-user", "--mount", "--net", "sh", "-ec", &script]);
@@ -49,6 +50,7 @@ pub(super) fn is_inside() -> bool {
         println!("tool absent: namespaces, ip or curl: containers were not tested: {trial:?}");
         return false;
     }
+
     let mut command = isolated(format!("{NETWORK}\nexec \"$0\" --exact --nocapture \"$1\""));
     command.arg(std::env::current_exe().expect("the test binary"));
     let output = command.arg(std::thread::current().name().expect("a test")).output();
@@ -80,7 +82,7 @@ impl Engine {
         Self { pods: Vec::new(), last_ip: 1, directory: tempfile::tempdir().expect("a directory") }
     }
 
-    /// The directory in which the secrets and the volumes have their names.
+    /// The directory that contains the secrets and the volumes.
     pub(super) fn path(&self) -> &Path {
         self.directory.path()
     }
@@ -93,7 +95,7 @@ impl Engine {
         self.pods.iter_mut().find(|pod| pod.spec.host == spec.host).expect("a pod")
     }
 
-    /// Starts a pod with a new IP. It knows only its own name until [`Self::publish`].
+    /// Starts a pod with a new IP. Only its own name is up to date until [`Self::publish`].
     pub(super) fn create(&mut self, spec: &Spec) {
         self.last_ip += 1;
         let (ip, link) = (Ipv4Addr::new(10, 77, 0, self.last_ip), format!("pod{}", self.last_ip));
@@ -104,10 +106,12 @@ impl Engine {
              nsenter --net=/run/netns/{ip} sh -ec \
                  'ip link set lo up; ip address add {ip}/24 dev eth0; ip link set eth0 up'"
         ));
+
         let volume = self.path().join(&spec.volume.0);
         fs::create_dir_all(volume.join("lost+found")).expect("a volume");
         let mut pod = Pod { spec: spec.clone(), ip, directory: self.path().into(), process: None };
-        // The names of the others are those of its predecessor, and may be stale.
+
+        // The pod inherits its predecessor's hosts entries for the other pods, which may be stale.
         let known = fs::read_to_string(pod.file("hosts")).unwrap_or_default();
         let others = known.lines().filter(|line| !line.contains(&format!(" {}", spec.name)));
         let others: String = others.map(|line| format!("{line}\n")).collect();
@@ -124,7 +128,7 @@ impl Engine {
         }
     }
 
-    /// Kills a pod if it still runs. Its IP then leads nowhere.
+    /// Kills a pod if it is still running. Its IP becomes unreachable.
     pub(super) fn delete(&mut self, spec: &Spec) {
         let ip = self.pod(spec).ip;
         // The link goes first, as when a machine fails: the peers see no closed connection.
@@ -162,14 +166,14 @@ impl Drop for Engine {
 }
 
 impl Pod {
-    /// Starts the container, also after it has exited.
+    /// Starts or restarts the container.
     pub(super) fn start(&mut self) {
         let log = File::options().create(true).append(true).open(self.file("log"));
         let mut log = log.expect("a log");
         writeln!(log, "a container starts at {}", self.ip).expect("a log");
         let _ = fs::remove_file(self.file("pid"));
-        let words = [&self.spec.entrypoint[..], &self.spec.arguments].concat();
-        let mut command = self.command(&words, "pid");
+        let argv = [&self.spec.entrypoint[..], &self.spec.arguments].concat();
+        let mut command = self.command(&argv, "pid");
         command.stdout(log.try_clone().expect("a file")).stderr(log);
         self.process = Some(Process(command.spawn().expect("nsenter")));
     }
@@ -179,7 +183,7 @@ impl Pod {
         let begin = Instant::now();
         shell(&format!("kill -TERM $(cat '{}')", self.file("pid").display()));
         assert_eq!(self.wait_for_exit(), 0, "{}", self.spec.host);
-        assert!(begin.elapsed() < self.spec.grace, "{} outlived its grace", self.spec.host);
+        assert!(begin.elapsed() < self.spec.grace, "{} exceeded its grace period", self.spec.host);
     }
 
     pub(super) fn wait_for_exit(&mut self) -> i32 {
@@ -189,8 +193,8 @@ impl Pod {
     }
 
     /// Runs a command with the container's files, variables and network.
-    pub(super) fn exec(&self, words: &[String]) -> Output {
-        self.command(words, "exec").output().expect("nsenter")
+    pub(super) fn exec(&self, argv: &[String]) -> Output {
+        self.command(argv, "exec").output().expect("nsenter")
     }
 
     pub(super) fn log(&self) -> String {
@@ -207,7 +211,7 @@ impl Pod {
 
     fn passes(&self, probe: &Probe) -> bool {
         let (path, port, timeout) = match probe {
-            Probe::Command(words) => return self.exec(words).status.success(),
+            Probe::Command(argv) => return self.exec(argv).status.success(),
             Probe::Http { path, port, timeout } => (path, *port, *timeout),
         };
         let get = || {
@@ -228,7 +232,7 @@ impl Pod {
     }
 
     /// The command for a container. It writes its process ID to the file with the suffix `record`.
-    fn command(&self, words: &[String], record: &str) -> Command {
+    fn command(&self, argv: &[String], record: &str) -> Command {
         let Spec { host, binary, user, volume, secrets, .. } = &self.spec;
         let mut mounts = format!("attach '{SERVER}' {binary}\nattach {host}.hosts /etc/hosts\n");
         for (name, path) in secrets.iter().chain([volume]) {
@@ -250,10 +254,11 @@ impl Pod {
              mount -o remount,bind,ro root
              exec unshare --map-user={user} --map-group={user} --root=root --wd=/ \"$@\""
         );
+
         let mut command = Command::new("nsenter");
         command.arg(format!("--net=/run/netns/{}", self.ip));
         command.args(["unshare", "--mount", "--uts", "--pid", "--kill-child"]);
-        command.args(["sh", "-ec", &script, "sh"]).args(words);
+        command.args(["sh", "-ec", &script, "sh"]).args(argv);
         command.env_clear().env("PATH", PATH).env("HOSTNAME", host);
         command.envs(self.spec.variables.clone()).current_dir(&self.directory).stdin(Stdio::null());
         command

@@ -1,4 +1,5 @@
-//! Readers of the files in `deploy/`. They interpret what those files use, and panic on the rest.
+//! Parsers for the files in `deploy/`. They support only the features that those files use, and
+//! panic on any other.
 
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub(super) struct Spec {
     pub(super) user: String,
     pub(super) entrypoint: Vec<String>,
     pub(super) arguments: Vec<String>,
-    /// A later one overrides an earlier one.
+    /// Environment variables. A later entry overrides an earlier one.
     pub(super) variables: Vec<(String, String)>,
     /// The name of its volume, and the mount point.
     pub(super) volume: (String, String),
@@ -50,7 +51,8 @@ pub(super) fn image(host: &str) -> Spec {
     let mut spec = Spec { host: host.into(), name: host.into(), grace, ..Spec::default() };
     let text = DOCKERFILE.replace("\\\n", " ");
     let (_, stage) = text.rsplit_once("\nFROM ").expect("a last stage");
-    let words = |json| serde_json::from_str::<Vec<String>>(json).expect("the exec form");
+    let argv = |json| serde_json::from_str::<Vec<String>>(json).expect("the exec form");
+
     for line in stage.lines().skip(1).filter(|line| !line.starts_with('#')) {
         let (instruction, rest) = line.split_once(' ').expect("an instruction");
         let after = |separator| rest.rsplit_once(separator).expect(separator).1;
@@ -61,10 +63,10 @@ pub(super) fn image(host: &str) -> Spec {
             "ENV" => spec.set(rest.split('=').next().expect("a name"), after("=")),
             "VOLUME" => spec.volume = (host.into(), rest.into()),
             "EXPOSE" => spec.client_port = port(rest.split(' ').next().expect("a port")),
-            "HEALTHCHECK" => spec.readiness = Some(Probe::Command(words(after(" CMD ")))),
-            "ENTRYPOINT" => spec.entrypoint = words(rest),
-            "CMD" => spec.arguments = words(rest),
-            _ => panic!("the test does not know {instruction}"),
+            "HEALTHCHECK" => spec.readiness = Some(Probe::Command(argv(after(" CMD ")))),
+            "ENTRYPOINT" => spec.entrypoint = argv(rest),
+            "CMD" => spec.arguments = argv(rest),
+            _ => panic!("unsupported instruction {instruction}"),
         }
     }
     assert!(spec.user.parse::<u32>().is_ok_and(|user| user > 0), "the user is root, or a name");
@@ -77,12 +79,18 @@ pub(super) fn compose() -> Vec<Spec> {
     file.apply_merge().expect("merge keys");
     let service = |(name, service): (&Value, &Value)| {
         let ignored = "image pull_policy read_only cap_drop restart";
-        knows(service, ignored, "hostname environment secrets stop_grace_period ports volumes");
+        assert_known_keys(
+            service,
+            ignored,
+            "hostname environment secrets stop_grace_period ports volumes",
+        );
+
         let mut spec = image(text(&service["hostname"]));
         spec.name = text(name).into();
         for (name, value) in service["environment"].as_mapping().expect("variables") {
             spec.set(text(name), text(value));
         }
+
         let (volume, path) = text(&service["volumes"][0]).split_once(':').expect("a volume");
         assert!(file["volumes"].get(volume).is_some(), "{volume} is not declared");
         spec.volume = (volume.into(), path.into());
@@ -112,6 +120,7 @@ impl Manifest {
         let parse = |document| serde_norway::from_str(document).expect("YAML");
         let objects: Vec<Value> = KUBERNETES.split("\n---\n").map(parse).collect();
         let [headless, client_service, budget, set] = objects.try_into().expect("four objects");
+
         let labels = &set["spec"]["template"]["metadata"]["labels"];
         assert!(labels.is_mapping());
         for service in [&headless, &client_service] {
@@ -169,7 +178,12 @@ impl Manifest {
         let pod = &self.set["spec"]["template"]["spec"];
         let container = &pod["containers"][0];
         let ignored = "name image imagePullPolicy resources securityContext";
-        knows(container, ignored, "args env ports livenessProbe readinessProbe volumeMounts");
+        assert_known_keys(
+            container,
+            ignored,
+            "args env ports livenessProbe readinessProbe volumeMounts",
+        );
+
         let mut spec = image(&format!("{}-{ordinal}", text(&self.set["metadata"]["name"])));
         spec.name = format!("{}.{}", spec.host, self.domain());
         for variable in list(&container["env"]) {
@@ -181,6 +195,7 @@ impl Manifest {
             spec.set(text(&variable["name"]), &value);
         }
         spec.arguments = list(&container["args"]).iter().map(|it| spec.expand(text(it))).collect();
+
         for mount in list(&container["volumeMounts"]) {
             let (name, path) = (&mount["name"], text(&mount["mountPath"]).to_owned());
             if *name == self.set["spec"]["volumeClaimTemplates"][0]["metadata"]["name"] {
@@ -190,6 +205,7 @@ impl Manifest {
                 spec.secrets.push((secret.into(), path));
             }
         }
+
         let port = |name| number(&named(&container["ports"], name)["containerPort"]) as u16;
         spec.client_port = port(&self.client_service["spec"]["ports"][0]["targetPort"]);
         [spec.liveness, spec.readiness] = ["livenessProbe", "readinessProbe"].map(|name| {
@@ -218,16 +234,16 @@ impl Spec {
 }
 
 /// Fails if the object has a key that the test would overlook.
-fn knows(object: &Value, ignored: &str, used: &str) {
+fn assert_known_keys(object: &Value, ignored: &str, used: &str) {
     for key in object.as_mapping().expect("an object").keys().map(text) {
         let is_known = ignored.split(' ').chain(used.split(' ')).any(|known| known == key);
-        assert!(is_known, "the test does not know {key}");
+        assert!(is_known, "unsupported key {key}");
     }
 }
 
 fn named<'a>(all: &'a Value, name: &Value) -> &'a Value {
     let found = list(all).iter().find(|element| element["name"] == *name);
-    found.unwrap_or_else(|| panic!("nothing has the name {name:?}"))
+    found.unwrap_or_else(|| panic!("no element is named {name:?}"))
 }
 
 #[track_caller]

@@ -14,10 +14,11 @@ pub(crate) fn send(port: u16, request: &str) -> Option<BufReader<TcpStream>> {
     Some(stream)
 }
 
-/// The reply on a new connection, or nothing if the node is down.
+/// Sends a command on a new connection. Returns the reply, or an empty string if the node is down.
 ///
-/// A string has no header, an array has a line for each element, and other replies keep their mark.
-pub(crate) fn ask(port: u16, command: &str) -> String {
+/// A bulk string loses its header, an array has one line per element, and other replies keep their
+/// type prefix.
+pub(crate) fn request(port: u16, command: &str) -> String {
     send(port, command).and_then(|mut stream| flat_reply(&mut stream)).unwrap_or_default()
 }
 
@@ -34,6 +35,6 @@ fn flat_reply(stream: &mut BufReader<TcpStream>) -> Option<String> {
 
 /// Repeats a command until its reply contains the text.
 #[track_caller]
-pub(crate) fn hear(port: u16, command: &str, text: &str) {
-    expect(&[text], || ask(port, command));
+pub(crate) fn wait_for_reply(port: u16, command: &str, text: &str) {
+    expect(&[text], || request(port, command));
 }

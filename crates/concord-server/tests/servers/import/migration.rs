@@ -16,7 +16,8 @@ pub(crate) struct Migration {
 }
 
 impl Migration {
-    /// `None`: redis-server is absent. `CONCORD_REDIS_SERVER` names another binary, such as Valkey's.
+    /// Returns `None` if redis-server is not installed. `CONCORD_REDIS_SERVER` selects another
+    /// binary, such as Valkey's.
     pub(crate) fn new(options: &[&str]) -> Option<Self> {
         let site = Site::new();
         let binary = std::env::var("CONCORD_REDIS_SERVER").unwrap_or("redis-server".into());
@@ -28,6 +29,7 @@ impl Migration {
             println!("tool absent: redis-server: the import was not tested");
             return None;
         };
+
         let node = site.single(&[]);
         let mut target = wait_for("a node", || Client::connect(target_port));
         // Exact deadlines need the newest cluster version.
@@ -39,6 +41,7 @@ impl Migration {
             (reply == Some(Reply::Text("OK".into())) && is_newest).then_some(())
         });
         target.run("DEL probe");
+
         let source = wait_for("redis-server", || Client::connect(source_port));
         let _processes = (redis, node);
         Some(Self { source, target, source_port, target_port, _processes, site })
@@ -71,7 +74,7 @@ pub(super) fn url(port: u16) -> String {
 pub(super) enum Action {
     Forward,
     Disconnect,
-    /// Sends this reply instead of forwarding them.
+    /// Sends this reply instead of forwarding the request.
     Reply(String),
 }
 
@@ -97,6 +100,7 @@ pub(super) fn relay(
                     let _ = back[1].write_all(changed.as_deref().unwrap_or(&buffer[..len]));
                 }
             });
+
             let mut buffer = vec![0; 1 << 16];
             while let Ok(len @ 1..) = client.read(&mut buffer) {
                 let _ = match hook(&String::from_utf8_lossy(&buffer[..len])) {

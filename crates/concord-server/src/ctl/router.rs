@@ -1,11 +1,12 @@
-//! Access to each member of a cluster: at its own address, or relayed by the node of `--server`.
+//! Request routing: a member is contacted at its own address, or through the node of `--server`.
 //!
 //! | `--server` is | first | if that fails |
 //! |---|---|---|
-//! | the address by which that node knows itself | the member's address | the relay |
+//! | that node's advertised address | the member's address | the relay |
 //! | any other: a forwarded port, or a load balancer | the relay | the member's address |
 //!
-//! A member's address may lead elsewhere from this machine. So the node there must confirm its ID, and must not name another cluster.
+//! From this machine, a member's address may point to another server. So the node there must
+//! confirm its ID, and must not report another cluster ID.
 
 use std::io::{self, Error, ErrorKind};
 use std::num::NonZeroU64;
@@ -20,7 +21,7 @@ use super::retry::PAUSE;
 const BUSY_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub(super) struct Reach<'a> {
+pub(super) struct Router<'a> {
     access: &'a Access,
     /// The node that relays.
     server: Option<&'a str>,
@@ -28,14 +29,14 @@ pub(super) struct Reach<'a> {
     is_forwarded: bool,
 }
 
-/// Connects as an operator, for whom a node has places beyond its client limit.
+/// Connects as an operator, for whom a node reserves connections beyond its client limit.
 pub(super) fn connect(access: &Access, address: &str) -> io::Result<Client> {
     let mut client = access.connect(address)?;
-    client.ask(&["CLIENT", "SETNAME", "concord-ctl"])?;
+    client.request(&["CLIENT", "SETNAME", "concord-ctl"])?;
     Ok(client)
 }
 
-impl<'a> Reach<'a> {
+impl<'a> Router<'a> {
     /// `client` is connected to `server`.
     pub(super) fn new(
         access: &'a Access,
@@ -57,26 +58,28 @@ impl<'a> Reach<'a> {
         Self { access, server: None, cluster: None, is_forwarded: false }
     }
 
-    /// Executes a command that a node answers by itself, such as `INFO`, at a member.
-    pub(super) fn ask(&self, entry: &Entry, words: &[&str]) -> io::Result<String> {
-        self.ask_timed(entry, words).map(|(reply, _)| reply)
+    /// Executes a node-local command, such as `INFO`, on a member.
+    pub(super) fn request(&self, entry: &Entry, args: &[&str]) -> io::Result<String> {
+        self.request_timed(entry, args).map(|(reply, _)| reply)
     }
 
-    /// As [`ask`](Self::ask), with the round-trip time of the attempt that succeeded.
-    pub(super) fn ask_timed(
+    /// Like [`request`](Self::request), but also returns the round-trip time of the successful
+    /// attempt.
+    pub(super) fn request_timed(
         &self,
         entry: &Entry,
-        words: &[&str],
+        args: &[&str],
     ) -> io::Result<(String, Duration)> {
-        let direct = || timed(&mut self.connect(entry)?, words);
+        let direct = || timed(&mut self.connect(entry)?, args);
         let Some(server) = self.server else { return direct() };
         let relayed = || {
             let node = entry.node.to_string();
             let mut client = connect(self.access, server)?;
-            timed(&mut client, &[&["CLUSTER", "RELAY", &node], words].concat())
+            timed(&mut client, &[&["CLUSTER", "RELAY", &node], args].concat())
         };
+
         if self.is_forwarded || !entry.has_address() {
-            // An earlier release relays nothing.
+            // Earlier releases do not support relaying.
             let is_earlier =
                 |error: &Error| error.to_string().starts_with("ERR unknown subcommand");
             return relayed().or_else(|first| {
@@ -106,14 +109,15 @@ impl<'a> Reach<'a> {
         Ok(client)
     }
 
-    /// As [`connect`](Self::connect), for a change or a backup: a node without the cluster's ID does not count.
+    /// Like [`connect`](Self::connect), but also rejects a node that has no cluster ID yet. Used
+    /// for changes and backups.
     pub(super) fn connect_verified(&self, entry: &Entry) -> io::Result<Client> {
         let mut client = self.connect(entry)?;
         identity::expect(&mut client, self.cluster)?;
         Ok(client)
     }
 
-    /// The end of a printed command, with which another cluster rejects it.
+    /// The `--cluster-id` option for a suggested command, so that any other cluster rejects it.
     pub(super) fn cluster_option(&self) -> String {
         self.cluster.map_or(String::new(), |id| format!(" --cluster-id {id:016x}"))
     }
@@ -123,11 +127,11 @@ impl<'a> Reach<'a> {
     }
 }
 
-fn timed(client: &mut Client, words: &[&str]) -> io::Result<(String, Duration)> {
+fn timed(client: &mut Client, args: &[&str]) -> io::Result<(String, Duration)> {
     let begin = Instant::now();
     loop {
         let sent = Instant::now();
-        match client.ask_text(words) {
+        match client.request_text(args) {
             Err(error)
                 if error.to_string().starts_with("TRYAGAIN") && begin.elapsed() < BUSY_MAX =>
             {
@@ -140,5 +144,5 @@ fn timed(client: &mut Client, words: &[&str]) -> io::Result<(String, Duration)> 
 
 /// The ID of the node at the other end.
 pub(super) fn node_id(client: &mut Client) -> io::Result<Option<u32>> {
-    Ok(u32::from_str_radix(&client.ask_text(&["CLUSTER", "MYID"])?, 16).ok())
+    Ok(u32::from_str_radix(&client.request_text(&["CLUSTER", "MYID"])?, 16).ok())
 }
