@@ -21,13 +21,13 @@ use staleness::Asks;
 use strategy::{Costs, Limit, Limits, Metrics, Objective, ReadFractions, Shortfall, StrategyError};
 use transport::NodeId;
 
-use self::best::{Asked, Rounds};
+use self::best::{Optimizer, Rounds};
 use crate::outcome::{AskingAll, Cost, Gap, Quorums};
-use crate::plan::{Candidate, Kind, Plan, Wanted};
+use crate::plan::{Candidate, Kind, Plan, StrategyOptions};
 use crate::text::rounded;
 
 /// The costs, or the reason why there are none.
-pub(crate) enum Answer {
+pub(crate) enum CostResult {
     /// The costs, and a note if the reported latencies describe more expensive operations.
     Known(Cost, Option<String>),
     /// The infeasible limits, with their smallest feasible values.
@@ -36,31 +36,33 @@ pub(crate) enum Answer {
 }
 
 /// Computes the costs of the candidate.
-pub(crate) fn cost(plan: &Plan, candidate: &Candidate, notes: &mut Vec<String>) -> Answer {
+pub(crate) fn cost(plan: &Plan, candidate: &Candidate, notes: &mut Vec<String>) -> CostResult {
     let fractions = match ReadFractions::weighted(&plan.read_fractions) {
         Ok(fractions) => fractions,
-        Err(error) => return Answer::Unknown(error.to_string()),
+        Err(error) => return CostResult::Unknown(error.to_string()),
     };
-    let failures = candidate.wanted.failures;
-    let why = match candidate.kind {
+
+    let failures = candidate.options.failures;
+    let reason = match candidate.kind {
         Kind::Quorum | Kind::Register | Kind::WriteAll | Kind::Chain => {
-            return of_strategy(plan, candidate, &fractions);
+            return strategy_cost(plan, candidate, &fractions);
         }
         Kind::Leader | Kind::Lease | Kind::InSync => "when the leader fails, another is elected",
         Kind::Partial | Kind::Local => "the contacted nodes are fixed",
     };
     if failures > 0 {
-        notes.push(format!("f = {failures} does not apply: {why}"));
+        notes.push(format!("f = {failures} does not apply: {reason}"));
     }
-    match Work::of(plan, candidate).cost(&candidate.wanted, &fractions) {
-        Ok(cost) => Answer::Known(cost, None),
-        Err(shortfalls) => Answer::Infeasible(limits_missed(&shortfalls, |_| None)),
+
+    match Work::of(plan, candidate).cost(&candidate.options, &fractions) {
+        Ok(cost) => CostResult::Known(cost, None),
+        Err(shortfalls) => CostResult::Infeasible(describe_shortfalls(&shortfalls, |_| None)),
     }
 }
 
 /// A note that the latencies describe operations that cost more than the strategy's.
-fn note_of_times(plan: &Plan, candidate: &Candidate, all: &AskingAll) -> String {
-    let what = if asks_few(plan, candidate) {
+fn latency_note(plan: &Plan, candidate: &Candidate, all: &AskingAll) -> String {
+    let what = if reads_contact_only_r(plan, candidate) {
         "writes that are sent to all nodes; with those it does"
     } else {
         "operations that ask all nodes at once; those do"
@@ -77,28 +79,32 @@ fn contacted(candidate: &Candidate) -> Result<Option<QuorumSystem<NodeId>>, Quor
     QuorumSystem::new(candidate.both()?, candidate.writes.clone()).map(Some)
 }
 
-fn of_strategy(plan: &Plan, candidate: &Candidate, fractions: &ReadFractions) -> Answer {
+fn strategy_cost(plan: &Plan, candidate: &Candidate, fractions: &ReadFractions) -> CostResult {
     let system = match contacted(candidate) {
         Ok(Some(system)) => system,
-        Ok(None) => return Answer::Unknown("the quorums do not intersect".to_owned()),
-        Err(error) => return Answer::Unknown(error.to_string()),
+        Ok(None) => return CostResult::Unknown("the quorums do not intersect".to_owned()),
+        Err(error) => return CostResult::Unknown(error.to_string()),
     };
-    let wanted = &candidate.wanted;
-    let asked = Asked { plan, system, failures: wanted.failures, rounds: Rounds::of(candidate) };
-    match asked.cost(wanted, fractions) {
+
+    let options = &candidate.options;
+    let optimizer =
+        Optimizer { plan, system, failures: options.failures, rounds: Rounds::of(candidate) };
+    match optimizer.cost(options, fractions) {
         Ok(cost) => {
             let asking_all = asking_all(plan, candidate, fractions, &cost);
-            let note = asking_all.as_ref().map(|all| note_of_times(plan, candidate, all));
-            Answer::Known(Cost { asking_all, ..cost }, note)
+            let note = asking_all.as_ref().map(|all| latency_note(plan, candidate, all));
+            CostResult::Known(Cost { asking_all, ..cost }, note)
         }
         Err(StrategyError::Infeasible { shortfalls }) => {
-            Answer::Infeasible(limits_missed(&shortfalls, |limit| asked.least(limit, fractions)))
+            CostResult::Infeasible(describe_shortfalls(&shortfalls, |limit| {
+                optimizer.least(limit, fractions)
+            }))
         }
         Err(error @ StrategyError::NotResilient { .. }) => {
-            let failures = wanted.failures;
-            Answer::Infeasible(format!("f = {failures} is infeasible: {error}"))
+            let failures = options.failures;
+            CostResult::Infeasible(format!("f = {failures} is infeasible: {error}"))
         }
-        Err(error) => Answer::Unknown(error.to_string()),
+        Err(error) => CostResult::Unknown(error.to_string()),
     }
 }
 
@@ -136,9 +142,9 @@ struct Operation {
 }
 
 /// Whether reads contact only R nodes. This applies only to candidates given by R and W.
-fn asks_few(plan: &Plan, candidate: &Candidate) -> bool {
-    let asked = plan.staleness.as_ref();
-    candidate.counts.is_some() && asked.is_some_and(|asked| asked.asks == Asks::Quorum)
+fn reads_contact_only_r(plan: &Plan, candidate: &Candidate) -> bool {
+    let staleness = plan.staleness.as_ref();
+    candidate.counts.is_some() && staleness.is_some_and(|staleness| staleness.asks == Asks::Quorum)
 }
 
 impl Work {
@@ -150,14 +156,17 @@ impl Work {
         let n = costs.len() as f64;
         let all = vec![1.0; costs.len()];
         let earliest = |quorums: &Expression<NodeId>| earliest(quorums, nodes, &costs);
-        let asks_few = asks_few(plan, candidate);
+        let reads_contact_only_r = reads_contact_only_r(plan, candidate);
+
         // The probability that a read contacts each node, and the read latency.
         let (reads, read_ms) = match (candidate.kind, candidate.counts) {
             (Kind::Local, _) => {
                 let sum: f64 = costs.iter().map(|costs| costs.latency_ms).sum();
                 (vec![1.0 / n; costs.len()], sum / n)
             }
-            (Kind::Partial | Kind::Quorum | Kind::WriteAll, Some((r, _))) if asks_few => {
+            (Kind::Partial | Kind::Quorum | Kind::WriteAll, Some((r, _)))
+                if reads_contact_only_r =>
+            {
                 let share = f64::from(r) / n;
                 (vec![share; costs.len()], mean_of_slowest(&costs, r))
             }
@@ -175,36 +184,44 @@ impl Work {
             Kind::Local => read_ms,
             _ => earliest(&candidate.acknowledging()),
         };
+
         // The leader responds, and is contacted first.
-        let led_ms = candidate.leader.map(|leader| plan.costs_of(leader).latency_ms);
-        let by = |contacted: &[f64], capacity: fn(&Costs) -> f64, latency_ms: f64| Operation {
-            busy_s: (contacted.iter().zip(&costs))
-                .map(|(share, costs)| share / capacity(costs))
-                .collect(),
-            contacts: contacted.iter().sum(),
-            latency_ms: latency_ms.max(led_ms.unwrap_or(0.0)),
-        };
-        let reads = by(&reads, |costs| costs.read_capacity, read_ms);
-        let mut writes = by(&all, |costs| costs.write_capacity, write_ms);
+        let leader_ms = candidate.leader.map(|leader| plan.costs_of(leader).latency_ms);
+        let operation_cost =
+            |contacted: &[f64], capacity: fn(&Costs) -> f64, latency_ms: f64| Operation {
+                busy_s: (contacted.iter().zip(&costs))
+                    .map(|(share, costs)| share / capacity(costs))
+                    .collect(),
+                contacts: contacted.iter().sum(),
+                latency_ms: latency_ms.max(leader_ms.unwrap_or(0.0)),
+            };
+
+        let reads = operation_cost(&reads, |costs| costs.read_capacity, read_ms);
+        let mut writes = operation_cost(&all, |costs| costs.write_capacity, write_ms);
         if candidate.kind == Kind::Register {
-            writes.follow(&reads);
+            writes.add_step(&reads);
         }
         Self { reads, writes }
     }
 
     /// The costs, or which limits they exceed.
-    fn cost(&self, wanted: &Wanted, fractions: &ReadFractions) -> Result<Cost, Vec<Shortfall>> {
+    fn cost(
+        &self,
+        options: &StrategyOptions,
+        fractions: &ReadFractions,
+    ) -> Result<Cost, Vec<Shortfall>> {
         let metrics = self.metrics(fractions);
-        let shortfalls = exceeded(&metrics, &wanted.limits);
+        let shortfalls = exceeded(&metrics, &options.limits);
         if !shortfalls.is_empty() {
             return Err(shortfalls);
         }
-        let value = match wanted.objective {
+
+        let value = match options.objective {
             Objective::Load => metrics.load,
             Objective::Network => metrics.network_load,
             Objective::Latency => metrics.latency_ms,
         };
-        let picture = Cost::read_fractions_shown();
+        let chart_fractions = Cost::read_fractions_shown();
         Ok(Cost {
             load: metrics.load,
             capacity: metrics.capacity,
@@ -214,7 +231,9 @@ impl Work {
             load_exact: None,
             certificate: Gap { value, bound: value, gap: 0.0 },
             strategy: Quorums { reads: Vec::new(), writes: Vec::new() },
-            load_by_read_fraction: picture.map(|share| (share, self.load_at(share))).collect(),
+            load_by_read_fraction: chart_fractions
+                .map(|share| (share, self.load_at(share)))
+                .collect(),
         })
     }
 
@@ -245,7 +264,7 @@ impl Work {
 
 impl Operation {
     /// Adds the work of a preceding step.
-    fn follow(&mut self, first: &Self) {
+    fn add_step(&mut self, first: &Self) {
         for (busy_s, more_s) in self.busy_s.iter_mut().zip(&first.busy_s) {
             *busy_s += more_s;
         }
@@ -273,8 +292,8 @@ fn earliest(quorums: &Expression<NodeId>, nodes: &[NodeId], costs: &[Costs]) -> 
     times.sort_by(f64::total_cmp);
     let is_done = |time: f64| {
         quorums.is_quorum(|node| {
-            let place = nodes.iter().position(|other| other == node);
-            place.is_some_and(|place| costs[place].latency_ms <= time)
+            let index = nodes.iter().position(|other| other == node);
+            index.is_some_and(|index| costs[index].latency_ms <= time)
         })
     };
     let done = times.partition_point(|time| !is_done(*time));
@@ -288,8 +307,8 @@ fn mean_of_slowest(costs: &[Costs], count: u32) -> f64 {
     // A node is the slowest of its set if all other members are faster. Accumulate the fraction of
     // such sets, starting from the slowest node.
     let (mut rest, mut mean) = (1.0, 0.0);
-    for (place, latency_ms) in latencies.iter().enumerate().rev() {
-        let here = rest * (f64::from(count) / (place + 1) as f64).min(1.0);
+    for (index, latency_ms) in latencies.iter().enumerate().rev() {
+        let here = rest * (f64::from(count) / (index + 1) as f64).min(1.0);
         mean += here * latency_ms;
         rest -= here;
     }
@@ -297,7 +316,7 @@ fn mean_of_slowest(costs: &[Costs], count: u32) -> f64 {
 }
 
 /// Describes the infeasible limits. `least` gives the minimum of a metric without other limits.
-fn limits_missed(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>) -> String {
+fn describe_shortfalls(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>) -> String {
     let named = |shortfall: &Shortfall| {
         let key = match shortfall.limit {
             Limit::Load => "load_max",
@@ -308,17 +327,18 @@ fn limits_missed(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>)
     };
     if shortfalls.iter().any(|shortfall| shortfall.least.is_some()) {
         let each = shortfalls.iter().filter_map(|shortfall| {
-            let (name, least) = (named(shortfall), up(shortfall.least?));
+            let (name, least) = (named(shortfall), round_up(shortfall.least?));
             Some(format!("{name} is infeasible: the minimum is {least}"))
         });
         return each.collect::<Vec<String>>().join("; ");
     }
+
     // Relaxing one limit is not enough: some are infeasible alone, or they conflict as a group.
     let alone = shortfalls.iter().filter_map(|shortfall| {
         let (name, least) = (named(shortfall), least(shortfall.limit)?);
         let is_infeasible = least > shortfall.max;
         is_infeasible
-            .then(|| format!("{name} is infeasible even alone: the minimum is {}", up(least)))
+            .then(|| format!("{name} is infeasible even alone: the minimum is {}", round_up(least)))
     });
     let alone: Vec<String> = alone.collect();
     if alone.is_empty() {
@@ -329,13 +349,16 @@ fn limits_missed(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option<f64>)
 }
 
 /// Rounds up to six digits.
-fn up(number: f64) -> String {
+fn round_up(number: f64) -> String {
     let text = format!("{number:.5e}");
-    let read: f64 = text.parse().unwrap_or(number);
-    let last =
+    let nearest: f64 = text.parse().unwrap_or(number);
+    let last_digit =
         10_f64.powi(text.rsplit('e').next().and_then(|power| power.parse().ok()).unwrap_or(0) - 5);
-    let above =
-        if read < number { format!("{:.5e}", read + last).parse().unwrap_or(number) } else { read };
+    let above = if nearest < number {
+        format!("{:.5e}", nearest + last_digit).parse().unwrap_or(number)
+    } else {
+        nearest
+    };
     above.to_string()
 }
 
@@ -345,24 +368,24 @@ mod tests {
 
     /// Any two of the three limits conflict, so relaxing one does not help.
     #[test]
-    fn limits_that_can_only_be_kept_alone_are_told_together() {
+    fn conflicting_limits_are_reported_together() {
         let limits = [Limit::Load, Limit::NetworkLoad, Limit::Latency];
         let shortfalls = limits.map(|limit| Shortfall { limit, max: 2.0, least: None });
         assert_eq!(
-            limits_missed(&shortfalls, |_| Some(1.0)),
+            describe_shortfalls(&shortfalls, |_| Some(1.0)),
             "load_max = 2 and network_load_max = 2 and latency_ms_max = 2 are feasible alone, and not together"
         );
         let least = |limit| Some(if limit == Limit::Latency { 3.0 } else { 1.0 });
         assert_eq!(
-            limits_missed(&shortfalls, least),
+            describe_shortfalls(&shortfalls, least),
             "latency_ms_max = 2 is infeasible even alone: the minimum is 3"
         );
     }
 
     #[test]
-    fn the_least_is_never_told_too_low() {
-        assert_eq!(up(2.0 / 3.0 * 1e-3), "0.000666667");
-        assert_eq!(up(1.000_001), "1.00001");
-        assert_eq!(up(3_500.0), "3500");
+    fn reported_minimum_is_rounded_up() {
+        assert_eq!(round_up(2.0 / 3.0 * 1e-3), "0.000666667");
+        assert_eq!(round_up(1.000_001), "1.00001");
+        assert_eq!(round_up(3_500.0), "3500");
     }
 }

@@ -12,7 +12,7 @@
 use quorum::Expression;
 use transport::NodeId;
 
-use crate::cost::{Answer, cost};
+use crate::cost::{CostResult, cost};
 use crate::error::PlanError;
 use crate::facts::facts;
 use crate::outcome::Outcome;
@@ -42,18 +42,19 @@ impl Plan {
     /// [`compare`](Self::compare).
     pub fn evaluate(&self, candidate: &Candidate, run: Option<&Run<'_>>) -> Outcome {
         let (mut unknown, mut notes) = (Vec::new(), self.notes(candidate));
-        let mut note_of_times = None;
+        let mut latency_note = None;
         let (cost, infeasible) = match cost(self, candidate, &mut notes) {
-            Answer::Known(cost, note) => {
-                note_of_times = note;
+            CostResult::Known(cost, note) => {
+                latency_note = note;
                 (Some(cost), None)
             }
-            Answer::Infeasible(why) => (None, Some(why)),
-            Answer::Unknown(why) => {
-                unknown.push(format!("load and capacity: {why}"));
+            CostResult::Infeasible(reason) => (None, Some(reason)),
+            CostResult::Unknown(reason) => {
+                unknown.push(format!("load and capacity: {reason}"));
                 (None, None)
             }
         };
+
         let (failure, facts) = facts(self, candidate, &mut unknown);
         let nodes = candidate.nodes.iter();
         let mut outcome = Outcome {
@@ -76,13 +77,14 @@ impl Plan {
             notes,
             ..Outcome::default()
         };
+
         outcome.notes_of_figures = outcome.notes.len();
-        outcome.notes.extend(note_of_times);
+        outcome.notes.extend(latency_note);
         partitions::add(self, candidate, run, &mut outcome);
         outcome
     }
 
-    /// The assumptions behind the figures.
+    /// The assumptions behind the metrics.
     fn notes(&self, candidate: &Candidate) -> Vec<String> {
         let mut notes = Vec::new();
         if self.is_staleness_assumed {
@@ -92,13 +94,14 @@ impl Plan {
         }
         if let Some(leader) = candidate.leader
             && self.delays.is_some()
-            && !candidate.is_leader_said
+            && !candidate.is_leader_explicit
         {
             let leader = self.name_of(leader);
             notes.push(format!(
                 "{leader} leads, as no `leader` is set: its zone decides how long operations take"
             ));
         }
+
         let arbiters = candidate.arbiters();
         if !arbiters.is_empty() {
             let names: Vec<String> = arbiters.iter().map(|node| self.name_of(*node)).collect();
@@ -107,7 +110,7 @@ impl Plan {
                 names.join(", ")
             ));
         }
-        if candidate.has_elections_apart() {
+        if candidate.has_disjoint_election_quorums() {
             notes.push(
                 "its read quorums need not intersect: Paxos allows that, but a Raft term could have \
                  two leaders"
@@ -124,7 +127,7 @@ impl Plan {
         notes
     }
 
-    /// An expression with the names of the file.
+    /// Formats an expression with the plan's node names.
     fn named(&self, expression: &Expression<NodeId>) -> String {
         expression.map(|node| self.name_of(*node)).to_string()
     }

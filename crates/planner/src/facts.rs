@@ -13,7 +13,7 @@ use crate::plan::{Candidate, Kind, Plan};
 /// The maximum size of a zone for the brute-force check that its local quorums intersect.
 const LOCAL_NODES_MAX: usize = 12;
 
-/// Adds figures that could not be determined to `unknown`.
+/// Computes the properties. Metrics that could not be determined are added to `unknown`.
 pub(crate) fn facts(
     plan: &Plan,
     candidate: &Candidate,
@@ -23,25 +23,28 @@ pub(crate) fn facts(
     let zone_of = |node: &NodeId| plan.nodes.get(node.0 as usize).and_then(|node| node.zone);
     let mut facts = Facts { fresh_reads: fresh(plan, candidate).to_owned(), ..Facts::default() };
     if is_fresh_in_each_zone(plan, candidate) {
-        facts.resilience_within_zone = within_zone(plan, candidate);
+        facts.resilience_within_zone = local_resilience(plan, candidate);
     }
-    let mut known = |what: &str, result: Result<usize, ExpressionError>| {
-        result.map_err(|error| unknown.push(format!("{what}: {error}"))).ok()
+
+    let mut or_unknown = |metric: &str, result: Result<usize, ExpressionError>| {
+        result.map_err(|error| unknown.push(format!("{metric}: {error}"))).ok()
     };
     let writes = &candidate.writes;
-    let copies = known("copies of a write", writes.size_min());
+    let copies = or_unknown("copies of a write", writes.size_min());
     facts.write_durability = copies.map(|copies| copies.saturating_sub(1));
     if let Some(leader) = candidate.leader {
-        facts.write_resilience_of_leader = beside_leader(writes, leader);
+        facts.write_resilience_of_leader = follower_resilience(writes, leader);
         facts.election_resilience = candidate.reads.resilience().ok();
     }
+
     let needed = needed(candidate).ok();
     if let Some([reads, writes]) = &needed {
         facts.reads_need = indispensable(plan, candidate, reads);
         facts.writes_need = indispensable(plan, candidate, writes);
     }
+
     if plan.zones.len() > 1 {
-        let copies = known("zones of a write", writes.map(zone_of).size_min());
+        let copies = or_unknown("zones of a write", writes.map(zone_of).size_min());
         facts.write_zone_durability = copies.map(|copies| copies.saturating_sub(1));
         if let Some(needed) = needed {
             let beside = |needed: &Expression<NodeId>| {
@@ -53,7 +56,7 @@ pub(crate) fn facts(
             facts.write_resilience_beside_zone = beside(writes);
             // With in-sync replicas, an external controller chooses the leader after a partition.
             if candidate.kind != Kind::InSync {
-                facts.zone_cuts = cuts(plan, candidate, &needed);
+                facts.zone_cuts = zone_partitions(plan, candidate, &needed);
             }
         }
     }
@@ -72,10 +75,10 @@ fn indispensable(plan: &Plan, candidate: &Candidate, needed: &Expression<NodeId>
 }
 
 /// The number of follower failures that the leader tolerates while still committing writes.
-fn beside_leader(writes: &Expression<NodeId>, leader: NodeId) -> Option<usize> {
+fn follower_resilience(writes: &Expression<NodeId>, leader: NodeId) -> Option<usize> {
     let price_of = |node: &NodeId| (*node != leader).then_some(1_u64);
     let fatal = writes.dual().cheapest(price_of).ok()?;
-    // Without a price: the leader alone is a write quorum.
+    // `fatal` is `None` if the leader alone is a write quorum.
     let others = writes.nodes().filter(|node| **node != leader).count();
     let fatal = fatal.map(|fatal| usize::try_from(fatal.price).unwrap_or(usize::MAX));
     Some(fatal.map_or(others, |fatal| fatal.saturating_sub(1)))
@@ -87,7 +90,7 @@ fn fresh(plan: &Plan, candidate: &Candidate) -> &'static str {
         Kind::Leader | Kind::Register | Kind::Chain => "yes",
         Kind::Lease => "yes, unless a clock runs faster than the lease allows for",
         Kind::InSync => "yes, unless a leader that was replaced still answers",
-        _ if candidate.is_meeting() => "yes, unless the clocks of writers disagree",
+        _ if candidate.quorums_intersect() => "yes, unless the clocks of writers disagree",
         _ if is_fresh_in_each_zone(plan, candidate) => {
             "within a zone; writes of other zones arrive later"
         }
@@ -96,7 +99,7 @@ fn fresh(plan: &Plan, candidate: &Candidate) -> &'static str {
 }
 
 /// The number of node failures that an isolated zone tolerates while serving reads and writes.
-fn within_zone(plan: &Plan, candidate: &Candidate) -> Option<usize> {
+fn local_resilience(plan: &Plan, candidate: &Candidate) -> Option<usize> {
     let zones = zones(plan, candidate);
     let alone = zones.iter().flat_map(|(_, nodes)| {
         [&candidate.reads, &candidate.writes].map(|needed| {
@@ -114,23 +117,25 @@ fn within_zone(plan: &Plan, candidate: &Candidate) -> Option<usize> {
 fn is_fresh_in_each_zone(plan: &Plan, candidate: &Candidate) -> bool {
     let is_local = candidate.kind == Kind::Partial && candidate.counts.is_none();
     let zones = zones(plan, candidate);
-    let meets = |(_, nodes): &(usize, Vec<NodeId>)| {
+    let intersects = |(_, nodes): &(usize, Vec<NodeId>)| {
         let count = nodes.len();
         let has = |quorums: &Expression<NodeId>, set: u32| {
             quorums.is_quorum(|node| {
-                let place = nodes.iter().position(|other| other == node);
-                place.is_some_and(|place| set >> place & 1 == 1)
+                let index = nodes.iter().position(|other| other == node);
+                index.is_some_and(|index| set >> index & 1 == 1)
             })
         };
         if count > LOCAL_NODES_MAX {
             return false;
         }
+
         let all = (1_u32 << count) - 1;
-        let is_apart = |set: u32| has(&candidate.reads, set) && has(&candidate.writes, all ^ set);
-        let is_whole = has(&candidate.reads, all) && has(&candidate.writes, all);
-        is_whole && !(0..=all).any(is_apart)
+        let is_disjoint =
+            |set: u32| has(&candidate.reads, set) && has(&candidate.writes, all ^ set);
+        let has_both_quorums = has(&candidate.reads, all) && has(&candidate.writes, all);
+        has_both_quorums && !(0..=all).any(is_disjoint)
     };
-    is_local && zones.len() > 1 && zones.iter().all(meets)
+    is_local && zones.len() > 1 && zones.iter().all(intersects)
 }
 
 /// The candidate's nodes, grouped by zone.
@@ -147,15 +152,20 @@ fn zones(plan: &Plan, candidate: &Candidate) -> Vec<(usize, Vec<NodeId>)> {
 }
 
 /// The partitions that isolate one zone. With two zones there is only one.
-fn cuts(plan: &Plan, candidate: &Candidate, needed: &[Expression<NodeId>; 2]) -> Vec<ZoneCut> {
+fn zone_partitions(
+    plan: &Plan,
+    candidate: &Candidate,
+    needed: &[Expression<NodeId>; 2],
+) -> Vec<ZoneCut> {
     let zones = zones(plan, candidate);
     let shown = match zones.len() {
         0 | 1 => 0,
         2 => 1,
         count => count,
     };
+
     let cut = |(zone, nodes): &(usize, Vec<NodeId>)| {
-        let answered = |needed: &Expression<NodeId>| {
+        let availability = |needed: &Expression<NodeId>| {
             let side = |is_inside: bool| {
                 let has = |node: &NodeId| nodes.contains(node) == is_inside;
                 // A leader that keeps a write quorum needs no election.
@@ -171,8 +181,8 @@ fn cuts(plan: &Plan, candidate: &Candidate, needed: &[Expression<NodeId>; 2]) ->
         ZoneCut {
             zone: name(*zone).unwrap_or_default(),
             others: others.filter_map(|(other, _)| name(*other)).collect(),
-            reads: answered(reads),
-            writes: answered(writes),
+            reads: availability(reads),
+            writes: availability(writes),
         }
     };
     zones.iter().take(shown).map(cut).collect()
@@ -195,7 +205,7 @@ pub(crate) fn needed(candidate: &Candidate) -> Result<[Expression<NodeId>; 2], E
     }
 }
 
-/// The fault tolerance of a candidate. Adds figures that could not be determined to `unknown`.
+/// The fault tolerance of a candidate. Adds metrics that could not be determined to `unknown`.
 fn failure(plan: &Plan, candidate: &Candidate, unknown: &mut Vec<String>) -> Failure {
     let mut failure = Failure::default();
     let [reads, writes] = match needed(candidate) {
@@ -205,27 +215,30 @@ fn failure(plan: &Plan, candidate: &Candidate, unknown: &mut Vec<String>) -> Fai
             return failure;
         }
     };
-    let mut known = |what: &str, result: Result<usize, ExpressionError>| {
-        result.map_err(|error| unknown.push(format!("{what}: {error}"))).ok()
+
+    let mut or_unknown = |metric: &str, result: Result<usize, ExpressionError>| {
+        result.map_err(|error| unknown.push(format!("{metric}: {error}"))).ok()
     };
-    failure.read_resilience = known("read resilience", reads.resilience());
-    failure.write_resilience = known("write resilience", writes.resilience());
+    failure.read_resilience = or_unknown("read resilience", reads.resilience());
+    failure.write_resilience = or_unknown("write resilience", writes.resilience());
     let both = failure.read_resilience.zip(failure.write_resilience);
     failure.resilience = both.map(|(reads, writes)| reads.min(writes));
+
     if !plan.zones.is_empty() {
         let zone_of = |node: &NodeId| plan.nodes.get(node.0 as usize).and_then(|node| node.zone);
         failure.read_zone_resilience =
-            known("read resilience in zones", reads.zone_resilience(zone_of));
+            or_unknown("read resilience in zones", reads.zone_resilience(zone_of));
         failure.write_zone_resilience =
-            known("write resilience in zones", writes.zone_resilience(zone_of));
+            or_unknown("write resilience in zones", writes.zone_resilience(zone_of));
     }
+
     if plan.has_failures() {
-        let mut known = |what: &str, needed: &Expression<NodeId>| {
+        let mut or_unknown = |metric: &str, needed: &Expression<NodeId>| {
             let result = unavailability(plan, needed);
-            result.map_err(|error| unknown.push(format!("{what}: {error}"))).ok()
+            result.map_err(|error| unknown.push(format!("{metric}: {error}"))).ok()
         };
-        failure.read_unavailability = known("read unavailability", &reads);
-        failure.write_unavailability = known("write unavailability", &writes);
+        failure.read_unavailability = or_unknown("read unavailability", &reads);
+        failure.write_unavailability = or_unknown("write unavailability", &writes);
     }
     failure
 }

@@ -4,7 +4,7 @@
 //! 1. The matrix is computed from the quorums. The caller can confirm it by running a real state
 //!    machine on the same quorums ([`Run`]).
 //! 2. Every claim names its evidence, or the reason why there is none. A row is measured in its own
-//!    partition, or in one that differs only in node names ([`Chosen`]), which the row then names.
+//!    partition, or in one that differs only in node names ([`SelectedShapes`]), which the row then names.
 //! 3. A row and a measurement agree if they guarantee the same responses; see `is_same`.
 //! 4. Nodes are numbered by their index in the candidate.
 
@@ -40,12 +40,12 @@ pub(crate) fn add(
     run: Option<&Run<'_>>,
     outcome: &mut Outcome,
 ) {
-    if let Err(why) = matrix(plan, candidate, run, outcome) {
-        outcome.unknown.push(format!("partitions: {why}"));
+    if let Err(reason) = matrix(plan, candidate, run, outcome) {
+        outcome.unknown.push(format!("partitions: {reason}"));
     }
 }
 
-/// An error describes a result that could not be computed.
+/// Implements [`add`]. An error describes a result that could not be computed.
 fn matrix(
     plan: &Plan,
     candidate: &Candidate,
@@ -55,16 +55,17 @@ fn matrix(
     let Some(shown) = &plan.partitions else {
         return Ok(());
     };
-    if let Some(why) = untold(candidate) {
+    if let Some(reason) = skip_reason(candidate) {
         // If the plan asked for specific shapes, the reason goes among the leading notes.
         if plan.given.is_shape {
-            outcome.notes.insert(outcome.notes_of_figures, why);
+            outcome.notes.insert(outcome.notes_of_figures, reason);
             outcome.notes_of_figures += 1;
         } else {
-            outcome.notes.push(why);
+            outcome.notes.push(reason);
         }
         return Ok(());
     }
+
     let protocol = plan.protocol(candidate);
     let protocol = protocol.map_err(|error| error.to_string())?;
     let nodes = protocol.nodes();
@@ -73,8 +74,9 @@ fn matrix(
     let zones = zones(plan, candidate);
     let mut shapes = named_shapes(nodes, &sides(&zones)).map_err(|error| error.to_string())?;
     shapes.retain(|shape| shown.is_shown(shape.kind()));
-    outcome.notes.extend(some_of(&shapes));
-    let chosen = Chosen::of(&protocol, &shapes).map_err(|error| error.to_string())?;
+    outcome.notes.extend(truncation_note(&shapes));
+
+    let chosen = SelectedShapes::of(&protocol, &shapes).map_err(|error| error.to_string())?;
     let run = run.filter(|_| shown.is_measured);
     let gathered = run.map(|run| {
         run(&Experiment { protocol: &protocol, names, zones: &zones, shapes: &chosen.run(&shapes) })
@@ -82,19 +84,21 @@ fn matrix(
     let evidence = match gathered {
         None => None,
         Some(Ok(evidence)) => Some(evidence),
-        Some(Err(why)) => {
-            outcome.notes.push(why);
+        Some(Err(reason)) => {
+            outcome.notes.push(reason);
             None
         }
     };
+
     let matrix = Matrix {
         protocol: &protocol,
         names,
         shapes: &shapes,
         chosen: &chosen,
-        is_meeting: candidate.is_meeting(),
+        quorums_intersect: candidate.quorums_intersect(),
     };
-    matrix.tell(evidence.as_ref(), outcome)?;
+    matrix.add_rows(evidence.as_ref(), outcome)?;
+
     if let Protocol::Lease { lease_ms, are_clock_rates_bounded: true, .. } = protocol {
         outcome.notes.push(format!(
             "a lease lasts {lease_ms} ms, and no clock runs faster than the lease allows for"
@@ -105,28 +109,31 @@ fn matrix(
         outcome.claims = evidence.claims;
     }
     if plan.is_pictured && nodes <= COUNTED_MAX {
-        outcome.link_states = Some(counted(&protocol).map_err(|error| error.to_string())?);
+        outcome.link_states =
+            Some(count_link_states(&protocol).map_err(|error| error.to_string())?);
     }
     Ok(())
 }
 
 /// Why a candidate has no matrix.
-fn untold(candidate: &Candidate) -> Option<String> {
-    let is_apart = candidate.counts.is_none() && candidate.system.is_none();
+fn skip_reason(candidate: &Candidate) -> Option<String> {
+    let may_be_disjoint = candidate.counts.is_none() && candidate.system.is_none();
     if candidate.nodes.len() > NODES_MAX as usize {
         return Some(format!("partitions are analyzed for at most {NODES_MAX} nodes"));
     }
-    let why = if candidate.kind == Kind::InSync {
+    let reason = if candidate.kind == Kind::InSync {
         "partitions are not analyzed: an external controller chooses the leader"
     } else if !candidate.witnesses.is_empty() || !candidate.arbiters().is_empty() {
         // The matrix would let them lead.
         "partitions are not analyzed for a candidate with an arbiter or a witness"
-    } else if candidate.has_elections_apart() || candidate.kind == Kind::Partial && is_apart {
+    } else if candidate.has_disjoint_election_quorums()
+        || candidate.kind == Kind::Partial && may_be_disjoint
+    {
         "partitions are analyzed only if these quorums intersect"
     } else {
         return None;
     };
-    Some(why.to_owned())
+    Some(reason.to_owned())
 }
 
 /// The rows of one candidate.
@@ -134,18 +141,18 @@ struct Matrix<'a> {
     protocol: &'a Protocol,
     names: Names<'a>,
     shapes: &'a [Shape],
-    chosen: &'a Chosen,
+    chosen: &'a SelectedShapes,
     /// Whether read and write quorums intersect.
-    is_meeting: bool,
+    quorums_intersect: bool,
 }
 
 impl Matrix<'_> {
     /// Adds every row, with the state machine's observed behaviour if it was run.
-    fn tell(&self, evidence: Option<&Evidence>, outcome: &mut Outcome) -> Result<(), String> {
+    fn add_rows(&self, evidence: Option<&Evidence>, outcome: &mut Outcome) -> Result<(), String> {
         let (mut measured, mut disputed) = (0, 0);
         let mut split_votes = 0.0_f64;
-        for (place, shape) in self.shapes.iter().enumerate() {
-            let first = self.chosen.first(place, self.shapes);
+        for (index, shape) in self.shapes.iter().enumerate() {
+            let first = self.chosen.first(index, self.shapes);
             let as_in = first.map(|first| self.names.renamed(&first.to_string()));
             for row in rows(self.protocol, shape).map_err(|error| error.to_string())? {
                 split_votes = split_votes.max(row.split_votes.unwrap_or(0.0));
@@ -155,17 +162,19 @@ impl Matrix<'_> {
                     measured += 1;
                     disputed += usize::from(!attested.is_agreed);
                 }
+
                 let witness = attested.map(|attested| attested.witness);
                 let as_in = as_in.clone();
-                let mut told = row_of(&row, self.names, witness);
+                let mut reported = row_of(&row, self.names, witness);
                 // Read-your-writes holds only if the client's own node has a replica and responds
                 // first.
-                if !self.is_meeting && row.model == Some(Model::ReadYourWrites) {
-                    told.model = None;
+                if !self.quorums_intersect && row.model == Some(Model::ReadYourWrites) {
+                    reported.model = None;
                 }
-                outcome.partitions.push(PartitionRow { as_in, ..told });
+                outcome.partitions.push(PartitionRow { as_in, ..reported });
             }
         }
+
         if split_votes > 0.0 {
             outcome.notes.push(format!(
                 "up to {} % of the elections end in a split vote, so the failover time \
@@ -195,20 +204,22 @@ impl Plan {
     /// The partition model does not support the candidate's protocol or quorums.
     pub fn protocol(&self, candidate: &Candidate) -> Result<Protocol, PlanError> {
         let timers = &self.leader;
-        let place_of = |node: &NodeId| {
-            let place = candidate.nodes.iter().position(|other| other == node);
-            let place = place.and_then(|place| u32::try_from(place).ok());
-            NodeId(place.unwrap_or(u32::MAX))
+        let index_of = |node: &NodeId| {
+            let index = candidate.nodes.iter().position(|other| other == node);
+            let index = index.and_then(|index| u32::try_from(index).ok());
+            NodeId(index.unwrap_or(u32::MAX))
         };
         let quorums = || {
             let (reads, writes) = (&candidate.reads, &candidate.writes);
-            QuorumSystem::new(reads.map(place_of), writes.map(place_of))
+            QuorumSystem::new(reads.map(index_of), writes.map(index_of))
                 .map_err(PlanError::conflict)
         };
         let leadership = || {
-            let leader =
-                candidate.leader.as_ref().ok_or_else(|| PlanError::conflict("nobody leads"))?;
-            let leadership = Leadership::new(quorums()?, place_of(leader));
+            let leader = candidate
+                .leader
+                .as_ref()
+                .ok_or_else(|| PlanError::conflict("the candidate has no leader"))?;
+            let leadership = Leadership::new(quorums()?, index_of(leader));
             let leadership = leadership.map_err(PlanError::conflict)?;
             let leadership = leadership.with_election(timers.election);
             Ok::<_, PlanError>(match timers.timing {
@@ -218,6 +229,7 @@ impl Plan {
         };
         let nodes = u32::try_from(candidate.nodes.len()).map_err(PlanError::conflict)?;
         let replicas = Side::all(nodes).map_err(PlanError::conflict)?;
+
         Ok(match candidate.kind {
             Kind::Quorum => Protocol::Quorum(quorums()?),
             Kind::Register => Protocol::Register(quorums()?),
@@ -229,8 +241,8 @@ impl Plan {
             },
             Kind::Leader => Protocol::Leader(leadership()?),
             Kind::InSync => {
-                let why = "an external controller chooses the leader";
-                return Err(PlanError::conflict(why));
+                let reason = "an external controller chooses the leader";
+                return Err(PlanError::conflict(reason));
             }
             Kind::Lease => Protocol::Lease {
                 leadership: leadership()?,
@@ -252,8 +264,8 @@ fn zones(plan: &Plan, candidate: &Candidate) -> Vec<u32> {
         u32::try_from(zone).ok()
     };
     let zones: Option<Vec<u32>> = candidate.nodes.iter().map(zone).collect();
-    let told = zones.filter(|zones| zones.iter().any(|zone| Some(zone) != zones.first()));
-    told.unwrap_or_else(|| (0..).take(candidate.nodes.len()).collect())
+    let declared = zones.filter(|zones| zones.iter().any(|zone| Some(zone) != zones.first()));
+    declared.unwrap_or_else(|| (0..).take(candidate.nodes.len()).collect())
 }
 
 /// The nodes of each zone.
@@ -262,8 +274,8 @@ fn sides(zones: &[u32]) -> Vec<Side> {
     names.sort_unstable();
     names.dedup();
     let of = |name: &u32| {
-        let places = (0..).map(NodeId).zip(zones);
-        let here = places.filter(|(_, zone)| *zone == name);
+        let indexed = (0..).map(NodeId).zip(zones);
+        let here = indexed.filter(|(_, zone)| *zone == name);
         Side::of(here.map(|(node, _)| node)).unwrap_or(Side::EMPTY)
     };
     names.iter().map(of).collect()
@@ -298,14 +310,14 @@ const fn operation_name(operation: Operation) -> &'static str {
     }
 }
 
-fn counted(protocol: &Protocol) -> Result<LinkStates, PartitionError> {
+fn count_link_states(protocol: &Protocol) -> Result<LinkStates, PartitionError> {
     let counts = link_state_counts(protocol)?;
     let mut link_states =
         LinkStates { states: counts.states, classes: counts.classes, counts: BTreeMap::new() };
     for tally in &counts.tallies {
         let operation = operation_name(tally.operation).to_owned();
-        let words = link_states.counts.entry(operation).or_default();
-        words.insert(tally.word.to_string(), tally.states);
+        let by_availability = link_states.counts.entry(operation).or_default();
+        by_availability.insert(tally.word.to_string(), tally.states);
     }
     Ok(link_states)
 }
@@ -315,48 +327,49 @@ fn counted(protocol: &Protocol) -> Result<LinkStates, PartitionError> {
 /// Partitions that differ only in node names are equivalent, and the first represents the others.
 /// An asymmetric candidate has hundreds of classes, so at most [`SHAPES_MAX`] are run, chosen
 /// round-robin by kind.
-struct Chosen {
+struct SelectedShapes {
     /// For each shape, the index of its representative.
-    firsts: Vec<usize>,
-    /// In order.
+    representatives: Vec<usize>,
+    /// The indices of the shapes to run, ascending.
     run: Vec<usize>,
 }
 
-impl Chosen {
+impl SelectedShapes {
     fn of(protocol: &Protocol, shapes: &[Shape]) -> Result<Self, PartitionError> {
-        let firsts = alike(protocol, shapes)?;
+        let representatives = alike(protocol, shapes)?;
         let mut seen: BTreeMap<ShapeKind, usize> = BTreeMap::new();
         let mut turns = Vec::new();
-        for (place, shape) in shapes.iter().enumerate() {
-            if firsts.get(place) == Some(&place) {
+        for (index, shape) in shapes.iter().enumerate() {
+            if representatives.get(index) == Some(&index) {
                 let turn = seen.entry(shape.kind()).or_default();
-                turns.push((*turn, place));
+                turns.push((*turn, index));
                 *turn += 1;
             }
         }
+
         turns.sort_unstable();
-        let run = turns.iter().take(SHAPES_MAX).map(|(_, place)| *place);
+        let run = turns.iter().take(SHAPES_MAX).map(|(_, index)| *index);
         let mut run: Vec<usize> = run.collect();
         run.sort_unstable();
-        Ok(Self { firsts, run })
+        Ok(Self { representatives, run })
     }
 
-    /// Those that are run.
+    /// Returns the shapes to run.
     fn run(&self, shapes: &[Shape]) -> Vec<Shape> {
-        let run = self.run.iter().filter_map(|&place| shapes.get(place));
+        let run = self.run.iter().filter_map(|&index| shapes.get(index));
         run.cloned().collect()
     }
 
     /// The representative of this shape, if that is another shape.
-    fn first<'a>(&self, place: usize, shapes: &'a [Shape]) -> Option<&'a Shape> {
-        let first = self.firsts.get(place).filter(|&&first| first != place)?;
+    fn first<'a>(&self, index: usize, shapes: &'a [Shape]) -> Option<&'a Shape> {
+        let first = self.representatives.get(index).filter(|&&first| first != index)?;
         shapes.get(*first)
     }
 
     /// A note if only some of the different shapes were run.
     fn note(&self, machine: &str) -> Option<String> {
-        let places = self.firsts.iter().enumerate();
-        let different = places.filter(|(place, first)| place == *first).count();
+        let indexed = self.representatives.iter().enumerate();
+        let different = indexed.filter(|(index, first)| index == *first).count();
         (self.run.len() < different).then(|| {
             format!(
                 "{machine} was run in {} of {different} shapes that differ in more than names; the others have no \
@@ -367,24 +380,24 @@ impl Chosen {
     }
 }
 
-/// A note if these are not all shapes of their kinds.
-fn some_of(shapes: &[Shape]) -> Option<String> {
-    let mut told: BTreeMap<ShapeKind, u32> = BTreeMap::new();
+/// A note if some shapes of these kinds were omitted.
+fn truncation_note(shapes: &[Shape]) -> Option<String> {
+    let mut counts: BTreeMap<ShapeKind, u32> = BTreeMap::new();
     for shape in shapes {
-        *told.entry(shape.kind()).or_default() += 1;
+        *counts.entry(shape.kind()).or_default() += 1;
     }
     let nodes = shapes.first().map_or(0, Shape::nodes);
-    let some: Vec<String> = told
+    let truncated: Vec<String> = counts
         .into_iter()
-        .filter_map(|(kind, told)| {
+        .filter_map(|(kind, shown)| {
             let all = shape_count(kind, nodes);
-            let all_told = if all < 1e7 { format!("{all:.0}") } else { format!("{all:.0e}") };
-            (f64::from(told) < all).then(|| format!("{told} of {all_told} {}", plural(kind)))
+            let total = if all < 1e7 { format!("{all:.0}") } else { format!("{all:.0e}") };
+            (f64::from(shown) < all).then(|| format!("{shown} of {total} {}", plural(kind)))
         })
         .collect();
-    (!some.is_empty()).then(|| {
-        let some = some.join(", ");
-        format!("there are too many partitions, so only some are shown: {some}")
+    (!truncated.is_empty()).then(|| {
+        let truncated = truncated.join(", ");
+        format!("there are too many partitions, so only some are shown: {truncated}")
     })
 }
 

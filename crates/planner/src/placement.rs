@@ -21,7 +21,7 @@ use crate::plan::{Candidate, Plan, Servers};
 /// The work limit of the computation for group placement.
 const STEPS_MAX: u64 = 2_000_000;
 
-/// Adds what could not be determined to `unknown`.
+/// Computes the risk of lost ranges. If that is not possible, adds the reason to `unknown`.
 pub(crate) fn lost_ranges(
     plan: &Plan,
     candidate: &Candidate,
@@ -29,22 +29,23 @@ pub(crate) fn lost_ranges(
     unknown: &mut Vec<String>,
 ) -> Option<LostRanges> {
     let Servers { servers, ranges, down } = plan.servers?;
-    // At most 1,024.
+    // A plan has at most 1,024 nodes, so the cast is lossless.
     let replicas = candidate.nodes.len() as u32;
-    let any_will_do = |needed: &Expression<NodeId>, resilience: Option<usize>| {
+    let is_threshold = |needed: &Expression<NodeId>, resilience: Option<usize>| {
         let least = needed.size_min().ok().zip(resilience);
         least.is_some_and(|(least, resilience)| least + resilience == candidate.nodes.len())
     };
-    let is_counted = needed(candidate).is_ok_and(|[reads, writes]| {
-        any_will_do(&reads, failure.read_resilience)
-            && any_will_do(&writes, failure.write_resilience)
+    let is_size_based = needed(candidate).is_ok_and(|[reads, writes]| {
+        is_threshold(&reads, failure.read_resilience)
+            && is_threshold(&writes, failure.write_resilience)
     });
-    let Some(resilience) = failure.resilience.filter(|_| is_counted) else {
+    let Some(resilience) = failure.resilience.filter(|_| is_size_based) else {
         unknown.push(
             "lost ranges: they are computed only for quorums that are defined by size".to_owned(),
         );
         return None;
     };
+
     let fatal = resilience as u32 + 1;
     let down = down.unwrap_or(fatal);
     let share = lost(servers, down, replicas, fatal);
@@ -62,14 +63,14 @@ pub(crate) fn lost_ranges(
 fn replicas_down(servers: u32, down: u32, replicas: u32) -> Vec<f64> {
     let mut shares = vec![0.0; replicas as usize + 1];
     shares[0] = 1.0;
-    // One replica after the other, each on a server that has none yet.
+    // Place the replicas one at a time, each on an unused server.
     for placed in 0..replicas {
         let free = f64::from(servers - placed);
         for before in (0..=placed).rev() {
             let share = shares[before as usize];
-            let is_down = f64::from(down.saturating_sub(before)) / free;
-            shares[before as usize + 1] += share * is_down;
-            shares[before as usize] = share * (1.0 - is_down);
+            let down_probability = f64::from(down.saturating_sub(before)) / free;
+            shares[before as usize + 1] += share * down_probability;
+            shares[before as usize] = share * (1.0 - down_probability);
         }
     }
     shares
@@ -97,6 +98,7 @@ fn some_lost_in_groups(servers: u32, down: u32, replicas: u32, fatal: u32) -> Op
     if down < fatal {
         return Some(0.0);
     }
+
     // For each number of failed servers in the groups so far, the probability of that number with
     // no group lost.
     let mut alive = vec![0.0; down as usize + 1];
@@ -104,7 +106,7 @@ fn some_lost_in_groups(servers: u32, down: u32, replicas: u32, fatal: u32) -> Op
     for first in (0..servers).step_by(replicas as usize) {
         let mut next = vec![0.0; alive.len()];
         for (before, share) in alive.iter().enumerate().filter(|(_, share)| **share > 0.0) {
-            // At most `down`.
+            // `before` is at most `down`, so this cannot underflow.
             let left = down - before as u32;
             let here = replicas_down(servers - first, left, replicas);
             let here = here.iter().take(fatal as usize);
@@ -121,7 +123,7 @@ fn some_lost_in_groups(servers: u32, down: u32, replicas: u32, fatal: u32) -> Op
 mod tests {
     use super::*;
 
-    /// All sets of `size` servers, as bits.
+    /// All sets of `size` servers, as bitmasks.
     fn sets(servers: u32, size: u32) -> Vec<u32> {
         let sets = 0..1_u32 << servers;
         sets.filter(|set| set.count_ones() == size).collect()
@@ -129,15 +131,15 @@ mod tests {
 
     fn share(of: impl Iterator<Item = bool>) -> f64 {
         let (mut all, mut some) = (0_u32, 0_u32);
-        for is_so in of {
+        for matches in of {
             all += 1;
-            some += u32::from(is_so);
+            some += u32::from(matches);
         }
         f64::from(some) / f64::from(all)
     }
 
     #[test]
-    fn all_failures_of_small_clusters_lose_as_many_ranges_as_computed() {
+    fn probabilities_match_exhaustive_enumeration() {
         let is_near = |one: f64, other: f64| (one - other).abs() < 1e-12;
         for servers in 1..=8 {
             for (replicas, down) in (1..=servers).flat_map(|r| (0..=servers).map(move |d| (r, d))) {
@@ -148,9 +150,11 @@ mod tests {
                     let each = failures.iter().map(|down| is_lost(range, *down));
                     let one = lost(servers, down, replicas, fatal);
                     assert!(is_near(one, share(each)), "{servers} {replicas} {down} {fatal}");
-                    // Two ranges, wherever they are, after one and the same failure.
-                    let places = sets(servers, replicas);
-                    let pairs = places.iter().flat_map(|a| places.iter().map(move |b| (a, b)));
+
+                    // All placements of two ranges, with a fixed set of failed servers.
+                    let placements = sets(servers, replicas);
+                    let pairs =
+                        placements.iter().flat_map(|a| placements.iter().map(move |b| (a, b)));
                     let either =
                         pairs.map(|(a, b)| is_lost(*a, failures[0]) || is_lost(*b, failures[0]));
                     assert!(is_near(some_lost(one, 2), share(either)));
@@ -168,23 +172,24 @@ mod tests {
     }
 
     #[test]
-    fn a_power_outage_loses_data_as_often_as_the_paper_on_copysets_says() {
-        // One percent of some 5,000 servers does not come back. All three copies of a chunk are lost.
+    fn power_outage_loss_matches_copysets_paper() {
+        // One percent of about 5,000 servers fail permanently. A chunk is lost if all three of its
+        // replicas are.
         let groups = some_lost_in_groups(5_001, 50, 3, 3).unwrap();
         assert!((groups - 0.0015).abs() < 1e-4, "{groups}");
-        // Ten million chunks at random places.
+        // Ten million randomly placed chunks.
         let random = some_lost(lost(5_000, 50, 3, 3), 10_000_000);
         assert!(random > 0.9999, "{random}");
     }
 
     #[test]
-    fn the_groups_of_a_very_large_cluster_are_not_computed() {
+    fn group_placement_is_skipped_above_work_limit() {
         assert_eq!(some_lost_in_groups(9_999, 5_000, 3, 2), None);
         assert!(some_lost_in_groups(9_999, 50, 3, 2).is_some());
     }
 
     #[test]
-    fn a_second_failure_stops_redis_cluster_as_often_as_its_specification_says() {
+    fn second_failure_risk_matches_redis_cluster_specification() {
         // Five masters with a replica each: 1 / (5 * 2 - 1).
         let groups = some_lost_in_groups(10, 2, 2, 2).unwrap();
         assert!((groups - 1.0 / 9.0).abs() < 1e-12, "{groups}");

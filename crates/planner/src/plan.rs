@@ -19,13 +19,13 @@ pub use nodes::Node;
 pub(crate) use nodes::Zone;
 
 mod question;
-pub(crate) use question::Wanted;
+pub(crate) use question::StrategyOptions;
 
 mod sections;
 pub(crate) use sections::{Leader, Partitions, Search, Servers};
 
 mod source;
-pub(crate) use source::Place;
+pub(crate) use source::Location;
 use source::{Source, Table};
 
 mod staleness;
@@ -71,27 +71,28 @@ pub struct Plan {
     pub is_pictured: bool,
     /// In the order of the file; `NodeId(0)` is the first.
     pub(crate) nodes: Vec<Node>,
-    /// In the order of the file, then of the nodes that name them.
+    /// In order of first mention by a node.
     pub(crate) zones: Vec<Zone>,
     /// One-way delays between zones.
     pub(crate) delays: Option<Delays>,
     /// The relative number of clients in each zone. Empty if they are spread evenly.
     clients: Vec<f64>,
-    /// Shares of reads and their weights, which add up to one.
+    /// Read fractions and their weights, which sum to one.
     pub(crate) read_fractions: Vec<(f64, f64)>,
     /// The objective and the limits of strategies, unless a candidate has its own.
-    pub(crate) wanted: Wanted,
+    pub(crate) options: StrategyOptions,
     pub(crate) staleness: Option<Staleness>,
-    /// Whether the plan gives delays between zones and none within: then those are taken as zero.
+    /// Whether delays within a zone default to zero, because the plan gives only those between
+    /// zones.
     pub(crate) is_staleness_assumed: bool,
     pub(crate) leader: Leader,
-    /// Which states of the links are shown, if any.
+    /// The partitions to analyze, if any.
     pub(crate) partitions: Option<Partitions>,
     pub(crate) search: Option<Search>,
-    /// The servers, if they are more than the nodes, which are then the replicas of one range.
+    /// The larger cluster, if the nodes are the replicas of just one range in it.
     pub(crate) servers: Option<Servers>,
     pub(crate) candidates: Vec<Candidate>,
-    /// The questions that a search left open.
+    /// The reasons why a search was inconclusive.
     pub(crate) open: Vec<String>,
 }
 
@@ -115,15 +116,16 @@ impl Plan {
     /// Two nodes have the same name, a node has a value out of range, or a candidate refers to a
     /// node that does not exist.
     pub fn new(nodes: Vec<Node>, candidates: Vec<Candidate>) -> Result<Self, PlanError> {
-        for (place, node) in nodes.iter().enumerate() {
-            if nodes[..place].iter().any(|other| other.name == node.name) {
+        for (index, node) in nodes.iter().enumerate() {
+            if nodes[..index].iter().any(|other| other.name == node.name) {
                 let message = format!("two nodes are called {:?}", node.name);
                 return Err(PlanError::conflict(message));
             }
-            if let Some(flaw) = node.flaw() {
-                return Err(PlanError::input(&node.name, flaw));
+            if let Some(violation) = node.violation() {
+                return Err(PlanError::input(&node.name, violation));
             }
         }
+
         let is_missing = |node: &NodeId| node.0 as usize >= nodes.len();
         for candidate in &candidates {
             if let Some(node) = candidate.nodes.iter().copied().find(is_missing) {
@@ -131,6 +133,7 @@ impl Plan {
                 return Err(PlanError::input(&candidate.name, message));
             }
         }
+
         let partitions = (nodes.len() <= SMALL_NODES_MAX).then(Partitions::splits);
         Ok(Self {
             name: String::new(),
@@ -142,7 +145,7 @@ impl Plan {
             delays: None,
             clients: Vec::new(),
             read_fractions: vec![(0.5, 1.0)],
-            wanted: Wanted::default(),
+            options: StrategyOptions::default(),
             staleness: None,
             is_staleness_assumed: false,
             leader: Leader::default(),
@@ -192,7 +195,7 @@ impl Plan {
     /// let plan = Plan::new(["a", "b", "c"].map(Node::new).to_vec(), vec![candidate])?;
     /// let outcomes = plan.with_servers(5, Some(1_000), None)?.outcomes()?;
     /// let lost = outcomes[0].lost_ranges.as_ref().unwrap();
-    /// // Two servers share three of the ten places that a range can have.
+    /// // Three of the ten possible placements of a range include both failed servers.
     /// assert_eq!((lost.down, (lost.share * 100.0).round()), (2, 30.0));
     /// # Ok::<(), planner::PlanError>(())
     /// ```
@@ -211,8 +214,8 @@ impl Plan {
         if !self.zones.is_empty() {
             return Err(PlanError::input("servers", Servers::WITHOUT_ZONES));
         }
-        if let Some((key, flaw)) = servers.flaw(self.nodes.len()) {
-            return Err(PlanError::input(key, flaw));
+        if let Some((key, violation)) = servers.violation(self.nodes.len()) {
+            return Err(PlanError::input(key, violation));
         }
         self.servers = Some(servers);
         Ok(self)
@@ -231,6 +234,7 @@ impl Plan {
             let message = format!("{size} bytes, and a plan has at most {BYTES_MAX}");
             return Err(PlanError::input(&name, message));
         }
+
         let bytes = std::fs::read(path).map_err(failed)?;
         let text = match String::from_utf8(bytes) {
             Ok(text) => text,
@@ -238,7 +242,7 @@ impl Plan {
                 let good = error.utf8_error().valid_up_to();
                 let text = String::from_utf8_lossy(&error.as_bytes()[..good]).into_owned();
                 let source = Source { name: &name, text: &text };
-                return Err(source.complain(&(good..good), "", "expected text in UTF-8"));
+                return Err(source.error_at(&(good..good), "", "expected text in UTF-8"));
             }
         };
         Self::read(&name, &text)
@@ -254,15 +258,15 @@ impl Plan {
         let source = Source { name, text };
         let parsed = DeTable::parse(text).map_err(|error| {
             let message = error.message().lines().next().unwrap_or("not TOML").to_owned();
-            source.complain(&error.span().unwrap_or(0..0), "", message)
+            source.error_at(&error.span().unwrap_or(0..0), "", message)
         })?;
-        let root = Table::whole(&source, parsed.get_ref());
+        let root = Table::root(&source, parsed.get_ref());
         if root.entries().is_empty() {
-            return Err(source.complain_of_all(
+            return Err(source.file_error(
                 "the file is empty: a plan needs [nodes] and at least one [[candidate]]",
             ));
         }
-        root.only(&[
+        root.allow_only(&[
             "nodes",
             "zones",
             "workload",
@@ -274,8 +278,9 @@ impl Plan {
             "servers",
             "candidate",
         ])?;
+
         let Some(nodes) = root.get("nodes") else {
-            return Err(source.complain_of_all("there is no [nodes]: name at least one node"));
+            return Err(source.file_error("there is no [nodes]: name at least one node"));
         };
         let nodes = nodes.table("a table of nodes, as in a = { capacity = 1000 }")?;
         let is_capacity = nodes::has_capacities(&nodes);
@@ -284,24 +289,26 @@ impl Plan {
             Some(entry) => nodes::zones(&entry.table("a table of zones")?, &mut zones)?,
             None => None,
         };
+
         let read_fractions = question::workload(root.get("workload"))?;
         let clients = question::clients(root.get("workload"), &zones)?;
-        let wanted = question::wanted(root.get("strategy"), &Wanted::default(), &nodes)?;
+        let options = question::options(root.get("strategy"), &StrategyOptions::default(), &nodes)?;
         let staleness = root.get("staleness").map(|entry| staleness::read(&entry));
         let staleness = staleness.transpose()?;
         if let (Some(fit), Some(_)) = (root.get("staleness"), &delays)
-            && staleness.as_ref().is_some_and(|asked| asked.remote_ms > 0.0)
+            && staleness.as_ref().is_some_and(|section| section.remote_ms > 0.0)
         {
-            return Err(fit.wrong(
+            return Err(fit.invalid(
                 "fit = \"wan\" brings its own delays, and [zones] gives delays too: leave one out",
             ));
         }
         let is_staleness_assumed = staleness.is_none() && delays.is_some();
         let staleness = if is_staleness_assumed {
-            Some(Staleness::none().map_err(|error| source.complain_of_all(error))?)
+            Some(Staleness::none().map_err(|error| source.file_error(error))?)
         } else {
             staleness
         };
+
         let leader = root.get("leader").map(|entry| sections::leader(&entry));
         let partitions = root.get("partitions");
         let partitions = partitions.map(|entry| sections::partitions(&entry));
@@ -312,8 +319,9 @@ impl Plan {
         let servers = servers.map(|entry| sections::servers(&entry, &nodes, &zones));
         let candidates = match root.get("candidate") {
             None if search.is_some() => Vec::new(),
-            entry => candidate::candidates(entry, &nodes, &wanted, &source)?,
+            entry => candidate::candidates(entry, &nodes, &options, &source)?,
         };
+
         let partitions = partitions.transpose()?.unwrap_or(Some(Partitions::ALL));
         let given = Given {
             is_capacity,
@@ -332,7 +340,7 @@ impl Plan {
             delays,
             clients,
             read_fractions,
-            wanted,
+            options,
             staleness,
             is_staleness_assumed,
             leader: leader.transpose()?.unwrap_or_default(),
@@ -345,12 +353,12 @@ impl Plan {
     }
 
     /// An error at a position in the file.
-    pub(crate) fn complain(&self, place: &Place, message: impl fmt::Display) -> PlanError {
+    pub(crate) fn error_at(&self, location: &Location, message: impl fmt::Display) -> PlanError {
         let source = Source { name: &self.name, text: &self.text };
         if self.name.is_empty() {
-            return PlanError::input(&place.path, message);
+            return PlanError::input(&location.path, message);
         }
-        source.complain(&place.span, &place.path, message)
+        source.error_at(&location.span, &location.path, message)
     }
 
     /// Returns the candidates in file order, followed by any that a search found.
@@ -377,8 +385,8 @@ impl Plan {
             || self.zones.iter().any(|zone| zone.failure.is_some())
     }
 
-    /// This name, or one that no candidate has.
-    pub(crate) fn free_name(&self, name: &str) -> String {
+    /// Returns `name`, with primes appended if a candidate already uses it.
+    pub(crate) fn unique_name(&self, name: &str) -> String {
         let is_free = |name: &String| self.candidates.iter().all(|known| known.name != *name);
         let names =
             (0..=self.candidates.len()).map(|primes| format!("{name}{}", "'".repeat(primes)));
@@ -408,6 +416,7 @@ impl Plan {
         if !is_whole && !self.given.is_workload {
             return about;
         }
+
         let reads = |share: f64| format!("{} % reads", rounded(100.0 * share));
         let shares: Vec<String> = match self.read_fractions.as_slice() {
             [(share, _)] => vec![reads(*share)],

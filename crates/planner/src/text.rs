@@ -12,8 +12,8 @@ pub fn cut(text: &str, width_max: usize) -> String {
         return text.to_owned();
     }
     let mut room = width_max.saturating_sub(1);
-    let fits = |one: &char| {
-        let left = room.checked_sub(one.width().unwrap_or(0));
+    let fits = |character: &char| {
+        let left = room.checked_sub(character.width().unwrap_or(0));
         room = left.unwrap_or(room);
         left.is_some()
     };
@@ -37,9 +37,9 @@ pub fn rounded(number: f64) -> String {
         let (digits, power) = text.split_once('e').unwrap_or((&text, "0"));
         return format!("{}e{power}", without_zeros(digits));
     }
-    // At most 1e7, so the logarithm is small.
-    let whole = size.log10().floor() as i32 + 1;
-    let decimals = usize::try_from(4 - whole).unwrap_or(0);
+    // `size` is below 1e7, so its logarithm fits in an `i32`.
+    let integer_digits = size.log10().floor() as i32 + 1;
+    let decimals = usize::try_from(4 - integer_digits).unwrap_or(0);
     let text = format!("{number:.decimals$}");
     if decimals == 0 { text } else { without_zeros(&text).to_owned() }
 }
@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_are_rounded_to_what_a_reader_needs() {
+    fn rounded_keeps_four_significant_digits() {
         for (number, text) in [
             (0.0, "0"),
             (0.375, "0.375"),

@@ -34,20 +34,20 @@ use staleness::{
 };
 use transport::NodeId;
 
-use self::times::{Done, Later, OfQuorum, OneOf, Sum, Times, Trip};
+use self::times::{Cdf, Mixture, QuorumLatency, Shifted, Sum, Times, Trip};
 use crate::outcome::{LatencyFrom, Percentiles, StaleReads, Timing};
 use crate::plan::{Candidate, Kind, Plan, Staleness};
 
 /// The values of k for which k-staleness is reported.
 const VERSIONS: [u32; 5] = [1, 2, 3, 5, 10];
 
-/// Times with a larger error than this are called bounded.
+/// Results with a larger error than this are reported as `bounded` instead of `exact`.
 const BOUNDED_MIN: f64 = 1e-6;
 
 /// The smallest error that is reported.
 const ERROR_MIN: f64 = 1e-8;
 
-/// A longer chain takes a sum of too many trips.
+/// The maximum chain length. Each hop adds a convolution.
 const CHAIN_MAX: usize = 16;
 
 /// Staleness and latency, if the plan gives message delays.
@@ -57,21 +57,23 @@ pub(crate) fn timing(
     unknown: &mut Vec<String>,
     notes: &mut Vec<String>,
 ) -> Option<Timing> {
-    let asked = plan.staleness.as_ref()?;
+    let settings = plan.staleness.as_ref()?;
     if candidate.kind == Kind::Chain && candidate.nodes.len() > CHAIN_MAX {
         notes.push(format!("the latency of a chain is computed for at most {CHAIN_MAX} nodes"));
         return None;
     }
+
     // Sums of round trips are computed here. Partial quorums, and reads that contact only R nodes,
     // use the `staleness` crate.
-    let asks_few = asked.asks == Asks::Quorum && candidate.counts.is_some();
-    let is_counted = candidate.kind == Kind::Partial
-        || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && asks_few;
-    let result = match candidate.counts.filter(|_| is_counted) {
-        Some((r, w)) => of_counts(plan, candidate, asked, r, w),
-        None => of_trips(plan, candidate, asked),
+    let reads_contact_only_r = settings.asks == Asks::Quorum && candidate.counts.is_some();
+    let is_size_based = candidate.kind == Kind::Partial
+        || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && reads_contact_only_r;
+    let result = match candidate.counts.filter(|_| is_size_based) {
+        Some((r, w)) => size_based_timing(plan, candidate, settings, r, w),
+        None => round_trip_timing(plan, candidate, settings),
     };
-    let why = match result {
+
+    let reason = match result {
         Ok(mut timing)
             if timing.read_latency.p999.max(timing.write_latency.p999) < times::MS_MAX =>
         {
@@ -79,8 +81,8 @@ pub(crate) fn timing(
                 notes.push("staleness is not computed for a local candidate".to_owned());
             }
             // The samples for partial quorums have no per-zone breakdown.
-            if is_counted && !asks_few && plan.delays.is_some() {
-                let trips = of_trips(plan, candidate, asked);
+            if is_size_based && !reads_contact_only_r && plan.delays.is_some() {
+                let trips = round_trip_timing(plan, candidate, settings);
                 timing.latency_from = trips.map_or_else(|_| Vec::new(), |trips| trips.latency_from);
             }
             return Some(timing);
@@ -88,36 +90,41 @@ pub(crate) fn timing(
         Ok(_) => "latency: the quorums are too complex to analyze".to_owned(),
         Err(error) => format!("staleness and latency: {error}"),
     };
+
     // If the plan gives no `[staleness]`, missing latencies are not reported as unknown.
     if plan.is_staleness_assumed {
-        notes.push(why);
+        notes.push(reason);
     } else {
-        unknown.push(why);
+        unknown.push(reason);
     }
     None
 }
 
 /// For leader-based protocols, the latency of a read from the nearest replica, per client zone.
 pub(crate) fn stale_reads(plan: &Plan, candidate: &Candidate) -> Vec<StaleReads> {
-    let asked = plan.staleness.as_ref().filter(|_| plan.delays.is_some());
-    let Some(asked) = asked.filter(|_| candidate.kind.is_led()) else {
+    let settings = plan.staleness.as_ref().filter(|_| plan.delays.is_some());
+    let Some(settings) = settings.filter(|_| candidate.kind.has_leader()) else {
         return Vec::new();
     };
-    let map = Map { plan, candidate, asked };
-    // The same failed before, for the other latencies, and was reported.
-    let Ok(read) = Trip::new(&asked.wars.read, &asked.wars.response) else {
+    let topology = Topology { plan, candidate, settings };
+    // `timing` has already reported this error.
+    let Ok(read) = Trip::new(&settings.wars.read, &settings.wars.response) else {
         return Vec::new();
     };
+
     let arbiters = candidate.arbiters();
     let copies = candidate.nodes.iter().chain(&candidate.learners);
-    let is_empty = |node: &&NodeId| arbiters.contains(node) || candidate.witnesses.contains(node);
-    let copies: Vec<NodeId> = copies.filter(|node| !is_empty(node)).copied().collect();
-    let each = map.homes().into_iter().map(|(weight, home)| {
-        let later = copies.iter().map(|copy| map.one_way(home, *copy) + map.back(home, *copy));
-        let by_ms = later.fold(f64::INFINITY, f64::min);
-        (weight, Later { of: &read, by_ms })
+    let has_no_data =
+        |node: &&NodeId| arbiters.contains(node) || candidate.witnesses.contains(node);
+    let copies: Vec<NodeId> = copies.filter(|node| !has_no_data(node)).copied().collect();
+    let each = topology.homes().into_iter().map(|(weight, home)| {
+        let extra_delay =
+            copies.iter().map(|copy| topology.one_way(home, *copy) + topology.back(home, *copy));
+        let by_ms = extra_delay.fold(f64::INFINITY, f64::min);
+        (weight, Shifted { of: &read, by_ms })
     });
-    let times = map.done_within(&read, &OneOf(each.collect()));
+
+    let times = topology.summarize(&read, &Mixture(each.collect()));
     let zones = plan.client_zones().into_iter().zip(times.from);
     let each = zones.filter_map(|((zone, _), latency)| {
         let zone = plan.zones.get(zone)?.name.clone();
@@ -126,31 +133,34 @@ pub(crate) fn stale_reads(plan: &Plan, candidate: &Candidate) -> Vec<StaleReads>
     each.collect()
 }
 
-fn of_counts(
+fn size_based_timing(
     plan: &Plan,
     candidate: &Candidate,
-    asked: &Staleness,
+    settings: &Staleness,
     r: u32,
     w: u32,
 ) -> Result<Timing, StalenessError> {
     let n = u32::try_from(candidate.nodes.len()).unwrap_or(u32::MAX);
     let quorums = Quorums::new(n, r, w)?;
+
     // A read repairs the replicas that it contacts. This has no visible effect if quorums
     // intersect.
-    let answers = match asked.asks {
+    let answers = match settings.asks {
         Asks::All => n,
         Asks::Quorum => r,
     };
-    let repairs_per_s = asked.repairs_per_s.filter(|_| !quorums.intersect());
-    let draw = staleness::Plan {
-        trials: asked.trials,
-        seed: asked.seed,
-        asks: asked.asks,
+    let repairs_per_s = settings.repairs_per_s.filter(|_| !quorums.intersect());
+    let sampling = staleness::Plan {
+        trials: settings.trials,
+        seed: settings.seed,
+        asks: settings.asks,
         repair: repairs_per_s.map(|per_s| Repair { reads_per_ms: per_s / 1_000.0, answers }),
         ..staleness::Plan::default()
     };
-    let questions = Questions { times_ms: asked.at_ms.clone(), ..Questions::default() };
-    let summary = Summary::of(&network(plan, candidate, asked)?, quorums, &draw, &questions)?;
+    let questions = Questions { times_ms: settings.at_ms.clone(), ..Questions::default() };
+
+    let summary =
+        Summary::of(&network(plan, candidate, settings)?, quorums, &sampling, &questions)?;
     let mut timing = of_summary(&summary);
     if !quorums.intersect() {
         let versions = Versions::of(quorums)?;
@@ -164,23 +174,25 @@ fn of_counts(
 fn network(
     plan: &Plan,
     candidate: &Candidate,
-    asked: &Staleness,
+    settings: &Staleness,
 ) -> Result<Network, StalenessError> {
     let n = u32::try_from(candidate.nodes.len()).unwrap_or(u32::MAX);
     let Some(delays) = &plan.delays else {
-        return if asked.remote_ms > 0.0 {
-            Network::one_each(n, &asked.wars, asked.remote_ms)
+        return if settings.remote_ms > 0.0 {
+            Network::one_each(n, &settings.wars, settings.remote_ms)
         } else {
-            Network::identical(n, &asked.wars)
+            Network::identical(n, &settings.wars)
         };
     };
+
     let zone_of = |node: &NodeId| plan.nodes.get(node.0 as usize).and_then(|node| node.zone);
     let zones: Vec<usize> = candidate.nodes.iter().map(|node| zone_of(node).unwrap_or(0)).collect();
-    let even = Network::zones(&asked.wars, &zones, &delays.rows())?;
+    let even = Network::zones(&settings.wars, &zones, &delays.rows())?;
     let clients = plan.client_zones();
     if clients.len() == plan.zones.len() && clients.iter().all(|(_, weight)| *weight == 1.0) {
         return Ok(even);
     }
+
     let sum: f64 = clients.iter().map(|(_, weight)| weight).sum();
     let homes = clients.into_iter().filter_map(|(zone, weight)| {
         let home = even.homes().get(zone)?.clone();
@@ -223,15 +235,16 @@ fn percentiles(of: &staleness::Percentiles, is_sampled: bool) -> Percentiles {
 }
 
 /// The latencies of a candidate that has quorums.
-fn of_trips(
+fn round_trip_timing(
     plan: &Plan,
     candidate: &Candidate,
-    asked: &Staleness,
+    settings: &Staleness,
 ) -> Result<Timing, StalenessError> {
-    let map = Map { plan, candidate, asked };
-    let [reads, writes] = map.times()?;
+    let topology = Topology { plan, candidate, settings };
+    let [reads, writes] = topology.times()?;
     let error = reads.error.max(writes.error);
-    let sure = candidate.is_meeting();
+    let is_always_fresh = candidate.quorums_intersect();
+
     // Without delays between zones all clients are alike.
     let zones = plan.delays.as_ref().map(|_| plan.client_zones());
     let each = reads.from.iter().zip(&writes.from);
@@ -243,28 +256,29 @@ fn of_trips(
             write_latency: *write,
         })
     });
-    let seen = asked.at_ms.iter().filter(|_| sure);
+
+    let seen = settings.at_ms.iter().filter(|_| is_always_fresh);
     Ok(Timing {
         method: if error > BOUNDED_MIN { "bounded" } else { "exact" },
         error,
         consistent_at: seen.map(|t| (t.to_string(), 1.0)).collect(),
         consistent_within_versions: std::collections::BTreeMap::new(),
-        t_visibility_999_ms: sure.then_some(0.0),
+        t_visibility_999_ms: is_always_fresh.then_some(0.0),
         t_visibility_999_interval_ms: None,
         read_latency: reads.percentiles,
         write_latency: writes.percentiles,
-        read_cdf: reads.picture,
-        write_cdf: writes.picture,
+        read_cdf: reads.chart,
+        write_cdf: writes.chart,
         consistency_curve: Vec::new(),
         latency_from: latency_from.collect(),
     })
 }
 
 /// The locations of clients, and the additional delays between zones.
-struct Map<'a> {
+struct Topology<'a> {
     plan: &'a Plan,
     candidate: &'a Candidate,
-    asked: &'a Staleness,
+    settings: &'a Staleness,
 }
 
 /// Where a client is.
@@ -275,31 +289,32 @@ enum Origin {
     Beside(NodeId),
 }
 
-impl Map<'_> {
-    /// Reads and writes, by the table above.
+impl Topology<'_> {
+    /// The read and write latencies, as in the table in the module documentation.
     fn times(&self) -> Result<[Times; 2], StalenessError> {
-        let (candidate, wars) = (self.candidate, &self.asked.wars);
+        let (candidate, wars) = (self.candidate, &self.settings.wars);
         let read = &Trip::new(&wars.read, &wars.response)?;
         let write = &Trip::new(&wars.write, &wars.ack)?;
         let (reads, writes) = (&candidate.reads, &candidate.writes);
+
         Ok(match candidate.kind {
             Kind::Local => [(read, read), (write, write)].map(|(trip, done)| {
                 let each = self.homes().into_iter();
-                self.done_within(trip, &OneOf(each.map(|(weight, _)| (weight, done)).collect()))
+                self.summarize(trip, &Mixture(each.map(|(weight, _)| (weight, done)).collect()))
             }),
             Kind::Quorum | Kind::Partial | Kind::WriteAll => {
-                [self.gathered(read, reads), self.gathered(write, writes)]
+                [self.quorum_latency(read, reads), self.quorum_latency(write, writes)]
             }
             Kind::Register => {
-                // The system has been made of the same parts.
+                // `both` does not fail: the quorum system was built from the same expressions.
                 let both = candidate.both().unwrap_or_else(|_| reads.clone());
                 let sums = self.homes().into_iter().map(|(weight, home)| {
                     let first = self.quorum_from(home, read, &both);
                     let second = self.quorum_from(home, write, writes);
                     (weight, Sum::new(&first, &second))
                 });
-                let writes = self.done_within(write, &OneOf(sums.collect()));
-                [self.gathered(read, &both), writes]
+                let writes = self.summarize(write, &Mixture(sums.collect()));
+                [self.quorum_latency(read, &both), writes]
             }
             Kind::Leader | Kind::Lease | Kind::InSync => {
                 let leader = candidate.leader.unwrap_or_default();
@@ -308,48 +323,49 @@ impl Map<'_> {
                 let commit = self.quorum_from(from, write, &acknowledging);
                 // An arbiter's vote also confirms leadership.
                 let confirming = if candidate.arbiters().is_empty() { writes } else { reads };
-                let confirm = OfQuorum {
-                    later: self.later_but_for(leader, from),
+                let confirm = QuorumLatency {
+                    extra_delay: self.delays_except(leader, from),
                     ..self.quorum_from(from, read, confirming)
                 };
+
                 let reads = match candidate.kind {
                     Kind::Lease | Kind::InSync => {
-                        self.done_within(read, &self.for_everybody(&read, leader, leader))
+                        self.summarize(read, &self.for_all_clients(&read, leader, leader))
                     }
                     _ => {
                         let sum = Sum::new(read, &confirm);
-                        self.done_within(read, &self.for_everybody(&sum, leader, leader))
+                        self.summarize(read, &self.for_all_clients(&sum, leader, leader))
                     }
                 };
                 let sum = Sum::new(read, &commit);
-                [reads, self.done_within(write, &self.for_everybody(&sum, leader, leader))]
+                [reads, self.summarize(write, &self.for_all_clients(&sum, leader, leader))]
             }
             Kind::Chain => {
                 let order = &candidate.nodes;
                 let [head, tail] = [order.first(), order.last()].map(|end| end.copied());
                 let (head, tail) = (head.unwrap_or_default(), tail.unwrap_or_default());
                 // Works backwards from the tail: the remaining time once a node has the write.
-                let mut rest: Box<dyn Done + '_> = Box::new(write);
+                let mut rest: Box<dyn Cdf + '_> = Box::new(write);
                 for pair in order.windows(2) {
-                    let handed = Later {
+                    let hop = Shifted {
                         of: wars.write.clone(),
                         by_ms: self.one_way(self.home_of(pair[0]), pair[1]),
                     };
-                    rest = Box::new(Sum::new(&handed, &rest));
+                    rest = Box::new(Sum::new(&hop, &rest));
                 }
                 [
-                    self.done_within(read, &self.for_everybody(&read, tail, tail)),
-                    self.done_within(write, &self.for_everybody(&rest, head, tail)),
+                    self.summarize(read, &self.for_all_clients(&read, tail, tail)),
+                    self.summarize(write, &self.for_all_clients(&rest, head, tail)),
                 ]
             }
         })
     }
 
     /// The latency of contacting all replicas, over all client locations.
-    fn gathered(&self, trip: &Trip, quorums: &Expression<NodeId>) -> Times {
+    fn quorum_latency(&self, trip: &Trip, quorums: &Expression<NodeId>) -> Times {
         let homes = self.homes().into_iter();
         let each = homes.map(|(weight, home)| (weight, self.quorum_from(home, trip, quorums)));
-        self.done_within(trip, &OneOf(each.collect()))
+        self.summarize(trip, &Mixture(each.collect()))
     }
 
     /// The latency of contacting all replicas from one location.
@@ -358,40 +374,40 @@ impl Map<'_> {
         home: Origin,
         trip: &'a Trip,
         quorums: &'a Expression<NodeId>,
-    ) -> OfQuorum<'a> {
+    ) -> QuorumLatency<'a> {
         let nodes = &self.candidate.nodes;
-        let there_and_back = |node: &NodeId| self.one_way(home, *node) + self.back(home, *node);
-        OfQuorum {
+        let round_trip = |node: &NodeId| self.one_way(home, *node) + self.back(home, *node);
+        QuorumLatency {
             trip,
             quorums,
             nodes,
-            later: nodes.iter().map(there_and_back).map(Some).collect(),
+            extra_delay: nodes.iter().map(round_trip).map(Some).collect(),
         }
     }
 
     /// The additional delay of every other node's response to this node.
-    fn later_but_for(&self, node: NodeId, home: Origin) -> Vec<Option<f64>> {
+    fn delays_except(&self, node: NodeId, home: Origin) -> Vec<Option<f64>> {
         let nodes = self.candidate.nodes.iter();
-        let later = nodes.map(|&other| {
-            let later = self.one_way(home, other) + self.back(home, other);
-            (other != node).then_some(later)
+        let extra_delay = nodes.map(|&other| {
+            let extra_delay = self.one_way(home, other) + self.back(home, other);
+            (other != node).then_some(extra_delay)
         });
-        later.collect()
+        extra_delay.collect()
     }
 
     /// An operation that begins at one node and ends at another, for the clients of all zones.
-    fn for_everybody<'a, D: Done>(
+    fn for_all_clients<'a, D: Cdf>(
         &self,
         of: &'a D,
         first: NodeId,
         last: NodeId,
-    ) -> OneOf<Later<&'a D>> {
+    ) -> Mixture<Shifted<&'a D>> {
         let homes = self.homes().into_iter();
         let each = homes.map(|(weight, home)| {
             let by_ms = self.one_way(home, first) + self.back(home, last);
-            (weight, Later { of, by_ms })
+            (weight, Shifted { of, by_ms })
         });
-        OneOf(each.collect())
+        Mixture(each.collect())
     }
 
     /// The client locations with their positive weights.
@@ -400,7 +416,7 @@ impl Map<'_> {
             let zones = self.plan.client_zones().into_iter();
             return zones.map(|(zone, weight)| (weight, Origin::Zone(zone))).collect();
         }
-        if self.asked.remote_ms > 0.0 {
+        if self.settings.remote_ms > 0.0 {
             let nodes = self.candidate.nodes.iter().copied();
             return nodes.map(|node| (1.0, Origin::Beside(node))).collect();
         }
@@ -422,31 +438,31 @@ impl Map<'_> {
 
     /// The additional delay of a request to a node, relative to a local one.
     fn one_way(&self, home: Origin, node: NodeId) -> f64 {
-        self.later(home, node, |from, to| (from, to))
+        self.extra_delay(home, node, |from, to| (from, to))
     }
 
     /// The additional delay of its response.
     fn back(&self, home: Origin, node: NodeId) -> f64 {
-        self.later(home, node, |from, to| (to, from))
+        self.extra_delay(home, node, |from, to| (to, from))
     }
 
-    fn later(
+    fn extra_delay(
         &self,
         home: Origin,
         node: NodeId,
-        way: impl Fn(usize, usize) -> (usize, usize),
+        direction: impl Fn(usize, usize) -> (usize, usize),
     ) -> f64 {
         match (home, &self.plan.delays) {
             (Origin::Zone(zone), Some(delays)) => {
-                let (from, to) = way(zone, self.zone_of(node));
+                let (from, to) = direction(zone, self.zone_of(node));
                 delays.ms(from, to)
             }
-            (Origin::Beside(near), _) if near != node => self.asked.remote_ms,
+            (Origin::Beside(near), _) if near != node => self.settings.remote_ms,
             _ => 0.0,
         }
     }
 
-    fn done_within<D: Done>(&self, trip: &Trip, done: &OneOf<D>) -> Times {
+    fn summarize<D: Cdf>(&self, trip: &Trip, done: &Mixture<D>) -> Times {
         Times::of(done, trip.error().max(ERROR_MIN), self.plan.is_pictured)
     }
 }

@@ -20,10 +20,10 @@ use strategy::{
 use transport::NodeId;
 
 use crate::outcome::{Cost, Gap, Quorums};
-use crate::plan::{Candidate, Kind, Plan, Wanted};
+use crate::plan::{Candidate, Kind, Plan, StrategyOptions};
 
-/// A quorum system whose optimal strategy is wanted.
-pub(super) struct Asked<'a> {
+/// Finds the optimal strategy for a quorum system.
+pub(super) struct Optimizer<'a> {
     pub(super) plan: &'a Plan,
     pub(super) system: QuorumSystem<NodeId>,
     pub(super) failures: usize,
@@ -31,9 +31,9 @@ pub(super) struct Asked<'a> {
 }
 
 /// The relative slack allowed in an optimized metric while the next one is optimized.
-const ROOM: f64 = 1e-13;
+const SLACK: f64 = 1e-13;
 
-/// The best strategy, in exact numbers where there are some.
+/// The optimal strategy, computed with exact arithmetic where possible.
 struct Best {
     metrics: Metrics,
     strategy: Strategy<NodeId>,
@@ -41,24 +41,25 @@ struct Best {
     load_exact: Option<String>,
 }
 
-impl Asked<'_> {
+impl Optimizer<'_> {
     pub(super) fn cost(
         &self,
-        wanted: &Wanted,
+        options: &StrategyOptions,
         fractions: &ReadFractions,
     ) -> Result<Cost, StrategyError<NodeId>> {
         let rounds = self.rounds.at(fractions.mean());
-        let limits = of_round_trip(&wanted.limits, rounds);
+        let limits = limits_per_round_trip(&options.limits, rounds);
         let parts = self.rounds.fractions(fractions);
-        let best = self.best(wanted.objective, limits, &parts);
-        let best = best.map_err(|error| of_operation(error, rounds))?;
-        let best = self.refined(best, wanted.objective, limits, &parts);
+        let best = self.best(options.objective, limits, &parts);
+        let best = best.map_err(|error| error_per_operation(error, rounds))?;
+        let best = self.break_ties(best, options.objective, limits, &parts);
+
         let named = |quorums: &[(Vec<NodeId>, f64)]| -> Vec<(Vec<String>, f64)> {
             let name = |node: &NodeId| self.plan.name_of(*node);
             let named = quorums.iter();
             named.map(|(nodes, share)| (nodes.iter().map(name).collect(), *share)).collect()
         };
-        let picture = Cost::read_fractions_shown().filter(|_| self.plan.is_pictured);
+        let chart_fractions = Cost::read_fractions_shown().filter(|_| self.plan.is_pictured);
         Ok(Cost {
             load: rounds * best.metrics.load,
             capacity: self.capacity(&best, fractions),
@@ -75,7 +76,9 @@ impl Asked<'_> {
                 reads: named(&best.strategy.reads),
                 writes: named(&best.strategy.writes),
             },
-            load_by_read_fraction: picture.filter_map(|share| self.least_load(share)).collect(),
+            load_by_read_fraction: chart_fractions
+                .filter_map(|share| self.least_load(share))
+                .collect(),
         })
     }
 
@@ -92,44 +95,49 @@ impl Asked<'_> {
     }
 
     /// Breaks ties by optimizing the remaining metrics, without changing those already optimized.
-    fn refined(
+    fn break_ties(
         &self,
         mut best: Best,
         objective: Objective,
         mut limits: Limits,
         fractions: &ReadFractions,
     ) -> Best {
-        let mut found = objective;
+        let mut optimized = objective;
         for next in [Objective::Load, Objective::Latency, Objective::Network] {
             if next == objective {
                 continue;
             }
-            let room = |value: f64| Some(value * (1.0 + ROOM));
-            match found {
-                Objective::Load => limits.load_max = room(best.metrics.load),
-                Objective::Latency => limits.latency_ms_max = room(best.metrics.latency_ms),
-                Objective::Network => limits.network_load_max = room(best.metrics.network_load),
+
+            let with_slack = |value: f64| Some(value * (1.0 + SLACK));
+            match optimized {
+                Objective::Load => limits.load_max = with_slack(best.metrics.load),
+                Objective::Latency => limits.latency_ms_max = with_slack(best.metrics.latency_ms),
+                Objective::Network => {
+                    limits.network_load_max = with_slack(best.metrics.network_load)
+                }
             }
+
             // If this fails, the current strategy is still optimal for the objective.
             let Ok(other) = self.best(next, limits, fractions) else {
                 return best;
             };
-            let (known, metrics) = (best.metrics, &mut best.metrics);
+            let (previous, metrics) = (best.metrics, &mut best.metrics);
             *metrics = other.metrics;
             match objective {
                 // Over several read fractions, strategies of one load can differ in capacity.
                 Objective::Load if fractions.parts().len() == 1 => {
-                    (metrics.load, metrics.capacity) = (known.load, known.capacity);
+                    (metrics.load, metrics.capacity) = (previous.load, previous.capacity);
                 }
-                Objective::Load => metrics.load = known.load,
-                Objective::Latency => metrics.latency_ms = known.latency_ms,
-                Objective::Network => metrics.network_load = known.network_load,
+                Objective::Load => metrics.load = previous.load,
+                Objective::Latency => metrics.latency_ms = previous.latency_ms,
+                Objective::Network => metrics.network_load = previous.network_load,
             }
+
             if next == Objective::Load {
                 best.load_exact = other.load_exact;
             }
             best.strategy = other.strategy;
-            found = next;
+            optimized = next;
         }
         best
     }
@@ -148,6 +156,7 @@ impl Asked<'_> {
         };
         let program = Program::new(&self.system, |node| self.plan.costs_of(*node), &question)?;
         let optimum = program.optimum()?;
+
         Ok(match program.exact(&optimum) {
             Some(exact) => Best {
                 metrics: exact.metrics.to_f64(),
@@ -246,7 +255,7 @@ impl Rounds {
 }
 
 /// Converts per-operation limits into per-round-trip limits.
-fn of_round_trip(limits: &Limits, rounds: f64) -> Limits {
+fn limits_per_round_trip(limits: &Limits, rounds: f64) -> Limits {
     let share = |limit: Option<f64>| limit.map(|limit| limit / rounds);
     Limits {
         load_max: share(limits.load_max),
@@ -256,7 +265,7 @@ fn of_round_trip(limits: &Limits, rounds: f64) -> Limits {
 }
 
 /// Converts an infeasible per-round-trip limit back into a per-operation limit.
-fn of_operation(error: StrategyError<NodeId>, rounds: f64) -> StrategyError<NodeId> {
+fn error_per_operation(error: StrategyError<NodeId>, rounds: f64) -> StrategyError<NodeId> {
     let StrategyError::Infeasible { shortfalls } = error else {
         return error;
     };

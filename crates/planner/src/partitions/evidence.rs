@@ -65,8 +65,8 @@ impl Names<'_> {
                 word.push(letter);
                 continue;
             }
-            let place = word.strip_prefix('n').and_then(|digits| digits.parse().ok());
-            let name = place.and_then(|place: usize| self.0.get(place));
+            let index = word.strip_prefix('n').and_then(|digits| digits.parse().ok());
+            let name = index.and_then(|index: usize| self.0.get(index));
             renamed.push_str(name.unwrap_or(&word));
             word.clear();
             if letter != '\0' {
@@ -94,16 +94,18 @@ impl Evidence {
             let cell = &seen.cell;
             seen.shape == *shape && cell.side == row.side && cell.operation == row.operation
         })?;
+
         let mut disputes = Vec::new();
         if !is_same(cell.availability, row) {
-            let told = row.availability;
-            disputes.push(format!("{} instead of {told}", cell.availability));
+            let predicted = row.availability;
+            disputes.push(format!("{} instead of {predicted}", cell.availability));
         }
         if let (Some(Model::Linearizable), Some(seen)) = (row.model, cell.consistency)
             && seen != Consistency::Linearizable
         {
             disputes.push(format!("{seen} instead of linearizable"));
         }
+
         let is_agreed = disputes.is_empty();
         let witness = if is_agreed {
             text.clone()
@@ -120,24 +122,29 @@ impl Evidence {
 /// The comparison is loose for three reasons. Stickiness is a property of sessions, not of
 /// responses. Leader election is randomized. And a deposed leader may learn from its successor that
 /// its last write committed, a response that the matrix does not count.
-fn is_same(seen: Availability, row: &Row) -> bool {
-    let is_everywhere =
-        |word: Availability| matches!(word, Availability::Total | Availability::Sticky);
-    if is_everywhere(seen) && is_everywhere(row.availability) {
+fn is_same(observed: Availability, row: &Row) -> bool {
+    let is_everywhere = |availability: Availability| {
+        matches!(availability, Availability::Total | Availability::Sticky)
+    };
+    if is_everywhere(observed) && is_everywhere(row.availability) {
         return true;
     }
-    let some = |word: Availability| match word {
+
+    let available_nodes = |availability: Availability| match availability {
         Availability::LeaderBound(node) => Side::of([node]).ok(),
         Availability::Partly(nodes) => Some(nodes),
         _ => None,
     };
-    let (Some(answering), Some(told)) = (some(seen), some(row.availability)) else {
-        return seen == row.availability;
+    let (Some(responding), Some(predicted)) =
+        (available_nodes(observed), available_nodes(row.availability))
+    else {
+        return observed == row.availability;
     };
-    let mut leading = answering.nodes().filter(|&node| row.leaders.contains(node));
-    let mut others = answering.nodes().filter(|&node| !row.leaders.contains(node));
-    let is_elected = told.len() == 1 && leading.next().is_some() && leading.next().is_none();
-    answering == told || (is_elected && others.all(|node| row.last_answer == Some(node)))
+
+    let mut leading = responding.nodes().filter(|&node| row.leaders.contains(node));
+    let mut others = responding.nodes().filter(|&node| !row.leaders.contains(node));
+    let is_elected = predicted.len() == 1 && leading.next().is_some() && leading.next().is_none();
+    responding == predicted || (is_elected && others.all(|node| row.last_answer == Some(node)))
 }
 
 #[cfg(test)]
@@ -149,30 +156,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nodes_have_the_names_of_the_file_and_other_words_stay() {
+    fn renamed_replaces_only_node_ids() {
         let names = ["paris", "n0"].map(str::to_owned);
         let names = Names(&names);
-        let told =
+        let renamed =
             names.renamed("write by the client of n0 within {n0 n1}: n1 was silent, in0 n2 n");
         let expected = "write by the client of paris within {paris n0}: n0 was silent, in0 n2 n";
-        assert_eq!(told, expected);
+        assert_eq!(renamed, expected);
     }
 
     #[test]
-    fn a_deposed_leader_may_answer_one_write_and_no_other_node_may() {
+    fn only_deposed_leader_may_acknowledge_extra_write() {
         let majority = QuorumSystem::majority((0..5).map(NodeId)).expect("nodes");
         let leadership = Leadership::new(majority, NodeId(2)).expect("a member");
         let protocol = Protocol::Leader(leadership);
         let star = Shape::star(5, NodeId(0)).expect("five nodes");
         let row = &rows(&protocol, &star).expect("five nodes")[0];
-        let some = |nodes: &[u32]| {
+        let partly = |nodes: &[u32]| {
             Availability::Partly(Side::of(nodes.iter().copied().map(NodeId)).expect("nodes"))
         };
-        assert_eq!((row.operation, row.availability), (Operation::Update, some(&[0])));
-        assert!(is_same(some(&[0]), row) && is_same(some(&[0, 2]), row));
-        assert!(!is_same(some(&[2]), row) && !is_same(some(&[0, 2, 3]), row));
+
+        assert_eq!((row.operation, row.availability), (Operation::Update, partly(&[0])));
+        assert!(is_same(partly(&[0]), row) && is_same(partly(&[0, 2]), row));
+        assert!(!is_same(partly(&[2]), row) && !is_same(partly(&[0, 2, 3]), row));
         assert_eq!(row.last_answer, Some(NodeId(2)));
         let read = Row { last_answer: None, ..row.clone() };
-        assert!(!is_same(some(&[0, 2]), &read));
+        assert!(!is_same(partly(&[0, 2]), &read));
     }
 }

@@ -22,12 +22,12 @@ use quorum::{Expression, ExpressionError, QuorumSystem};
 use strategy::Objective;
 use transport::NodeId;
 
-use super::nodes::{NODES_MAX, Node, named, number_of};
-use super::question::{Wanted, wanted};
-use super::source::{Entry, Place, Source, Table};
+use super::nodes::{NODES_MAX, Node, named, node_id};
+use super::question::{StrategyOptions, options};
+use super::source::{Entry, Location, Source, Table};
 use crate::error::PlanError;
 
-/// The most candidates of a file.
+/// The maximum number of candidates in a file.
 const CANDIDATES_MAX: usize = 256;
 
 /// A replication scheme to evaluate: a protocol with its read and write quorums.
@@ -35,7 +35,7 @@ const CANDIDATES_MAX: usize = 256;
 /// ```
 /// use planner::{Candidate, Node, Plan};
 ///
-/// // Of three nodes one answers a read, and one acknowledges a write: these quorums need not meet.
+/// // N = 3, R = 1, W = 1: the read and write quorums need not intersect.
 /// let candidate = Candidate::of_counts("fast", 3, 1, 1)?;
 /// let nodes = ["a", "b", "c"].map(Node::new).to_vec();
 /// let outcomes = Plan::new(nodes, vec![candidate])?.outcomes()?;
@@ -61,12 +61,12 @@ pub struct Candidate {
     /// The initial leader.
     pub leader: Option<NodeId>,
     /// Whether the plan names the leader. The default is the first node that stores data.
-    pub(crate) is_leader_said: bool,
+    pub(crate) is_leader_explicit: bool,
     /// Nodes that hold data and never vote.
     pub(crate) learners: Vec<NodeId>,
     /// Nodes that vote and keep the log, but hold no data. They never lead or serve reads.
     pub(crate) witnesses: Vec<NodeId>,
-    pub(crate) wanted: Wanted,
+    pub(crate) options: StrategyOptions,
     /// Whether the search found it.
     pub(crate) is_found: bool,
 }
@@ -87,7 +87,7 @@ impl Candidate {
     }
 
     /// Whether every read quorum intersects every write quorum.
-    pub(crate) fn is_meeting(&self) -> bool {
+    pub(crate) fn quorums_intersect(&self) -> bool {
         let counts = self.counts.filter(|_| self.kind == Kind::Partial);
         let meet = |(r, w): (u32, u32)| (r + w) as usize > self.nodes.len();
         // Only a replica that is in sync leads, and so has every write that was acknowledged.
@@ -101,17 +101,18 @@ impl Candidate {
         all.flatten().unwrap_or_else(|| self.writes.clone())
     }
 
-    /// The nodes that vote and store nothing. A leader that stores nothing proposes for others, and has no arbiters.
+    /// The nodes that vote but store nothing. Empty if the leader itself stores nothing, because it
+    /// is then only a proposer.
     pub(crate) fn arbiters(&self) -> Vec<NodeId> {
         let stores = |node: &NodeId| self.writes.nodes().any(|other| other == node);
-        let is_led = matches!(self.kind, Kind::Leader | Kind::Lease);
-        let is_stored = is_led && self.leader.as_ref().is_some_and(stores);
+        let has_leader = matches!(self.kind, Kind::Leader | Kind::Lease);
+        let is_stored = has_leader && self.leader.as_ref().is_some_and(stores);
         let nodes = self.nodes.iter().filter(|_| is_stored);
         nodes.copied().filter(|node| !stores(node)).collect()
     }
 
     /// Whether two nodes could be elected with quorums that have no node in common.
-    pub(crate) fn has_elections_apart(&self) -> bool {
+    pub(crate) fn has_disjoint_election_quorums(&self) -> bool {
         let system = self.system.as_ref().filter(|_| self.leader.is_some());
         system.is_some_and(|system| system.disjoint_read_quorums().is_some())
     }
@@ -139,11 +140,12 @@ impl Candidate {
             let message = format!("{n} nodes, and a plan has at most {NODES_MAX}");
             return Err(PlanError::input(name, message));
         }
-        let is_meeting = r.saturating_add(w) > n;
-        let kind = if is_meeting { Kind::Quorum } else { Kind::Partial };
+        let quorums_intersect = r.saturating_add(w) > n;
+        let kind = if quorums_intersect { Kind::Quorum } else { Kind::Partial };
         let nodes = (0..n).map(NodeId).collect();
-        let made = system::of_counts(nodes, r, w, is_meeting).map_err(PlanError::conflict)?;
-        Ok(Self::of_made(name, kind, made))
+        let quorums =
+            system::of_counts(nodes, r, w, quorums_intersect).map_err(PlanError::conflict)?;
+        Ok(Self::from_quorums(name, kind, quorums))
     }
 
     /// Creates a candidate from quorum expressions. The writes default to the dual of the reads.
@@ -159,53 +161,54 @@ impl Candidate {
         writes: Option<&Expression<String>>,
         nodes: &[Node],
     ) -> Result<Self, PlanError> {
-        let over =
-            |of: &Expression<String>| of.map(|name| number_of(name, nodes).unwrap_or_default());
+        let with_ids =
+            |of: &Expression<String>| of.map(|name| node_id(name, nodes).unwrap_or_default());
         let system = match writes {
-            Some(writes) => QuorumSystem::new(over(reads), over(writes)),
-            None => QuorumSystem::from_reads(over(reads)),
+            Some(writes) => QuorumSystem::new(with_ids(reads), with_ids(writes)),
+            None => QuorumSystem::from_reads(with_ids(reads)),
         };
-        let made = system.and_then(|system| system::of_system(system, None));
-        let made = made.map_err(|error| PlanError::input(input, system::message(&error, nodes)))?;
-        Ok(Self::of_made(name, Kind::Quorum, made))
+        let quorums = system.and_then(|system| system::of_system(system, None));
+        let quorums =
+            quorums.map_err(|error| PlanError::input(input, system::message(&error, nodes)))?;
+        Ok(Self::from_quorums(name, Kind::Quorum, quorums))
     }
 
     /// Sets the strategy's objective, and the number of failures that it must tolerate without a
     /// retry. An error about these failures names `input` as its source.
     pub fn with_strategy(mut self, objective: Objective, failures: usize, input: &str) -> Self {
-        self.wanted = Wanted {
+        self.options = StrategyOptions {
             objective,
             failures,
-            failures_place: Some(Place::of_input(input)),
-            ..Wanted::default()
+            failures_location: Some(Location::of_input(input)),
+            ..StrategyOptions::default()
         };
         self
     }
 
-    /// A system that was found.
+    /// Creates a candidate from a search result.
     pub(crate) fn of_system(
         name: &str,
         system: QuorumSystem<NodeId>,
-        wanted: Wanted,
+        options: StrategyOptions,
     ) -> Result<Self, PlanError> {
-        let made = system::of_system(system, None).map_err(PlanError::conflict)?;
-        Ok(Self { wanted, is_found: true, ..Self::of_made(name, Kind::Quorum, made) })
+        let quorums = system::of_system(system, None).map_err(PlanError::conflict)?;
+        Ok(Self { options, is_found: true, ..Self::from_quorums(name, Kind::Quorum, quorums) })
     }
 
-    fn of_made(name: &str, kind: Kind, made: system::Made) -> Self {
+    fn from_quorums(name: &str, kind: Kind, quorums: system::ParsedQuorums) -> Self {
         Self {
             name: name.to_owned(),
             kind,
-            nodes: made.nodes,
-            reads: made.reads,
-            writes: made.writes,
-            system: made.system,
-            counts: made.counts,
+            nodes: quorums.nodes,
+            reads: quorums.reads,
+            writes: quorums.writes,
+            system: quorums.system,
+            counts: quorums.counts,
             leader: None,
-            is_leader_said: false,
+            is_leader_explicit: false,
             learners: Vec::new(),
             witnesses: Vec::new(),
-            wanted: Wanted::default(),
+            options: StrategyOptions::default(),
             is_found: false,
         }
     }
@@ -243,25 +246,26 @@ const KEYS: [&str; 19] = [
 pub(super) fn candidates(
     entry: Option<Entry<'_>>,
     nodes: &[Node],
-    otherwise: &Wanted,
+    defaults: &StrategyOptions,
     source: &Source<'_>,
 ) -> Result<Vec<Candidate>, PlanError> {
     let Some(entry) = entry else {
-        return Err(source.complain_of_all("there is no [[candidate]]: give at least one"));
+        return Err(source.file_error("there is no [[candidate]]: give at least one"));
     };
     let list = entry.list("candidates, each under [[candidate]]")?;
     if list.len() > CANDIDATES_MAX {
         let message = format!("{} candidates, and a plan has at most {CANDIDATES_MAX}", list.len());
-        return Err(entry.wrong(message));
+        return Err(entry.invalid(message));
     }
+
     let mut candidates: Vec<Candidate> = Vec::new();
     for entry in &list {
         let table = entry.table("a table, under [[candidate]]")?;
-        let candidate = candidate(&table, nodes, otherwise)?;
+        let candidate = candidate(&table, nodes, defaults)?;
         if candidates.iter().any(|known| known.name == candidate.name) {
             let name = &candidate.name;
             let message = format!("another candidate is called {name:?} too");
-            return Err(table.need("name", "")?.wrong(message));
+            return Err(table.require("name", "")?.invalid(message));
         }
         candidates.push(candidate);
     }
@@ -271,14 +275,15 @@ pub(super) fn candidates(
 fn candidate(
     table: &Table<'_>,
     nodes: &[Node],
-    otherwise: &Wanted,
+    defaults: &StrategyOptions,
 ) -> Result<Candidate, PlanError> {
-    table.only(&KEYS)?;
-    let name = table.need("name", "what the candidate is called")?;
+    table.allow_only(&KEYS)?;
+    let name = table.require("name", "what the candidate is called")?;
     let text = name.text("what the candidate is called")?;
     if text.trim().is_empty() || text.chars().count() > 64 || text.chars().any(char::is_control) {
-        return Err(name.wrong("a name has 1 to 64 characters, and is one line"));
+        return Err(name.invalid("a name has 1 to 64 characters, and is one line"));
     }
+
     let kind = match table.get("protocol") {
         Some(entry) => Kind::read(&entry)?,
         None if table.get("min_insync_replicas").is_some() => Kind::InSync,
@@ -286,61 +291,66 @@ fn candidate(
     };
     let learners = followers(table, "learners", kind, nodes)?;
     let witnesses = followers(table, "witnesses", kind, nodes)?;
-    let mut made = system::made(table, kind, nodes, &learners)?;
+    let mut quorums = system::parse(table, kind, nodes, &learners)?;
+
     if let (Some(entry), Some(voter)) =
-        (table.get("learners"), learners.iter().find(|node| made.nodes.contains(node)))
+        (table.get("learners"), learners.iter().find(|node| quorums.nodes.contains(node)))
     {
         let voter = &nodes[voter.0 as usize].name;
-        return Err(entry.wrong(format_args!(
+        return Err(entry.invalid(format_args!(
             "{voter} belongs to a quorum of the candidate, and a learner never votes"
         )));
     }
     if let (Some(entry), Some(other)) =
-        (table.get("witnesses"), witnesses.iter().find(|node| !made.nodes.contains(node)))
+        (table.get("witnesses"), witnesses.iter().find(|node| !quorums.nodes.contains(node)))
     {
         let other = &nodes[other.0 as usize].name;
-        return Err(entry.wrong(format_args!(
+        return Err(entry.invalid(format_args!(
             "{other} belongs to no quorum of the candidate, and a witness votes"
         )));
     }
     if let Some(entry) = table.get("witnesses")
-        && made.reads.is_quorum(|node| witnesses.contains(node))
+        && quorums.reads.is_quorum(|node| witnesses.contains(node))
     {
-        return Err(entry.wrong("these are a quorum of their own, and none of them can lead"));
+        return Err(entry.invalid("these are a quorum of their own, and none of them can lead"));
     }
+
     let leader = match table.get("leader") {
-        None => kind.is_led().then(|| {
+        None => kind.has_leader().then(|| {
             let stores = |node: &&NodeId| {
-                !witnesses.contains(node) && made.writes.nodes().any(|other| other == *node)
+                !witnesses.contains(node) && quorums.writes.nodes().any(|other| other == *node)
             };
-            let mut nodes = made.nodes.iter();
+            let mut nodes = quorums.nodes.iter();
             nodes.find(stores).copied()
         }),
-        Some(entry) if !kind.is_led() => {
+        Some(entry) if !kind.has_leader() => {
             let kind = kind.name();
-            return Err(entry.wrong(format_args!("a candidate of protocol `{kind}` has no leader")));
+            return Err(
+                entry.invalid(format_args!("a candidate of protocol `{kind}` has no leader"))
+            );
         }
         Some(entry) => {
             let leader = named(&entry, nodes)?;
-            if !made.nodes.contains(&leader) {
-                return Err(entry.wrong("this node belongs to no quorum of the candidate"));
+            if !quorums.nodes.contains(&leader) {
+                return Err(entry.invalid("this node belongs to no quorum of the candidate"));
             }
             if witnesses.contains(&leader) {
-                return Err(entry.wrong("a witness never leads"));
+                return Err(entry.invalid("a witness never leads"));
             }
             Some(Some(leader))
         }
     };
+
     if kind != Kind::Chain {
-        made.nodes.sort();
+        quorums.nodes.sort();
     }
     Ok(Candidate {
         leader: leader.flatten(),
-        is_leader_said: table.get("leader").is_some(),
+        is_leader_explicit: table.get("leader").is_some(),
         learners,
         witnesses,
-        wanted: wanted(table.get("strategy"), otherwise, nodes)?,
-        ..Candidate::of_made(text, kind, made)
+        options: options(table.get("strategy"), defaults, nodes)?,
+        ..Candidate::from_quorums(text, kind, quorums)
     })
 }
 
@@ -354,15 +364,15 @@ fn followers(
     let Some(entry) = table.get(key) else {
         return Ok(Vec::new());
     };
-    if !kind.is_led() {
+    if !kind.has_leader() {
         let kind = kind.name();
-        return Err(entry.wrong(format_args!(
+        return Err(entry.invalid(format_args!(
             "a candidate of protocol `{kind}` has no leader, and so no {key}"
         )));
     }
     let followers = list(&entry, nodes)?;
     if followers.len() == nodes.len() {
-        return Err(entry.wrong("no node is left that can lead"));
+        return Err(entry.invalid("no node is left that can lead"));
     }
     Ok(followers)
 }

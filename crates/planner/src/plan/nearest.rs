@@ -4,14 +4,16 @@
 const WORD_MAX: usize = 48;
 
 /// The minimum length at which an unknown word can match as a prefix.
-const BEGINNING_MIN: usize = 3;
+const PREFIX_MIN: usize = 3;
 
-/// ` (did you mean …?)` if some word is near enough: at most a third of it differs, or it begins with this one. Equal
-/// distances are settled by order.
+/// Returns ` (did you mean …?)` for the closest of `words`, or an empty string if none is close.
+///
+/// A candidate is close if at most a third of it differs, or if `word` is a prefix of it. The first
+/// candidate wins a tie.
 pub(crate) fn nearest<'a>(word: &str, words: impl Iterator<Item = &'a str>) -> String {
-    let is_begun = |other: &str| word.len() >= BEGINNING_MIN && other.starts_with(word);
+    let is_prefix_of = |other: &str| word.len() >= PREFIX_MIN && other.starts_with(word);
     let distances = words.map(|other| {
-        let distance = if is_begun(other) { 0 } else { distance(word, other) };
+        let distance = if is_prefix_of(other) { 0 } else { distance(word, other) };
         (distance, other)
     });
     let near = distances.filter(|(distance, other)| {
@@ -36,9 +38,9 @@ fn distance(one: &str, other: &str) -> usize {
             let mut least = (above[column] + usize::from(letter != second))
                 .min(above[column + 1] + 1)
                 .min(current[column] + 1);
-            let is_exchanged =
+            let is_transposed =
                 row > 0 && column > 0 && *letter == other[column - 1] && one[row - 1] == *second;
-            if is_exchanged {
+            if is_transposed {
                 least = least.min(before[column - 1] + 1);
             }
             current.push(least);
@@ -53,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nearest_word_is_guessed_and_a_far_one_is_not() {
+    fn only_close_words_are_suggested() {
         let words = || ["read_capacity", "write_capacity", "zone", "failure"].into_iter();
         assert_eq!(nearest("read_capcity", words()), " (did you mean `read_capacity`?)");
         assert_eq!(nearest("failrue", words()), " (did you mean `failure`?)");

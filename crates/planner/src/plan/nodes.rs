@@ -5,13 +5,13 @@ use transport::NodeId;
 
 use super::delays::Delays;
 use super::nearest::nearest;
-use super::source::{Entry, MS_MAX, Table, VERY_LITTLE, VERY_MUCH};
+use super::source::{Entry, MS_MAX, POSITIVE_MAX, POSITIVE_MIN, Table};
 use crate::error::PlanError;
 
-/// The most nodes of a plan.
+/// The maximum number of nodes in a plan.
 pub(super) const NODES_MAX: usize = 1_024;
 
-/// The most zones.
+/// The maximum number of zones.
 const ZONES_MAX: usize = 64;
 
 /// A replica.
@@ -34,8 +34,8 @@ impl Node {
     }
 
     /// Describes the first value that is out of range.
-    pub(super) fn flaw(&self) -> Option<&'static str> {
-        let is_capacity = |value: f64| (VERY_LITTLE..=VERY_MUCH).contains(&value);
+    pub(super) fn violation(&self) -> Option<&'static str> {
+        let is_capacity = |value: f64| (POSITIVE_MIN..=POSITIVE_MAX).contains(&value);
         let Costs { read_capacity, write_capacity, latency_ms } = self.costs;
         if !is_capacity(read_capacity) || !is_capacity(write_capacity) {
             Some("a capacity is above 0 and at most 1e12")
@@ -59,51 +59,53 @@ pub(crate) struct Zone {
 const KEYS: [&str; 6] =
     ["capacity", "read_capacity", "write_capacity", "latency_ms", "failure", "zone"];
 
-/// The nodes, and the zones that they name, in the order in which they do.
+/// Reads `[nodes]`. Returns the nodes, and their zones in order of first mention.
 pub(super) fn nodes(table: &Table<'_>) -> Result<(Vec<Node>, Vec<Zone>), PlanError> {
     let entries = table.entries();
     if entries.is_empty() {
-        return Err(table.wrong("there is no node: a plan needs at least one"));
+        return Err(table.invalid("there is no node: a plan needs at least one"));
     }
+
     let (mut nodes, mut zones) = (Vec::new(), Vec::new());
     let mut first: Option<(Table<'_>, String)> = None;
     for (key, entry) in &entries {
         if nodes.len() == NODES_MAX {
-            return Err(key.wrong(format_args!("there are more than {NODES_MAX} nodes")));
+            return Err(key.invalid(format_args!("there are more than {NODES_MAX} nodes")));
         }
         let is_name = |one: char| one.is_alphanumeric() || "_-.".contains(one);
         if key.text.is_empty() || !key.text.chars().all(is_name) {
-            return Err(key.wrong("the name of a node has letters, digits, `_`, `-` and `.`"));
+            return Err(key.invalid("the name of a node has letters, digits, `_`, `-` and `.`"));
         }
+
         let fields =
             entry.table("a table, as in { capacity = 1000, failure = 0.01, zone = \"eu\" }")?;
-        fields.only(&KEYS)?;
+        fields.allow_only(&KEYS)?;
         match &first {
             None => first = Some((fields.clone(), key.text.clone())),
-            Some((other, name)) => says_the_same(&fields, other, name)?,
+            Some((other, name)) => check_same_keys(&fields, other, name)?,
         }
         nodes.push(node(&key.text, &fields, &mut zones)?);
     }
     Ok((nodes, zones))
 }
 
-/// Whether any node has a capacity; then all have.
+/// Whether capacities are given. If one node has a capacity, all do.
 pub(super) fn has_capacities(table: &Table<'_>) -> bool {
     let entries = table.entries();
     let mut nodes = entries.iter().filter_map(|(_, entry)| entry.table("").ok());
     nodes.any(|fields| KEYS[..3].iter().any(|key| fields.get(key).is_some()))
 }
 
-/// Checks that both nodes have the same keys: a default beside a measured number would be a guess.
-fn says_the_same(fields: &Table<'_>, other: &Table<'_>, name: &str) -> Result<(), PlanError> {
-    let said = |fields: &Table<'_>, key: &str| match key {
+/// Checks that both nodes set the same keys, so that defaults are never mixed with measured values.
+fn check_same_keys(fields: &Table<'_>, other: &Table<'_>, name: &str) -> Result<(), PlanError> {
+    let is_set = |fields: &Table<'_>, key: &str| match key {
         "read_capacity" | "write_capacity" => {
             fields.get(key).is_some() || fields.get("capacity").is_some()
         }
         _ => fields.get(key).is_some(),
     };
     for key in &KEYS[1..] {
-        match (said(fields, key), said(other, key)) {
+        match (is_set(fields, key), is_set(other, key)) {
             (true, false) => {
                 let both = ("capacity", fields.get("capacity"));
                 let (key, entry) = match fields.get(key) {
@@ -112,10 +114,12 @@ fn says_the_same(fields: &Table<'_>, other: &Table<'_>, name: &str) -> Result<()
                 };
                 let message =
                     format!("sets `{key}`, but {name} does not: set it on all nodes or on none");
-                return Err(entry.map_or_else(|| fields.wrong(&message), |it| it.wrong(&message)));
+                return Err(
+                    entry.map_or_else(|| fields.invalid(&message), |it| it.invalid(&message))
+                );
             }
             (false, true) => {
-                return Err(fields.wrong(format_args!(
+                return Err(fields.invalid(format_args!(
                     "does not set `{key}`, but {name} does: set it on all nodes or on none"
                 )));
             }
@@ -128,7 +132,7 @@ fn says_the_same(fields: &Table<'_>, other: &Table<'_>, name: &str) -> Result<()
 fn node(name: &str, fields: &Table<'_>, zones: &mut Vec<Zone>) -> Result<Node, PlanError> {
     let capacity = |key: &str| -> Result<f64, PlanError> {
         match (fields.get(key), fields.get("capacity")) {
-            (Some(entry), Some(_)) => Err(entry.wrong(format_args!(
+            (Some(entry), Some(_)) => Err(entry.invalid(format_args!(
                 "`capacity` sets both capacities: use it or `{key}`, not both"
             ))),
             (Some(entry), None) | (None, Some(entry)) => {
@@ -137,6 +141,7 @@ fn node(name: &str, fields: &Table<'_>, zones: &mut Vec<Zone>) -> Result<Node, P
             (None, None) => Ok(Costs::UNIT.read_capacity),
         }
     };
+
     let costs = Costs {
         read_capacity: capacity("read_capacity")?,
         write_capacity: capacity("write_capacity")?,
@@ -158,20 +163,22 @@ fn node(name: &str, fields: &Table<'_>, zones: &mut Vec<Zone>) -> Result<Node, P
 /// The index of a node's zone, which is added if it is new.
 fn zone_of(entry: &Entry<'_>, zones: &mut Vec<Zone>) -> Result<usize, PlanError> {
     let name = entry.text("the name of a zone")?;
-    if let Some(place) = zones.iter().position(|zone| zone.name == name) {
-        return Ok(place);
+    if let Some(index) = zones.iter().position(|zone| zone.name == name) {
+        return Ok(index);
     }
-    // A typing error would add a zone, and the plan would seem to survive the loss of one.
+
+    // A typo would add a zone, and the plan would seem to survive the loss of one.
     if let Some(Zone { name: other, .. }) =
         zones.iter().find(|zone| folded(&zone.name) == folded(name))
     {
-        return Err(entry.wrong(format_args!(
+        return Err(entry.invalid(format_args!(
             "zone {name:?} differs from zone {other:?} only in case or whitespace: use one spelling"
         )));
     }
     if zones.len() == ZONES_MAX {
-        return Err(entry.wrong(format_args!("there are more than {ZONES_MAX} zones")));
+        return Err(entry.invalid(format_args!("there are more than {ZONES_MAX} zones")));
     }
+
     let (name, failure) = (name.to_owned(), None);
     zones.push(Zone { name, failure });
     Ok(zones.len() - 1)
@@ -185,70 +192,75 @@ fn folded(name: &str) -> String {
 /// Reads `[zones]` for the zones that nodes named: the failure probability of each, and the delays between them.
 pub(super) fn zones(table: &Table<'_>, zones: &mut [Zone]) -> Result<Option<Delays>, PlanError> {
     let entries = table.entries();
-    let place_of = |name: &str| zones.iter().position(|zone| zone.name == name);
+    let index_of = |name: &str| zones.iter().position(|zone| zone.name == name);
     let names = || zones.iter().map(|zone| zone.name.as_str());
     let mut failures = vec![None; zones.len()];
     let mut delays = Delays::none(zones.len());
+
     for (key, entry) in &entries {
-        let Some(place) = place_of(&key.text) else {
-            let guess = nearest(&key.text, names());
-            return Err(key.wrong(format_args!("no node is in this zone{guess}")));
+        let Some(index) = index_of(&key.text) else {
+            let suggestion = nearest(&key.text, names());
+            return Err(key.invalid(format_args!("no node is in this zone{suggestion}")));
         };
         let fields = entry.table("a table, as in { failure = 0.001, delay_ms = { us = 40 } }")?;
-        fields.only(&["failure", "delay_ms", "round_trip_ms"])?;
+        fields.allow_only(&["failure", "delay_ms", "round_trip_ms"])?;
         if let Some(entry) = fields.get("failure") {
-            failures[place] = Some(entry.probability()?);
+            failures[index] = Some(entry.probability()?);
         }
-        let (entry, ways) = match (fields.get("delay_ms"), fields.get("round_trip_ms")) {
+
+        let (entry, legs) = match (fields.get("delay_ms"), fields.get("round_trip_ms")) {
             (None, None) => continue,
             (Some(entry), None) => (entry, 1.0),
             (None, Some(entry)) => (entry, 2.0),
             (Some(_), Some(entry)) => {
                 return Err(
-                    entry.wrong("`round_trip_ms` conflicts with `delay_ms`: give one of them")
+                    entry.invalid("`round_trip_ms` conflicts with `delay_ms`: give one of them")
                 );
             }
         };
         for (key, entry) in
             entry.table("a table of zones and milliseconds, as in { us = 40 }")?.entries()
         {
-            let Some(to) = place_of(&key.text) else {
-                let guess = nearest(&key.text, names());
-                return Err(key.wrong(format_args!("no node is in this zone{guess}")));
+            let Some(to) = index_of(&key.text) else {
+                let suggestion = nearest(&key.text, names());
+                return Err(key.invalid(format_args!("no node is in this zone{suggestion}")));
             };
-            delays.say(place, to, entry.milliseconds()? / ways);
+            delays.set(index, to, entry.milliseconds()? / legs);
         }
     }
+
     if failures.iter().any(Option::is_some)
-        && let Some(silent) = failures.iter().position(Option::is_none)
+        && let Some(missing) = failures.iter().position(Option::is_none)
     {
-        let name = &zones[silent].name;
-        return Err(table
-            .wrong(format_args!("zone {name} has no `failure`: set it on all zones or on none")));
+        let name = &zones[missing].name;
+        return Err(table.invalid(format_args!(
+            "zone {name} has no `failure`: set it on all zones or on none"
+        )));
     }
     if let Some((from, to)) = delays.missing() {
         let (from, to) = (&zones[from].name, &zones[to].name);
-        return Err(table.wrong(format_args!(
+        return Err(table.invalid(format_args!(
             "the delay between {from} and {to} is missing: set `delay_ms` or `round_trip_ms` for every pair of zones or for none"
         )));
     }
+
     for (zone, failure) in zones.iter_mut().zip(failures) {
         zone.failure = failure;
     }
-    Ok(delays.said())
+    Ok(delays.non_empty())
 }
 
-/// The node of this name.
+/// Resolves a node name.
 pub(super) fn named(entry: &Entry<'_>, nodes: &[Node]) -> Result<NodeId, PlanError> {
     let name = entry.text("the name of a node")?;
-    number_of(name, nodes).ok_or_else(|| {
-        let guess = nearest(name, nodes.iter().map(|node| node.name.as_str()));
-        entry.wrong(format_args!("there is no node {name:?} in [nodes]{guess}"))
+    node_id(name, nodes).ok_or_else(|| {
+        let suggestion = nearest(name, nodes.iter().map(|node| node.name.as_str()));
+        entry.invalid(format_args!("there is no node {name:?} in [nodes]{suggestion}"))
     })
 }
 
-pub(super) fn number_of(name: &str, nodes: &[Node]) -> Option<NodeId> {
-    let place = nodes.iter().position(|node| node.name == name)?;
-    // At most 1,024 nodes.
-    u32::try_from(place).ok().map(NodeId)
+pub(super) fn node_id(name: &str, nodes: &[Node]) -> Option<NodeId> {
+    let index = nodes.iter().position(|node| node.name == name)?;
+    // A plan has at most 1,024 nodes, so the conversion succeeds.
+    u32::try_from(index).ok().map(NodeId)
 }

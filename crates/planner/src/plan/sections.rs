@@ -8,7 +8,7 @@ use transport::NodeId;
 
 use super::candidate::list;
 use super::nodes::{Node, Zone};
-use super::source::{Entry, Place};
+use super::source::{Entry, Location};
 use crate::error::PlanError;
 
 /// The timers of protocols with a leader.
@@ -38,7 +38,7 @@ impl Default for Leader {
 pub(super) fn leader(entry: &Entry<'_>) -> Result<Leader, PlanError> {
     let table =
         entry.table("a table, as in { election_timeout_ms = [150, 300], heartbeat_ms = 50 }")?;
-    table.only(&[
+    table.allow_only(&[
         "election_timeout_ms",
         "heartbeat_ms",
         "delay_ms",
@@ -46,15 +46,16 @@ pub(super) fn leader(entry: &Entry<'_>) -> Result<Leader, PlanError> {
         "lease_ms",
         "clock_rates_bounded",
     ])?;
+
     let mut leader = Leader::default();
     if let Some(timeouts) = table.get("election_timeout_ms") {
-        let what = "the shortest and the longest wait, as in [150, 300]";
-        let list = timeouts.list(what)?;
+        let description = "the shortest and the longest wait, as in [150, 300]";
+        let list = timeouts.list(description)?;
         let [low, high] = list.as_slice() else {
-            return Err(timeouts.expected(what));
+            return Err(timeouts.expected(description));
         };
-        let heartbeat = table.need("heartbeat_ms", "the heartbeat interval")?;
-        let delay = table.need("delay_ms", "how long a message takes one way")?;
+        let heartbeat = table.require("heartbeat_ms", "the heartbeat interval")?;
+        let delay = table.require("delay_ms", "how long a message takes one way")?;
         let timing = LeaderTiming::new(
             [low.milliseconds()?, high.milliseconds()?],
             heartbeat.milliseconds()?,
@@ -67,43 +68,44 @@ pub(super) fn leader(entry: &Entry<'_>) -> Result<Leader, PlanError> {
                     "one_way_delay_ms" => &delay,
                     _ => &timeouts,
                 };
-                entry.wrong(format_args!("{}: {expected}", entry.found()))
+                entry.invalid(format_args!("{}: {expected}", entry.found()))
             }
-            _ => timeouts.wrong(error),
+            _ => timeouts.invalid(error),
         })?);
     } else {
         for key in ["heartbeat_ms", "delay_ms"] {
             if let Some(entry) = table.get(key) {
-                return Err(entry.wrong(format_args!("`{key}` requires `election_timeout_ms`")));
+                return Err(entry.invalid(format_args!("`{key}` requires `election_timeout_ms`")));
             }
         }
     }
+
     if let Some(entry) = table.get("check_quorum") {
-        leader.election = if entry.truth()? { Election::CheckQuorum } else { Election::PreVote };
+        leader.election = if entry.boolean()? { Election::CheckQuorum } else { Election::PreVote };
     }
     if let Some(entry) = table.get("lease_ms") {
         leader.lease_ms = entry.number("milliseconds above 0, at most 1e9", 1e-3..=1e9)?;
     }
     if let Some(entry) = table.get("clock_rates_bounded") {
-        leader.are_clock_rates_bounded = entry.truth()?;
+        leader.are_clock_rates_bounded = entry.boolean()?;
     }
     Ok(leader)
 }
 
-/// Which states of the links are shown.
+/// The partitions to analyze.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Partitions {
-    /// Empty for all.
+    /// The kinds to include. Empty means all.
     kinds: Vec<ShapeKind>,
     /// Whether the real state machines are run too.
     pub(crate) is_measured: bool,
 }
 
 impl Partitions {
-    /// All shapes, and the real state machines in them.
+    /// All shapes, checked against the real state machines.
     pub(super) const ALL: Self = Self { kinds: Vec::new(), is_measured: true };
 
-    /// The splits, and the real state machines in them.
+    /// Only splits, checked against the real state machines.
     pub(super) fn splits() -> Self {
         Self { kinds: vec![ShapeKind::Split], is_measured: true }
     }
@@ -131,14 +133,15 @@ const KINDS: [(&str, ShapeKind); 8] = [
     ("chain", ShapeKind::Chain),
 ];
 
-/// Reads `[partitions]`. Nothing, if none are to be shown.
+/// Reads `[partitions]`. Returns `None` for `shapes = "none"`.
 pub(super) fn partitions(entry: &Entry<'_>) -> Result<Option<Partitions>, PlanError> {
     let table = entry.table("a table, as in { shapes = [\"split\", \"bridge\"] }")?;
-    table.only(&["shapes", "measure"])?;
+    table.allow_only(&["shapes", "measure"])?;
     let mut partitions = Partitions::ALL;
     if let Some(entry) = table.get("measure") {
-        partitions.is_measured = entry.truth()?;
+        partitions.is_measured = entry.boolean()?;
     }
+
     let Some(entry) = table.get("shapes") else {
         return Ok(Some(partitions));
     };
@@ -166,7 +169,7 @@ pub(crate) struct Search {
     pub(crate) unavailability_max: Option<f64>,
     /// The maximum number of Pareto-optimal systems that become candidates.
     pub(crate) found_max: usize,
-    pub(crate) place: Place,
+    pub(crate) location: Location,
 }
 
 /// Reads `[search]`.
@@ -176,12 +179,13 @@ pub(super) fn search(
     zones: &[Zone],
 ) -> Result<Search, PlanError> {
     let table = entry.table("a table, as in { resilience = 1 }")?;
-    table.only(&["nodes", "resilience", "depth", "unavailability_max", "keep"])?;
-    let whole = |key: &str, low: u64, high: u64| -> Result<Option<usize>, PlanError> {
-        let number = table.get(key).map(|entry| entry.whole(low..=high)).transpose()?;
-        // At most 1,024.
+    table.allow_only(&["nodes", "resilience", "depth", "unavailability_max", "keep"])?;
+    let integer = |key: &str, low: u64, high: u64| -> Result<Option<usize>, PlanError> {
+        let number = table.get(key).map(|entry| entry.integer(low..=high)).transpose()?;
+        // The value is at most 1,024, so the cast is lossless.
         Ok(number.map(|number| number as usize))
     };
+
     let chosen = match table.get("nodes") {
         Some(entry) => list(&entry, nodes)?,
         None => (0..nodes.len() as u32).map(NodeId).collect(),
@@ -191,27 +195,31 @@ pub(super) fn search(
             "a search takes at most {SEARCH_NODES_MAX} nodes, and here are {}: choose some by `nodes`",
             chosen.len()
         );
-        let place = table.get("nodes");
-        return Err(place.map_or_else(|| table.wrong(&message), |entry| entry.wrong(&message)));
+        let location = table.get("nodes");
+        return Err(
+            location.map_or_else(|| table.invalid(&message), |entry| entry.invalid(&message))
+        );
     }
+
     let unavailability = table.get("unavailability_max");
     if let Some(entry) = &unavailability
         && nodes.iter().all(|node| node.failure.is_none())
         && zones.iter().all(|zone| zone.failure.is_none())
     {
-        return Err(entry.wrong("no node or zone has a `failure` probability"));
+        return Err(entry.invalid("no node or zone has a `failure` probability"));
     }
+
     Ok(Search {
         nodes: chosen,
-        resilience_min: whole("resilience", 0, 1_024)?.unwrap_or(0),
-        depth_max: whole("depth", 1, 64)?,
+        resilience_min: integer("resilience", 0, 1_024)?.unwrap_or(0),
+        depth_max: integer("depth", 1, 64)?,
         unavailability_max: unavailability.map(|entry| entry.probability()).transpose()?,
-        found_max: whole("keep", 1, 64)?.unwrap_or(3),
-        place: table.place(),
+        found_max: integer("keep", 1, 64)?.unwrap_or(3),
+        location: table.location(),
     })
 }
 
-/// The most servers.
+/// The maximum number of servers.
 const SERVERS_MAX: u32 = 100_000;
 
 /// A cluster in which each range has its replicas on some of the servers.
@@ -229,14 +237,14 @@ impl Servers {
         "ranges are placed on any servers here, whatever their zones: leave out the zones of nodes";
 
     /// The first invalid value, with its key.
-    pub(super) fn flaw(&self, replicas: usize) -> Option<(&'static str, String)> {
+    pub(super) fn violation(&self, replicas: usize) -> Option<(&'static str, String)> {
         let servers = self.servers;
         if (servers as usize) < replicas || servers > SERVERS_MAX {
-            let flaw = format!(
+            let violation = format!(
                 "expected {replicas} to {SERVERS_MAX}, as each of the {replicas} replicas is on a server of its own, \
                  and found {servers}"
             );
-            return Some(("servers", flaw));
+            return Some(("servers", violation));
         }
         if self.ranges == Some(0) {
             return Some(("ranges", "expected at least 1 range".to_owned()));
@@ -253,26 +261,28 @@ pub(super) fn servers(
     zones: &[Zone],
 ) -> Result<Servers, PlanError> {
     let table = entry.table("a table, as in { count = 5, ranges = 1000, down = 2 }")?;
-    table.only(&["count", "ranges", "down"])?;
+    table.allow_only(&["count", "ranges", "down"])?;
     if !zones.is_empty() {
-        return Err(table.wrong(Servers::WITHOUT_ZONES));
+        return Err(table.invalid(Servers::WITHOUT_ZONES));
     }
-    // Both within the limits of their types.
-    let count = |key: &str, most: u64| {
+
+    // The upper bounds make the casts below lossless.
+    let count = |key: &str, max: u64| {
         let entry = table.get(key);
-        entry.map(|entry| entry.whole(0..=most)).transpose()
+        entry.map(|entry| entry.integer(0..=max)).transpose()
     };
-    table.need("count", "how many servers there are")?;
+    table.require("count", "how many servers there are")?;
     let servers = Servers {
         servers: count("count", u64::from(SERVERS_MAX))?.unwrap_or(0) as u32,
         ranges: count("ranges", 1 << 53)?,
         down: count("down", u64::from(SERVERS_MAX))?.map(|down| down as u32),
     };
-    match servers.flaw(nodes.len()) {
-        Some((key, flaw)) => {
+
+    match servers.violation(nodes.len()) {
+        Some((key, violation)) => {
             let key = if key == "servers" { "count" } else { key };
             let entry = table.get(key);
-            Err(entry.map_or_else(|| table.wrong(&flaw), |entry| entry.wrong(&flaw)))
+            Err(entry.map_or_else(|| table.invalid(&violation), |entry| entry.invalid(&violation)))
         }
         None => Ok(servers),
     }

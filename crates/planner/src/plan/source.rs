@@ -25,33 +25,33 @@ pub(crate) struct Source<'a> {
 
 impl Source<'_> {
     /// An error with file, line, column, key, message and source excerpt.
-    pub(crate) fn complain(
+    pub(crate) fn error_at(
         &self,
         span: &Range<usize>,
         key: &str,
         message: impl fmt::Display,
     ) -> PlanError {
-        let start = floor(self.text, span.start);
+        let start = floor_char_boundary(self.text, span.start);
         let before = self.text.get(..start).unwrap_or("");
         let number = 1 + before.matches('\n').count();
         let line_start = before.rfind('\n').map_or(0, |at| at + 1);
         let column = 1 + before.get(line_start..).map_or(0, |text| text.chars().count());
         let line = self.text.get(line_start..).unwrap_or("");
         let line = line.split(['\n', '\r']).next().unwrap_or("");
-        let marked = self.text.get(start..floor(self.text, span.end));
+        let marked = self.text.get(start..floor_char_boundary(self.text, span.end));
         let width = marked.unwrap_or("").width().max(1);
         PlanError::Value {
             file: self.name.to_owned(),
             line: number,
             column,
-            key: shown(&cut(key, EXCERPT_MAX)),
+            key: sanitize(&cut(key, EXCERPT_MAX)),
             message: cut(&message.to_string(), MESSAGE_MAX),
             excerpt: excerpt(number, line, column, width),
         }
     }
 
     /// An error that concerns the whole file.
-    pub(crate) fn complain_of_all(&self, message: impl fmt::Display) -> PlanError {
+    pub(crate) fn file_error(&self, message: impl fmt::Display) -> PlanError {
         PlanError::input(self.name, message)
     }
 }
@@ -61,26 +61,26 @@ fn excerpt(number: usize, line: &str, column: usize, width: usize) -> String {
     if line.trim().is_empty() {
         return String::new();
     }
-    // Of a long line, the part around the place.
+    // For a long line, show only the part around the error.
     let skipped = (column + EXCERPT_MAX / 4).saturating_sub(EXCERPT_MAX);
-    let seen: String = line.chars().skip(skipped).take(EXCERPT_MAX).collect();
-    let seen = shown(&seen);
+    let visible: String = line.chars().skip(skipped).take(EXCERPT_MAX).collect();
+    let visible = sanitize(&visible);
     let before = column - 1 - skipped.min(column - 1);
-    let indent = seen.chars().take(before).collect::<String>().width();
-    let room = seen.width().saturating_sub(indent).max(1);
+    let indent = visible.chars().take(before).collect::<String>().width();
+    let room = visible.width().saturating_sub(indent).max(1);
     let marks = "^".repeat(width.min(room));
     let margin = " ".repeat(number.to_string().len());
-    format!("\n  {number} | {seen}\n  {margin} | {}{marks}", " ".repeat(indent))
+    format!("\n  {number} | {visible}\n  {margin} | {}{marks}", " ".repeat(indent))
 }
 
 /// Replaces control and invisible characters.
-fn shown(text: &str) -> String {
+fn sanitize(text: &str) -> String {
     let of = |one: char| if one.is_control() { ' ' } else { one };
     text.chars().map(of).collect()
 }
 
 /// The last character boundary at or before `at`.
-fn floor(text: &str, at: usize) -> usize {
+fn floor_char_boundary(text: &str, at: usize) -> usize {
     let mut at = at.min(text.len());
     while !text.is_char_boundary(at) {
         at -= 1;
@@ -99,21 +99,21 @@ pub(crate) struct Entry<'a> {
 
 impl<'a> Entry<'a> {
     /// An error at this value.
-    pub(crate) fn wrong(&self, message: impl fmt::Display) -> PlanError {
-        self.source.complain(&self.span, &self.path, message)
+    pub(crate) fn invalid(&self, message: impl fmt::Display) -> PlanError {
+        self.source.error_at(&self.span, &self.path, message)
     }
 
-    /// This is not what was expected.
-    pub(crate) fn expected(&self, what: impl fmt::Display) -> PlanError {
-        self.wrong(format_args!("expected {what}, and found {}", self.found()))
+    /// An error that describes the expected and the actual value.
+    pub(crate) fn expected(&self, description: impl fmt::Display) -> PlanError {
+        self.invalid(format_args!("expected {description}, and found {}", self.found()))
     }
 
-    pub(crate) fn place(&self) -> Place {
-        Place { span: self.span.clone(), path: self.path.clone() }
+    pub(crate) fn location(&self) -> Location {
+        Location { span: self.span.clone(), path: self.path.clone() }
     }
 
     /// An error at a byte offset within this string value.
-    pub(crate) fn wrong_at(
+    pub(crate) fn invalid_at(
         &self,
         byte: usize,
         width: usize,
@@ -128,14 +128,14 @@ impl<'a> Entry<'a> {
             Some(inside) => {
                 let start = self.span.start + inside + byte;
                 let span = start..start + width;
-                self.source.complain(&span, &self.path, message)
+                self.source.error_at(&span, &self.path, message)
             }
-            // The text is written with escapes.
-            None => self.wrong(format_args!("at byte {byte}: {message}")),
+            // The string contains escapes, so its offsets do not match the source.
+            None => self.invalid(format_args!("at byte {byte}: {message}")),
         }
     }
 
-    /// The value in words.
+    /// Describes the value for an error message.
     pub(crate) fn found(&self) -> String {
         match self.value {
             DeValue::String(text) => {
@@ -144,7 +144,7 @@ impl<'a> Entry<'a> {
             }
             DeValue::Integer(number) => number.to_string(),
             DeValue::Float(number) => number.to_string(),
-            DeValue::Boolean(truth) => truth.to_string(),
+            DeValue::Boolean(boolean) => boolean.to_string(),
             DeValue::Datetime(_) => "a date or time".to_owned(),
             DeValue::Array(list) if list.is_empty() => "an empty list".to_owned(),
             DeValue::Array(_) => "a list".to_owned(),
@@ -156,36 +156,40 @@ impl<'a> Entry<'a> {
         self.value.as_str()
     }
 
-    pub(crate) fn text(&self, what: &str) -> Result<&'a str, PlanError> {
-        self.as_text().ok_or_else(|| self.expected(what))
+    pub(crate) fn text(&self, description: &str) -> Result<&'a str, PlanError> {
+        self.as_text().ok_or_else(|| self.expected(description))
     }
 
     pub(crate) fn is_number(&self) -> bool {
         matches!(self.value, DeValue::Integer(_) | DeValue::Float(_))
     }
 
-    pub(crate) fn truth(&self) -> Result<bool, PlanError> {
-        let truth = self.value.as_bool();
-        truth.ok_or_else(|| self.expected("true or false"))
+    pub(crate) fn boolean(&self) -> Result<bool, PlanError> {
+        let boolean = self.value.as_bool();
+        boolean.ok_or_else(|| self.expected("true or false"))
     }
 
     /// A number in a range.
-    pub(crate) fn number(&self, what: &str, range: RangeInclusive<f64>) -> Result<f64, PlanError> {
+    pub(crate) fn number(
+        &self,
+        description: &str,
+        range: RangeInclusive<f64>,
+    ) -> Result<f64, PlanError> {
         let number = match self.value {
-            DeValue::Integer(number) => {
-                i64::from_str_radix(number.as_str(), number.radix()).ok().map(|whole| whole as f64)
-            }
+            DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
+                .ok()
+                .map(|integer| integer as f64),
             DeValue::Float(number) => number.as_str().parse().ok(),
             _ => None,
         };
         // This also rejects NaN.
         let number = number.filter(|number| range.contains(number));
-        number.map(|number| number + 0.0).ok_or_else(|| self.expected(what))
+        number.map(|number| number + 0.0).ok_or_else(|| self.expected(description))
     }
 
     /// A number above zero.
-    pub(crate) fn positive(&self, what: &str) -> Result<f64, PlanError> {
-        self.number(what, VERY_LITTLE..=VERY_MUCH)
+    pub(crate) fn positive(&self, description: &str) -> Result<f64, PlanError> {
+        self.number(description, POSITIVE_MIN..=POSITIVE_MAX)
     }
 
     pub(crate) fn probability(&self) -> Result<f64, PlanError> {
@@ -198,7 +202,7 @@ impl<'a> Entry<'a> {
     }
 
     /// An integer in a range.
-    pub(crate) fn whole(&self, range: RangeInclusive<u64>) -> Result<u64, PlanError> {
+    pub(crate) fn integer(&self, range: RangeInclusive<u64>) -> Result<u64, PlanError> {
         let number = match self.value {
             DeValue::Integer(number) => u64::from_str_radix(number.as_str(), number.radix()).ok(),
             _ => None,
@@ -209,19 +213,19 @@ impl<'a> Entry<'a> {
         })
     }
 
-    /// One of several words.
+    /// One of several keywords.
     pub(crate) fn choice<T: Copy>(&self, choices: &[(&str, T)]) -> Result<T, PlanError> {
         let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
         let list = words.join(", ");
         let text = self.text(&format!("one of {list}"))?;
         let found = choices.iter().find(|(word, _)| *word == text);
         found.map(|(_, choice)| *choice).ok_or_else(|| {
-            let guess = nearest(text, words.iter().copied());
-            self.wrong(format_args!("{text:?} is not one of {list}{guess}"))
+            let suggestion = nearest(text, words.iter().copied());
+            self.invalid(format_args!("{text:?} is not one of {list}{suggestion}"))
         })
     }
 
-    pub(crate) fn table(&self, what: &str) -> Result<Table<'a>, PlanError> {
+    pub(crate) fn table(&self, description: &str) -> Result<Table<'a>, PlanError> {
         match self.value {
             DeValue::Table(table) => Ok(Table {
                 source: self.source,
@@ -229,23 +233,23 @@ impl<'a> Entry<'a> {
                 span: self.span.clone(),
                 table,
             }),
-            _ => Err(self.expected(what)),
+            _ => Err(self.expected(description)),
         }
     }
 
     /// The entries of a list that is not empty.
-    pub(crate) fn list(&self, what: &str) -> Result<Vec<Self>, PlanError> {
+    pub(crate) fn list(&self, description: &str) -> Result<Vec<Self>, PlanError> {
         let DeValue::Array(list) = self.value else {
-            return Err(self.expected(what));
+            return Err(self.expected(description));
         };
         if list.is_empty() {
-            return Err(self.expected(what));
+            return Err(self.expected(description));
         }
         let entries = list.iter().enumerate();
         Ok(entries
-            .map(|(place, value)| Entry {
+            .map(|(index, value)| Entry {
                 source: self.source,
-                path: format!("{}[{}]", self.path, place + 1),
+                path: format!("{}[{}]", self.path, index + 1),
                 span: value.span(),
                 value: value.get_ref(),
             })
@@ -254,20 +258,20 @@ impl<'a> Entry<'a> {
 }
 
 /// The smallest positive value. Smaller ones could make loads overflow.
-pub(super) const VERY_LITTLE: f64 = 1e-9;
-pub(super) const VERY_MUCH: f64 = 1e12;
+pub(super) const POSITIVE_MIN: f64 = 1e-9;
+pub(super) const POSITIVE_MAX: f64 = 1e12;
 
-/// The longest time.
+/// The maximum duration in milliseconds.
 pub(super) const MS_MAX: f64 = 1e9;
 
 /// A saved source position, for errors that are found during evaluation.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Place {
+pub(crate) struct Location {
     pub(crate) span: Range<usize>,
     pub(crate) path: String,
 }
 
-impl Place {
+impl Location {
     /// The position of an argument that does not come from a file.
     pub(crate) fn of_input(input: &str) -> Self {
         let path = input.to_owned();
@@ -285,27 +289,27 @@ pub(crate) struct Table<'a> {
 }
 
 impl<'a> Table<'a> {
-    /// The table that is the whole file.
-    pub(crate) const fn whole(source: &'a Source<'a>, table: &'a DeTable<'a>) -> Self {
+    /// The root table of the file.
+    pub(crate) const fn root(source: &'a Source<'a>, table: &'a DeTable<'a>) -> Self {
         Self { source, path: String::new(), span: 0..0, table }
     }
 
-    pub(crate) fn wrong(&self, message: impl fmt::Display) -> PlanError {
-        self.source.complain(&self.span, &self.path, message)
+    pub(crate) fn invalid(&self, message: impl fmt::Display) -> PlanError {
+        self.source.error_at(&self.span, &self.path, message)
     }
 
-    pub(crate) fn place(&self) -> Place {
-        Place { span: self.span.clone(), path: self.path.clone() }
+    pub(crate) fn location(&self) -> Location {
+        Location { span: self.span.clone(), path: self.path.clone() }
     }
 
     /// Rejects every key except these.
-    pub(crate) fn only(&self, keys: &[&str]) -> Result<(), PlanError> {
+    pub(crate) fn allow_only(&self, keys: &[&str]) -> Result<(), PlanError> {
         match self.entries().into_iter().find(|(name, _)| !keys.contains(&name.text.as_str())) {
             None => Ok(()),
             Some((name, _)) => {
-                let guess = nearest(&name.text, keys.iter().copied());
+                let suggestion = nearest(&name.text, keys.iter().copied());
                 let list = keys.join(", ");
-                Err(name.wrong(format_args!("unknown key{guess}; the keys here are {list}")))
+                Err(name.invalid(format_args!("unknown key{suggestion}; the keys here are {list}")))
             }
         }
     }
@@ -320,12 +324,12 @@ impl<'a> Table<'a> {
         })
     }
 
-    pub(crate) fn need(&self, key: &str, what: &str) -> Result<Entry<'a>, PlanError> {
-        let missing = || self.wrong(format_args!("the key `{key}` is missing: {what}"));
+    pub(crate) fn require(&self, key: &str, description: &str) -> Result<Entry<'a>, PlanError> {
+        let missing = || self.invalid(format_args!("the key `{key}` is missing: {description}"));
         self.get(key).ok_or_else(missing)
     }
 
-    /// All of them, in the order of the file.
+    /// All entries, in file order.
     pub(crate) fn entries(&self) -> Vec<(Key<'a>, Entry<'a>)> {
         let mut entries: Vec<(Key<'a>, Entry<'a>)> = self
             .table
@@ -368,11 +372,11 @@ impl Key<'_> {
         let share = share.filter(|share| (0.0..=1.0).contains(share));
         share.ok_or_else(|| {
             let found = &self.text;
-            self.wrong(format_args!("expected {expected}, and found {found:?}"))
+            self.invalid(format_args!("expected {expected}, and found {found:?}"))
         })
     }
 
-    pub(crate) fn wrong(&self, message: impl fmt::Display) -> PlanError {
-        self.source.complain(&self.span, &self.path, message)
+    pub(crate) fn invalid(&self, message: impl fmt::Display) -> PlanError {
+        self.source.error_at(&self.span, &self.path, message)
     }
 }

@@ -6,13 +6,13 @@ use staleness::{Asks, Distribution, Fit, Wars};
 use super::source::{Entry, Table};
 use crate::error::PlanError;
 
-/// The most moments that are asked about.
-const MOMENTS_MAX: usize = 64;
+/// The maximum number of times in `at_ms`.
+const TIMES_MAX: usize = 64;
 
-/// The delays of messages, and the questions about staleness.
+/// The message delays and the settings of the staleness analysis.
 #[derive(Clone, Debug)]
 pub(crate) struct Staleness {
-    /// The delays to and from a replica that is near.
+    /// The delays to and from a local replica.
     pub(crate) wars: Wars,
     /// For a published fit, the additional delay of messages to a remote site.
     pub(crate) remote_ms: f64,
@@ -61,7 +61,7 @@ const LEGS: [&str; 4] = ["write", "ack", "read", "response"];
 /// Reads the section.
 pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
     let table = entry.table("a table, as in { fit = \"lnkd-disk\" }")?;
-    table.only(&[
+    table.allow_only(&[
         "fit",
         "write",
         "ack",
@@ -74,12 +74,13 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
         "trials",
         "seed",
     ])?;
-    let failed = |error| table.wrong(error);
-    let own = LEGS.iter().chain(&["each"]).find_map(|key| table.get(key));
-    let mut staleness = match (table.get("fit"), own) {
-        (Some(_), Some(own)) => {
+
+    let failed = |error| table.invalid(error);
+    let custom = LEGS.iter().chain(&["each"]).find_map(|key| table.get(key));
+    let mut staleness = match (table.get("fit"), custom) {
+        (Some(_), Some(custom)) => {
             return Err(
-                own.wrong("a delay conflicts with `fit`: give a published fit, or the delays")
+                custom.invalid("a delay conflicts with `fit`: give a published fit, or the delays")
             );
         }
         (Some(fit), None) => Staleness::of_fit(fit.choice(&Fit::ALL.map(|fit| (fit.name(), fit)))?)
@@ -90,48 +91,49 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
             ..Staleness::of_fit(Fit::LnkdSsd).map_err(failed)?
         },
         (None, None) => {
-            return Err(table.wrong(
+            return Err(table.invalid(
                 "give `fit`, a published one, or the delays `write`, `ack`, `read` and `response`",
             ));
         }
     };
+
     if let Some(entry) = table.get("asks") {
         staleness.asks = entry.choice(&[("all", Asks::All), ("quorum", Asks::Quorum)])?;
     }
     if let Some(entry) = table.get("read_repair_per_s") {
-        let what = "how often a key is read in a second, above 0 and at most 1e6";
-        staleness.repairs_per_s = Some(entry.number(what, 1e-9..=1e6)?);
+        let expected = "how often a key is read in a second, above 0 and at most 1e6";
+        staleness.repairs_per_s = Some(entry.number(expected, 1e-9..=1e6)?);
     }
     if let Some(entry) = table.get("at_ms") {
         let list = entry.list("milliseconds after a write, as in [0, 1, 10]")?;
-        if list.len() > MOMENTS_MAX {
-            return Err(entry.wrong(format_args!(
-                "expected at most {MOMENTS_MAX} moments, and found {}",
+        if list.len() > TIMES_MAX {
+            return Err(entry.invalid(format_args!(
+                "expected at most {TIMES_MAX} moments, and found {}",
                 list.len()
             )));
         }
-        let moments: Result<Vec<f64>, PlanError> = list.iter().map(Entry::milliseconds).collect();
-        staleness.at_ms = moments?;
+        let times: Result<Vec<f64>, PlanError> = list.iter().map(Entry::milliseconds).collect();
+        staleness.at_ms = times?;
         staleness.at_ms.sort_by(f64::total_cmp);
         staleness.at_ms.dedup();
     }
     if let Some(entry) = table.get("trials") {
-        staleness.trials = entry.whole(20_000..=20_000_000)?;
+        staleness.trials = entry.integer(20_000..=20_000_000)?;
     }
     if let Some(entry) = table.get("seed") {
-        staleness.seed = entry.whole(0..=u64::MAX)?;
+        staleness.seed = entry.integer(0..=u64::MAX)?;
     }
     Ok(staleness)
 }
 
-/// The four delays; `each` stands for those that are not given.
+/// Reads the four delays. `each` is the default for any that is omitted.
 fn wars(table: &Table<'_>) -> Result<Wars, PlanError> {
     let each = table.get("each").map(|entry| distribution(&entry, true)).transpose()?;
     let leg = |key: &str| {
         match (table.get(key), &each) {
         (Some(entry), _) => distribution(&entry, true),
         (None, Some(each)) => Ok(each.clone()),
-        (None, None) => Err(table.wrong(format_args!("the key `{key}` is missing: the delays are write, ack, read and response, or `each` for those not given"))),
+        (None, None) => Err(table.invalid(format_args!("the key `{key}` is missing: the delays are write, ack, read and response, or `each` for those not given"))),
     }
     };
     Ok(Wars {
@@ -142,13 +144,13 @@ fn wars(table: &Table<'_>) -> Result<Wars, PlanError> {
     })
 }
 
-const LAWS: &str = "a delay: one of exponential, pareto, log_normal, uniform, constant_ms, samples_ms, quantiles_ms \
+const EXPECTED_DELAY: &str = "a delay: one of exponential, pareto, log_normal, uniform, constant_ms, samples_ms, quantiles_ms \
                     and mixture, as in { exponential = { mean_ms = 5 } }";
 
 /// A distribution with an optional shift, or a mixture. Mixtures cannot be nested.
 fn distribution(entry: &Entry<'_>, may_mix: bool) -> Result<Distribution, PlanError> {
-    let table = entry.table(LAWS)?;
-    let laws = [
+    let table = entry.table(EXPECTED_DELAY)?;
+    let families = [
         "exponential",
         "pareto",
         "log_normal",
@@ -158,45 +160,48 @@ fn distribution(entry: &Entry<'_>, may_mix: bool) -> Result<Distribution, PlanEr
         "quantiles_ms",
         "mixture",
     ];
-    let (laws, rest) = if may_mix {
-        (&laws[..], &["plus_ms"][..])
+    let (families, rest) = if may_mix {
+        (&families[..], &["plus_ms"][..])
     } else {
-        (&laws[..7], &["plus_ms", "weight"][..])
+        (&families[..7], &["plus_ms", "weight"][..])
     };
-    let keys = [laws, rest].concat();
-    table.only(&keys)?;
-    let mut given = laws.iter().filter_map(|law| Some((*law, table.get(law)?)));
-    let Some((law, value)) = given.next() else {
-        return Err(entry.expected(LAWS));
+    let keys = [families, rest].concat();
+    table.allow_only(&keys)?;
+
+    let mut given = families.iter().filter_map(|family| Some((*family, table.get(family)?)));
+    let Some((family, value)) = given.next() else {
+        return Err(entry.expected(EXPECTED_DELAY));
     };
     if let Some((other, value)) = given.next() {
-        return Err(value.wrong(format_args!(
-            "`{other}` conflicts with `{law}`: a delay has one distribution; use `mixture` for several"
+        return Err(value.invalid(format_args!(
+            "`{other}` conflicts with `{family}`: a delay has one distribution; use `mixture` for several"
         )));
     }
-    let law = of_law(law, &value)?;
+
+    let delay = parse_family(family, &value)?;
     match table.get("plus_ms") {
-        Some(entry) => law.plus(entry.milliseconds()?).map_err(|error| entry.wrong(error)),
-        None => Ok(law),
+        Some(entry) => delay.plus(entry.milliseconds()?).map_err(|error| entry.invalid(error)),
+        None => Ok(delay),
     }
 }
 
-fn of_law(law: &str, value: &Entry<'_>) -> Result<Distribution, PlanError> {
+fn parse_family(family: &str, value: &Entry<'_>) -> Result<Distribution, PlanError> {
     let numbers = |keys: [&str; 2]| -> Result<[f64; 2], PlanError> {
-        let what = format!("a table, as in {{ {} = 1, {} = 2 }}", keys[0], keys[1]);
-        let table = value.table(&what)?;
-        table.only(&keys)?;
-        let number = |key: &str| table.need(key, &what)?.number("a number", 0.0..=1e12);
+        let expected = format!("a table, as in {{ {} = 1, {} = 2 }}", keys[0], keys[1]);
+        let table = value.table(&expected)?;
+        table.allow_only(&keys)?;
+        let number = |key: &str| table.require(key, &expected)?.number("a number", 0.0..=1e12);
         Ok([number(keys[0])?, number(keys[1])?])
     };
-    let made = match law {
+
+    let result = match family {
         "exponential" => {
             let table = value.table("a table, as in { mean_ms = 5 } or { rate = 0.2 }")?;
-            table.only(&["mean_ms", "rate"])?;
+            table.allow_only(&["mean_ms", "rate"])?;
             let rate = match (table.get("mean_ms"), table.get("rate")) {
                 (Some(mean), None) => 1.0 / mean.positive("milliseconds above 0")?,
                 (None, Some(rate)) => rate.positive("a rate above 0, per millisecond")?,
-                _ => return Err(value.wrong("expected `mean_ms` or `rate`, one of the two")),
+                _ => return Err(value.invalid("expected `mean_ms` or `rate`, one of the two")),
             };
             Distribution::exponential(rate)
         }
@@ -224,15 +229,15 @@ fn of_law(law: &str, value: &Entry<'_>) -> Result<Distribution, PlanError> {
         "quantiles_ms" => quantiles(value)?,
         _ => return mixture(value),
     };
-    made.map_err(|error| value.wrong(error))
+    result.map_err(|error| value.invalid(error))
 }
 
-type Made = Result<Distribution, staleness::StalenessError>;
+type DistributionResult = Result<Distribution, staleness::StalenessError>;
 
-fn quantiles(value: &Entry<'_>) -> Result<Made, PlanError> {
-    let what = "shares and milliseconds, as in { \"0\" = 0.5, \"0.99\" = 4, \"1\" = 30 }";
+fn quantiles(value: &Entry<'_>) -> Result<DistributionResult, PlanError> {
+    let expected = "shares and milliseconds, as in { \"0\" = 0.5, \"0.99\" = 4, \"1\" = 30 }";
     let mut knots = Vec::new();
-    for (key, entry) in value.table(what)?.entries() {
+    for (key, entry) in value.table(expected)?.entries() {
         let share = key.share("a share from 0 to 1")?;
         knots.push((share, entry.milliseconds()?));
     }
@@ -241,14 +246,14 @@ fn quantiles(value: &Entry<'_>) -> Result<Made, PlanError> {
 }
 
 fn mixture(value: &Entry<'_>) -> Result<Distribution, PlanError> {
-    let what = "parts, each with its weight, as in [{ weight = 0.9, constant_ms = 1 }, …]";
+    let expected = "parts, each with its weight, as in [{ weight = 0.9, constant_ms = 1 }, …]";
     let mut parts = Vec::new();
-    for entry in value.list(what)? {
+    for entry in value.list(expected)? {
         let weight = entry
-            .table(what)?
-            .need("weight", "how often the delay is of this part, above 0 and at most 1")?;
+            .table(expected)?
+            .require("weight", "how often the delay is of this part, above 0 and at most 1")?;
         let weight = weight.number("a weight above 0 and at most 1", 1e-12..=1.0)?;
         parts.push((weight, distribution(&entry, false)?));
     }
-    Distribution::mixture(&parts).map_err(|error| value.wrong(error))
+    Distribution::mixture(&parts).map_err(|error| value.invalid(error))
 }

@@ -1,4 +1,4 @@
 //! Tests of parsing, evaluating and comparing plans, in one test binary.
 
-mod answers;
-mod spoilt;
+mod fuzz;
+mod results;

@@ -56,7 +56,7 @@ impl Kind {
     }
 
     /// Whether one node leads.
-    pub(crate) const fn is_led(self) -> bool {
+    pub(crate) const fn has_leader(self) -> bool {
         matches!(self, Self::Leader | Self::Lease | Self::InSync)
     }
 
@@ -66,7 +66,7 @@ impl Kind {
         let mut known = KNOWN_AS.iter();
         let is_known = |names: &[&str]| names.iter().any(|name| word.eq_ignore_ascii_case(name));
         match known.find(|(names, _)| is_known(names)) {
-            Some((_, here)) => Err(entry.wrong(format_args!("{word:?} is called {here} here"))),
+            Some((_, here)) => Err(entry.invalid(format_args!("{word:?} is called {here} here"))),
             None => entry.choice(&Self::ALL),
         }
     }

@@ -8,15 +8,15 @@ use transport::NodeId;
 use super::kind::Kind;
 use crate::error::PlanError;
 use crate::plan::nearest::nearest;
-use crate::plan::nodes::{Node, named, number_of};
+use crate::plan::nodes::{Node, named, node_id};
 use crate::plan::source::{Entry, Table};
 
-/// The forms of an expression, for the message of an error.
+/// A summary of the expression syntax, for error messages.
 pub(super) const EXPRESSIONS: &str =
     "expressions are a*b, a + b, choose(2, a, b, c) and majority(a, b, c)";
 
 /// The nodes and quorums that a read and a write contact.
-pub(super) struct Made {
+pub(super) struct ParsedQuorums {
     pub(super) nodes: Vec<NodeId>,
     pub(super) reads: Expression<NodeId>,
     pub(super) writes: Expression<NodeId>,
@@ -26,15 +26,15 @@ pub(super) struct Made {
 
 /// How a candidate specifies its quorums. The keys of different forms cannot be mixed.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Way {
+enum Form {
     Expressions,
     Counts,
     Construction,
     Order,
-    Nothing,
+    Default,
 }
 
-impl Way {
+impl Form {
     const KEYS: [(&'static str, Self); 12] = [
         ("reads", Self::Expressions),
         ("writes", Self::Expressions),
@@ -53,42 +53,44 @@ impl Way {
     /// Determines the form, and checks that the protocol allows it.
     fn of(table: &Table<'_>, kind: Kind) -> Result<Self, PlanError> {
         let mut used: Option<(&str, Self)> = None;
-        for (key, way) in Self::KEYS {
+        for (key, form) in Self::KEYS {
             let Some(entry) = table.get(key) else {
                 continue;
             };
             if key == "min_insync_replicas" && kind != Kind::InSync {
-                return Err(entry.wrong(
+                return Err(entry.invalid(
                     "this is a key of protocol `in-sync`: write protocol = \"in-sync\", or leave `protocol` out",
                 ));
             }
+
             let fits = match kind {
-                Kind::Quorum | Kind::Register | Kind::Leader | Kind::Lease => way != Self::Order,
-                Kind::Partial => matches!(way, Self::Counts | Self::Expressions),
+                Kind::Quorum | Kind::Register | Kind::Leader | Kind::Lease => form != Self::Order,
+                Kind::Partial => matches!(form, Self::Counts | Self::Expressions),
                 Kind::InSync => matches!(key, "n" | "w" | "min_insync_replicas"),
-                Kind::Chain => way == Self::Order,
+                Kind::Chain => form == Self::Order,
                 Kind::WriteAll | Kind::Local => false,
             };
             if !fits {
-                let (kind, instead) = (kind.name(), way_of(kind));
-                return Err(entry.wrong(format_args!(
+                let (kind, instead) = (kind.name(), expected_keys(kind));
+                return Err(entry.invalid(format_args!(
                     "a candidate of protocol `{kind}` takes no `{key}`; it takes {instead}"
                 )));
             }
+
             match used {
-                Some((other, known)) if known != way => {
-                    return Err(entry.wrong(format_args!(
+                Some((other, known)) if known != form => {
+                    return Err(entry.invalid(format_args!(
                         "`{key}` conflicts with `{other}`: define the quorums in one way"
                     )));
                 }
-                _ => used = Some((key, way)),
+                _ => used = Some((key, form)),
             }
         }
-        Ok(used.map_or(Self::Nothing, |(_, way)| way))
+        Ok(used.map_or(Self::Default, |(_, form)| form))
     }
 }
 
-const fn way_of(kind: Kind) -> &'static str {
+const fn expected_keys(kind: Kind) -> &'static str {
     match kind {
         Kind::Quorum | Kind::Register | Kind::Leader | Kind::Lease => {
             "`reads` and `writes`, or `r` and `w`, or `construction`"
@@ -100,37 +102,38 @@ const fn way_of(kind: Kind) -> &'static str {
     }
 }
 
-/// The quorums of a candidate. Nodes that are learners belong to none unless an expression names them.
-pub(super) fn made(
+/// Parses the quorums of a candidate. Learners are excluded unless an expression names them.
+pub(super) fn parse(
     table: &Table<'_>,
     kind: Kind,
     nodes: &[Node],
     learners: &[NodeId],
-) -> Result<Made, PlanError> {
-    let way = Way::of(table, kind)?;
-    let chosen = match (way, table.get("nodes")) {
-        (Way::Expressions | Way::Order, Some(entry)) => {
-            return Err(entry.wrong("the quorums determine the nodes: omit `nodes`"));
+) -> Result<ParsedQuorums, PlanError> {
+    let form = Form::of(table, kind)?;
+    let chosen = match (form, table.get("nodes")) {
+        (Form::Expressions | Form::Order, Some(entry)) => {
+            return Err(entry.invalid("the quorums determine the nodes: omit `nodes`"));
         }
         (_, Some(entry)) => list(&entry, nodes)?,
-        // At most 1,024.
+        // A plan has at most 1,024 nodes, so the cast is lossless.
         (_, None) => {
             let all = (0..nodes.len() as u32).map(NodeId);
             all.filter(|node| !learners.contains(node)).collect()
         }
     };
-    match way {
-        Way::Expressions if kind == Kind::Partial => apart(table, nodes),
-        Way::Expressions => expressions(table, nodes),
-        Way::Counts if kind == Kind::InSync => in_sync(table, chosen),
-        Way::Counts => counts(table, kind, chosen),
-        Way::Construction => construction(table, nodes, chosen),
-        Way::Order => order(table, nodes),
-        Way::Nothing => nothing(table, kind, chosen),
+
+    match form {
+        Form::Expressions if kind == Kind::Partial => partial_quorums(table, nodes),
+        Form::Expressions => expressions(table, nodes),
+        Form::Counts if kind == Kind::InSync => in_sync(table, chosen),
+        Form::Counts => counts(table, kind, chosen),
+        Form::Construction => construction(table, nodes, chosen),
+        Form::Order => order(table, nodes),
+        Form::Default => default_quorums(table, kind, chosen),
     }
 }
 
-fn expressions(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
+fn expressions(table: &Table<'_>, nodes: &[Node]) -> Result<ParsedQuorums, PlanError> {
     let parsed = |key: &str| table.get(key).map(|entry| expression(&entry, nodes)).transpose();
     let (reads, writes) = (parsed("reads")?, parsed("writes")?);
     let at = table.get("writes").or_else(|| table.get("reads"));
@@ -140,20 +143,20 @@ fn expressions(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
         (None, Some(writes)) => QuorumSystem::from_writes(writes),
         (None, None) => Err(QuorumError::NoMembers),
     };
-    told(system, None, at.as_ref(), table, nodes)
+    with_error_location(system, None, at.as_ref(), table, nodes)
 }
 
 /// Partial quorums, which need not intersect.
-fn apart(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
+fn partial_quorums(table: &Table<'_>, nodes: &[Node]) -> Result<ParsedQuorums, PlanError> {
     let parsed = |key: &str| {
-        let entry = table.need(key, "the quorums, as in \"choose(2, a, b, c)\"")?;
+        let entry = table.require(key, "the quorums, as in \"choose(2, a, b, c)\"")?;
         expression(&entry, nodes)
     };
     let (reads, writes) = (parsed("reads")?, parsed("writes")?);
     let mut members: Vec<NodeId> = reads.nodes().chain(writes.nodes()).copied().collect();
     members.sort();
     members.dedup();
-    Ok(Made {
+    Ok(ParsedQuorums {
         nodes: members,
         system: QuorumSystem::new(reads.clone(), writes.clone()).ok(),
         reads,
@@ -165,137 +168,147 @@ fn apart(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
 /// Parses an expression over node names. Errors point into the file.
 fn expression(entry: &Entry<'_>, nodes: &[Node]) -> Result<Expression<NodeId>, PlanError> {
     let text = entry.text("an expression, as in \"a*b + c*d\"")?;
-    Expression::parse_with(text, |name| number_of(name, nodes)).map_err(|error| match &error {
+    Expression::parse_with(text, |name| node_id(name, nodes)).map_err(|error| match &error {
         ExpressionError::UnknownNode { at, name } => {
-            let guess = nearest(name, nodes.iter().map(|node| node.name.as_str()));
+            let suggestion = nearest(name, nodes.iter().map(|node| node.name.as_str()));
             let width = name.len();
-            entry.wrong_at(
+            entry.invalid_at(
                 at.byte,
                 width,
-                format_args!("there is no node {name:?} in [nodes]{guess}"),
+                format_args!("there is no node {name:?} in [nodes]{suggestion}"),
             )
         }
         ExpressionError::Syntax { at, expected, found } => {
             let found = found.map_or_else(|| "the end".to_owned(), |found| format!("{found:?}"));
-            entry.wrong_at(
+            entry.invalid_at(
                 at.byte,
                 1,
                 format_args!("expected {expected}, and found {found}; {EXPRESSIONS}"),
             )
         }
-        ExpressionError::OutOfReach { at: Some(at), needed, of } => entry.wrong_at(
+        ExpressionError::OutOfReach { at: Some(at), needed, of } => entry.invalid_at(
             at.byte,
             "choose".len(),
             format_args!("expected to choose 1 to {of} of {of}, and found {needed}"),
         ),
-        _ => entry.wrong(&error),
+        _ => entry.invalid(&error),
     })
 }
 
-fn counts(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<Made, PlanError> {
-    // At most 1,024.
+fn counts(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<ParsedQuorums, PlanError> {
+    // A plan has at most 1,024 nodes, so the cast is lossless.
     let n = chosen.len() as u32;
     if let Some(entry) = table.get("n")
-        && entry.whole(1..=1_024)? != u64::from(n)
+        && entry.integer(1..=1_024)? != u64::from(n)
     {
         return Err(entry.expected(format_args!("{n}, the number of the candidate's nodes")));
     }
+
     let count = |key: &str| -> Result<Option<u32>, PlanError> {
         let Some(entry) = table.get(key) else {
             return Ok(None);
         };
-        // At most n.
-        entry.whole(1..=u64::from(n)).map(|count| Some(count as u32))
+        // The count is at most `n`, so it fits in a `u32`.
+        entry.integer(1..=u64::from(n)).map(|count| Some(count as u32))
     };
     let (r, w) = match (count("r")?, count("w")?) {
         (Some(r), Some(w)) => (r, w),
-        (None, None) => return Err(table.wrong("`n` alone is not enough: set `r` and `w`")),
+        (None, None) => return Err(table.invalid("`n` alone is not enough: set `r` and `w`")),
         _ if kind == Kind::Partial => {
-            return Err(table.wrong("a candidate of protocol `partial` needs both `r` and `w`"));
+            return Err(table.invalid("a candidate of protocol `partial` needs both `r` and `w`"));
         }
         // The smallest size that guarantees intersection.
         (Some(r), None) => (r, n - r + 1),
         (None, Some(w)) => (n - w + 1, w),
     };
+
     let at = table.get("w").or_else(|| table.get("r"));
     if kind != Kind::Partial && r + w <= n {
         let message = format!(
             "the quorums do not intersect: {r} to read and {w} to write are not more than {n} nodes, so a \
              read can miss a write (protocol = \"partial\" allows that)"
         );
-        return Err(at.map_or_else(|| table.wrong(&message), |entry| entry.wrong(&message)));
+        return Err(at.map_or_else(|| table.invalid(&message), |entry| entry.invalid(&message)));
     }
-    of_counts(chosen, r, w, kind != Kind::Partial).map_err(|error| table.wrong(error))
+    of_counts(chosen, r, w, kind != Kind::Partial).map_err(|error| table.invalid(error))
 }
 
-/// Any replica in sync can lead and answer reads; `w` of them must have a write.
-fn in_sync(table: &Table<'_>, chosen: Vec<NodeId>) -> Result<Made, PlanError> {
+/// Any in-sync replica can lead and serve reads. At least `w` replicas must store a write.
+fn in_sync(table: &Table<'_>, chosen: Vec<NodeId>) -> Result<ParsedQuorums, PlanError> {
     let entry = match (table.get("min_insync_replicas"), table.get("w")) {
         (Some(entry), Some(_)) => {
-            return Err(entry.wrong("this is a synonym of `w`: set only one of them"));
+            return Err(entry.invalid("this is a synonym of `w`: set only one of them"));
         }
         (Some(entry), None) => entry,
-        (None, _) => table.need("w", "the fewest replicas that must have a write")?,
+        (None, _) => table.require("w", "the fewest replicas that must have a write")?,
     };
-    // At most 1,024.
+    // A plan has at most 1,024 nodes, so the cast is lossless.
     let n = chosen.len() as u32;
-    let w = entry.whole(1..=u64::from(n))? as u32;
-    let made = of_counts(chosen, 1, w, false).map_err(|error| table.wrong(error))?;
-    Ok(Made { counts: None, ..made })
+    let w = entry.integer(1..=u64::from(n))? as u32;
+    let quorums = of_counts(chosen, 1, w, false).map_err(|error| table.invalid(error))?;
+    Ok(ParsedQuorums { counts: None, ..quorums })
 }
 
-/// Any `r` of the nodes to read, any `w` to write.
+/// Quorums of any `r` nodes for reads, and any `w` nodes for writes.
 pub(super) fn of_counts(
     nodes: Vec<NodeId>,
     r: u32,
     w: u32,
     is_strict: bool,
-) -> Result<Made, QuorumError<NodeId>> {
+) -> Result<ParsedQuorums, QuorumError<NodeId>> {
     let some = |count: u32| {
         Expression::choose(count as usize, nodes.iter().copied().map(Expression::node))
     };
     let (reads, writes) = (some(r)?, some(w)?);
     let system =
         is_strict.then(|| QuorumSystem::flexible(nodes.iter().copied(), r as usize, w as usize));
-    Ok(Made { reads, writes, system: system.transpose()?, counts: Some((r, w)), nodes })
+    Ok(ParsedQuorums { reads, writes, system: system.transpose()?, counts: Some((r, w)), nodes })
 }
 
-fn order(table: &Table<'_>, nodes: &[Node]) -> Result<Made, PlanError> {
-    let entry = table.need("order", "the nodes from head to tail")?;
+fn order(table: &Table<'_>, nodes: &[Node]) -> Result<ParsedQuorums, PlanError> {
+    let entry = table.require("order", "the nodes from head to tail")?;
     let chosen = list(&entry, nodes)?;
-    let failed = |error: ExpressionError| entry.wrong(error);
+    let failed = |error: ExpressionError| entry.invalid(error);
     let tail = chosen.last().copied().unwrap_or_default();
     let reads = Expression::node(tail);
     let writes = Expression::all(chosen.iter().copied().map(Expression::node)).map_err(failed)?;
     let system = QuorumSystem::new(reads.clone(), writes.clone());
-    let mut made = told(system, None, Some(&entry), table, nodes)?;
-    made.nodes = chosen;
-    Ok(made)
+    let mut quorums = with_error_location(system, None, Some(&entry), table, nodes)?;
+    quorums.nodes = chosen;
+    Ok(quorums)
 }
 
 /// The default quorums, if the candidate gives at most a list of nodes.
-fn nothing(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<Made, PlanError> {
+fn default_quorums(
+    table: &Table<'_>,
+    kind: Kind,
+    chosen: Vec<NodeId>,
+) -> Result<ParsedQuorums, PlanError> {
     let n = chosen.len() as u32;
     let (r, w, is_strict) = match kind {
         Kind::Leader | Kind::Lease => (n / 2 + 1, n / 2 + 1, true),
         Kind::WriteAll => (1, n, true),
         Kind::Local => (1, 1, false),
         Kind::Chain => {
-            return Err(table.wrong("a chain needs `order`: its nodes from head to tail"));
+            return Err(table.invalid("a chain needs `order`: its nodes from head to tail"));
         }
         Kind::Quorum | Kind::Register | Kind::Partial | Kind::InSync => {
-            let instead = way_of(kind);
+            let instead = expected_keys(kind);
             return Err(
-                table.wrong(format_args!("the candidate defines no quorums: give {instead}"))
+                table.invalid(format_args!("the candidate defines no quorums: give {instead}"))
             );
         }
     };
-    of_counts(chosen, r, w, is_strict).map_err(|error| table.wrong(error))
+    of_counts(chosen, r, w, is_strict).map_err(|error| table.invalid(error))
 }
 
-fn construction(table: &Table<'_>, nodes: &[Node], chosen: Vec<NodeId>) -> Result<Made, PlanError> {
+fn construction(
+    table: &Table<'_>,
+    nodes: &[Node],
+    chosen: Vec<NodeId>,
+) -> Result<ParsedQuorums, PlanError> {
     #[derive(Clone, Copy, Eq, PartialEq)]
-    enum Known {
+    enum Construction {
         Majority,
         Weighted,
         Grid,
@@ -307,65 +320,69 @@ fn construction(table: &Table<'_>, nodes: &[Node], chosen: Vec<NodeId>) -> Resul
         Wheel,
         ProjectivePlane,
     }
-    let entry = table.need("construction", "which, as in construction = \"grid\"")?;
-    let known = entry.choice(&[
-        ("majority", Known::Majority),
-        ("weighted", Known::Weighted),
-        ("grid", Known::Grid),
-        ("maekawa", Known::Maekawa),
-        ("tree", Known::Tree),
-        ("hierarchical", Known::Hierarchical),
-        ("crumbling-wall", Known::CrumblingWall),
-        ("triangular-wall", Known::TriangularWall),
-        ("wheel", Known::Wheel),
-        ("projective-plane", Known::ProjectivePlane),
+
+    let entry = table.require("construction", "which, as in construction = \"grid\"")?;
+    let kind = entry.choice(&[
+        ("majority", Construction::Majority),
+        ("weighted", Construction::Weighted),
+        ("grid", Construction::Grid),
+        ("maekawa", Construction::Maekawa),
+        ("tree", Construction::Tree),
+        ("hierarchical", Construction::Hierarchical),
+        ("crumbling-wall", Construction::CrumblingWall),
+        ("triangular-wall", Construction::TriangularWall),
+        ("wheel", Construction::Wheel),
+        ("projective-plane", Construction::ProjectivePlane),
     ])?;
-    for (key, takers) in [
-        ("rows", &[Known::Grid, Known::CrumblingWall][..]),
-        ("fan_out", &[Known::Hierarchical]),
-        ("weights", &[Known::Weighted]),
-        ("hub", &[Known::Wheel]),
+
+    for (key, used_by) in [
+        ("rows", &[Construction::Grid, Construction::CrumblingWall][..]),
+        ("fan_out", &[Construction::Hierarchical]),
+        ("weights", &[Construction::Weighted]),
+        ("hub", &[Construction::Wheel]),
     ] {
         if let Some(other) = table.get(key)
-            && !takers.contains(&known)
+            && !used_by.contains(&kind)
         {
             let name = entry.text("")?;
-            return Err(other.wrong(format_args!("construction = {name:?} takes no `{key}`")));
+            return Err(other.invalid(format_args!("construction = {name:?} takes no `{key}`")));
         }
     }
+
     let majority = chosen.len() as u32 / 2 + 1;
-    let counts = (known == Known::Majority).then_some((majority, majority));
-    let system = match known {
-        Known::Majority => QuorumSystem::majority(chosen),
-        Known::Weighted => QuorumSystem::weighted(weights(table, nodes)?),
-        Known::Grid => QuorumSystem::grid(rows(table, nodes)?),
-        Known::Maekawa => QuorumSystem::maekawa(chosen),
-        Known::Tree => QuorumSystem::tree(chosen),
-        Known::Hierarchical => {
-            let entry = table.need("fan_out", "how many parts each level has")?;
-            QuorumSystem::hierarchical(chosen, entry.whole(2..=1_024)? as usize)
+    let counts = (kind == Construction::Majority).then_some((majority, majority));
+    let system = match kind {
+        Construction::Majority => QuorumSystem::majority(chosen),
+        Construction::Weighted => QuorumSystem::weighted(weights(table, nodes)?),
+        Construction::Grid => QuorumSystem::grid(rows(table, nodes)?),
+        Construction::Maekawa => QuorumSystem::maekawa(chosen),
+        Construction::Tree => QuorumSystem::tree(chosen),
+        Construction::Hierarchical => {
+            let entry = table.require("fan_out", "how many parts each level has")?;
+            QuorumSystem::hierarchical(chosen, entry.integer(2..=1_024)? as usize)
         }
-        Known::CrumblingWall => QuorumSystem::crumbling_wall(rows(table, nodes)?),
-        Known::TriangularWall => QuorumSystem::triangular_wall(chosen),
-        Known::Wheel => {
-            let hub = named(&table.need("hub", "the node that all quorums but one have")?, nodes)?;
+        Construction::CrumblingWall => QuorumSystem::crumbling_wall(rows(table, nodes)?),
+        Construction::TriangularWall => QuorumSystem::triangular_wall(chosen),
+        Construction::Wheel => {
+            let hub =
+                named(&table.require("hub", "the node that all quorums but one have")?, nodes)?;
             QuorumSystem::wheel(hub, chosen.into_iter().filter(|node| *node != hub))
         }
-        Known::ProjectivePlane => QuorumSystem::projective_plane(chosen),
+        Construction::ProjectivePlane => QuorumSystem::projective_plane(chosen),
     };
-    told(system, counts, Some(&entry), table, nodes)
+    with_error_location(system, counts, Some(&entry), table, nodes)
 }
 
 fn weights(table: &Table<'_>, nodes: &[Node]) -> Result<BTreeMap<NodeId, u64>, PlanError> {
-    let entry = table.need("weights", "how much each node weighs, as in { a = 2, b = 1 }")?;
+    let entry = table.require("weights", "how much each node weighs, as in { a = 2, b = 1 }")?;
     let mut weights = BTreeMap::new();
     for (key, weight) in entry.table("nodes and weights, as in { a = 2, b = 1 }")?.entries() {
-        let Some(node) = number_of(&key.text, nodes) else {
-            let guess = nearest(&key.text, nodes.iter().map(|node| node.name.as_str()));
-            return Err(key.wrong(format_args!("there is no such node in [nodes]{guess}")));
+        let Some(node) = node_id(&key.text, nodes) else {
+            let suggestion = nearest(&key.text, nodes.iter().map(|node| node.name.as_str()));
+            return Err(key.invalid(format_args!("there is no such node in [nodes]{suggestion}")));
         };
-        // A node that weighs nothing has no vote.
-        match weight.whole(0..=quorum::WEIGHT_MAX)? {
+        // A node with weight zero has no vote.
+        match weight.integer(0..=quorum::WEIGHT_MAX)? {
             0 => {}
             weight => {
                 weights.insert(node, weight);
@@ -376,18 +393,18 @@ fn weights(table: &Table<'_>, nodes: &[Node]) -> Result<BTreeMap<NodeId, u64>, P
 }
 
 fn rows(table: &Table<'_>, nodes: &[Node]) -> Result<Vec<Vec<NodeId>>, PlanError> {
-    let entry = table.need("rows", "lists of nodes, as in [[\"a\", \"b\"], [\"c\", \"d\"]]")?;
+    let entry = table.require("rows", "lists of nodes, as in [[\"a\", \"b\"], [\"c\", \"d\"]]")?;
     let rows = entry.list("rows of nodes, as in [[\"a\", \"b\"], [\"c\", \"d\"]]")?;
     rows.iter().map(|row| list(row, nodes)).collect()
 }
 
-/// Names of nodes, each once.
+/// Parses a list of distinct node names.
 pub(in crate::plan) fn list(entry: &Entry<'_>, nodes: &[Node]) -> Result<Vec<NodeId>, PlanError> {
     let mut chosen = Vec::new();
     for entry in entry.list("a list of nodes, as in [\"a\", \"b\"]")? {
         let node = named(&entry, nodes)?;
         if chosen.contains(&node) {
-            return Err(entry.wrong("this node is named twice"));
+            return Err(entry.invalid("this node is named twice"));
         }
         chosen.push(node);
     }
@@ -398,8 +415,8 @@ pub(in crate::plan) fn list(entry: &Entry<'_>, nodes: &[Node]) -> Result<Vec<Nod
 pub(super) fn of_system(
     system: QuorumSystem<NodeId>,
     counts: Option<(u32, u32)>,
-) -> Result<Made, QuorumError<NodeId>> {
-    Ok(Made {
+) -> Result<ParsedQuorums, QuorumError<NodeId>> {
+    Ok(ParsedQuorums {
         nodes: system.members().copied().collect(),
         reads: system.expression(Side::Read)?,
         writes: system.expression(Side::Write)?,
@@ -409,16 +426,16 @@ pub(super) fn of_system(
 }
 
 /// Like `of_system`, but reports an error at its position in the file.
-fn told(
+fn with_error_location(
     system: Result<QuorumSystem<NodeId>, QuorumError<NodeId>>,
     counts: Option<(u32, u32)>,
     at: Option<&Entry<'_>>,
     table: &Table<'_>,
     nodes: &[Node],
-) -> Result<Made, PlanError> {
+) -> Result<ParsedQuorums, PlanError> {
     system.and_then(|system| of_system(system, counts)).map_err(|error| {
         let message = message(&error, nodes);
-        at.map_or_else(|| table.wrong(&message), |entry| entry.wrong(&message))
+        at.map_or_else(|| table.invalid(&message), |entry| entry.invalid(&message))
     })
 }
 
@@ -437,7 +454,7 @@ pub(super) fn message(error: &QuorumError<NodeId>, nodes: &[Node]) -> String {
     }
 }
 
-/// The names of nodes, as `{a, b}`; of many the first few.
+/// Formats node names as `{a, b}`, truncating a long list.
 fn set(chosen: &[NodeId], nodes: &[Node]) -> String {
     const SHOWN_MAX: usize = 8;
     let name = |node: &NodeId| nodes.get(node.0 as usize).map_or("?", |node| node.name.as_str());

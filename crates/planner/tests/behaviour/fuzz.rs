@@ -18,7 +18,7 @@ const SEEDS: [&str; 5] = [
      reads = \"majority(a, b, c)\"\nwrites = \"a*b\"\n",
 ];
 
-/// Pieces to insert at a random place.
+/// Fragments to insert at a random position.
 const PIECES: [&str; 28] = [
     "nan",
     "-inf",
@@ -50,7 +50,7 @@ const PIECES: [&str; 28] = [
     "0x7fffffffffffffff",
 ];
 
-/// A few pieces taken out, put in, doubled or exchanged.
+/// Deletes, replaces, duplicates or reverses a few short spans.
 fn mutated(text: &str, random: &mut Random) -> String {
     let mut text: Vec<char> = text.chars().collect();
     for _ in 0..=random.index(4) {
@@ -72,11 +72,11 @@ fn mutated(text: &str, random: &mut Random) -> String {
 }
 
 #[test]
-fn two_thousand_spoilt_files_are_plans_or_are_refused_with_their_place() {
+fn mutated_files_parse_or_report_error_position() {
     let mut random = Random::new(0x9e37_79b9_7f4a_7c15);
-    let (mut plans, mut refused) = (0, 0);
-    for turn in 0..2_000 {
-        let text = mutated(SEEDS[turn % SEEDS.len()], &mut random);
+    let (mut plans, mut rejected) = (0, 0);
+    for round in 0..2_000 {
+        let text = mutated(SEEDS[round % SEEDS.len()], &mut random);
         match Plan::read("p.toml", &text) {
             Ok(_) => plans += 1,
             Err(error) => {
@@ -84,26 +84,27 @@ fn two_thousand_spoilt_files_are_plans_or_are_refused_with_their_place() {
                 assert!(error.starts_with("p.toml: "), "{error}\n{text}");
                 let lines = error.lines().count();
                 assert!(lines == 1 || lines == 3, "{error}\n{text}");
-                refused += 1;
+                rejected += 1;
             }
         }
     }
-    // Both happen, and often.
-    assert!(plans > 40 && refused > 1_000, "{plans} {refused}");
+
+    // Both outcomes must be well covered.
+    assert!(plans > 40 && rejected > 1_000, "{plans} {rejected}");
 }
 
 #[test]
-fn a_long_line_a_deep_list_and_a_large_number_are_refused_too() {
+fn oversized_input_is_rejected_with_short_message() {
     let deep = format!("x = {}", "[".repeat(100_000));
     let long = format!("[nodes]\n{} = 1\n", "a".repeat(100_000));
     let many: String = (0..1_025).map(|node| format!("n{node} = {{}}\n")).collect();
     let many = format!("[nodes]\n{many}");
-    let gates = format!(
+    let parentheses = format!(
         "[nodes]\na = {{}}\n[[candidate]]\nname = \"x\"\nreads = \"{}a\"\n",
         "(".repeat(50_000)
     );
-    for text in [deep, long, many, gates] {
-        let error = Plan::read("p.toml", &text).expect_err("too much");
+    for text in [deep, long, many, parentheses] {
+        let error = Plan::read("p.toml", &text).expect_err("the input is too large");
         assert!(error.to_string().len() < 1_000, "{}", error.to_string().len());
     }
 }

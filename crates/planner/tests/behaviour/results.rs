@@ -8,51 +8,56 @@ fn nodes(count: u32) -> Vec<Node> {
     (1..=count).map(|node| Node::new(format!("n{node}"))).collect()
 }
 
-fn counted(n: u32, r: u32, w: u32) -> Outcome {
-    let candidate = Candidate::of_counts("x", n, r, w).expect("counts up to n");
-    let plan = Plan::new(nodes(n), vec![candidate]).expect("as many nodes");
+fn evaluate_sizes(n: u32, r: u32, w: u32) -> Outcome {
+    let candidate = Candidate::of_counts("x", n, r, w).expect("r and w are at most n");
+    let plan = Plan::new(nodes(n), vec![candidate]).expect("the plan has n nodes");
     let mut plan = plan.with_fit(Fit::LnkdDisk).expect("a published fit");
     plan.outcomes().expect("no limits").remove(0)
 }
 
 #[test]
-fn majorities_of_two_to_seven_servers_survive_what_the_manual_of_group_replication_says() {
-    let survived = (2..=7).map(|n| counted(n, n / 2 + 1, n / 2 + 1).failure.resilience);
+fn majority_resilience_matches_group_replication_manual() {
+    let survived = (2..=7).map(|n| evaluate_sizes(n, n / 2 + 1, n / 2 + 1).failure.resilience);
     assert_eq!(survived.collect::<Vec<_>>(), [0, 1, 1, 2, 2, 3].map(Some));
 }
 
 #[test]
-fn quorums_read_the_last_write_and_one_replica_may_not() {
-    let (quorum, one) = (counted(3, 2, 2), counted(3, 1, 1));
+fn reads_are_fresh_only_with_intersecting_quorums() {
+    let (quorum, one) = (evaluate_sizes(3, 2, 2), evaluate_sizes(3, 1, 1));
     let fresh = "yes, unless the clocks of writers disagree";
     assert_eq!((quorum.facts.fresh_reads.as_str(), one.facts.fresh_reads.as_str()), (fresh, "no"));
-    // W - 1 nodes may be lost without an acknowledged write.
+
+    // W - 1 nodes can be lost without losing an acknowledged write.
     let kept = (quorum.facts.write_durability, one.facts.write_durability);
     assert_eq!(kept, (Some(1), Some(0)));
-    // The model of the paper on partial quorums, for its delays of disks.
+
+    // The model of Probabilistically Bounded Staleness, with its LNKD-DISK delays.
     let seen = one.timing.expect("delays").consistent_at["0"];
     assert!((seen - 0.436_69).abs() < 1e-5, "{seen}");
 }
 
 #[test]
-fn a_majority_over_two_centres_stops_on_both_sides_of_a_cut() {
+fn even_zone_split_makes_both_sides_unavailable() {
     let text = "[nodes]\na1 = { zone = 'a' }\na2 = { zone = 'a' }\nb1 = { zone = 'b' }\nb2 = { zone = 'b' }\n\
                 [[candidate]]\nname = 'x'\nr = 3\nw = 3\n";
     let mut plan = Plan::read("two.toml", text).expect("a plan");
     let outcome = plan.outcomes().expect("no limits").remove(0);
     let nowhere = Answered { inside: false, outside: false };
-    let [cut] = &outcome.facts.zone_cuts[..] else { panic!("two zones have one cut") };
+    let [cut] = &outcome.facts.zone_cuts[..] else {
+        panic!("expected one partition for two zones")
+    };
     assert_eq!((cut.reads, cut.writes), (nowhere, nowhere));
 }
 
 #[test]
-fn a_stopped_search_leaves_its_question_open() {
+fn stopped_search_is_reported_as_incomplete() {
     let text = "[nodes]\na = {}\nb = {}\nc = {}\n[search]\nresilience = 1\n";
     let plan = Plan::read("search.toml", text).expect("a plan");
     let mut stopped = plan.clone();
-    stopped.search("0 s", || false).expect("it is no error");
+    stopped.search("0 s", || false).expect("stopping early is not an error");
     let outcomes = stopped.compare(Vec::new()).expect("no limits");
     assert!(outcomes[0].unknown[0].contains("looked at in 0 s, and there are more"));
+
     let mut plan = plan;
     let outcomes = plan.outcomes().expect("a majority");
     // The second call does not search again.
@@ -63,50 +68,55 @@ fn a_stopped_search_leaves_its_question_open() {
 }
 
 #[test]
-fn a_plan_in_code_is_refused_where_its_parts_do_not_fit() {
-    let candidate = Candidate::of_counts("x", 3, 2, 2).expect("counts up to 3");
-    let missing = Plan::new(nodes(2), vec![candidate]).expect_err("the third node");
+fn constructors_reject_invalid_input() {
+    let candidate = Candidate::of_counts("x", 3, 2, 2).expect("valid sizes");
+    let missing = Plan::new(nodes(2), vec![candidate]).expect_err("the third node is missing");
     assert!(matches!(missing, PlanError::Input { .. }), "{missing}");
+
     let twice = Plan::new(vec![Node::new("a"), Node::new("a")], Vec::new());
     assert!(matches!(twice, Err(PlanError::Conflict { .. })));
+
     for (n, r, w) in [(3, 4, 1), (3, 2, 0), (0, 0, 0), (u32::MAX, 1, u32::MAX)] {
         assert!(Candidate::of_counts("x", n, r, w).is_err(), "{n} {r} {w}");
     }
-    let spoilt: [fn(&mut Node); 4] = [
+
+    let corruptions: [fn(&mut Node); 4] = [
         |node| node.costs.read_capacity = 0.0,
         |node| node.costs.write_capacity = f64::NAN,
         |node| node.costs.latency_ms = -1.0,
         |node| node.failure = Some(1.1),
     ];
-    for spoil in spoilt {
+    for corrupt in corruptions {
         let mut node = Node::new("a");
-        spoil(&mut node);
+        corrupt(&mut node);
         assert!(Plan::new(vec![node], Vec::new()).is_err());
     }
+
     let plan = Plan::new(nodes(1), Vec::new()).expect("no candidates");
     assert!(plan.with_reads(f64::NAN).is_err());
 }
 
 #[test]
-fn ranges_are_not_placed_whatever_the_zones_are() {
+fn with_servers_rejects_zones() {
     let text =
         "[nodes]\na = { zone = 'a' }\nb = { zone = 'b' }\n[[candidate]]\nname = 'x'\nr = 2\n";
     let plan = Plan::read("zones.toml", text).expect("a plan");
-    let refused = plan.with_servers(5, None, None).expect_err("zones");
-    assert!(refused.to_string().contains("leave out the zones"));
+    let error = plan.with_servers(5, None, None).expect_err("zones are not supported");
+    assert!(error.to_string().contains("leave out the zones"));
 }
 
 #[test]
-fn zones_that_differ_only_in_case_or_whitespace_are_rejected() {
+fn zones_differing_in_case_or_whitespace_are_rejected() {
     let read = |zone: &str| {
         let nodes =
             format!("a = {{ zone = 'eu' }}\nb = {{ zone = 'us' }}\nc = {{ zone = '{zone}' }}");
         let candidate = "[[candidate]]\nname = 'x'\nreads = 'a*b'\n";
         Plan::read("plan.toml", &format!("[nodes]\n{nodes}\n{candidate}"))
     };
+
     for zone in ["EU", "eu ", " Eu", "eu\u{a0}", "e u"] {
         let Err(PlanError::Value { line: 4, message, .. }) = read(zone) else {
-            panic!("{zone:?} is not rejected in its line");
+            panic!("expected an error on line 4 for {zone:?}");
         };
         assert!(message.contains("differs from zone \"eu\" only in case"), "{message}");
     }
