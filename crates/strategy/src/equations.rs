@@ -7,13 +7,13 @@ use quorum::Price;
 
 use crate::fraction::Fraction;
 
-/// The most unknowns of a system of equations.
+/// The maximum number of unknowns.
 const UNKNOWNS_MAX: usize = 48;
 
-/// Linear equations, solved by Gauss's method.
+/// A system of linear equations.
 pub(super) struct Equations {
     unknowns: usize,
-    /// Coefficients, and the right side at the end.
+    /// The augmented matrix: each row holds the coefficients, then the right-hand side.
     rows: Vec<Vec<Fraction>>,
 }
 
@@ -36,20 +36,21 @@ impl Equations {
 
     /// A solution, with `guess` for free variables. `None` if there is none, or on overflow.
     pub(super) fn solved(self, guess: impl Fn(usize) -> Option<Fraction>) -> Option<Vec<Fraction>> {
-        let mut open = self.rows;
-        // Rows with a one at their own unknown, and zeros at those of the others.
-        let mut done: Vec<(usize, Vec<Fraction>)> = Vec::new();
+        let mut remaining = self.rows;
+        // The pivot rows in reduced row echelon form, each with the index of its unknown.
+        let mut reduced: Vec<(usize, Vec<Fraction>)> = Vec::new();
         for unknown in 0..self.unknowns {
             let has = |row: &Vec<Fraction>| row.get(unknown).is_some_and(|it| !it.is_zero());
-            let Some(at) = open.iter().position(has) else {
+            let Some(at) = remaining.iter().position(has) else {
                 continue;
             };
-            let mut pivot = open.swap_remove(at);
+            let mut pivot = remaining.swap_remove(at);
             let divisor = *pivot.get(unknown)?;
             for entry in &mut pivot {
                 *entry = entry.over(divisor)?;
             }
-            for row in open.iter_mut().chain(done.iter_mut().map(|(_, row)| row)) {
+
+            for row in remaining.iter_mut().chain(reduced.iter_mut().map(|(_, row)| row)) {
                 let factor = *row.get(unknown)?;
                 if factor.is_zero() {
                     continue;
@@ -58,20 +59,21 @@ impl Equations {
                     *entry = entry.minus(factor.times(*pivot)?)?;
                 }
             }
-            done.push((unknown, pivot));
+            reduced.push((unknown, pivot));
         }
-        // The remaining rows have no unknowns: one with a right side that is not zero is a
-        // contradiction.
-        if open.iter().flatten().any(|entry| !entry.is_zero()) {
+
+        // The remaining rows have no unknowns, so a nonzero right-hand side is a contradiction.
+        if remaining.iter().flatten().any(|entry| !entry.is_zero()) {
             return None;
         }
+
         let mut values = vec![None; self.unknowns];
         for (at, value) in values.iter_mut().enumerate() {
-            if !done.iter().any(|(unknown, _)| *unknown == at) {
+            if !reduced.iter().any(|(unknown, _)| *unknown == at) {
                 *value = Some(guess(at)?);
             }
         }
-        for (unknown, row) in &done {
+        for (unknown, row) in &reduced {
             let mut value = *row.last()?;
             for (at, coefficient) in row.iter().enumerate().take(self.unknowns) {
                 if at != *unknown && !coefficient.is_zero() {

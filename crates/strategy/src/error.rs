@@ -118,8 +118,8 @@ struct Shortfalls<'a>(&'a [Shortfall]);
 
 impl fmt::Display for Shortfalls<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, Shortfall { limit, max, least }) in self.0.iter().enumerate() {
-            f.write_str(if place == 0 { "" } else { "; " })?;
+        for (index, Shortfall { limit, max, least }) in self.0.iter().enumerate() {
+            f.write_str(if index == 0 { "" } else { "; " })?;
             write!(f, "the {limit} may be at most {max}, and ")?;
             match least {
                 Some(least) if self.0.len() == 1 => write!(f, "is at least {least}")?,

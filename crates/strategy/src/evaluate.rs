@@ -47,6 +47,7 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
     ) -> Result<Metrics, Flaw<N>> {
         let costs = checked_costs(system, costs_of)?;
         let (reads, writes) = self.uses(system)?;
+
         let (mut load, mut capacity) = (0.0, 0.0);
         for &(fraction, weight) in read_fractions.parts() {
             let loads = reads.iter().zip(&writes).zip(&costs);
@@ -58,6 +59,7 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
             load += weight * busiest;
             capacity += weight / busiest;
         }
+
         let (mut network_load, mut latency_ms) = (0.0, 0.0);
         for (side, quorums, share) in [
             (Side::Read, &self.reads, read_fractions.mean()),
@@ -100,6 +102,7 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
             let fraction = read_fraction;
             return Err(Flaw::NotAReadFraction { fraction });
         }
+
         let costs = checked_costs(system, costs_of)?;
         let (reads, writes) = self.uses(system)?;
         let each = system.members().zip(reads.iter().zip(&writes)).zip(&costs);
@@ -125,12 +128,13 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
                 sum += probability;
                 checked_quorum(system, side, quorum)?;
                 for node in quorum {
-                    let place = members.binary_search(&node);
-                    if let Some(used) = place.ok().and_then(|place| uses.get_mut(place)) {
+                    let index = members.binary_search(&node);
+                    if let Some(used) = index.ok().and_then(|index| uses.get_mut(index)) {
                         *used += probability;
                     }
                 }
             }
+
             if (sum - 1.0).abs() > SUM_TOLERANCE {
                 return Err(Flaw::NotADistribution { side, sum });
             }
@@ -140,7 +144,7 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
     }
 }
 
-/// Checks that these are members, each once, and a quorum.
+/// Checks that the nodes are distinct members that form a quorum.
 fn checked_quorum<N: Clone + Debug + Ord>(
     system: &QuorumSystem<N>,
     side: Side,
@@ -154,8 +158,9 @@ fn checked_quorum<N: Clone + Debug + Ord>(
             return Err(Flaw::Repeated { side, node });
         }
     }
-    if let Some(stranger) = quorum.iter().find(|node| !system.contains(node)) {
-        let node = stranger.clone();
+
+    if let Some(non_member) = quorum.iter().find(|node| !system.contains(node)) {
+        let node = non_member.clone();
         return Err(Flaw::NotAMember { side, node });
     }
     if !is_quorum(system, side, |node| sorted.binary_search(&node).is_ok()) {
@@ -184,18 +189,19 @@ fn latency<N: Clone + Debug + Ord>(
     costs: &[Costs],
 ) -> f64 {
     let members: Vec<&N> = system.members().collect();
-    let place = |node| members.binary_search(&node).ok();
-    let answers = quorum.iter().filter_map(|node| {
-        let costs = costs.get(place(node)?)?;
+    let index = |node| members.binary_search(&node).ok();
+    let responses = quorum.iter().filter_map(|node| {
+        let costs = costs.get(index(node)?)?;
         Some((node, costs.latency_ms))
     });
-    let mut answers: Vec<(&N, f64)> = answers.collect();
-    answers.sort_by(|one, other| one.1.total_cmp(&other.1));
-    let mut answered: Vec<&N> = Vec::new();
-    for (node, latency_ms) in answers {
-        let place = answered.partition_point(|it| *it < node);
-        answered.insert(place, node);
-        if is_quorum(system, side, |node| answered.binary_search(&node).is_ok()) {
+    let mut responses: Vec<(&N, f64)> = responses.collect();
+    responses.sort_by(|one, other| one.1.total_cmp(&other.1));
+
+    let mut responded: Vec<&N> = Vec::new();
+    for (node, latency_ms) in responses {
+        let index = responded.partition_point(|it| *it < node);
+        responded.insert(index, node);
+        if is_quorum(system, side, |node| responded.binary_search(&node).is_ok()) {
             return latency_ms;
         }
     }
@@ -210,10 +216,10 @@ pub(super) fn checked_costs<N: Clone + Debug>(
     let checked = system.members().map(|node| {
         let costs = costs_of(node);
         let is_capacity = |capacity: f64| Costs::CAPACITIES.contains(&capacity);
-        let is_fine = is_capacity(costs.read_capacity)
+        let is_valid = is_capacity(costs.read_capacity)
             && is_capacity(costs.write_capacity)
             && Costs::LATENCIES_MS.contains(&costs.latency_ms);
-        match is_fine {
+        match is_valid {
             true => Ok(costs),
             false => Err(Flaw::NotACost { node: node.clone() }),
         }
@@ -249,13 +255,14 @@ pub fn naor_wool_bound<N: Clone + Debug + Ord>(
     let read_size = system.size_min(Side::Read) as f64;
     let write_size = system.size_min(Side::Write) as f64;
     let shared = (reads * read_size + writes * write_size) / system.size() as f64;
-    let is_meeting = system.is_read_self_intersecting();
+
+    let reads_intersect = system.is_read_self_intersecting();
     // Sides that are too large for an expression are not assumed to be equal.
-    let is_one = match (system.expression(Side::Read), system.expression(Side::Write)) {
+    let are_sides_equal = match (system.expression(Side::Read), system.expression(Side::Write)) {
         (Ok(reads), Ok(writes)) => reads == writes,
         _ => false,
     };
-    let among_reads = writes + if is_meeting { reads } else { 0.0 };
-    let among_writes = reads + if is_meeting && is_one { writes } else { 0.0 };
+    let among_reads = writes + if reads_intersect { reads } else { 0.0 };
+    let among_writes = reads + if reads_intersect && are_sides_equal { writes } else { 0.0 };
     Ok(shared.max(among_reads / read_size).max(among_writes / write_size))
 }

@@ -18,8 +18,8 @@ use crate::optimum::{LimitPrices, Metrics, Optimum, Strategy};
 use crate::program::Program;
 use crate::question::Objective;
 
-/// A relative size below this counts as zero.
-const NOTHING: f64 = 1e-10;
+/// The relative tolerance below which a value counts as zero.
+const EPSILON: f64 = 1e-10;
 
 /// An optimum in rational numbers, with a duality gap of exactly zero.
 ///
@@ -59,8 +59,9 @@ impl<N: Clone + Debug + Ord> Program<N> {
     /// ```
     #[must_use]
     pub fn exact(&self, optimum: &Optimum<N>) -> Option<Exact<N>> {
-        let terms = Terms::new(self)?;
+        let terms = ExactProblem::new(self)?;
         let support = Support::new(self, optimum, &terms)?;
+
         let guessed = support.guessed_primal();
         let primal = guessed.and_then(|it| terms.primal(self, &support, it));
         let solved = || {
@@ -73,6 +74,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
             (Some(one), _) => one,
             (None, two) => two?,
         };
+
         let proved = |duals: Option<Vec<Fraction>>| {
             let (prices, limits) = support.duals(self, &terms, duals?)?;
             let bound = terms.bound(self, &prices, &limits)?;
@@ -80,6 +82,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
         };
         let (prices, limits) =
             proved(support.guessed_dual()).or_else(|| proved(support.solved_dual(&terms)))?;
+
         Some(Exact {
             value: primal.value,
             metrics: primal.metrics,
@@ -93,9 +96,9 @@ impl<N: Clone + Debug + Ord> Program<N> {
     }
 }
 
-/// The question in fractions.
-struct Terms {
-    /// Share and weight.
+/// The optimization problem in rational numbers.
+struct ExactProblem {
+    /// The read fractions with their weights.
     parts: Vec<(Fraction, Fraction)>,
     mean: Fraction,
     /// For each read fraction and node, its costs for a read and for a write.
@@ -104,7 +107,7 @@ struct Terms {
     objective: LimitPrices<Fraction>,
 }
 
-/// A strategy in fractions with its costs.
+/// A strategy in rational numbers, with its metrics.
 struct Primal<N> {
     value: Fraction,
     metrics: Metrics<Fraction>,
@@ -112,16 +115,16 @@ struct Primal<N> {
     writes: Vec<(Vec<N>, Fraction)>,
 }
 
-impl Terms {
+impl ExactProblem {
     fn new<N>(program: &Program<N>) -> Option<Self> {
         let question = &program.question;
         let weighted = question.read_fractions.parts().iter();
         let weighted = weighted.map(|(share, weight)| {
-            // A weight was divided by the sum of all, so it is one or two roundings away from its
-            // fraction.
-            Some((Fraction::of(*share)?, Fraction::near(*weight, NOTHING)?))
+            // Weights are normalized, so each may be off by one or two rounding errors.
+            Some((Fraction::of(*share)?, Fraction::near(*weight, EPSILON)?))
         });
         let parts: Vec<(Fraction, Fraction)> = weighted.collect::<Option<_>>()?;
+
         let mut mean = Fraction::ZERO;
         let mut sum = Fraction::ZERO;
         for (share, weight) in &parts {
@@ -131,6 +134,7 @@ impl Terms {
         if sum != Fraction::ONE {
             return None;
         }
+
         let capacities = program.costs.iter().map(|costs| {
             let read = Fraction::of(costs.read_capacity)?;
             Some((read, Fraction::of(costs.write_capacity)?))
@@ -141,6 +145,7 @@ impl Terms {
             let costs = capacities.iter();
             costs.map(|(read, write)| Some((share.over(*read)?, others.over(*write)?))).collect()
         });
+
         let limit = |limit: Option<f64>| limit.map_or(Some(None), |it| Fraction::of(it).map(Some));
         let mut objective = LimitPrices {
             load: Fraction::ZERO,
@@ -181,7 +186,7 @@ impl Terms {
         })
     }
 
-    /// The costs of the strategy, if it is valid and within the limits.
+    /// The metrics of the strategy, if it is valid and within the limits.
     fn primal<N: Clone + Debug + Ord>(
         &self,
         program: &Program<N>,
@@ -193,6 +198,7 @@ impl Terms {
         let (mut network_load, mut latency_ms) = (Fraction::ZERO, Fraction::ZERO);
         let (mut reads, mut writes) = (Vec::new(), Vec::new());
         let (mut read_sum, mut write_sum) = (Fraction::ZERO, Fraction::ZERO);
+
         for (used, probability) in support.quorums.iter().zip(probabilities) {
             if probability < Fraction::ZERO {
                 return None;
@@ -221,16 +227,18 @@ impl Terms {
         if read_sum != Fraction::ONE || write_sum != Fraction::ONE {
             return None;
         }
+
         let (mut load, mut capacity) = (Fraction::ZERO, Fraction::ZERO);
         for (loads, (_, weight)) in loads.into_iter().zip(&self.parts) {
             let busiest = loads.into_iter().max()?;
             load = load.add(weight.times(busiest)?)?;
             capacity = capacity.add(weight.over(busiest)?)?;
         }
-        let is_kept = |limit: Option<Fraction>, value| limit.is_none_or(|limit| value <= limit);
-        let is_within = is_kept(self.limits.load, load)
-            && is_kept(self.limits.network_load, network_load)
-            && is_kept(self.limits.latency_ms, latency_ms);
+
+        let satisfies = |limit: Option<Fraction>, value| limit.is_none_or(|limit| value <= limit);
+        let is_within = satisfies(self.limits.load, load)
+            && satisfies(self.limits.network_load, network_load)
+            && satisfies(self.limits.latency_ms, latency_ms);
         let value = match program.question.objective {
             Objective::Load => load,
             Objective::Network => network_load,
@@ -261,6 +269,7 @@ impl Terms {
                 return None;
             }
         }
+
         let mut bound = Fraction::ZERO;
         for (limit, price) in [
             (self.limits.load, limits.load),
@@ -275,11 +284,12 @@ impl Terms {
                 _ => return None,
             };
         }
-        let each = self.objective.network_load.add(limits.network_load)?;
+
+        let per_node = self.objective.network_load.add(limits.network_load)?;
         let per_ms = self.objective.latency_ms.add(limits.latency_ms)?;
         for side in [Side::Read, Side::Write] {
             let share = self.share(side)?;
-            let mut sums = vec![each.times(share)?; program.nodes.len()];
+            let mut sums = vec![per_node.times(share)?; program.nodes.len()];
             for (fraction, prices) in prices.iter().enumerate() {
                 for (node, (sum, price)) in sums.iter_mut().zip(prices).enumerate() {
                     let cost = self.cost(fraction, node, side)?;
@@ -299,7 +309,7 @@ impl Terms {
     }
 }
 
-/// A used quorum with its probability.
+/// A quorum in the support of the strategy, with its probability.
 struct Used {
     side: Side,
     nodes: Vec<usize>,
@@ -313,30 +323,32 @@ impl Used {
     }
 }
 
-/// The used quorums, the busiest nodes, and the nodes and limits with a price.
+/// The support of a solution: its quorums, its busiest nodes, and the nodes and limits with a
+/// positive price.
 struct Support {
     quorums: Vec<Used>,
-    /// Read fraction and node.
+    /// The busiest nodes, as `(read fraction index, node)`.
     busy: Vec<(usize, usize)>,
-    /// Read fraction, node and price.
+    /// The nodes with a positive price, as `(read fraction index, node, price)`.
     priced: Vec<(usize, usize, f64)>,
-    /// The metric and its price: load, network load, latency.
+    /// The limits with a positive price. The index is 0 for load, 1 for network load and 2 for
+    /// latency.
     limits: Vec<(usize, f64)>,
-    is_loaded: bool,
+    models_load: bool,
 }
 
 impl Support {
     fn new<N: Clone + Debug + Ord>(
         program: &Program<N>,
         optimum: &Optimum<N>,
-        terms: &Terms,
+        terms: &ExactProblem,
     ) -> Option<Self> {
         let mut quorums = Vec::new();
         let strategy = &optimum.strategy;
         for (side, list) in [(Side::Read, &strategy.reads), (Side::Write, &strategy.writes)] {
             for (nodes, probability) in list {
-                let places = nodes.iter().map(|node| program.nodes.binary_search(node).ok());
-                let nodes: Vec<usize> = places.collect::<Option<_>>()?;
+                let indices = nodes.iter().map(|node| program.nodes.binary_search(node).ok());
+                let nodes: Vec<usize> = indices.collect::<Option<_>>()?;
                 let latency_ms = program.model.oracle(side).latency_ms(&nodes);
                 quorums.push(Used {
                     side,
@@ -346,16 +358,18 @@ impl Support {
                 });
             }
         }
+
         let certificate = &optimum.certificate;
         let mut priced = Vec::new();
         for (fraction, prices) in certificate.prices.iter().enumerate() {
-            let most = prices.iter().map(|(_, price)| *price).fold(0.0, f64::max);
+            let max = prices.iter().map(|(_, price)| *price).fold(0.0, f64::max);
             for (node, (_, price)) in prices.iter().enumerate() {
-                if *price > most * NOTHING {
+                if *price > max * EPSILON {
                     priced.push((fraction, node, *price));
                 }
             }
         }
+
         let prices = &certificate.limit_prices;
         let limits = [prices.load, prices.network_load, prices.latency_ms];
         let limits = limits.into_iter().enumerate().filter(|(_, price)| *price > 0.0);
@@ -364,7 +378,7 @@ impl Support {
             busy: Vec::new(),
             priced,
             limits: limits.collect(),
-            is_loaded: program.question.objective == Objective::Load
+            models_load: program.question.objective == Objective::Load
                 || program.question.limits.load_max.is_some(),
         };
         support.busy = support.busiest(terms, program.nodes.len())?;
@@ -372,7 +386,7 @@ impl Support {
     }
 
     /// The nodes with the greatest load at each read fraction.
-    fn busiest(&self, terms: &Terms, nodes: usize) -> Option<Vec<(usize, usize)>> {
+    fn busiest(&self, terms: &ExactProblem, nodes: usize) -> Option<Vec<(usize, usize)>> {
         let mut busy = Vec::new();
         for fraction in 0..terms.parts.len() {
             let mut loads = vec![0.0; nodes];
@@ -382,9 +396,9 @@ impl Support {
                     *loads.get_mut(*node)? += cost * used.probability;
                 }
             }
-            let most = loads.iter().copied().fold(0.0, f64::max);
+            let max = loads.iter().copied().fold(0.0, f64::max);
             let near = loads.iter().enumerate();
-            let near = near.filter(|(_, load)| **load >= most * (1.0 - NOTHING));
+            let near = near.filter(|(_, load)| **load >= max * (1.0 - EPSILON));
             busy.extend(near.map(|(node, _)| (fraction, node)));
         }
         Some(busy)
@@ -392,22 +406,24 @@ impl Support {
 
     fn guessed_primal(&self) -> Option<Vec<Fraction>> {
         let guessed = self.quorums.iter();
-        guessed.map(|used| Fraction::near(used.probability, NOTHING)).collect()
+        guessed.map(|used| Fraction::near(used.probability, EPSILON)).collect()
     }
 
     /// Solves for the probabilities and the load at each read fraction.
-    fn solved_primal(&self, terms: &Terms) -> Option<Vec<Fraction>> {
+    fn solved_primal(&self, terms: &ExactProblem) -> Option<Vec<Fraction>> {
         let quorums = self.quorums.len();
-        let fractions = if self.is_loaded { terms.parts.len() } else { 0 };
+        let fractions = if self.models_load { terms.parts.len() } else { 0 };
         let unknowns = quorums + fractions;
         let mut system = Equations::new(unknowns)?;
+
         for side in [Side::Read, Side::Write] {
             let used = self.quorums.iter().enumerate();
             let used = used.filter(|(_, used)| used.side == side);
             let terms = used.map(|(at, _)| (at, Fraction::ONE));
             system.add(terms.collect(), Fraction::ONE)?;
         }
-        let busy = self.busy.iter().filter(|_| self.is_loaded);
+
+        let busy = self.busy.iter().filter(|_| self.models_load);
         for (fraction, node) in busy {
             let mut row = vec![(quorums + fraction, Fraction::ONE.negated()?)];
             for (at, used) in self.quorums.iter().enumerate() {
@@ -417,6 +433,7 @@ impl Support {
             }
             system.add(row, Fraction::ZERO)?;
         }
+
         for (metric, _) in &self.limits {
             let mut row = Vec::new();
             let right = match metric {
@@ -440,9 +457,10 @@ impl Support {
             };
             system.add(row, right)?;
         }
+
         let guess = |at: usize| {
             let used = self.quorums.get(at)?;
-            Fraction::near(used.probability, NOTHING)
+            Fraction::near(used.probability, EPSILON)
         };
         let mut solved = system.solved(guess)?;
         solved.truncate(quorums);
@@ -452,11 +470,11 @@ impl Support {
     fn guessed_dual(&self) -> Option<Vec<Fraction>> {
         let prices = self.priced.iter().map(|(_, _, price)| price);
         let limits = self.limits.iter().map(|(_, price)| price);
-        prices.chain(limits).map(|price| Fraction::near(*price, price * NOTHING)).collect()
+        prices.chain(limits).map(|price| Fraction::near(*price, price * EPSILON)).collect()
     }
 
     /// Solves for the prices of nodes and limits, and the cost of a quorum of each side.
-    fn solved_dual(&self, terms: &Terms) -> Option<Vec<Fraction>> {
+    fn solved_dual(&self, terms: &ExactProblem) -> Option<Vec<Fraction>> {
         let (priced, limits) = (self.priced.len(), self.limits.len());
         let mut system = Equations::new(priced + limits + 2)?;
         for used in &self.quorums {
@@ -480,7 +498,8 @@ impl Support {
             let fixed = fixed.add(terms.objective.latency_ms.times(latency)?)?;
             system.add(row, fixed.negated()?)?;
         }
-        let fractions = terms.parts.iter().enumerate().filter(|_| self.is_loaded);
+
+        let fractions = terms.parts.iter().enumerate().filter(|_| self.models_load);
         for (fraction, (_, weight)) in fractions {
             let mut row = Vec::new();
             for (at, (of, _, _)) in self.priced.iter().enumerate() {
@@ -495,11 +514,12 @@ impl Support {
             }
             system.add(row, weight.times(terms.objective.load)?)?;
         }
+
         let guess = |at: usize| {
             let node = self.priced.get(at).map(|(_, _, price)| *price);
             let limit = || self.limits.get(at.checked_sub(priced)?).map(|(_, price)| *price);
             let price = node.or_else(limit)?;
-            Fraction::near(price, price * NOTHING)
+            Fraction::near(price, price * EPSILON)
         };
         let mut solved = system.solved(guess)?;
         solved.truncate(priced + limits);
@@ -510,7 +530,7 @@ impl Support {
     fn duals<N>(
         &self,
         program: &Program<N>,
-        terms: &Terms,
+        terms: &ExactProblem,
         duals: Vec<Fraction>,
     ) -> Option<(Vec<Vec<Fraction>>, LimitPrices<Fraction>)> {
         let mut prices = vec![vec![Fraction::ZERO; program.nodes.len()]; terms.parts.len()];
@@ -518,6 +538,7 @@ impl Support {
         for (fraction, node, _) in &self.priced {
             *prices.get_mut(*fraction)?.get_mut(*node)? = duals.next()?;
         }
+
         let mut limits = LimitPrices {
             load: Fraction::ZERO,
             network_load: Fraction::ZERO,

@@ -40,7 +40,7 @@ impl Fraction {
         if denominator == 0 {
             return None;
         }
-        let divisor = i128::try_from(common(numerator.unsigned_abs(), denominator.unsigned_abs()));
+        let divisor = i128::try_from(gcd(numerator.unsigned_abs(), denominator.unsigned_abs()));
         let divisor = divisor.ok()? * denominator.signum();
         Some(Self {
             numerator: numerator.checked_div(divisor)?,
@@ -65,6 +65,7 @@ impl Fraction {
         if let Some(decimal) = decimal(value) {
             return Some(decimal);
         }
+
         let (mantissa, exponent) = parts(value.abs())?;
         let twice = mantissa.checked_mul(2)?;
         let low = power(twice - 1, exponent - 1)?;
@@ -76,7 +77,7 @@ impl Fraction {
         }
     }
 
-    /// The simplest fraction within the tolerance, for numbers of zero or more.
+    /// The simplest fraction within `tolerance` of a non-negative value.
     pub(super) fn near(value: f64, tolerance: f64) -> Option<Self> {
         if value <= tolerance {
             return Self::new(0, 1);
@@ -87,8 +88,8 @@ impl Fraction {
         Self::between(low, power(mantissa, exponent)?)
     }
 
-    /// The fraction with the least denominator from `low` to `high`, both above zero: by their continued
-    /// fractions, which agree up to it.
+    /// The fraction with the smallest denominator between the positive bounds `low` and `high`. It
+    /// follows from the common prefix of their continued fractions.
     fn between(low: (i128, i128), high: (i128, i128)) -> Option<Self> {
         let (mut low, mut high) = (low, high);
         // The last two convergents.
@@ -98,6 +99,7 @@ impl Fraction {
             let denominator = quotient.checked_mul(last.1)?.checked_add(before.1)?;
             Some((numerator, denominator))
         };
+
         // The remainders at least halve every two rounds, as in Euclid's algorithm.
         for _ in 0..512 {
             let floor = low.0.checked_div(low.1)?;
@@ -108,6 +110,7 @@ impl Fraction {
                 let (numerator, denominator) = next(quotient, before, last)?;
                 return Self::new(numerator, denominator);
             }
+
             let convergent = next(floor, before, last)?;
             before = last;
             last = convergent;
@@ -141,19 +144,23 @@ impl Fraction {
     /// ```
     #[must_use]
     pub const fn to_f64(&self) -> f64 {
-        let (above, below) = (self.numerator.unsigned_abs(), self.denominator.unsigned_abs());
-        if above == 0 {
+        let (numerator, denominator) =
+            (self.numerator.unsigned_abs(), self.denominator.unsigned_abs());
+        if numerator == 0 {
             return 0.0;
         }
+
         // A long division, until there are two bits more than a mantissa has.
-        let (mut quotient, mut rest, mut halvings) = (above / below, above % below, 0);
+        let (mut quotient, mut rest, mut halvings) =
+            (numerator / denominator, numerator % denominator, 0);
         while quotient < 1 << (f64::MANTISSA_DIGITS + 1) {
             // The denominator has at most 127 bits, so twice the remainder fits.
             rest *= 2;
-            quotient = 2 * quotient + (rest / below);
-            rest %= below;
+            quotient = 2 * quotient + (rest / denominator);
+            rest %= denominator;
             halvings += 1;
         }
+
         // The remainder matters only if the number would be halfway between two others.
         let rounded = (quotient | (rest != 0) as u128) as f64;
         let value = rounded * f64::from_bits((1_023 - halvings) << (f64::MANTISSA_DIGITS - 1));
@@ -161,7 +168,7 @@ impl Fraction {
     }
 
     pub(super) fn add(self, other: Self) -> Option<Self> {
-        let divisor = common(self.denominator.unsigned_abs(), other.denominator.unsigned_abs());
+        let divisor = gcd(self.denominator.unsigned_abs(), other.denominator.unsigned_abs());
         let divisor = i128::try_from(divisor).ok()?;
         let (own, others) =
             (other.denominator.checked_div(divisor)?, self.denominator.checked_div(divisor)?);
@@ -211,16 +218,16 @@ impl Ord for Fraction {
         // Compares the integer parts first, then the reciprocals of the remainders in reverse.
         // Denominators shrink as in Euclid's algorithm.
         loop {
-            let wholes = (one.0.div_euclid(one.1), two.0.div_euclid(two.1));
-            if wholes.0 != wholes.1 {
-                return wholes.0.cmp(&wholes.1);
+            let integer_parts = (one.0.div_euclid(one.1), two.0.div_euclid(two.1));
+            if integer_parts.0 != integer_parts.1 {
+                return integer_parts.0.cmp(&integer_parts.1);
             }
-            let rests = (one.0.rem_euclid(one.1), two.0.rem_euclid(two.1));
-            match rests {
+            let remainders = (one.0.rem_euclid(one.1), two.0.rem_euclid(two.1));
+            match remainders {
                 (0, 0) => return Ordering::Equal,
                 (0, _) => return Ordering::Less,
                 (_, 0) => return Ordering::Greater,
-                _ => (one, two) = ((two.1, rests.1), (one.1, rests.0)),
+                _ => (one, two) = ((two.1, remainders.1), (one.1, remainders.0)),
             }
         }
     }
@@ -240,7 +247,7 @@ impl Price for Fraction {
     }
 }
 
-/// A number of few decimal digits.
+/// Converts a value that has at most [`DECIMAL_DIGITS_MAX`] significant decimal digits.
 fn decimal(value: f64) -> Option<Fraction> {
     let text = format!("{value:e}");
     let (mantissa, exponent) = text.split_once('e')?;
@@ -249,6 +256,7 @@ fn decimal(value: f64) -> Option<Fraction> {
     if digits.trim_start_matches('-').len() > DECIMAL_DIGITS_MAX {
         return None;
     }
+
     let exponent = exponent.parse::<i32>().ok()? - i32::try_from(rest.len()).ok()?;
     let digits = digits.parse::<i128>().ok()?;
     let power = 10_i128.checked_pow(exponent.unsigned_abs())?;
@@ -258,8 +266,8 @@ fn decimal(value: f64) -> Option<Fraction> {
     }
 }
 
-/// The greatest common divisor; of zeros, one.
-const fn common(one: u128, two: u128) -> u128 {
+/// The greatest common divisor, or 1 if both arguments are zero.
+const fn gcd(one: u128, two: u128) -> u128 {
     let (mut one, mut two) = (one, two);
     while two != 0 {
         (one, two) = (two, one % two);

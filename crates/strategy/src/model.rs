@@ -16,10 +16,10 @@ use crate::optimum::Metrics;
 use crate::oracle::{Oracle, Quorum};
 use crate::question::{Costs, Objective, Question};
 
-/// The weight of the best prices so far when new ones are tried.
-const STEADINESS: f64 = 0.8;
+/// The dual smoothing factor: the weight of the best prices so far.
+const SMOOTHING: f64 = 0.8;
 
-/// The prices from which a bound is computed: all zero or more.
+/// The non-negative dual prices from which a lower bound is computed.
 #[derive(Clone, Debug)]
 pub(super) struct Duals {
     /// The price for each read fraction and node.
@@ -28,9 +28,9 @@ pub(super) struct Duals {
 }
 
 impl Duals {
-    /// A mixture of these prices and others: it proves a bound if both do.
+    /// A convex combination of two sets of prices. It is dual feasible if both are.
     pub(super) fn between(&self, other: &Self) -> Self {
-        let mix = |one: f64, other: f64| STEADINESS * one + (1.0 - STEADINESS) * other;
+        let mix = |one: f64, other: f64| SMOOTHING * one + (1.0 - SMOOTHING) * other;
         let loads = self.loads.iter().zip(&other.loads).map(|(ones, others)| {
             let pairs = ones.iter().zip(others);
             pairs.map(|(one, other)| mix(*one, *other)).collect()
@@ -84,6 +84,7 @@ impl Model {
             let oracle = Oracle::new(system, side, &latencies, failures, is_by_latency)?;
             oracle.ok_or(StrategyError::NotResilient { side, failures })
         };
+
         let parts = question.read_fractions.parts();
         let coefficients = |of: &dyn Fn(f64, &Costs) -> f64| -> Vec<Vec<f64>> {
             let rows = parts.iter();
@@ -97,6 +98,7 @@ impl Model {
         for coefficient in reads.iter_mut().chain(&mut writes).flatten() {
             *coefficient /= load_unit;
         }
+
         let slowest = latencies.iter().copied().fold(0.0, f64::max);
         let mut model = Self {
             nodes: costs.len(),
@@ -157,7 +159,7 @@ impl Model {
         all.map(|((of, weight), coefficients)| (of, *weight, coefficients.as_slice()))
     }
 
-    /// The internal unit of a metric, in the units of the question.
+    /// The size of a metric's scaled unit, in the caller's units.
     pub(super) fn unit(&self, metric: Metric) -> f64 {
         match metric {
             Metric::Load => self.load_unit,
@@ -174,7 +176,8 @@ impl Model {
         }
     }
 
-    /// Prices by the capacities of the nodes. They are optimal if all nodes are alike.
+    /// Heuristic prices, proportional to node capacity. They are optimal if all nodes are
+    /// identical.
     pub(super) fn guessed(&self) -> Duals {
         let mut duals = Duals::none(self);
         let rows = duals.loads.iter_mut().zip(&self.weights);
@@ -239,7 +242,7 @@ impl Model {
         Ok(sum)
     }
 
-    /// The costs of a strategy.
+    /// The metrics of a strategy.
     pub(super) fn metrics(
         &self,
         reads: &[(Vec<usize>, f64)],
@@ -262,6 +265,7 @@ impl Model {
                 latency += share * self.oracle(side).latency_ms(nodes);
             }
         }
+
         let (mut load, mut capacity) = (0.0, 0.0);
         for (loads, weight) in loads.iter().zip(&self.weights) {
             let greatest = loads.iter().copied().fold(0.0, f64::max) * self.load_unit;

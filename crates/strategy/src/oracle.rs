@@ -7,18 +7,18 @@ use quorum::{Expression, ExpressionError, Price, QuorumError, QuorumSystem, Side
 
 /// Up to this many nodes, all minimal quorums are listed if nodes repeat.
 const LISTED_NODES_MAX: usize = 16;
-/// The greatest length of such a list.
+/// The maximum length of that list.
 const LISTED_MAX: usize = 4_096;
 
 /// The quorums of one side that tolerate the requested failures, over node indexes.
 #[derive(Debug)]
 pub(super) struct Oracle {
     /// The quorums that the responses must contain.
-    whole: Expression<usize>,
+    expression: Expression<usize>,
     levels: Vec<Level>,
     /// For each node, the number of different latencies that are at least its own.
-    haste: Vec<usize>,
-    /// The different latencies, the least first.
+    speed_rank: Vec<usize>,
+    /// The distinct latencies, ascending.
     latencies: Vec<f64>,
 }
 
@@ -47,11 +47,11 @@ impl Level {
     fn cheapest(&self, prices: &[f64]) -> Result<Option<(f64, Vec<usize>)>, ExpressionError> {
         let Some(listed) = &self.listed else {
             let price_of = |node: &usize| prices.get(*node).copied();
-            let cheapest = self.quorums.cheapest(price_of).map_err(plain)?;
+            let cheapest = self.quorums.cheapest(price_of).map_err(expression_error)?;
             return Ok(cheapest.map(|cheapest| {
                 let nodes: Vec<usize> = self.quorums.nodes().copied().collect();
                 let places = cheapest.places.iter();
-                let nodes = places.filter_map(|place| nodes.get(*place).copied());
+                let nodes = places.filter_map(|index| nodes.get(*index).copied());
                 (cheapest.price, nodes.collect())
             }));
         };
@@ -84,52 +84,55 @@ impl Oracle {
         is_by_latency: bool,
     ) -> Result<Option<Self>, ExpressionError> {
         let members: Vec<&N> = system.members().collect();
-        let whole = system.expression(side)?;
-        let whole = whole.map(|node| members.binary_search(&node).unwrap_or(usize::MAX));
-        let Some(surviving) = whole.surviving(failures)? else {
+        let expression = system.expression(side)?;
+        let expression = expression.map(|node| members.binary_search(&node).unwrap_or(usize::MAX));
+        let Some(surviving) = expression.surviving(failures)? else {
             return Ok(None);
         };
+
         let mut latencies = latencies_ms.to_vec();
         latencies.sort_by(f64::total_cmp);
         latencies.dedup();
         let of = |node: usize| latencies_ms.get(node).copied().unwrap_or(f64::INFINITY);
-        let haste = (0..latencies_ms.len())
+        let speed_rank = (0..latencies_ms.len())
             .map(|node| latencies.iter().filter(|latency| **latency >= of(node)).count());
-        let haste: Vec<usize> = haste.collect();
+        let speed_rank: Vec<usize> = speed_rank.collect();
+
         let mut levels = Vec::new();
         for latency_ms in latencies.iter().copied().filter(|_| is_by_latency) {
-            let Some(swift) = whole.restricted(|node| of(*node) <= latency_ms) else {
+            let Some(fast) = expression.restricted(|node| of(*node) <= latency_ms) else {
                 continue;
             };
-            let is_last = swift == whole;
+            let is_last = fast == expression;
             let quorums = if is_last {
                 surviving.clone()
             } else if failures == 0 {
-                swift
+                fast
             } else {
-                Expression::all([surviving.clone(), swift])?
+                Expression::all([surviving.clone(), fast])?
             };
             levels.push(Level::new(latency_ms, quorums));
             if is_last {
                 break;
             }
         }
+
         if levels.is_empty() {
             let latency_ms = latencies.last().copied().unwrap_or(0.0);
             let quorums = surviving;
             levels.push(Level::new(latency_ms, quorums));
         }
-        Ok(Some(Self { whole, levels, haste, latencies }))
+        Ok(Some(Self { expression, levels, speed_rank, latencies }))
     }
 
-    /// The quorum with the least total cost of its nodes and its time.
+    /// The quorum that minimizes the sum of its node prices and its priced latency.
     pub(super) fn cheapest(
         &self,
         prices: &[f64],
         price_per_ms: f64,
     ) -> Result<Option<Quorum>, ExpressionError> {
         let mut best: Option<Quorum> = None;
-        // With the most time, the nodes are cheapest, so the search starts there.
+        // The slowest level admits the most quorums, so it has the lowest node cost.
         for level in self.levels.iter().rev() {
             let Some((price, nodes)) = level.cheapest(prices)? else {
                 continue;
@@ -143,14 +146,15 @@ impl Oracle {
                 break;
             }
         }
+
         if let Some(best) = &mut best {
             best.latency_ms = self.latency_ms(&best.nodes);
         }
         Ok(best)
     }
 
-    /// The least cost of a quorum, in exact prices. `None` if there is no quorum, or a price does
-    /// not fit.
+    /// The minimum cost of a quorum, in exact arithmetic. `None` if there is no quorum, or on
+    /// overflow.
     pub(super) fn least<P: Price>(
         &self,
         prices: &[P],
@@ -172,17 +176,17 @@ impl Oracle {
 
     /// The time at which the nodes that have responded form a quorum.
     pub(super) fn latency_ms(&self, nodes: &[usize]) -> f64 {
-        let haste = self.whole.watermark(|node| match nodes.binary_search(node) {
-            Ok(_) => self.haste.get(*node).copied().unwrap_or(0),
+        let speed_rank = self.expression.watermark(|node| match nodes.binary_search(node) {
+            Ok(_) => self.speed_rank.get(*node).copied().unwrap_or(0),
             Err(_) => 0,
         });
-        let rank = self.latencies.len().saturating_sub(haste);
+        let rank = self.latencies.len().saturating_sub(speed_rank);
         self.latencies.get(rank).copied().unwrap_or(f64::INFINITY)
     }
 }
 
-/// Prices are checked before, so only the expression can cause an error.
-pub(super) fn plain(error: QuorumError<usize>) -> ExpressionError {
+/// Prices have already been validated, so only the expression can cause an error.
+pub(super) fn expression_error(error: QuorumError<usize>) -> ExpressionError {
     match error {
         QuorumError::Expression(error) => error,
         _ => ExpressionError::Malformed,

@@ -12,7 +12,7 @@ use crate::optimum::{Certificate, LimitPrices, Optimum, Strategy};
 use crate::question::{Costs, Question};
 use crate::restricted::{Solved, State};
 
-/// The most rows of a program.
+/// The maximum number of rows in a linear program.
 const ROWS_MAX: usize = 4_096;
 /// The relative excess over a limit that counts as rounding.
 const LIMIT_TOLERANCE: f64 = 1e-11;
@@ -72,8 +72,9 @@ impl<N: Clone + Debug + Ord> Program<N> {
         let nodes: Vec<N> = system.members().cloned().collect();
         let mut costs = Vec::with_capacity(nodes.len());
         for node in &nodes {
-            costs.push(checked(node, costs_of(node))?);
+            costs.push(validate_costs(node, costs_of(node))?);
         }
+
         let limits = Metric::ALL.map(|metric| (metric, metric.limit_in(question)));
         for (metric, limit) in limits {
             if let Some(value) = limit.filter(|limit| !(0.0..f64::INFINITY).contains(limit)) {
@@ -81,6 +82,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
                 return Err(StrategyError::NotALimit { limit, value });
             }
         }
+
         let fractions = question.read_fractions.parts().len();
         if nodes.len().saturating_mul(fractions) > ROWS_MAX {
             let nodes = nodes.len();
@@ -122,9 +124,9 @@ impl<N: Clone + Debug + Ord> Program<N> {
         let solved = self.model.solve(objective, limits)?;
         match solved.state {
             State::Solved => {
-                let optimum = self.answer(&solved);
+                let optimum = self.build_optimum(&solved);
                 let steps = solved.steps;
-                match self.keeps(limits, &optimum) {
+                match self.satisfies(limits, &optimum) {
                     true => Ok(optimum),
                     false => Err(StrategyError::Unsettled { steps }),
                 }
@@ -138,7 +140,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
     }
 
     /// Whether the limits hold up to rounding. The solver's own result is not trusted.
-    fn keeps(&self, limits: Weights<Option<f64>>, optimum: &Optimum<N>) -> bool {
+    fn satisfies(&self, limits: Weights<Option<f64>>, optimum: &Optimum<N>) -> bool {
         Metric::ALL.iter().all(|metric| {
             let value = metric.value_in(&optimum.metrics);
             let limit = limits.get(*metric);
@@ -155,7 +157,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
             let mut others = limits;
             *others.get_mut(metric) = None;
             let solved = self.model.solve(metric, others)?;
-            let metrics = self.answer(&solved).metrics;
+            let metrics = self.build_optimum(&solved).metrics;
             let least = (solved.state == State::Solved).then_some(metric.value_in(&metrics));
             let limit = metric.limit();
             shortfalls.push(Shortfall { limit, max, least });
@@ -163,7 +165,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
         Err(StrategyError::Infeasible { shortfalls })
     }
 
-    fn answer(&self, solved: &Solved) -> Optimum<N> {
+    fn build_optimum(&self, solved: &Solved) -> Optimum<N> {
         let named = |quorums: &[(Vec<usize>, f64)]| -> Vec<(Vec<N>, f64)> {
             let named = quorums.iter().map(|(nodes, probability)| {
                 let nodes = nodes.iter().filter_map(|node| self.nodes.get(*node).cloned());
@@ -172,11 +174,13 @@ impl<N: Clone + Debug + Ord> Program<N> {
             named.collect()
         };
         let strategy = Strategy { reads: named(&solved.reads), writes: named(&solved.writes) };
+
         let model = &self.model;
         let metrics = model.metrics(&solved.reads, &solved.writes);
         let objective = Metric::of(self.question.objective);
         let unit = model.unit(objective);
         let value = objective.value_in(&metrics);
+
         // The price of a node is in units of the objective per unit of load.
         let rate = unit / model.unit(Metric::Load);
         let prices = solved.duals.loads.iter().map(|prices| {
@@ -202,7 +206,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
     }
 }
 
-fn checked<N: Clone + Debug>(node: &N, costs: Costs) -> Result<Costs, StrategyError<N>> {
+fn validate_costs<N: Clone + Debug>(node: &N, costs: Costs) -> Result<Costs, StrategyError<N>> {
     let capacities = [(Side::Read, costs.read_capacity), (Side::Write, costs.write_capacity)];
     for (side, capacity) in capacities {
         if !Costs::CAPACITIES.contains(&capacity) {

@@ -4,14 +4,6 @@ use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
 /// The capacity and latency of one node.
-///
-/// ```
-/// use strategy::Costs;
-/// // 4,000 reads or 2,000 writes a second, and an answer after 3 ms.
-/// let costs = Costs { read_capacity: 4_000.0, write_capacity: 2_000.0, latency_ms: 3.0 };
-/// assert_eq!(Costs::UNIT.read_capacity, 1.0);
-/// assert!(costs.read_capacity > Costs::UNIT.read_capacity);
-/// ```
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Costs {
     /// The reads per second that the node can serve. Must be positive.
@@ -36,7 +28,7 @@ impl Costs {
 /// The workload's fraction of reads: a single value, or a distribution over values.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReadFractions {
-    /// Each share with its weight; the weights add up to one.
+    /// The read fractions with their weights, which sum to one.
     parts: Vec<(f64, f64)>,
 }
 
@@ -80,6 +72,7 @@ impl ReadFractions {
             if !(WEIGHT_MIN..=WEIGHT_MAX).contains(&weight) {
                 return Err(ReadFractionError::NotAWeight { weight });
             }
+
             if let Some((_, sum)) = parts.iter_mut().find(|(known, _)| *known == fraction) {
                 *sum += weight;
                 continue;
@@ -87,9 +80,10 @@ impl ReadFractions {
             if parts.len() == FRACTIONS_MAX {
                 return Err(ReadFractionError::TooMany);
             }
-            // Turns minus zero into zero.
+            // Adding zero normalizes -0.0.
             parts.push((fraction + 0.0, weight));
         }
+
         if parts.is_empty() {
             return Err(ReadFractionError::None);
         }
@@ -113,7 +107,7 @@ impl ReadFractions {
     }
 }
 
-/// The most different read fractions of a distribution.
+/// The maximum number of distinct read fractions.
 const FRACTIONS_MAX: usize = 64;
 const WEIGHT_MIN: f64 = 1e-12;
 const WEIGHT_MAX: f64 = 1e12;

@@ -36,26 +36,26 @@ use crate::model::{Duals, Model};
 use crate::oracle::Quorum;
 use crate::simplex::{Ended, Simplex};
 
-/// The least number of steps allowed for each price. Nodes that all differ need as many as there
-/// are prices.
+/// The minimum pivot budget per price variable. If all nodes differ, each price needs about as many
+/// pivots as there are prices.
 const STEPS_PER_PRICE_MIN: usize = 64;
-/// The greatest number of steps allowed for each price.
+/// The maximum pivot budget per price variable.
 const STEPS_PER_PRICE_MAX: usize = 512;
 /// The relative gap at which a strategy is optimal.
 const GAP_MAX: f64 = 1e-12;
 /// A quorum improves the value when it is cheaper by more than this.
 const COST_TOLERANCE: f64 = 1e-11;
-/// The number of pivots after which rounding errors are too great.
-const RENEWED_AFTER: usize = 256;
-/// The excess over limits, relative to their units, that is rounding.
+/// The number of pivots after which the dictionary is rebuilt to remove rounding errors.
+const REBUILD_INTERVAL: usize = 256;
+/// The scaled excess over the limits that is attributed to rounding.
 const EXCESS_MAX: f64 = 1e-12;
 /// A probability below this counts as zero.
 const PROBABILITY_MIN: f64 = 1e-13;
 /// The number of attempts to move a strategy below a limit that it exceeds by rounding.
-const EASINGS_MAX: usize = 4;
+const TIGHTENINGS_MAX: usize = 4;
 
 /// A quorum with its probability.
-type Chance = (Vec<usize>, f64);
+type WeightedQuorum = (Vec<usize>, f64);
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum State {
@@ -76,7 +76,7 @@ pub(super) struct Solved {
 }
 
 impl Solved {
-    pub(super) fn by_rounds(found: Greedy, duals: Duals, bound: f64) -> Self {
+    pub(super) fn from_greedy(found: Greedy, duals: Duals, bound: f64) -> Self {
         let rounds = f64::from(found.rounds);
         let shares = |quorums: Vec<(Quorum, u32)>| -> Vec<(Vec<usize>, f64)> {
             let shares = quorums.into_iter();
@@ -98,32 +98,32 @@ pub(super) struct Restricted<'a> {
     model: &'a Model,
     objective: Metric,
     limits: Weights<Option<f64>>,
-    is_loaded: bool,
-    /// The limits in units, less a margin for rounding.
-    rights: Weights<f64>,
+    models_load: bool,
+    /// The limits in scaled units, minus a margin for rounding.
+    scaled_limits: Weights<f64>,
     prices: Simplex,
-    /// Each quorum by the number of its row, after the fixed rows.
+    /// The generated quorums by row number. Their rows follow the fixed rows.
     quorums: BTreeMap<usize, (Side, Quorum)>,
-    /// The next number of a row.
+    /// The next free row number.
     next: usize,
     /// The limits that the initial strategy violates. Their excess has unit cost.
     excess: Vec<Metric>,
     is_feasible: bool,
 }
 
-/// The prices of a read and of a write are the first variables; those of the limits follow, and those of the
-/// nodes.
+/// The variables are ordered: the read and write prices, then the limit prices, then the node
+/// prices.
 const SIDES: usize = 2;
 const LIMITS: usize = 3;
 
-const fn place(side: Side) -> usize {
+const fn side_column(side: Side) -> usize {
     match side {
         Side::Read => 0,
         Side::Write => 1,
     }
 }
 
-const fn limit_place(metric: Metric) -> usize {
+const fn limit_column(metric: Metric) -> usize {
     SIDES + metric as usize
 }
 
@@ -132,18 +132,18 @@ impl<'a> Restricted<'a> {
         model: &'a Model,
         objective: Metric,
         limits: Weights<Option<f64>>,
-        is_loaded: bool,
+        models_load: bool,
     ) -> Self {
-        let mut rights = Weights::default();
+        let mut scaled_limits = Weights::default();
         for metric in Metric::ALL {
-            *rights.get_mut(metric) = limits.get(metric).unwrap_or(0.0) / model.unit(metric);
+            *scaled_limits.get_mut(metric) = limits.get(metric).unwrap_or(0.0) / model.unit(metric);
         }
         Self {
             model,
             objective,
             limits,
-            is_loaded,
-            rights,
+            models_load,
+            scaled_limits,
             prices: Simplex::new(0),
             quorums: BTreeMap::new(),
             next: model.weights.len() + LIMITS,
@@ -152,7 +152,7 @@ impl<'a> Restricted<'a> {
         }
     }
 
-    fn load_place(&self, fraction: usize, node: usize) -> usize {
+    fn load_column(&self, fraction: usize, node: usize) -> usize {
         SIDES + LIMITS + fraction * self.model.nodes + node
     }
 
@@ -173,16 +173,16 @@ impl<'a> Restricted<'a> {
 
     /// A program without rows. A metric without a limit has no price.
     fn empty(&self) -> Simplex {
-        let nodes = match self.is_loaded {
+        let nodes = match self.models_load {
             true => self.model.nodes * self.model.weights.len(),
             false => 0,
         };
         let mut prices = Simplex::new(SIDES + LIMITS + nodes);
         for side in [Side::Read, Side::Write] {
-            prices.costs(0, place(side), -1.0);
+            prices.costs(0, side_column(side), -1.0);
         }
         for metric in Metric::ALL {
-            prices.costs(0, limit_place(metric), self.rights.get(metric));
+            prices.costs(0, limit_column(metric), self.scaled_limits.get(metric));
         }
         prices
     }
@@ -192,9 +192,9 @@ impl<'a> Restricted<'a> {
         let (least, terms) = if let Some((side, quorum)) = self.quorums.get(&row) {
             self.row_of_quorum(*side, quorum)
         } else if let Some(weight) = self.model.weights.get(row) {
-            let nodes = (0..self.model.nodes).map(|node| (self.load_place(row, node), -1.0));
+            let nodes = (0..self.model.nodes).map(|node| (self.load_column(row, node), -1.0));
             let limit = self.limits.load;
-            let limit = limit.map(|_| (limit_place(Metric::Load), *weight));
+            let limit = limit.map(|_| (limit_column(Metric::Load), *weight));
             (-weight * self.costs().load, nodes.chain(limit).collect())
         } else {
             let limit = SIDES + row - self.model.weights.len();
@@ -204,18 +204,18 @@ impl<'a> Restricted<'a> {
     }
 
     fn row_of_quorum(&self, side: Side, quorum: &Quorum) -> (f64, Vec<(usize, f64)>) {
-        let mut terms = Vec::from([(place(side), -1.0)]);
-        if self.is_loaded {
+        let mut terms = Vec::from([(side_column(side), -1.0)]);
+        if self.models_load {
             for (fraction, coefficients) in self.model.coefficients(side).iter().enumerate() {
                 for node in &quorum.nodes {
                     let coefficient = coefficients.get(*node).copied().unwrap_or(0.0);
-                    terms.push((self.load_place(fraction, *node), coefficient));
+                    terms.push((self.load_column(fraction, *node), coefficient));
                 }
             }
         }
         for metric in [Metric::Network, Metric::Latency] {
             if self.limits.get(metric).is_some() {
-                terms.push((limit_place(metric), self.metric(metric, side, quorum)));
+                terms.push((limit_column(metric), self.metric(metric, side, quorum)));
             }
         }
         let cost = match self.is_feasible {
@@ -225,9 +225,9 @@ impl<'a> Restricted<'a> {
         (-cost, terms)
     }
 
-    /// Rebuilds the dictionary, without the rounding errors so far. Of the quorums that are too
-    /// expensive, the cheapest stay.
-    fn renew(&mut self) {
+    /// Rebuilds the dictionary to remove accumulated rounding errors. Keeps only those non-binding
+    /// quorums with the smallest slack.
+    fn rebuild(&mut self) {
         let slacks = self.prices.slacks();
         let (mut spare, fixed): (Vec<_>, Vec<_>) =
             slacks.partition(|(row, _)| self.quorums.contains_key(row));
@@ -237,6 +237,7 @@ impl<'a> Restricted<'a> {
         let mut rows: Vec<usize> = rows.map(|(row, _)| row).collect();
         rows.sort_unstable();
         self.quorums.retain(|row, _| rows.binary_search(row).is_ok());
+
         let mut fresh = self.empty();
         for row in rows {
             self.define(&mut fresh, row);
@@ -253,28 +254,32 @@ impl<'a> Restricted<'a> {
         let prices = self.prices.columns();
         let steps_per_price = (4 * prices).clamp(STEPS_PER_PRICE_MIN, STEPS_PER_PRICE_MAX);
         let steps_max = (prices + STEPS_PER_PRICE_MIN) * steps_per_price;
-        let (mut renewed, mut looked) = (0, None);
+
+        let (mut rebuilt_at, mut priced_at) = (0, None);
         let mut best: Option<(f64, Duals)> = None;
         loop {
-            let pivots = (renewed + RENEWED_AFTER).saturating_sub(self.prices.pivots());
+            let pivots = (rebuilt_at + REBUILD_INTERVAL).saturating_sub(self.prices.pivots());
             let ended = self.prices.solve_within(pivots, f64::INFINITY);
             let steps = self.prices.pivots();
             if ended == Ended::GaveUp && steps < steps_max {
-                renewed = steps;
-                self.renew();
+                rebuilt_at = steps;
+                self.rebuild();
                 continue;
             }
+
             let value = -self.prices.value();
             if !self.is_feasible && value <= EXCESS_MAX {
-                self.forget_excess();
-                (best, looked) = (None, None);
+                self.end_phase_one();
+                (best, priced_at) = (None, None);
                 continue;
             }
+
             // The last new quorums changed nothing, because the numbers differ by too many orders
             // of magnitude.
-            let is_stuck = looked.replace(steps) == Some(steps);
+            let is_stuck = priced_at.replace(steps) == Some(steps);
             let current = self.duals();
-            let is_new = self.look_around(&current, &mut best)?;
+            let is_new = self.generate_columns(&current, &mut best)?;
+
             let (bound, duals) = best.get_or_insert_with(|| (0.0, Duals::none(self.model)));
             let state = if !self.is_feasible {
                 (*bound > EXCESS_MAX).then_some(State::Infeasible)
@@ -296,7 +301,7 @@ impl<'a> Restricted<'a> {
     /// Dual smoothing: prices quorums at a point between the best duals so far and the current
     /// ones, which oscillate. Falls back to the current duals if that yields no new quorum. Returns
     /// whether an improving quorum was found.
-    fn look_around(
+    fn generate_columns(
         &mut self,
         current: &Duals,
         best: &mut Option<(f64, Duals)>,
@@ -307,7 +312,7 @@ impl<'a> Restricted<'a> {
             if best.as_ref().is_none_or(|(known, _)| bound.value > *known) {
                 *best = Some((bound.value, duals.clone()));
             }
-            if self.take_in(bound.cheapest, current) {
+            if self.add_improving(bound.cheapest, current) {
                 return Ok(true);
             }
         }
@@ -326,8 +331,9 @@ impl<'a> Restricted<'a> {
         self.quorums = (self.next..).zip(reads.chain(writes)).collect();
         self.next += self.quorums.len();
         self.prices = self.first_basis();
+
         let is_over = |metric: &Metric| {
-            self.limits.get(*metric).is_some() && self.prices.cost_of(limit_place(*metric)) < 0.0
+            self.limits.get(*metric).is_some() && self.prices.cost_of(limit_column(*metric)) < 0.0
         };
         self.excess = Metric::ALL.into_iter().filter(is_over).collect();
         if !self.excess.is_empty() {
@@ -336,7 +342,7 @@ impl<'a> Restricted<'a> {
             for metric in &self.excess {
                 let row = self.excess_row(*metric);
                 self.define(&mut prices, row);
-                prices.exchange(row, limit_place(*metric));
+                prices.exchange(row, limit_column(*metric));
             }
             self.prices = prices;
         }
@@ -346,20 +352,22 @@ impl<'a> Restricted<'a> {
     /// The initial basis. Its objectives are positive, except for violated limits.
     fn first_basis(&self) -> Simplex {
         let mut prices = self.empty();
-        let fractions = match self.is_loaded {
+        let fractions = match self.models_load {
             true => self.model.weights.len(),
             false => 0,
         };
         for row in (0..fractions).chain(self.quorums.keys().copied()) {
             self.define(&mut prices, row);
         }
+
         for side in [Side::Read, Side::Write] {
             if let Some((row, _)) = self.quorums.iter().find(|(_, (it, _))| *it == side) {
-                prices.exchange(*row, place(side));
+                prices.exchange(*row, side_column(side));
             }
         }
+
         for fraction in 0..fractions {
-            let nodes = (0..self.model.nodes).map(|node| self.load_place(fraction, node));
+            let nodes = (0..self.model.nodes).map(|node| self.load_column(fraction, node));
             let busiest = nodes.reduce(|best, next| {
                 let is_busier = prices.cost_of(next) < prices.cost_of(best);
                 if is_busier { next } else { best }
@@ -387,12 +395,12 @@ impl<'a> Restricted<'a> {
     }
 
     /// Ends phase 1: the limits are satisfied, and the real objective applies.
-    fn forget_excess(&mut self) {
+    fn end_phase_one(&mut self) {
         for metric in core::mem::take(&mut self.excess) {
             self.prices.release(self.excess_row(metric));
         }
         self.is_feasible = true;
-        self.renew();
+        self.rebuild();
     }
 
     /// The costs of the current phase.
@@ -412,19 +420,20 @@ impl<'a> Restricted<'a> {
         for metric in Metric::ALL {
             if self.limits.get(metric).is_some() {
                 let has_excess = self.excess.contains(&metric);
-                // The excess has the cost one.
-                let most = if has_excess { 1.0 } else { f64::INFINITY };
-                *duals.limits.get_mut(metric) = value(limit_place(metric)).min(most);
+                // The excess has unit cost, which caps the price.
+                let max = if has_excess { 1.0 } else { f64::INFINITY };
+                *duals.limits.get_mut(metric) = value(limit_column(metric)).min(max);
             }
         }
-        if !self.is_loaded {
+
+        if !self.models_load {
             return duals;
         }
         let costs = self.costs().load + duals.limits.load;
         let rows = duals.loads.iter_mut().zip(&self.model.weights);
         for (fraction, (prices, weight)) in rows.enumerate() {
             for (node, price) in prices.iter_mut().enumerate() {
-                *price = value(self.load_place(fraction, node));
+                *price = value(self.load_column(fraction, node));
             }
             let sum: f64 = prices.iter().sum();
             if sum > weight * costs {
@@ -453,11 +462,11 @@ impl<'a> Restricted<'a> {
     }
 
     /// Adds the quorums that improve the value, and returns whether there is one.
-    fn take_in(&mut self, cheapest: Vec<(Side, Quorum)>, current: &Duals) -> bool {
+    fn add_improving(&mut self, cheapest: Vec<(Side, Quorum)>, current: &Duals) -> bool {
         let prices = self.prices.values();
         let mut is_new = false;
         for (side, quorum) in cheapest {
-            let price = prices.get(place(side)).copied().unwrap_or(0.0);
+            let price = prices.get(side_column(side)).copied().unwrap_or(0.0);
             let costs = self.model.priced(side, self.costs(), current, &quorum);
             if costs < price - COST_TOLERANCE {
                 is_new = true;
@@ -472,11 +481,11 @@ impl<'a> Restricted<'a> {
     }
 
     fn solved(mut self, state: State, duals: Duals, bound: f64, steps: usize) -> Solved {
-        self.renew();
+        self.rebuild();
         let (mut reads, mut writes) = self.strategy();
         if state == State::Solved {
-            for _ in 0..EASINGS_MAX {
-                if !self.ease(&reads, &writes) {
+            for _ in 0..TIGHTENINGS_MAX {
+                if !self.tighten_limits(&reads, &writes) {
                     break;
                 }
                 (reads, writes) = self.strategy();
@@ -487,9 +496,9 @@ impl<'a> Restricted<'a> {
 
     /// If rounding puts a metric above a limit, aims below the limit by the same amount, with the
     /// same basis. Returns whether there was such a metric.
-    fn ease(&mut self, reads: &[Chance], writes: &[Chance]) -> bool {
+    fn tighten_limits(&mut self, reads: &[WeightedQuorum], writes: &[WeightedQuorum]) -> bool {
         let metrics = self.model.metrics(reads, writes);
-        let mut is_eased = false;
+        let mut is_tightened = false;
         for metric in Metric::ALL {
             let Some(limit) = self.limits.get(metric) else {
                 continue;
@@ -497,18 +506,18 @@ impl<'a> Restricted<'a> {
             let excess = metric.value_in(&metrics) - limit;
             if excess > 0.0 {
                 let by = (excess + limit * f64::EPSILON) / self.model.unit(metric);
-                *self.rights.get_mut(metric) -= by;
-                is_eased = true;
+                *self.scaled_limits.get_mut(metric) -= by;
+                is_tightened = true;
             }
         }
-        if is_eased {
-            self.renew();
+        if is_tightened {
+            self.rebuild();
         }
-        is_eased
+        is_tightened
     }
 
     /// The quorums of the basis, with probabilities that add up to one.
-    fn strategy(&self) -> (Vec<Chance>, Vec<Chance>) {
+    fn strategy(&self) -> (Vec<WeightedQuorum>, Vec<WeightedQuorum>) {
         let (mut reads, mut writes) = (Vec::new(), Vec::new());
         for (row, value) in self.prices.binding() {
             let quorum = self.quorums.get(&row);
@@ -520,6 +529,7 @@ impl<'a> Restricted<'a> {
                 Side::Write => writes.push((quorum.nodes.clone(), value)),
             }
         }
+
         for (side, quorums) in [(Side::Read, &mut reads), (Side::Write, &mut writes)] {
             if quorums.is_empty() {
                 // The numbers differed by too many orders of magnitude. Any quorum is still a

@@ -88,7 +88,7 @@ pub fn search<N: Clone + Debug + Ord>(
     question: &SearchQuestion,
     mut keep_going: impl FnMut() -> bool,
 ) -> Result<SearchOutcome<N>, SearchError<N>> {
-    // The iterator may be endless.
+    // The iterator may be infinite.
     let nodes: Vec<N> = nodes.into_iter().take(SEARCH_NODES_MAX + 1).collect();
     let costs: Vec<Costs> = nodes.iter().map(costs_of).collect();
     walk::Walk::new(nodes, costs, question)?.run(&mut keep_going)

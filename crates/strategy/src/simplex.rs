@@ -30,19 +30,19 @@ use alloc::vec::Vec;
 /// The number of objectives.
 pub(crate) const OBJECTIVES: usize = 3;
 
-/// A slack above this counts as not below zero; coefficients are about 1.
+/// The feasibility tolerance for slacks. Coefficients are scaled to about 1.
 const FEASIBLE: f64 = 1e-11;
 
-/// The least coefficient that can be a divisor.
+/// The smallest acceptable pivot element.
 const PIVOT_MIN: f64 = 1e-9;
 
-/// Quotients that differ by less than this are equal.
+/// The tolerance for ties in the ratio test.
 const EQUAL: f64 = 1e-13;
 
-/// The result of a solution.
+/// The outcome of solving a program.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Ended {
-    /// [`Simplex::values`] and [`Simplex::prices`] return the answer.
+    /// [`Simplex::values`] and [`Simplex::prices`] return the solution.
     Optimal,
     /// No point satisfies all rows.
     Infeasible,
@@ -52,7 +52,7 @@ pub(crate) enum Ended {
     GaveUp,
 }
 
-/// The most pivots for a program of this size.
+/// The pivot limit for a program of this size.
 const fn pivots_max(rows: usize, columns: usize) -> usize {
     64 + 16 * (rows + columns)
 }
@@ -61,14 +61,15 @@ const fn pivots_max(rows: usize, columns: usize) -> usize {
 #[derive(Debug)]
 pub(crate) struct Simplex {
     columns: usize,
-    /// Row after row, each with its constant last. The objectives come first.
+    /// The dictionary in row-major order, objectives first. Each row ends with its constant.
     cells: Vec<f64>,
-    /// The occupant of each row and column: a variable or, with a number above those, a slack.
-    row_names: Vec<usize>,
-    column_names: Vec<usize>,
-    /// One more than the greatest number of a row.
+    /// The label of each row and column. Labels below `columns` are variables, and the others are
+    /// slacks.
+    row_labels: Vec<usize>,
+    column_labels: Vec<usize>,
+    /// One more than the highest row number.
     rows: usize,
-    /// The number of pivots, without those of the first basis.
+    /// The number of pivots, excluding those that built the initial basis.
     pivots: usize,
     /// Whether no pivot was made yet, so that each variable is still in its own column.
     is_fresh: bool,
@@ -80,15 +81,16 @@ impl Simplex {
         Self {
             columns,
             cells: vec![0.0; OBJECTIVES * (columns + 1)],
-            row_names: Vec::new(),
-            column_names: (0..columns).collect(),
+            row_labels: Vec::new(),
+            column_labels: (0..columns).collect(),
             rows: 0,
             pivots: 0,
             is_fresh: true,
         }
     }
 
-    /// Sets a coefficient of an objective: not below zero, unless a first basis follows.
+    /// Sets a coefficient of an objective. It must be non-negative, unless the caller supplies an
+    /// initial basis.
     pub(crate) fn costs(&mut self, objective: usize, column: usize, cost: f64) {
         let at = objective * (self.columns + 1) + column;
         if let Some(cell) = self.cells.get_mut(at) {
@@ -96,13 +98,12 @@ impl Simplex {
         }
     }
 
-    /// Adds a row: the sum of the coefficients is at least `least`. Its number is one more than that of the
-    /// row before, from 0.
+    /// Adds the constraint `coefficients · x >= least`. Rows are numbered consecutively from 0.
     pub(crate) fn row(&mut self, least: f64, coefficients: impl Iterator<Item = (usize, f64)>) {
         self.row_as(self.rows, least, coefficients);
     }
 
-    /// Adds a row under a number that no other has.
+    /// Adds a constraint with a given row number, which must be unused.
     pub(crate) fn row_as(
         &mut self,
         number: usize,
@@ -111,8 +112,9 @@ impl Simplex {
     ) {
         let from = self.cells.len();
         self.cells.resize(from + self.columns + 1, 0.0);
-        self.row_names.push(self.columns + number);
+        self.row_labels.push(self.columns + number);
         self.rows = self.rows.max(number + 1);
+
         if let Some(row) = self.cells.get_mut(from..) {
             for (column, coefficient) in coefficients {
                 if let Some(cell) = row.get_mut(column) {
@@ -128,21 +130,22 @@ impl Simplex {
         }
     }
 
-    /// Converts the last row from the variables of the program to those of the columns.
+    /// Rewrites the last row in terms of the current non-basic variables.
     fn translate(&mut self, from: usize) {
         let (columns, width) = (self.columns, self.columns + 1);
         let (above, own) = self.cells.split_at_mut(from);
         let given = own.to_vec();
-        let of = |name: usize| match name < columns {
-            true => given.get(name).copied().unwrap_or(0.0),
+        let of = |label: usize| match label < columns {
+            true => given.get(label).copied().unwrap_or(0.0),
             false => 0.0,
         };
-        for (cell, name) in own.iter_mut().zip(&self.column_names) {
-            *cell = of(*name);
+        for (cell, label) in own.iter_mut().zip(&self.column_labels) {
+            *cell = of(*label);
         }
+
         let rows = above.chunks_exact(width).skip(OBJECTIVES);
-        for (cells, name) in rows.zip(&self.row_names) {
-            let coefficient = of(*name);
+        for (cells, label) in rows.zip(&self.row_labels) {
+            let coefficient = of(*label);
             if coefficient != 0.0 {
                 for (own, cell) in own.iter_mut().zip(cells) {
                     *own += coefficient * cell;
@@ -151,34 +154,35 @@ impl Simplex {
         }
     }
 
-    /// The rows that do not bind, each by its number with its slack.
+    /// The non-binding rows, as `(row number, slack)`.
     pub(crate) fn slacks(&self) -> impl Iterator<Item = (usize, f64)> {
-        let rows = self.row_names.iter().enumerate();
-        rows.filter_map(|(row, name)| {
-            let number = name.checked_sub(self.columns)?;
+        let rows = self.row_labels.iter().enumerate();
+        rows.filter_map(|(row, label)| {
+            let number = label.checked_sub(self.columns)?;
             Some((number, self.cell(OBJECTIVES + row, self.columns)))
         })
     }
 
-    /// The rows that bind, each by its number with its dual value for the first objective.
+    /// The binding rows, as `(row number, dual value for the first objective)`.
     pub(crate) fn binding(&self) -> impl Iterator<Item = (usize, f64)> {
-        let columns = self.column_names.iter().enumerate();
-        columns.filter_map(|(column, name)| {
-            let number = name.checked_sub(self.columns)?;
+        let columns = self.column_labels.iter().enumerate();
+        columns.filter_map(|(column, label)| {
+            let number = label.checked_sub(self.columns)?;
             Some((number, self.cell(0, column)))
         })
     }
 
-    /// The increase of the first objective for one unit of a variable that is zero.
+    /// The reduced cost of a variable for the first objective.
     pub(crate) fn cost_of(&self, variable: usize) -> f64 {
-        let column = place(&self.column_names, variable);
+        let column = index_of(&self.column_labels, variable);
         column.map_or(0.0, |column| self.cell(0, column))
     }
 
-    /// Makes a row bind in place of a variable that is zero, if the row has a coefficient for it.
+    /// Pivots `variable` into the basis and makes `row` binding, unless the pivot element is too
+    /// small.
     pub(crate) fn exchange(&mut self, row: usize, variable: usize) {
-        let row = place(&self.row_names, self.columns + row);
-        let column = place(&self.column_names, variable);
+        let row = index_of(&self.row_labels, self.columns + row);
+        let column = index_of(&self.column_labels, variable);
         let both = row.zip(column);
         let has =
             |(row, column): &(usize, usize)| self.cell(OBJECTIVES + row, *column).abs() > PIVOT_MIN;
@@ -189,52 +193,55 @@ impl Simplex {
 
     /// Drops a row with the dual value zero.
     pub(crate) fn release(&mut self, row: usize) {
-        let name = self.columns + row;
-        if let Some(column) = place(&self.column_names, name) {
+        let label = self.columns + row;
+        if let Some(column) = index_of(&self.column_labels, label) {
             // If it binds, another row must bind in its place.
             let size = |row: usize| self.cell(OBJECTIVES + row, column).abs();
-            let rows = 0..self.row_names.len();
+            let rows = 0..self.row_labels.len();
             let largest =
                 rows.reduce(|best, next| if size(next) > size(best) { next } else { best });
             if let Some(largest) = largest {
                 self.pivot(largest, column);
             }
         }
-        if let Some(row) = place(&self.row_names, name) {
+
+        if let Some(row) = index_of(&self.row_labels, label) {
             let width = self.columns + 1;
             let last = self.cells.len() - width;
             self.cells.copy_within(last.., (OBJECTIVES + row) * width);
             self.cells.truncate(last);
-            self.row_names.swap_remove(row);
+            self.row_labels.swap_remove(row);
         }
     }
 
-    /// Moves to the basis of another dictionary with the same rows, by the fewest possible pivots.
-    /// That removes the rounding errors of the other.
+    /// Adopts the basis of another dictionary with the same rows, in as few pivots as possible. The
+    /// result is free of the other's accumulated rounding errors.
     pub(crate) fn follow(&mut self, other: &Self) {
-        // The variables that are above zero there, and not yet here.
+        // The variables that are basic in `other`, but not yet here.
         let mut is_open = vec![false; self.columns];
-        for name in &other.row_names {
-            if let Some(is_open) = is_open.get_mut(*name) {
+        for label in &other.row_labels {
+            if let Some(is_open) = is_open.get_mut(*label) {
                 *is_open = true;
             }
         }
+
         for (row, _) in other.binding() {
-            let Some(row) = place(&self.row_names, self.columns + row) else {
+            let Some(row) = index_of(&self.row_labels, self.columns + row) else {
                 continue;
             };
             let mut best = None;
             let mut largest = PIVOT_MIN * PIVOT_MIN;
-            for (column, name) in self.column_names.iter().enumerate() {
+            for (column, label) in self.column_labels.iter().enumerate() {
                 let size = self.cell(OBJECTIVES + row, column).abs();
-                if size > largest && is_open.get(*name) == Some(&true) {
+                if size > largest && is_open.get(*label) == Some(&true) {
                     largest = size;
-                    best = Some((column, *name));
+                    best = Some((column, *label));
                 }
             }
+
             // If the basis is singular, the row does not bind.
-            if let Some((column, name)) = best {
-                if let Some(is_open) = is_open.get_mut(name) {
+            if let Some((column, label)) = best {
+                if let Some(is_open) = is_open.get_mut(label) {
                     *is_open = false;
                 }
                 self.pivot(row, column);
@@ -260,11 +267,11 @@ impl Simplex {
 
     /// Solves the program, or finds that the first objective is above `ceiling`.
     pub(crate) fn solve(&mut self, ceiling: f64) -> Ended {
-        let pivots = pivots_max(self.row_names.len(), self.columns);
+        let pivots = pivots_max(self.row_labels.len(), self.columns);
         self.solve_within(pivots, ceiling)
     }
 
-    /// The same with a limit on pivots. It can be called again to continue.
+    /// Like [`solve`](Self::solve), with a given pivot limit. Call it again to continue.
     pub(crate) fn solve_within(&mut self, pivots: usize, ceiling: f64) -> Ended {
         for _ in 0..pivots {
             let Some(row) = self.leaving() else {
@@ -285,7 +292,7 @@ impl Simplex {
     /// The row with the lowest slack, if one is below zero.
     fn leaving(&self) -> Option<usize> {
         let mut lowest = (-FEASIBLE, None);
-        for row in 0..self.row_names.len() {
+        for row in 0..self.row_labels.len() {
             let slack = self.cell(OBJECTIVES + row, self.columns);
             if slack < lowest.0 {
                 lowest = (slack, Some(row));
@@ -294,8 +301,8 @@ impl Simplex {
         lowest.1
     }
 
-    /// The column by which the objectives rise least, in their order; of equal ones that with the largest
-    /// coefficient, then the first by name.
+    /// The lexicographic ratio test. Ties go to the largest pivot element, then to the lowest
+    /// label.
     fn entering(&self, row: usize) -> Option<usize> {
         let mut best: Option<(usize, f64, [f64; OBJECTIVES])> = None;
         for column in 0..self.columns {
@@ -303,29 +310,31 @@ impl Simplex {
             if coefficient <= PIVOT_MIN {
                 continue;
             }
-            let mut rises = [0.0; OBJECTIVES];
-            for (objective, rise) in rises.iter_mut().enumerate() {
-                // The rise of a later objective may be negative: a column is positive if its first
-                // figure is.
-                *rise = self.cell(objective, column) / coefficient;
+
+            let mut ratios = [0.0; OBJECTIVES];
+            for (objective, ratio) in ratios.iter_mut().enumerate() {
+                // Later ratios may be negative: only the first nonzero entry of a column must be
+                // positive.
+                *ratio = self.cell(objective, column) / coefficient;
             }
-            // The first is below zero by rounding alone. Following it would lower the value, and
-            // could cause a cycle.
-            let [first, ..] = &mut rises;
+            // The first ratio can be negative only through rounding. Using it would lower the
+            // objective, and could cause cycling.
+            let [first, ..] = &mut ratios;
             *first = first.max(0.0);
+
             let is_better = best.as_ref().is_none_or(|(kept, largest, least)| {
-                for (rise, least) in rises.iter().zip(least) {
-                    if (rise - least).abs() > EQUAL {
-                        return rise < least;
+                for (ratio, least) in ratios.iter().zip(least) {
+                    if (ratio - least).abs() > EQUAL {
+                        return ratio < least;
                     }
                 }
                 if (coefficient - largest).abs() > EQUAL {
                     return coefficient > *largest;
                 }
-                self.column_names.get(column) < self.column_names.get(*kept)
+                self.column_labels.get(column) < self.column_labels.get(*kept)
             });
             if is_better {
-                best = Some((column, coefficient, rises));
+                best = Some((column, coefficient, ratios));
             }
         }
         best.map(|(column, ..)| column)
@@ -343,6 +352,7 @@ impl Simplex {
         let Some(pivot) = own.get(column).copied() else {
             return;
         };
+
         // variable = (slack - the rest) / pivot
         for cell in &mut own {
             *cell /= -pivot;
@@ -350,6 +360,7 @@ impl Simplex {
         if let Some(cell) = own.get_mut(column) {
             *cell = 1.0 / pivot;
         }
+
         for (at, cells) in self.cells.chunks_exact_mut(width).enumerate() {
             if at == OBJECTIVES + row {
                 cells.copy_from_slice(&own);
@@ -365,9 +376,10 @@ impl Simplex {
                 *cell += factor * own;
             }
         }
-        let (name, other) = (self.row_names.get_mut(row), self.column_names.get_mut(column));
-        if let (Some(name), Some(other)) = (name, other) {
-            core::mem::swap(name, other);
+
+        let (label, other) = (self.row_labels.get_mut(row), self.column_labels.get_mut(column));
+        if let (Some(label), Some(other)) = (label, other) {
+            core::mem::swap(label, other);
         }
     }
 
@@ -379,16 +391,16 @@ impl Simplex {
     /// The values of all variables.
     pub(crate) fn values(&self) -> Vec<f64> {
         let mut values = vec![0.0; self.columns];
-        for (row, name) in self.row_names.iter().enumerate() {
-            if let Some(value) = values.get_mut(*name) {
+        for (row, label) in self.row_labels.iter().enumerate() {
+            if let Some(value) = values.get_mut(*label) {
                 *value = self.cell(OBJECTIVES + row, self.columns).max(0.0);
             }
         }
         values
     }
 
-    /// The dual value of each row: the decrease of the first objective if the row were one unit
-    /// easier.
+    /// The dual value of each row: the decrease of the first objective if the row were relaxed by
+    /// one unit.
     pub(crate) fn prices(&self) -> Vec<f64> {
         let mut prices = vec![0.0; self.rows];
         for (row, found) in self.binding() {
@@ -400,8 +412,8 @@ impl Simplex {
     }
 }
 
-fn place(names: &[usize], name: usize) -> Option<usize> {
-    names.iter().position(|it| *it == name)
+fn index_of(labels: &[usize], label: usize) -> Option<usize> {
+    labels.iter().position(|it| *it == label)
 }
 
 #[cfg(test)]
@@ -423,17 +435,19 @@ mod tests {
     }
 
     #[test]
-    fn the_least_value_its_prices_and_the_later_objectives_in_order() {
-        // 2x + 3y with x + y >= 4 and x + 3y >= 6: at (3, 1), where both rows are worth 3/2 and 1/2.
+    fn solve_finds_lexicographic_optimum_and_duals() {
+        // Minimize 2x + 3y subject to x + y >= 4 and x + 3y >= 6. The optimum is (3, 1), with duals
+        // 3/2 and 1/2.
         let rows: [(&[f64], f64); 2] = [(&[1.0, 1.0], 4.0), (&[1.0, 3.0], 6.0)];
         let mut both = program([&[2.0, 3.0], &[0.0; 2], &[0.0; 2]], &rows);
         assert_eq!(both.solve(f64::INFINITY), Ended::Optimal);
         let near = |values: Vec<f64>, expected: [f64; 2]| {
-            let apart = values.iter().zip(expected);
-            apart.map(|(one, other)| (one - other).abs()).sum::<f64>() < 1e-12
+            let difference = values.iter().zip(expected);
+            difference.map(|(one, other)| (one - other).abs()).sum::<f64>() < 1e-12
         };
         assert!(near(both.values(), [3.0, 1.0]));
         assert!(near(both.prices(), [1.5, 0.5]));
+
         // Among the minima of the first objective the second decides, then the third.
         let rows: [(&[f64], f64); 1] = [(&[1.0, 1.0, 1.0], 1.0)];
         let mut ordered = program([&[1.0, 1.0, 1.0], &[3.0, 2.0, 2.0], &[0.0, 5.0, 4.0]], &rows);
@@ -442,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_is_infeasible_and_what_is_too_dear_is_left() {
+    fn solve_detects_infeasibility_and_ceiling() {
         let rows: [(&[f64], f64); 2] = [(&[1.0, 1.0], 2.0), (&[-1.0, -1.0], -1.0)];
         let costs: [&[f64]; 3] = [&[1.0, 1.0], &[0.0; 2], &[0.0; 2]];
         assert_eq!(program(costs, &rows).solve(f64::INFINITY), Ended::Infeasible);
@@ -450,8 +464,9 @@ mod tests {
         assert_eq!(program(costs, &rows).solve(1.5), Ended::AboveCeiling);
         assert_eq!(program(costs, &rows).solve(2.5), Ended::Optimal);
     }
+
     #[test]
-    fn rows_that_come_later_and_a_new_dictionary_change_no_answer() {
+    fn incremental_rows_and_rebuild_preserve_solution() {
         let costs: [&[f64]; 3] = [&[2.0, 3.0, 4.0], &[0.0; 3], &[0.0; 3]];
         let rows: [(&[f64], f64); 4] = [
             (&[1.0, 1.0, 0.0], 4.0),
@@ -461,12 +476,14 @@ mod tests {
         ];
         let mut at_once = program(costs, &rows);
         assert_eq!(at_once.solve(f64::INFINITY), Ended::Optimal);
+
         let mut later = program(costs, &rows[..1]);
         for (row, least) in &rows[1..] {
             assert_eq!(later.solve(f64::INFINITY), Ended::Optimal);
             later.row(*least, row.iter().copied().enumerate());
         }
         assert_eq!(later.solve(f64::INFINITY), Ended::Optimal);
+
         let mut again = program(costs, &rows);
         again.follow(&later);
         assert_eq!((again.pivots(), again.solve(f64::INFINITY)), (later.pivots(), Ended::Optimal));
@@ -474,8 +491,8 @@ mod tests {
         for other in [later, again] {
             let pairs = at_once.values().into_iter().chain(at_once.prices());
             let pairs = pairs.zip(other.values().into_iter().chain(other.prices()));
-            let apart = pairs.map(|(one, other)| (one - other).abs()).sum::<f64>();
-            assert!(apart < 1e-12, "{at_once:?} {other:?}");
+            let difference = pairs.map(|(one, other)| (one - other).abs()).sum::<f64>();
+            assert!(difference < 1e-12, "{at_once:?} {other:?}");
         }
     }
 }

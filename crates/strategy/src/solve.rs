@@ -15,23 +15,24 @@ impl Model {
         objective: Metric,
         limits: Weights<Option<f64>>,
     ) -> Result<Solved, StrategyError<N>> {
-        let is_free = Metric::ALL.iter().all(|it| limits.get(*it).is_none());
-        let is_loaded = objective == Metric::Load || limits.load.is_some();
+        let is_unconstrained = Metric::ALL.iter().all(|it| limits.get(*it).is_none());
+        let models_load = objective == Metric::Load || limits.load.is_some();
         let guessed = self.guessed();
         let costs = Weights::only(objective);
-        let mut first = None;
-        if is_loaded {
+
+        let mut warm_start = None;
+        if models_load {
             // If the load is not the objective, the rounds only spread the quorums.
-            let bound = match objective == Metric::Load && is_free {
+            let bound = match objective == Metric::Load && is_unconstrained {
                 true => self.bound(costs, &guessed)?,
                 false => 0.0,
             };
             let found = greedy(self, bound)?;
             if found.is_optimal {
-                return Ok(Solved::by_rounds(found, guessed, bound));
+                return Ok(Solved::from_greedy(found, guessed, bound));
             }
-            first = Some(found);
+            warm_start = Some(found);
         }
-        Restricted::new(self, objective, limits, is_loaded).run(first)
+        Restricted::new(self, objective, limits, models_load).run(warm_start)
     }
 }

@@ -126,7 +126,8 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
         question: &Question,
     ) -> Result<Verified, Flaw<N>> {
         let metrics = strategy.metrics(system, &costs_of, &question.read_fractions)?;
-        survives(strategy, system, question.failures)?;
+        check_resilience(strategy, system, question.failures)?;
+
         let limits = [
             (Limit::Load, question.limits.load_max, metrics.load),
             (Limit::NetworkLoad, question.limits.network_load_max, metrics.network_load),
@@ -134,11 +135,12 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
         ];
         for (limit, max, value) in limits {
             // NaN counts as exceeding the limit.
-            let is_kept = |max: f64| value <= max * (1.0 + TOLERANCE);
-            if let Some(max) = max.filter(|max| !is_kept(*max)) {
+            let is_within = |max: f64| value <= max * (1.0 + TOLERANCE);
+            if let Some(max) = max.filter(|max| !is_within(*max)) {
                 return Err(Flaw::Exceeded { limit, value, max });
             }
         }
+
         let value = match question.objective {
             Objective::Load => metrics.load,
             Objective::Network => metrics.network_load,
@@ -148,6 +150,7 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
             let claimed = self.value;
             return Err(Flaw::NotTheValue { claimed, value });
         }
+
         let costs = checked_costs(system, costs_of)?;
         let bound = self.proved(system, &costs, question)?;
         // NaN proves nothing.
@@ -187,6 +190,7 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
                 *write += scale * price * (1.0 - fraction) / costs.write_capacity;
             }
         }
+
         let share = question.read_fractions.mean();
         let mut bound = 0.0;
         for (side, mut prices, share) in
@@ -198,6 +202,7 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
             let per_ms = rates.latency_ms * share;
             bound += cheapest(system, side, costs, question.failures, &prices, per_ms)?;
         }
+
         let limits = question.limits;
         for (price, limit) in [
             (self.limit_prices.load, limits.load_max),
@@ -217,8 +222,8 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
             (Limit::NetworkLoad, limits.network_load_max, self.limit_prices.network_load),
             (Limit::Latency, limits.latency_ms_max, self.limit_prices.latency_ms),
         ] {
-            let is_fine = (0.0..f64::INFINITY).contains(&price);
-            if !is_fine || (max.is_none() && price != 0.0) {
+            let is_valid = (0.0..f64::INFINITY).contains(&price);
+            if !is_valid || (max.is_none() && price != 0.0) {
                 return Err(Flaw::NotALimitPrice { limit, price });
             }
         }
@@ -226,6 +231,7 @@ impl<N: Clone + Debug + Ord> Certificate<N> {
             let fractions = self.prices.len();
             return Err(Flaw::NotTheFractions { fractions });
         }
+
         let mut rates = self.limit_prices;
         match question.objective {
             Objective::Load => rates.load += 1.0,
@@ -256,8 +262,9 @@ fn checked_prices<N: Clone + Debug + Ord>(
     Ok(prices.iter().map(|(_, price)| *price).collect())
 }
 
-/// Whether a set stays a quorum after any `failures` of its nodes have failed, by its resilience.
-fn survives<N: Clone + Debug + Ord>(
+/// Checks that every set of the strategy still contains a quorum after any `failures` of its nodes
+/// fail.
+fn check_resilience<N: Clone + Debug + Ord>(
     strategy: &Strategy<N>,
     system: &QuorumSystem<N>,
     failures: usize,
@@ -269,8 +276,8 @@ fn survives<N: Clone + Debug + Ord>(
         let expression = system.expression(side)?;
         for (quorum, _) in quorums {
             let within = expression.restricted(|node| quorum.contains(node));
-            let stands = within.map_or(Ok(None), |within| within.resilience().map(Some))?;
-            if stands.is_none_or(|stands| stands < failures) {
+            let resilience = within.map_or(Ok(None), |within| within.resilience().map(Some))?;
+            if resilience.is_none_or(|resilience| resilience < failures) {
                 let nodes = quorum.clone();
                 return Err(Flaw::NotResilient { side, nodes, failures });
             }
@@ -279,7 +286,7 @@ fn survives<N: Clone + Debug + Ord>(
     Ok(())
 }
 
-/// The least cost of a quorum, with its time.
+/// The minimum cost of a quorum, including its priced latency.
 fn cheapest<N: Clone + Debug + Ord>(
     system: &QuorumSystem<N>,
     side: Side,
@@ -288,35 +295,37 @@ fn cheapest<N: Clone + Debug + Ord>(
     prices: &[f64],
     per_ms: f64,
 ) -> Result<f64, Flaw<N>> {
-    let whole = system.expression(side)?;
+    let quorums_of_side = system.expression(side)?;
     let none = Flaw::NoQuorum { side };
-    let surviving = whole.surviving(failures)?.ok_or_else(|| none.clone())?;
+    let surviving = quorums_of_side.surviving(failures)?.ok_or_else(|| none.clone())?;
     let members: Vec<&N> = system.members().collect();
     let at = |node: &N| members.binary_search(&node).ok();
-    let price_of = |node: &N| at(node).and_then(|place| prices.get(place).copied());
+    let price_of = |node: &N| at(node).and_then(|index| prices.get(index).copied());
     let latency_of = |node: &N| {
-        let costs = at(node).and_then(|place| costs.get(place));
+        let costs = at(node).and_then(|index| costs.get(index));
         costs.map_or(f64::INFINITY, |costs| costs.latency_ms)
     };
+
     if per_ms == 0.0 {
-        let cheapest = surviving.cheapest(price_of).map_err(plain)?;
+        let cheapest = surviving.cheapest(price_of).map_err(expression_flaw)?;
         return Ok(cheapest.ok_or(none)?.price);
     }
-    let mut latencies: Vec<f64> = whole.nodes().map(latency_of).collect();
+
+    let mut latencies: Vec<f64> = quorums_of_side.nodes().map(latency_of).collect();
     latencies.sort_by(f64::total_cmp);
     latencies.dedup();
     let mut least: Option<f64> = None;
     for latency_ms in latencies {
-        let is_swift = |node: &N| latency_of(node) <= latency_ms;
+        let is_fast = |node: &N| latency_of(node) <= latency_ms;
         let found = if failures == 0 {
-            whole.cheapest(|node| price_of(node).filter(|_| is_swift(node)))
+            quorums_of_side.cheapest(|node| price_of(node).filter(|_| is_fast(node)))
         } else {
-            let Some(swift) = whole.restricted(is_swift) else {
+            let Some(fast) = quorums_of_side.restricted(is_fast) else {
                 continue;
             };
-            Expression::all([surviving.clone(), swift])?.cheapest(price_of)
+            Expression::all([surviving.clone(), fast])?.cheapest(price_of)
         };
-        if let Some(found) = found.map_err(plain)? {
+        if let Some(found) = found.map_err(expression_flaw)? {
             let price = found.price + per_ms * latency_ms;
             least = Some(least.map_or(price, |least| least.min(price)));
         }
@@ -324,7 +333,7 @@ fn cheapest<N: Clone + Debug + Ord>(
     least.ok_or(none)
 }
 
-fn plain<N: Debug>(error: quorum::QuorumError<N>) -> Flaw<N> {
+fn expression_flaw<N: Debug>(error: quorum::QuorumError<N>) -> Flaw<N> {
     Flaw::Expression(match error {
         quorum::QuorumError::Expression(error) => error,
         _ => ExpressionError::Malformed,

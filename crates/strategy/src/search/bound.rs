@@ -16,28 +16,28 @@
 use alloc::vec::Vec;
 
 use super::sets::NODES_MAX;
-use super::shapes::{Seen, ShapeId, Shapes};
+use super::shapes::{ShapeId, ShapeView, Shapes};
 
-/// The least cost of a quorum of a shape, for reads and for writes.
-type Least = [f64; 2];
+/// The minimum cost of a shape's quorums, for reads and for writes.
+type MinCost = [f64; 2];
 
-/// The prices of the classes of nodes, and the least cost of each kept shape.
+/// The minimum cost of each cached shape under one set of node prices.
 #[derive(Debug)]
 pub(super) struct Prices {
-    of_shape: Vec<Least>,
+    of_shape: Vec<MinCost>,
     /// The factor by which tolerating failures raises the cost.
     factor: f64,
 }
 
 impl Prices {
-    /// One pass over all kept shapes.
-    pub(super) fn new(of_class: &[Least], factor: f64, shapes: &Shapes) -> Self {
+    /// Computes the costs of all cached shapes in one pass.
+    pub(super) fn new(of_class: &[MinCost], factor: f64, shapes: &Shapes) -> Self {
         let mut prices = Self { of_shape: Vec::with_capacity(shapes.len()), factor };
         for shape in 0..shapes.len() {
-            let least = match shapes.see(shape as ShapeId) {
-                Some(Seen::Leaf(class)) => of_class.get(class).copied().unwrap_or_default(),
-                Some(Seen::Gate(needed, parts)) => prices.gate(needed, parts),
-                None => Least::default(),
+            let least = match shapes.view(shape as ShapeId) {
+                Some(ShapeView::Leaf(class)) => of_class.get(class).copied().unwrap_or_default(),
+                Some(ShapeView::Gate(needed, parts)) => prices.gate(needed, parts),
+                None => MinCost::default(),
             };
             prices.of_shape.push(least);
         }
@@ -50,10 +50,10 @@ impl Prices {
         (read + write) * self.factor
     }
 
-    fn gate(&self, needed: usize, parts: &[ShapeId]) -> Least {
+    fn gate(&self, needed: usize, parts: &[ShapeId]) -> MinCost {
         let of = parts.len().min(NODES_MAX);
         let counts = [needed, of + 1 - needed.min(of)];
-        let mut least = Least::default();
+        let mut least = MinCost::default();
         for (side, least) in least.iter_mut().enumerate() {
             let mut prices = [0.0_f64; NODES_MAX];
             for (price, part) in prices.iter_mut().zip(parts) {

@@ -49,13 +49,13 @@ impl Better {
 /// ```
 #[must_use]
 pub fn dominates(directions: &[Better], one: &[Option<f64>], other: &[Option<f64>]) -> bool {
-    let figure = |figures: &[Option<f64>], at: usize| {
-        let figure = figures.get(at).copied().flatten();
-        figure.filter(|figure| !figure.is_nan())
+    let metric = |metrics: &[Option<f64>], at: usize| {
+        let metric = metrics.get(at).copied().flatten();
+        metric.filter(|metric| !metric.is_nan())
     };
     let mut is_somewhere_better = false;
     for (at, better) in directions.iter().enumerate() {
-        match (figure(one, at), figure(other, at)) {
+        match (metric(one, at), metric(other, at)) {
             (None, None) => {}
             (Some(one), Some(other)) if better.is_better(other, one) => return false,
             (Some(one), Some(other)) => is_somewhere_better |= better.is_better(one, other),
@@ -82,7 +82,7 @@ pub fn dominators<F: AsRef<[Option<f64>]>>(
         let candidates = candidates.iter().enumerate();
         let above =
             candidates.filter(|(_, one)| dominates(directions, one.as_ref(), other.as_ref()));
-        above.map(|(place, _)| place).collect()
+        above.map(|(index, _)| index).collect()
     };
     candidates.iter().map(above).collect()
 }
@@ -100,11 +100,11 @@ pub fn pareto_front<F: AsRef<[Option<f64>]>>(
     directions: &[Better],
     candidates: &[F],
 ) -> Vec<usize> {
-    let is_free = |other: &F| {
+    let is_non_dominated = |other: &F| {
         let mut candidates = candidates.iter();
         !candidates.any(|one| dominates(directions, one.as_ref(), other.as_ref()))
     };
     let front = candidates.iter().enumerate();
-    let front = front.filter(|(_, other)| is_free(other));
-    front.map(|(place, _)| place).collect()
+    let front = front.filter(|(_, other)| is_non_dominated(other));
+    front.map(|(index, _)| index).collect()
 }

@@ -6,15 +6,16 @@
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
-/// Load, latency, network load, the shortfall of resilience, and unavailability: smaller is better.
-pub(super) const FIGURES: usize = 5;
+/// The number of compared scores: load, latency, network load, resilience shortfall and
+/// unavailability. Smaller is better.
+pub(super) const SCORE_COUNT: usize = 5;
 
-pub(super) type Figures = [f64; FIGURES];
+pub(super) type Scores = [f64; SCORE_COUNT];
 
-/// The tolerance for equal figures, relative to the greater of the two.
+/// The tolerance for equal scores, relative to the greater of the two.
 const EQUAL: f64 = 1e-9;
 
-/// Compares two figures, with the tolerance.
+/// Compares two scores within the tolerance.
 fn compare(one: f64, other: f64) -> Ordering {
     if (one - other).abs() <= EQUAL * one.abs().max(other.abs()) {
         return Ordering::Equal;
@@ -22,16 +23,16 @@ fn compare(one: f64, other: f64) -> Ordering {
     one.total_cmp(&other)
 }
 
-/// Whether `one` is worse than `other` in no figure.
-pub(super) fn covers(one: &Figures, other: &Figures) -> bool {
+/// Whether `one` is no worse than `other` in every score.
+pub(super) fn covers(one: &Scores, other: &Scores) -> bool {
     let mut both = one.iter().zip(other);
     both.all(|(one, other)| compare(*one, *other).is_le())
 }
 
-/// Compares two systems by their figures in this order.
-pub(super) fn rank(one: &Figures, other: &Figures, order: [usize; 3]) -> Ordering {
-    let mut figures = order.into_iter().chain(3..FIGURES);
-    let differing = figures.find_map(|at| {
+/// Compares two systems lexicographically, starting with the scores in `order`.
+pub(super) fn rank(one: &Scores, other: &Scores, order: [usize; 3]) -> Ordering {
+    let mut scores = order.into_iter().chain(3..SCORE_COUNT);
+    let differing = scores.find_map(|at| {
         let order = compare(*one.get(at)?, *other.get(at)?);
         order.is_ne().then_some(order)
     });
@@ -41,40 +42,40 @@ pub(super) fn rank(one: &Figures, other: &Figures, order: [usize; 3]) -> Orderin
 /// A member of the front.
 #[derive(Debug)]
 pub(super) struct Member<T> {
-    pub(super) figures: Figures,
+    pub(super) scores: Scores,
     pub(super) gates: u8,
     pub(super) system: T,
 }
 
-/// The front, or its best member alone.
+/// The Pareto front, or only its best member.
 #[derive(Debug)]
 pub(super) struct Front<T> {
     pub(super) members: Vec<Member<T>>,
-    is_whole: bool,
+    keeps_all: bool,
     order: [usize; 3],
 }
 
 impl<T> Front<T> {
-    pub(super) const fn new(is_whole: bool, order: [usize; 3]) -> Self {
-        Self { members: Vec::new(), is_whole, order }
+    pub(super) const fn new(keeps_all: bool, order: [usize; 3]) -> Self {
+        Self { members: Vec::new(), keeps_all, order }
     }
 
-    /// Whether a system can be skipped if its figures are at best these.
-    pub(super) fn has_better(&self, figures: &Figures) -> bool {
+    /// Whether a system can be pruned, given lower bounds on its scores.
+    pub(super) fn has_better(&self, scores: &Scores) -> bool {
         self.members.iter().any(|member| {
-            if self.is_whole {
-                return covers(&member.figures, figures);
+            if self.keeps_all {
+                return covers(&member.scores, scores);
             }
-            rank(&member.figures, figures, self.order).is_le()
+            rank(&member.scores, scores, self.order).is_le()
         })
     }
 
     /// The greatest objective with which a system can still enter; infinite if there is no limit.
     pub(super) fn ceiling(&self) -> f64 {
         match self.members.first() {
-            Some(best) if !self.is_whole => {
+            Some(best) if !self.keeps_all => {
                 let [objective, ..] = self.order;
-                best.figures.get(objective).map_or(f64::INFINITY, |best| best * (1.0 + 4.0 * EQUAL))
+                best.scores.get(objective).map_or(f64::INFINITY, |best| best * (1.0 + 4.0 * EQUAL))
             }
             _ => f64::INFINITY,
         }
@@ -83,20 +84,21 @@ impl<T> Front<T> {
     /// Adds the member, unless others are as good, and drops those that it dominates.
     pub(super) fn offer(&mut self, new: Member<T>) {
         let is_beaten = self.members.iter().any(|member| {
-            let is_behind = if self.is_whole {
-                covers(&member.figures, &new.figures)
+            let is_behind = if self.keeps_all {
+                covers(&member.scores, &new.scores)
             } else {
-                rank(&member.figures, &new.figures, self.order).is_le()
+                rank(&member.scores, &new.scores, self.order).is_le()
             };
             let is_same =
-                covers(&member.figures, &new.figures) && covers(&new.figures, &member.figures);
+                covers(&member.scores, &new.scores) && covers(&new.scores, &member.scores);
             is_behind && !(is_same && new.gates < member.gates)
         });
         if is_beaten {
             return;
         }
-        if self.is_whole {
-            self.members.retain(|member| !covers(&new.figures, &member.figures));
+
+        if self.keeps_all {
+            self.members.retain(|member| !covers(&new.scores, &member.scores));
         } else {
             self.members.clear();
         }
@@ -108,15 +110,16 @@ impl<T> Front<T> {
         let order = self.order;
         // Sorts by plain numbers, because comparing with a tolerance is not transitive.
         self.members.sort_by(|one, other| {
-            let figures = order.into_iter().chain(3..FIGURES);
-            let mut compared = figures.map(|at| {
-                let pair = one.figures.get(at).zip(other.figures.get(at));
+            let scores = order.into_iter().chain(3..SCORE_COUNT);
+            let mut compared = scores.map(|at| {
+                let pair = one.scores.get(at).zip(other.scores.get(at));
                 pair.map_or(Ordering::Equal, |(one, other)| one.total_cmp(other))
             });
             compared.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
         });
+
         if let Some(best) = self.members.iter().enumerate().reduce(|best, next| {
-            if rank(&next.1.figures, &best.1.figures, order).is_lt() { next } else { best }
+            if rank(&next.1.scores, &best.1.scores, order).is_lt() { next } else { best }
         }) {
             let best = best.0;
             if let Some(front) = self.members.get_mut(..=best) {

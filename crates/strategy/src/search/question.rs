@@ -11,17 +11,6 @@ use crate::{Costs, Objective, Optimum, Question};
 pub const SEARCH_NODES_MAX: usize = super::sets::NODES_MAX;
 
 /// The failure probabilities of nodes and zones, in the order in which the nodes are given.
-///
-/// ```
-/// use strategy::search::Unreliability;
-/// // Three nodes in two zones.
-/// let unreliability = Unreliability {
-///     node_failures: vec![0.01; 3],
-///     zones: vec![Some(0), Some(0), Some(1)],
-///     zone_failures: vec![0.001, 0.001],
-/// };
-/// assert_eq!(unreliability.node_failures.len(), unreliability.zones.len());
-/// ```
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Unreliability {
     /// For each node, the probability that it is down while its zone is up.
@@ -204,7 +193,7 @@ pub enum SearchError<N: Debug> {
     System(QuorumError<N>),
 }
 
-/// The figures by which systems are compared, the objective first.
+/// The order in which scores are compared, with the objective first.
 pub(super) const fn order(objective: Objective) -> [usize; 3] {
     match objective {
         Objective::Load => [0, 1, 2],
@@ -226,6 +215,7 @@ pub(super) fn check<N: Clone + Debug + Ord>(
         let nodes = nodes.len();
         return Err(SearchError::TooManyNodes { nodes });
     }
+
     let mut sorted: Vec<&N> = nodes.iter().collect();
     sorted.sort();
     for (one, next) in sorted.iter().zip(sorted.iter().skip(1)) {
@@ -234,6 +224,7 @@ pub(super) fn check<N: Clone + Debug + Ord>(
             return Err(SearchError::Repeated { node });
         }
     }
+
     for (node, costs) in nodes.iter().zip(costs) {
         let capacities =
             [("a read capacity", costs.read_capacity), ("a write capacity", costs.write_capacity)];
@@ -245,6 +236,7 @@ pub(super) fn check<N: Clone + Debug + Ord>(
             return Err(SearchError::NotACost { node, what, value });
         }
     }
+
     let limits = question.question.limits;
     let limits = [
         ("a load", limits.load_max),
@@ -257,6 +249,7 @@ pub(super) fn check<N: Clone + Debug + Ord>(
             return Err(SearchError::NotALimit { what, value });
         }
     }
+
     if question.depth_max == 0 {
         return Err(SearchError::NoDepth);
     }
@@ -273,6 +266,7 @@ fn check_failures<N: Debug>(nodes: usize, question: &SearchQuestion) -> Result<(
             None => Ok(()),
         };
     };
+
     let given = unreliability.node_failures.len();
     if given != nodes {
         let what = "probabilities of failure";
@@ -283,6 +277,7 @@ fn check_failures<N: Debug>(nodes: usize, question: &SearchQuestion) -> Result<(
         let what = "zones";
         return Err(SearchError::NotOneEach { what, given, nodes });
     }
+
     let probabilities = unreliability.node_failures.iter().chain(&unreliability.zone_failures);
     if let Some(value) = probabilities.copied().find(|value| !(0.0..=1.0).contains(value)) {
         return Err(SearchError::NotAProbability { value });

@@ -5,7 +5,7 @@
 
 use alloc::vec::Vec;
 
-/// The most nodes of a table.
+/// The maximum number of nodes in a table.
 pub(super) const NODES_MAX: usize = 8;
 
 const WORDS: usize = 1 << (NODES_MAX - 6);
@@ -13,7 +13,7 @@ const WORDS: usize = 1 << (NODES_MAX - 6);
 /// A set of nodes.
 pub(super) type Set = u16;
 
-/// For each of the first six nodes, the sets within one word that do not have it.
+/// For each of the first six nodes, the mask of the sets within a word that do not contain it.
 const WITHOUT: [u64; 6] = [
     0x5555_5555_5555_5555,
     0x3333_3333_3333_3333,
@@ -23,8 +23,8 @@ const WITHOUT: [u64; 6] = [
     0x0000_0000_ffff_ffff,
 ];
 
-/// A family of sets of up to [`NODES_MAX`] nodes. Further nodes make no difference, so the table of
-/// fewer nodes is periodic.
+/// A family of sets of up to [`NODES_MAX`] nodes. Unused nodes do not affect membership, so the
+/// table for fewer nodes is periodic.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct Table {
     words: [u64; WORDS],
@@ -37,9 +37,9 @@ impl Table {
     /// No set.
     pub(super) const NONE: Self = Self { words: [0; WORDS] };
 
-    /// The sets that have the node.
+    /// The sets that contain the node.
     pub(super) fn of_node(node: usize) -> Self {
-        Self::ALL.without_sets_lacking(node)
+        Self::ALL.containing(node)
     }
 
     pub(super) fn and(self, other: Self) -> Self {
@@ -83,8 +83,8 @@ impl Table {
         Self { words: words.map(|word| !word.reverse_bits()) }
     }
 
-    /// The sets that are in it even without this node.
-    fn spared(self, node: usize) -> Self {
+    /// The sets that remain in the family when `node` is removed from them.
+    fn tolerating(self, node: usize) -> Self {
         let mut words = self.words;
         if let Some(without) = WITHOUT.get(node) {
             for word in &mut words {
@@ -100,8 +100,8 @@ impl Table {
         Self { words }
     }
 
-    /// The sets that have the node.
-    fn without_sets_lacking(self, node: usize) -> Self {
+    /// The sets of the family that contain the node.
+    fn containing(self, node: usize) -> Self {
         let mut words = self.words;
         for (at, word) in words.iter_mut().enumerate() {
             match WITHOUT.get(node) {
@@ -113,29 +113,29 @@ impl Table {
         Self { words }
     }
 
-    /// The sets that stay in it without any `failures` of their nodes.
+    /// The sets that remain in the family when any `failures` nodes are removed from them.
     pub(super) fn resilient(self, failures: usize, nodes: usize) -> Self {
         let mut left = self;
         for _ in 0..failures.min(nodes) {
             let before = left;
             for node in 0..nodes {
-                left = left.and(before.spared(node));
+                left = left.and(before.tolerating(node));
             }
         }
         left
     }
 
-    /// The sets whose nodes among `these` alone are in it.
-    pub(super) fn within(self, these: Set, nodes: usize) -> Self {
-        let others = (0..nodes).filter(|node| these & (1 << node) == 0);
-        others.fold(self, Self::spared)
+    /// The sets whose intersection with `subset` is in the family.
+    pub(super) fn within(self, subset: Set, nodes: usize) -> Self {
+        let others = (0..nodes).filter(|node| subset & (1 << node) == 0);
+        others.fold(self, Self::tolerating)
     }
 
-    /// The minimal sets: those that leave it without any one of their nodes.
+    /// The minimal sets of the family: those from which no node can be removed.
     pub(super) fn minimal(self, nodes: usize) -> Vec<Set> {
         let mut least = self;
         for node in 0..nodes {
-            let larger = self.spared(node).without_sets_lacking(node);
+            let larger = self.tolerating(node).containing(node);
             least = least.minus(larger);
         }
         least.sets(nodes)
@@ -146,7 +146,7 @@ impl Table {
         word >> (set & 63) & 1 == 1
     }
 
-    /// The sets of these nodes, in order.
+    /// Lists the sets of the family over the first `nodes` nodes, in ascending order.
     pub(super) fn sets(self, nodes: usize) -> Vec<Set> {
         let all = 1_usize << nodes.min(NODES_MAX);
         let mut sets = Vec::new();
@@ -175,7 +175,7 @@ mod tests {
     use alloc::vec::Vec;
 
     /// A monotone family: the sets that contain one of the given sets.
-    fn above(sets: &[Set], nodes: usize) -> Vec<bool> {
+    fn upward_closure(sets: &[Set], nodes: usize) -> Vec<bool> {
         let all = 0..1_u16 << nodes;
         all.map(|set| sets.iter().any(|least| least & set == *least)).collect()
     }
@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn tables_do_what_the_definitions_say_on_every_number_of_nodes() {
+    fn table_operations_match_definitions() {
         let mut state = 9_u64;
         let mut draw = |below: u64| {
             state ^= state << 13;
@@ -201,23 +201,26 @@ mod tests {
             state ^= state << 17;
             state % below
         };
+
         for nodes in 1..=NODES_MAX {
             for _ in 0..20 {
                 let all = (1_u64 << nodes) - 1;
                 let least: Vec<Set> = (0..=draw(4)).map(|_| 1 + draw(all) as Set).collect();
-                let (family, table) = (above(&least, nodes), table(&least));
+                let (family, table) = (upward_closure(&least, nodes), table(&least));
                 assert_eq!(listed(table, nodes), family);
+
                 let all = all as Set;
                 let each = |keep: &dyn Fn(Set) -> bool| (0..=all).map(keep).collect::<Vec<bool>>();
                 let holds = |set: Set| family[usize::from(set)];
                 assert_eq!(listed(table.dual(), nodes), each(&|set| !holds(all & !set)));
-                let spared = |set: Set| (0..nodes).all(|node| holds(set & !(1 << node)));
-                assert_eq!(listed(table.resilient(1, nodes), nodes), each(&spared));
-                let twice = |set: Set| (0..nodes).all(|node| spared(set & !(1 << node)));
+                let tolerating = |set: Set| (0..nodes).all(|node| holds(set & !(1 << node)));
+                assert_eq!(listed(table.resilient(1, nodes), nodes), each(&tolerating));
+                let twice = |set: Set| (0..nodes).all(|node| tolerating(set & !(1 << node)));
                 assert_eq!(listed(table.resilient(2, nodes), nodes), each(&twice));
-                let these = draw(u64::from(all) + 1) as Set;
-                let within = table.within(these, nodes);
-                assert_eq!(listed(within, nodes), each(&|set| holds(set & these)));
+
+                let subset = draw(u64::from(all) + 1) as Set;
+                let within = table.within(subset, nodes);
+                assert_eq!(listed(within, nodes), each(&|set| holds(set & subset)));
                 let is_least =
                     |set: Set| holds(set) && nodes_of(set).all(|node| !holds(set & !(1 << node)));
                 let minimal: Vec<Set> = (0..=all).filter(|set| is_least(*set)).collect();
@@ -228,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn at_least_counts_the_parts() {
+    fn at_least_matches_popcount() {
         let parts: Vec<Table> = (0..5).map(Table::of_node).collect();
         for needed in 1..=5 {
             let sets = Table::at_least(needed, &parts).sets(5);

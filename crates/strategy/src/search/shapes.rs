@@ -21,10 +21,10 @@ use core::ops::ControlFlow;
 
 use super::sets::NODES_MAX;
 
-/// The number of nodes of each class.
+/// A multiset of nodes: the number of nodes of each class.
 type Content = [u8; NODES_MAX];
 
-/// The number of a shape.
+/// The index of a shape.
 pub(super) type ShapeId = u32;
 
 /// The properties of a shape that need no list of quorums: of the family itself (reads), and of its
@@ -72,8 +72,8 @@ impl Shape {
     }
 }
 
-/// A gate, or a leaf, as seen from outside.
-pub(super) enum Seen<'a> {
+/// A borrowed view of a gate or a leaf.
+pub(super) enum ShapeView<'a> {
     /// A node of this class.
     Leaf(usize),
     /// At least this many of these parts.
@@ -83,10 +83,10 @@ pub(super) enum Seen<'a> {
 /// A visitor of gates. It gets the number of needed parts, the parts and the traits.
 pub(super) type Visit<'a, B> = dyn FnMut(usize, &[ShapeId], Traits) -> ControlFlow<B> + 'a;
 
-/// The most shapes that are kept. Eight nodes that all differ, with any depth, would need more.
+/// The maximum number of cached shapes. Eight distinct nodes with unlimited depth would need more.
 pub(super) const SHAPES_MAX: usize = 1 << 20;
 
-/// The reason why not all shapes were made.
+/// The reason why enumeration ended early.
 pub(super) enum Halt {
     /// The caller stopped the search.
     Stopped,
@@ -113,11 +113,12 @@ struct Choice {
     to: ShapeId,
 }
 
-/// A part that is being chosen.
-struct Open {
+/// A backtracking frame: the state of the search for one operand.
+struct Frame {
     /// The index of the content of this operand and those after it.
     left: usize,
-    /// The least shape for this part, if it has the same least class as the part before.
+    /// The lower bound on this operand's shape ID, if its smallest class equals that of the
+    /// previous operand.
     least: ShapeId,
     /// The next option, and the next of its shapes.
     option: usize,
@@ -134,8 +135,8 @@ impl Shapes {
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<Self, Halt> {
         let mut content = [0; NODES_MAX];
-        for (kept, count) in content.iter_mut().zip(counts) {
-            *kept = *count as u8;
+        for (slot, count) in content.iter_mut().zip(counts) {
+            *slot = *count as u8;
         }
         let mut shapes = Self {
             shapes: Vec::new(),
@@ -144,90 +145,95 @@ impl Shapes {
             options: Vec::new(),
             depth_max: depth_max.min(NODES_MAX) as u8,
         };
-        let all = shapes.place(&content);
-        let contents: Vec<Content> = (0..=all).map(|place| shapes.content_at(place)).collect();
+
+        let all = shapes.index_of(&content);
+        let contents: Vec<Content> = (0..=all).map(|index| shapes.content_at(index)).collect();
         let mut ranges: Vec<Choice> = Vec::new();
         ranges.extend((0..=all).map(|taken| Choice { taken, from: 0, to: 0 }));
         shapes.options = vec![Vec::new(); all + 1];
-        let mut places: Vec<usize> = (1..=all).collect();
-        places.sort_by_key(|place| size(contents.get(*place)));
-        for place in places {
-            let Some(content) = contents.get(place) else {
+
+        let mut indices: Vec<usize> = (1..=all).collect();
+        indices.sort_by_key(|index| size(contents.get(*index)));
+        for index in indices {
+            let Some(content) = contents.get(index) else {
                 continue;
             };
-            // A whole is not a part of itself, so the shapes made so far are enough.
+            // Every operand has fewer nodes than its gate, so its shapes already exist.
             let options = options(content, &contents, &ranges);
-            if let Some(kept) = shapes.options.get_mut(place) {
-                *kept = options;
+            if let Some(slot) = shapes.options.get_mut(index) {
+                *slot = options;
             }
-            if place == all {
+            if index == all {
                 break;
             }
+
             let from = shapes.shapes.len() as ShapeId;
             match content.iter().position(|count| *count > 0) {
                 Some(class) if size(Some(content)) == 1 => {
                     let latency_ms = latencies_ms.get(class).copied().unwrap_or(0.0);
                     shapes.shapes.push(leaf(class, latency_ms));
                 }
-                _ => shapes.grow(place, keep_going)?,
+                _ => shapes.grow(index, keep_going)?,
             }
-            let range = Choice { taken: place, from, to: shapes.shapes.len() as ShapeId };
-            if let Some(kept) = ranges.get_mut(place) {
-                *kept = range;
+
+            let range = Choice { taken: index, from, to: shapes.shapes.len() as ShapeId };
+            if let Some(slot) = ranges.get_mut(index) {
+                *slot = range;
             }
-            if let Some(kept) = shapes.options.get_mut(place) {
-                kept.push(range);
+            if let Some(slot) = shapes.options.get_mut(index) {
+                slot.push(range);
             }
         }
         Ok(shapes)
     }
 
-    /// Keeps all gates over one content.
-    fn grow(&mut self, place: usize, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Halt> {
-        let (mut made, mut parts) = (Vec::new(), Vec::new());
+    /// Generates and caches all gates over one content.
+    fn grow(&mut self, index: usize, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Halt> {
+        let (mut generated, mut parts) = (Vec::new(), Vec::new());
         let base = self.parts.len();
         let room = SHAPES_MAX.saturating_sub(self.shapes.len());
         let depth = self.depth_max.saturating_sub(1);
-        let ended = self.gates_of(place, depth, &mut |needed, of, traits| {
+        let ended = self.gates_of(index, depth, &mut |needed, of, traits| {
             let first = (base + parts.len()) as u32;
             parts.extend_from_slice(of);
-            made.push(gate(needed, of.len(), first, traits));
-            if made.len() > room {
+            generated.push(gate(needed, of.len(), first, traits));
+            if generated.len() > room {
                 return ControlFlow::Break(Halt::Full);
             }
-            if made.len() % ASK_EVERY == 0 && !keep_going() {
+            if generated.len() % POLL_INTERVAL == 0 && !keep_going() {
                 return ControlFlow::Break(Halt::Stopped);
             }
             ControlFlow::Continue(())
         });
+
         if let ControlFlow::Break(halt) = ended {
             return Err(halt);
         }
-        self.shapes.append(&mut made);
+        self.shapes.append(&mut generated);
         self.parts.append(&mut parts);
         Ok(())
     }
 
     /// Visits every gate over all nodes. There is none for a single node.
     pub(super) fn each_of_all<B>(&self, visit: &mut Visit<'_, B>) -> ControlFlow<B> {
-        self.gates_of(self.place(&self.content), self.depth_max, visit)
+        self.gates_of(self.index_of(&self.content), self.depth_max, visit)
     }
 
     pub(super) fn traits(&self, shape: ShapeId) -> Option<Traits> {
         Some(self.shapes.get(shape as usize)?.traits)
     }
 
-    pub(super) fn see(&self, shape: ShapeId) -> Option<Seen<'_>> {
+    pub(super) fn view(&self, shape: ShapeId) -> Option<ShapeView<'_>> {
         let shape = self.shapes.get(shape as usize)?;
         if shape.is_leaf() {
-            return Some(Seen::Leaf(usize::from(shape.of)));
+            return Some(ShapeView::Leaf(usize::from(shape.of)));
         }
         let first = shape.first as usize;
         let parts = self.parts.get(first..first + usize::from(shape.of))?;
-        Some(Seen::Gate(usize::from(shape.needed), parts))
+        Some(ShapeView::Gate(usize::from(shape.needed), parts))
     }
 
-    /// The number of kept shapes; they are numbered from 0, parts first.
+    /// The number of cached shapes. Operands have lower IDs than their gates.
     pub(super) fn len(&self) -> usize {
         self.shapes.len()
     }
@@ -237,42 +243,47 @@ impl Shapes {
         if depth == 0 {
             return ControlFlow::Continue(());
         }
+
         let mut parts: Vec<ShapeId> = Vec::with_capacity(NODES_MAX);
-        // At most one open part for each node.
-        let mut open = vec![Open::new(whole, 0)];
-        while let Some(now) = open.last_mut() {
-            let option = self.options.get(now.left).and_then(|options| options.get(now.option));
+        // The stack has at most one frame per node.
+        let mut stack = vec![Frame::new(whole, 0)];
+        while let Some(frame) = stack.last_mut() {
+            let option = self.options.get(frame.left).and_then(|options| options.get(frame.option));
             let Some(option) = option else {
-                open.pop();
+                stack.pop();
                 parts.pop();
                 continue;
             };
-            let part = now.next.max(option.from).max(now.least);
+
+            let part = frame.next.max(option.from).max(frame.least);
             if part >= option.to || option.taken == whole {
-                (now.option, now.next) = (now.option + 1, 0);
+                (frame.option, frame.next) = (frame.option + 1, 0);
                 continue;
             }
-            now.next = part + 1;
+            frame.next = part + 1;
             if self.traits(part).is_none_or(|traits| traits.depth >= depth) {
                 continue;
             }
+
             parts.push(part);
-            // No digit borrows, because the taken content is within the rest.
-            let left = now.left.saturating_sub(option.taken);
+            // The taken content is a subset of the remainder, so the mixed-radix subtraction never
+            // borrows.
+            let left = frame.left.saturating_sub(option.taken);
             if left == 0 {
                 self.thresholds(&parts, visit)?;
                 parts.pop();
                 continue;
             }
-            let is_same_class = self.least_class(left) == self.least_class(now.left);
+
+            let is_same_class = self.least_class(left) == self.least_class(frame.left);
             let least = if is_same_class { part } else { 0 };
-            open.push(Open::new(left, least));
+            stack.push(Frame::new(left, least));
         }
         ControlFlow::Continue(())
     }
 
-    fn least_class(&self, place: usize) -> usize {
-        let content = self.content_at(place);
+    fn least_class(&self, index: usize) -> usize {
+        let content = self.content_at(index);
         content.iter().position(|count| *count > 0).unwrap_or(0)
     }
 
@@ -282,6 +293,7 @@ impl Shapes {
         let shapes = shapes.copied();
         let has_any = shapes.clone().any(Shape::is_any);
         let has_all = shapes.clone().any(Shape::is_all);
+
         let of = parts.len();
         let mut sizes = [[0_u8; NODES_MAX]; 2];
         let mut latencies = [[0.0_f64; NODES_MAX]; 2];
@@ -295,11 +307,13 @@ impl Shapes {
             gates = gates.saturating_add(shape.traits.gates);
             depth = depth.max(shape.traits.depth);
         }
+
         let of_all = of.min(NODES_MAX);
         for side in 0..2 {
             sizes[side][..of_all].sort_unstable();
             latencies[side][..of_all].sort_unstable_by(f64::total_cmp);
         }
+
         for needed in 1..=of_all {
             if needed == 1 && has_any || needed == of && has_all {
                 continue;
@@ -318,28 +332,27 @@ impl Shapes {
         ControlFlow::Continue(())
     }
 
-    /// A number for a content: each class is a digit.
-    fn place(&self, content: &Content) -> usize {
+    /// The index of a content: a mixed-radix number with one digit per class.
+    fn index_of(&self, content: &Content) -> usize {
         let digits = content.iter().zip(&self.content).rev();
-        digits
-            .fold(0, |place, (digit, most)| place * (usize::from(*most) + 1) + usize::from(*digit))
+        digits.fold(0, |index, (digit, max)| index * (usize::from(*max) + 1) + usize::from(*digit))
     }
 
-    fn content_at(&self, mut place: usize) -> Content {
+    fn content_at(&self, mut index: usize) -> Content {
         let mut content = [0; NODES_MAX];
-        for (digit, most) in content.iter_mut().zip(&self.content) {
-            let base = usize::from(*most) + 1;
-            *digit = (place % base) as u8;
-            place /= base;
+        for (digit, max) in content.iter_mut().zip(&self.content) {
+            let base = usize::from(*max) + 1;
+            *digit = (index % base) as u8;
+            index /= base;
         }
         content
     }
 }
 
 /// The number of shapes between two calls of `keep_going`.
-const ASK_EVERY: usize = 4_096;
+const POLL_INTERVAL: usize = 4_096;
 
-impl Open {
+impl Frame {
     const fn new(left: usize, least: ShapeId) -> Self {
         Self { left, least, option: 0, next: 0 }
     }
@@ -349,7 +362,7 @@ fn size(content: Option<&Content>) -> u8 {
     content.map_or(0, |content| content.iter().sum())
 }
 
-/// The contents that fit into this one, without itself, and hold its least class.
+/// The proper subsets of this content that contain its smallest class.
 fn options(content: &Content, contents: &[Content], ranges: &[Choice]) -> Vec<Choice> {
     let least = content.iter().position(|count| *count > 0).unwrap_or(0);
     let fits = |taken: &Content| {

@@ -16,14 +16,14 @@ use crate::simplex::{Ended, OBJECTIVES, Simplex};
 use crate::{Costs, LimitPrices, Metrics, Objective, Question};
 
 /// A probability below this counts as zero.
-const CHANCE_MIN: f64 = 1e-12;
+const PROBABILITY_MIN: f64 = 1e-12;
 
-/// The data that are the same for all systems, over nodes in the order of their classes.
+/// The problem data that all systems share. Nodes are ordered by class.
 #[derive(Debug)]
-pub(super) struct Setting {
+pub(super) struct Problem {
     pub(super) costs: Vec<Costs>,
     pub(super) objective: Objective,
-    /// Each read fraction with its weight above zero.
+    /// The read fractions that have a positive weight, with that weight.
     pub(super) mix: Vec<(f64, f64)>,
     /// The mean read fraction.
     pub(super) reads: f64,
@@ -36,13 +36,13 @@ pub(super) struct Setting {
     latency_unit: f64,
 }
 
-impl Setting {
+impl Problem {
     pub(super) fn new(costs: Vec<Costs>, question: &Question) -> Self {
         let parts = question.read_fractions.parts().iter().copied();
         let mix: Vec<(f64, f64)> = parts.filter(|(_, weight)| *weight > 0.0).collect();
         let least =
             |least: f64, costs: &Costs| least.min(costs.read_capacity).min(costs.write_capacity);
-        let slowest = costs.iter().fold(0.0, |most: f64, costs| most.max(costs.latency_ms));
+        let slowest = costs.iter().fold(0.0, |max: f64, costs| max.max(costs.latency_ms));
         Self {
             objective: question.objective,
             reads: mix.iter().map(|(share, weight)| share * weight).sum(),
@@ -61,13 +61,14 @@ impl Setting {
     /// in the read fraction, so at the mean fraction no strategy has more than its mean load
     /// (Jensen), and latency and network load depend on the mean alone.
     pub(super) fn at_mean(costs: Vec<Costs>, question: &Question) -> Self {
-        let mut setting = Self::new(costs, question);
-        setting.mix = Vec::from([(setting.reads, 1.0)]);
-        setting
+        let mut problem = Self::new(costs, question);
+        problem.mix = Vec::from([(problem.reads, 1.0)]);
+        problem
     }
 
-    /// The seconds that an operation takes of a node, at a read fraction.
-    pub(super) fn burden(&self, node: usize, share: f64, is_write: bool) -> f64 {
+    /// The load, in seconds per operation, that reads or writes put on a contacted node at this
+    /// read fraction.
+    pub(super) fn node_load(&self, node: usize, share: f64, is_write: bool) -> f64 {
         let Some(costs) = self.costs.get(node) else {
             return 0.0;
         };
@@ -92,9 +93,10 @@ impl Setting {
         let reached: Vec<(Set, f64)> =
             levels.iter().map(|level| (self.within(*level), *level)).collect();
         let latency_of = |set: Set| {
-            let first = reached.iter().find(|(these, _)| quorums.has(set & these));
+            let first = reached.iter().find(|(responded, _)| quorums.has(set & responded));
             first.map_or(f64::INFINITY, |(_, level)| *level)
         };
+
         let resilient = quorums.resilient(self.failures, nodes);
         let mut contacts: Vec<(Set, f64)> = Vec::new();
         for set in resilient.minimal(nodes) {
@@ -103,8 +105,9 @@ impl Setting {
         if self.failures == 0 {
             return contacts;
         }
-        for (these, _) in &reached {
-            for set in resilient.and(quorums.within(*these, nodes)).minimal(nodes) {
+
+        for (responded, _) in &reached {
+            for set in resilient.and(quorums.within(*responded, nodes)).minimal(nodes) {
                 let latency_ms = latency_of(set);
                 let is_beaten = contacts
                     .iter()
@@ -147,17 +150,17 @@ pub(super) struct Proof {
     pub(super) limits: LimitPrices,
 }
 
-/// The greatest distance of the bound from the value, relative to the value.
+/// The maximum relative duality gap.
 const GAP_MAX: f64 = 1e-9;
 
 /// The result of the search for a strategy.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Answer {
+pub(super) enum SolveResult {
     Solved(Solved),
     /// No strategy is within the limits.
     Infeasible,
-    /// No strategy is as good as the ceiling.
-    TooDear,
+    /// Every strategy has an objective above the ceiling.
+    AboveCeiling,
     /// Rounding errors prevented a solution.
     Unsolved,
 }
@@ -179,32 +182,34 @@ impl Columns {
     }
 }
 
-impl Setting {
+impl Problem {
     /// The sets that a system with these read quorums may contact.
     pub(super) fn columns(&self, quorums: Table) -> Columns {
         Columns { reads: self.contacts(quorums), writes: self.contacts(quorums.dual()) }
     }
 
     /// The best strategy over these sets, if its objective is at most `ceiling`.
-    pub(super) fn solve(&self, columns: &Columns, ceiling: f64) -> Answer {
+    pub(super) fn solve(&self, columns: &Columns, ceiling: f64) -> SolveResult {
         if columns.reads.is_empty() || columns.writes.is_empty() {
-            return Answer::Infeasible;
+            return SolveResult::Infeasible;
         }
         let mut program = self.program(columns);
         match program.solve(ceiling / self.unit(self.objective)) {
             Ended::Optimal => {}
-            Ended::Infeasible => return Answer::Infeasible,
-            Ended::AboveCeiling => return Answer::TooDear,
-            Ended::GaveUp => return Answer::Unsolved,
+            Ended::Infeasible => return SolveResult::Infeasible,
+            Ended::AboveCeiling => return SolveResult::AboveCeiling,
+            Ended::GaveUp => return SolveResult::Unsolved,
         }
+
         let values = program.values();
         let (reads, others) = values.split_at(columns.reads.len().min(values.len()));
         let writes = others.get(..columns.writes.len()).unwrap_or(&[]);
         let (Some(reads), Some(writes)) =
-            (chances(&columns.reads, reads), chances(&columns.writes, writes))
+            (distribution(&columns.reads, reads), distribution(&columns.writes, writes))
         else {
-            return Answer::Unsolved;
+            return SolveResult::Unsolved;
         };
+
         let metrics = self.metrics(&reads, &writes);
         let value = match self.objective {
             Objective::Load => metrics.load,
@@ -213,15 +218,16 @@ impl Setting {
         };
         let proof = self.proof(columns, &program.prices(), value);
         if proof.bound < value - GAP_MAX * value.abs() {
-            return Answer::Unsolved;
+            return SolveResult::Unsolved;
         }
-        let named = |chances: Vec<(Set, f64, f64)>| {
-            chances.into_iter().map(|(set, _, chance)| (set, chance)).collect()
+
+        let named = |distribution: Vec<(Set, f64, f64)>| {
+            distribution.into_iter().map(|(set, _, probability)| (set, probability)).collect()
         };
-        Answer::Solved(Solved { reads: named(reads), writes: named(writes), metrics, proof })
+        SolveResult::Solved(Solved { reads: named(reads), writes: named(writes), metrics, proof })
     }
 
-    /// The unit of the figures in programs.
+    /// The scale of a metric in the linear program.
     fn unit(&self, objective: Objective) -> f64 {
         match objective {
             Objective::Load => self.load_unit,
@@ -250,15 +256,17 @@ impl Setting {
         for (at, (_, weight)) in self.mix.iter().enumerate() {
             program.costs(load, sets + at, *weight);
         }
+
         for side in [false, true] {
             let of_side = columns.all().enumerate();
             let of_side = of_side.filter(|(_, (_, _, is_write))| *is_write == side);
             program.row(1.0, of_side.map(|(column, _)| (column, 1.0)));
         }
+
         for (at, (share, _)) in self.mix.iter().enumerate() {
             for node in 0..self.nodes() {
                 let burdens = [false, true]
-                    .map(|is_write| self.burden(node, *share, is_write) / self.load_unit);
+                    .map(|is_write| self.node_load(node, *share, is_write) / self.load_unit);
                 let of_node = columns.all().enumerate();
                 let of_node = of_node.filter(|(_, (set, ..))| set >> node & 1 == 1);
                 let of_node = of_node
@@ -266,22 +274,23 @@ impl Setting {
                 program.row(0.0, of_node.chain([(sets + at, 1.0)]));
             }
         }
-        if let Some(most) = self.load_max {
+
+        if let Some(max) = self.load_max {
             let loads = self.mix.iter().enumerate();
             let loads = loads.map(|(at, (_, weight))| (sets + at, -weight));
-            program.row(-most / self.load_unit, loads);
+            program.row(-max / self.load_unit, loads);
         }
-        if let Some(most) = self.latency_ms_max {
+        if let Some(max) = self.latency_ms_max {
             let latencies = columns.all().map(|(_, latency_ms, is_write)| {
                 -self.share(is_write) * latency_ms / self.latency_unit
             });
-            program.row(-most / self.latency_unit, latencies.enumerate());
+            program.row(-max / self.latency_unit, latencies.enumerate());
         }
-        if let Some(most) = self.network_load_max {
+        if let Some(max) = self.network_load_max {
             let sizes = columns.all().map(|(set, _, is_write)| {
                 -self.share(is_write) * f64::from(set.count_ones()) / nodes
             });
-            program.row(-most / nodes, sizes.enumerate());
+            program.row(-max / nodes, sizes.enumerate());
         }
         program
     }
@@ -290,7 +299,7 @@ impl Setting {
     pub(super) fn price(&self, prices: &[[f64; NODES_MAX]], node: usize, is_write: bool) -> f64 {
         let mix = self.mix.iter().zip(prices);
         let priced = mix.map(|((share, _), prices)| {
-            prices.get(node).copied().unwrap_or(0.0) * self.burden(node, *share, is_write)
+            prices.get(node).copied().unwrap_or(0.0) * self.node_load(node, *share, is_write)
         });
         priced.sum()
     }
@@ -310,8 +319,9 @@ impl Setting {
             }
             nodes.push(prices);
         }
-        let mut limit = |most: Option<f64>, objective: Objective| {
-            let price = most.and_then(|_| rows.next());
+
+        let mut limit = |max: Option<f64>, objective: Objective| {
+            let price = max.and_then(|_| rows.next());
             price.unwrap_or(0.0) * of_objective / self.unit(objective)
         };
         let limits = LimitPrices {
@@ -319,6 +329,7 @@ impl Setting {
             latency_ms: limit(self.latency_ms_max, Objective::Latency),
             network_load: limit(self.network_load_max, Objective::Network),
         };
+
         let of = |objective| {
             if self.objective == objective { 1.0 } else { 0.0 }
         };
@@ -336,45 +347,47 @@ impl Setting {
             });
             costs.fold(f64::INFINITY, f64::min)
         });
-        let worth = limits.load * self.load_max.unwrap_or(0.0)
+
+        let priced_limits = limits.load * self.load_max.unwrap_or(0.0)
             + limits.latency_ms * self.latency_ms_max.unwrap_or(0.0)
             + limits.network_load * self.network_load_max.unwrap_or(0.0);
-        Proof { value, bound: sides.iter().sum::<f64>() - worth, nodes, limits }
+        Proof { value, bound: sides.iter().sum::<f64>() - priced_limits, nodes, limits }
     }
 
-    /// The prices of a proof, scaled to add up to the weight of their read fraction; even prices if
-    /// there are none.
-    pub(super) fn evened(&self, proof: &Proof) -> Vec<[f64; NODES_MAX]> {
+    /// The prices of a proof, scaled to sum to the weight of their read fraction. If all are zero,
+    /// returns uniform prices.
+    pub(super) fn normalized_prices(&self, proof: &Proof) -> Vec<[f64; NODES_MAX]> {
         let nodes = self.nodes() as f64;
         let both = self.mix.iter().zip(&proof.nodes);
-        let evened = both.map(|((_, weight), prices)| {
+        let normalized_prices = both.map(|((_, weight), prices)| {
             let sum: f64 = prices.iter().sum();
             match sum > 0.0 {
                 true => prices.map(|price| price * weight / sum),
                 false => [weight / nodes; NODES_MAX],
             }
         });
-        evened.collect()
+        normalized_prices.collect()
     }
 
     fn metrics(&self, reads: &[(Set, f64, f64)], writes: &[(Set, f64, f64)]) -> Metrics {
         let mut contacted = [[0.0; NODES_MAX]; 2];
         let (mut network_load, mut latency_ms) = (0.0, 0.0);
-        for (is_write, chances) in [(false, reads), (true, writes)] {
+        for (is_write, distribution) in [(false, reads), (true, writes)] {
             let share = self.share(is_write);
-            for (set, latency, chance) in chances {
-                network_load += share * chance * f64::from(set.count_ones());
-                latency_ms += share * chance * latency;
+            for (set, latency, probability) in distribution {
+                network_load += share * probability * f64::from(set.count_ones());
+                latency_ms += share * probability * latency;
                 for node in nodes_of(*set) {
-                    contacted[usize::from(is_write)][node] += chance;
+                    contacted[usize::from(is_write)][node] += probability;
                 }
             }
         }
+
         let (mut load, mut capacity) = (0.0, 0.0);
         for (share, weight) in &self.mix {
             let busiest = (0..self.nodes()).map(|node| {
-                self.burden(node, *share, false) * contacted[0][node]
-                    + self.burden(node, *share, true) * contacted[1][node]
+                self.node_load(node, *share, false) * contacted[0][node]
+                    + self.node_load(node, *share, true) * contacted[1][node]
             });
             let busiest = busiest.fold(0.0, f64::max);
             load += weight * busiest;
@@ -385,13 +398,13 @@ impl Setting {
 }
 
 /// The contacted sets, with probabilities that add up to one.
-fn chances(columns: &[(Set, f64)], values: &[f64]) -> Option<Vec<(Set, f64, f64)>> {
-    let sum: f64 = values.iter().filter(|value| **value > CHANCE_MIN).sum();
+fn distribution(columns: &[(Set, f64)], values: &[f64]) -> Option<Vec<(Set, f64, f64)>> {
+    let sum: f64 = values.iter().filter(|value| **value > PROBABILITY_MIN).sum();
     if !(0.5..2.0).contains(&sum) {
         return None;
     }
     let both = columns.iter().zip(values);
-    let taken = both.filter(|(_, value)| **value > CHANCE_MIN);
+    let taken = both.filter(|(_, value)| **value > PROBABILITY_MIN);
     Some(taken.map(|((set, latency), value)| (*set, *latency, value / sum)).collect())
 }
 
@@ -400,7 +413,7 @@ fn chances(columns: &[(Set, f64)], values: &[f64]) -> Option<Vec<(Set, f64, f64)
 pub(super) fn unavailability(quorums: Table, up: &[f64]) -> f64 {
     let sets = (0..).zip(up);
     let without = sets.filter(|(set, _)| !quorums.has(*set));
-    without.map(|(_, chance)| chance).sum()
+    without.map(|(_, probability)| probability).sum()
 }
 
 /// For each set, the probability that exactly its nodes are up, if nodes and their zones fail.
@@ -408,6 +421,7 @@ pub(super) fn up_sets(nodes: &[f64], zones: &[Option<usize>], zone_failures: &[f
     let mut used: Vec<usize> = zones.iter().flatten().copied().collect();
     used.sort_unstable();
     used.dedup();
+
     let mut up = vec![0.0; 1 << nodes.len().min(NODES_MAX)];
     for down in 0..1_usize << used.len().min(NODES_MAX) {
         let is_down = |zone: &Option<usize>| {
@@ -420,16 +434,17 @@ pub(super) fn up_sets(nodes: &[f64], zones: &[Option<usize>], zone_failures: &[f
             let failure = zone_failures.get(*zone).copied().unwrap_or(0.0);
             if down >> at & 1 == 1 { failure } else { 1.0 - failure }
         });
-        let chance: f64 = of_zone.product();
-        if chance == 0.0 {
+        let probability: f64 = of_zone.product();
+        if probability == 0.0 {
             continue;
         }
+
         for (set, up) in up.iter_mut().enumerate() {
             let of_node = nodes.iter().zip(zones).enumerate().map(|(node, (failure, zone))| {
                 let failure = if is_down(zone) { 1.0 } else { *failure };
                 if set >> node & 1 == 1 { 1.0 - failure } else { failure }
             });
-            *up += chance * of_node.product::<f64>();
+            *up += probability * of_node.product::<f64>();
         }
     }
     up
@@ -437,12 +452,12 @@ pub(super) fn up_sets(nodes: &[f64], zones: &[Option<usize>], zone_failures: &[f
 
 #[cfg(test)]
 mod tests {
-    use super::{Objective, Question, Set, Setting, Table, nodes_of};
+    use super::{Objective, Problem, Question, Set, Table, nodes_of};
     use crate::{Costs, ReadFractions};
     use alloc::vec::Vec;
 
     #[test]
-    fn no_set_is_worth_contacting_beside_the_contacts() {
+    fn contacts_dominate_all_resilient_sets() {
         let mut state = 7_u64;
         let mut draw = |below: u64| {
             state ^= state << 13;
@@ -450,6 +465,7 @@ mod tests {
             state ^= state << 17;
             state % below
         };
+
         let (nodes, mut larger) = (5, 0);
         for round in 0..200 {
             let costs = (0..nodes).map(|node| Costs {
@@ -458,7 +474,7 @@ mod tests {
             });
             let mut question = Question::new(Objective::Load, ReadFractions::one(0.5).unwrap());
             question.failures = round % 3;
-            let setting = Setting::new(costs.collect(), &question);
+            let problem = Problem::new(costs.collect(), &question);
             let pair = |first: u64, step: u64| (1 << first | 1 << ((first + step) % 5)) as Set;
             let mut least: Vec<Set> = (0..4).map(|_| pair(draw(5), 1 + draw(4))).collect();
             if round == 1 {
@@ -468,15 +484,16 @@ mod tests {
             let above =
                 |set| nodes_of(set).fold(Table::ALL, |all, node| all.and(Table::of_node(node)));
             let quorums = least.into_iter().map(above).fold(Table::NONE, Table::or);
+
             // The expected sets, by the definitions.
             let has = |set: Set| quorums.has(set);
             let latency_of = |set: Set| {
                 let mut levels: Vec<f64> =
-                    setting.costs.iter().map(|costs| costs.latency_ms).collect();
+                    problem.costs.iter().map(|costs| costs.latency_ms).collect();
                 levels.sort_by(f64::total_cmp);
                 let early = |level: f64| {
                     let early =
-                        nodes_of(set).filter(|node| setting.costs[*node].latency_ms <= level);
+                        nodes_of(set).filter(|node| problem.costs[*node].latency_ms <= level);
                     early.fold(0, |early, node| early | 1 << node)
                 };
                 levels.into_iter().find(|level| has(early(*level))).unwrap()
@@ -486,19 +503,21 @@ mod tests {
                     .filter(|lost| lost.count_ones() as usize <= question.failures)
                     .all(|lost| has(set & !lost))
             };
-            let contacts = setting.contacts(quorums);
+
+            let contacts = problem.contacts(quorums);
             for (set, latency_ms) in &contacts {
                 assert!(survives(*set));
                 assert_eq!(latency_of(*set), *latency_ms);
             }
             for set in (0..32).filter(|set| survives(*set)) {
-                let within = |most: f64| {
+                let within = |max: f64| {
                     contacts
                         .iter()
-                        .any(|(other, latency_ms)| other & set == *other && *latency_ms <= most)
+                        .any(|(other, latency_ms)| other & set == *other && *latency_ms <= max)
                 };
                 assert!(within(latency_of(set)), "{set:b} {contacts:?}");
             }
+
             let least = quorums.resilient(question.failures, nodes).minimal(nodes);
             larger += contacts.len() - least.len();
         }

@@ -8,20 +8,21 @@ use core::ops::ControlFlow;
 use quorum::{Expression, QuorumSystem};
 
 use super::bound::Prices;
-use super::front::{Figures, Front, Member};
+use super::front::{Front, Member, Scores};
 use super::question::{Found, SearchError, SearchOutcome, SearchQuestion, check, order};
 use super::sets::{NODES_MAX, Set, Table, nodes_of};
-use super::shapes::{Halt, SHAPES_MAX, Seen, ShapeId, Shapes, Traits};
-use super::solve::{Answer, Setting, Solved, unavailability, up_sets};
+use super::shapes::{Halt, SHAPES_MAX, ShapeId, ShapeView, Shapes, Traits};
+use super::solve::{Problem, SolveResult, Solved, unavailability, up_sets};
 use crate::{Certificate, Costs, Objective, Optimum, Strategy};
 
 /// The number of systems that are sorted at once.
 const BATCH: usize = 1 << 16;
 
-/// The number of systems between two calls of `keep_going`, besides those before each program.
-const ASK_EVERY: usize = 4_096;
+/// The number of systems between calls of `keep_going`. It is also called before each linear
+/// program.
+const POLL_INTERVAL: usize = 4_096;
 
-/// The most sets of prices that bound the loads.
+/// The maximum number of price vectors that are kept for lower bounds.
 const PRICES_MAX: usize = 6;
 
 /// A search in progress.
@@ -30,14 +31,14 @@ pub(super) struct Walk<'a, N> {
     nodes: Vec<N>,
     /// The number of nodes of each class.
     counts: Vec<usize>,
-    setting: Setting,
+    problem: Problem,
     /// With several read fractions, the setting at their mean: a smaller program whose load is a
     /// bound.
-    at_mean: Option<Setting>,
+    at_mean: Option<Problem>,
     question: &'a SearchQuestion,
     /// For each set, the probability that exactly its nodes are up.
     up: Option<Vec<f64>>,
-    front: Front<Kept>,
+    front: Front<FrontEntry>,
     prices: Vec<Prices>,
     looked_at: u64,
     solved: u64,
@@ -58,14 +59,14 @@ struct Candidate {
 
 /// A system in the front.
 #[derive(Debug)]
-struct Kept {
+struct FrontEntry {
     solved: Solved,
     reads: Vec<Part>,
     resilience: usize,
     unavailability: Option<f64>,
 }
 
-/// An expression, parts before their gate.
+/// An element of an expression in postfix order.
 #[derive(Clone, Copy, Debug)]
 enum Part {
     Node(usize),
@@ -88,50 +89,54 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         let zone_of = |node: usize| -> Option<usize> {
             unreliability.and_then(|unreliability| *unreliability.zones.get(node)?)
         };
+
         // The properties that distinguish nodes. The numbers are finite and not negative, so their
         // bits have the same order.
         let key = |node: usize| {
             let costs = costs.get(node).copied().unwrap_or(Costs::UNIT);
-            let figures =
+            let values =
                 [costs.read_capacity, costs.write_capacity, costs.latency_ms, failure_of(node)];
-            (figures.map(|figure| (figure + 0.0).to_bits()), zone_of(node))
+            (values.map(|number| (number + 0.0).to_bits()), zone_of(node))
         };
         let mut keys: Vec<_> = (0..nodes.len()).map(key).collect();
         keys.sort_unstable();
         keys.dedup();
+
         // Classes in the order in which their first nodes are given.
-        let mut places: Vec<usize> = (0..nodes.len()).collect();
+        let mut indices: Vec<usize> = (0..nodes.len()).collect();
         let first_like =
-            |node: usize| places.iter().copied().find(|first| key(*first) == key(node));
+            |node: usize| indices.iter().copied().find(|first| key(*first) == key(node));
         let firsts: Vec<usize> =
-            places.iter().map(|node| first_like(*node).unwrap_or(*node)).collect();
-        places.sort_by_key(|node| firsts.get(*node).copied());
+            indices.iter().map(|node| first_like(*node).unwrap_or(*node)).collect();
+        indices.sort_by_key(|node| firsts.get(*node).copied());
+
         let mut counts: Vec<usize> = Vec::new();
         let mut last = None;
-        for place in &places {
-            let first = firsts.get(*place).copied();
+        for index in &indices {
+            let first = firsts.get(*index).copied();
             match counts.last_mut() {
                 Some(count) if first == last => *count += 1,
                 _ => counts.push(1),
             }
             last = first;
         }
+
         let up = unreliability.map(|unreliability| {
-            let failures: Vec<f64> = places.iter().map(|place| failure_of(*place)).collect();
-            let zones: Vec<Option<usize>> = places.iter().map(|place| zone_of(*place)).collect();
+            let failures: Vec<f64> = indices.iter().map(|index| failure_of(*index)).collect();
+            let zones: Vec<Option<usize>> = indices.iter().map(|index| zone_of(*index)).collect();
             up_sets(&failures, &zones, &unreliability.zone_failures)
         });
-        let ordered = |place: &usize| nodes.get(*place).cloned();
+        let ordered = |index: &usize| nodes.get(*index).cloned();
         let costs: Vec<Costs> =
-            places.iter().filter_map(|place| costs.get(*place).copied()).collect();
+            indices.iter().filter_map(|index| costs.get(*index).copied()).collect();
         let order = order(question.question.objective);
         let is_mixed = question.question.objective == Objective::Load
             && question.question.read_fractions.parts().len() > 1;
         Ok(Self {
-            nodes: places.iter().filter_map(ordered).collect(),
+            nodes: indices.iter().filter_map(ordered).collect(),
             counts,
-            at_mean: is_mixed.then(|| Setting::at_mean(costs.clone(), &question.question)),
-            setting: Setting::new(costs, &question.question),
+            at_mean: is_mixed.then(|| Problem::at_mean(costs.clone(), &question.question)),
+            problem: Problem::new(costs, &question.question),
             question,
             up,
             front: Front::new(question.is_front_wanted, order),
@@ -150,17 +155,18 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         let mut latencies = Vec::with_capacity(self.counts.len());
         let mut first = 0;
         for count in &self.counts {
-            latencies.push(self.setting.costs.get(first).map_or(0.0, |costs| costs.latency_ms));
+            latencies.push(self.problem.costs.get(first).map_or(0.0, |costs| costs.latency_ms));
             first += count;
         }
+
         if self.nodes.len() == 1 {
-            self.alone();
+            self.solve_single_node();
             return self.outcome();
         }
         let depth_max = self.question.depth_max;
         match Shapes::below(&self.counts, &latencies, depth_max, keep_going) {
             Ok(shapes) => {
-                self.prices = vec![self.prices_of(&self.even(), &shapes)];
+                self.prices = vec![self.prices_of(&self.capacity_prices(), &shapes)];
                 self.walk(&shapes, keep_going);
             }
             Err(Halt::Stopped) => self.is_complete = false,
@@ -170,11 +176,11 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
     }
 
     /// Handles a single node, which is one system.
-    fn alone(&mut self) {
+    fn solve_single_node(&mut self) {
         self.looked_at = 1;
         let traits =
-            Traits::of_node(self.setting.costs.first().map_or(0.0, |costs| costs.latency_ms));
-        if self.survives(&traits) {
+            Traits::of_node(self.problem.costs.first().map_or(0.0, |costs| costs.latency_ms));
+        if self.may_be_feasible(&traits) {
             self.try_system(Table::of_node(0), &traits, vec![Part::Node(0)]);
         }
     }
@@ -184,12 +190,13 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         let mut parts: Vec<ShapeId> = Vec::new();
         let ended = shapes.each_of_all(&mut |needed, of, traits| {
             self.looked_at += 1;
-            if self.looked_at.is_multiple_of(ASK_EVERY as u64) && !keep_going() {
+            if self.looked_at.is_multiple_of(POLL_INTERVAL as u64) && !keep_going() {
                 return ControlFlow::Break(());
             }
-            if !self.survives(&traits) {
+            if !self.may_be_feasible(&traits) {
                 return ControlFlow::Continue(());
             }
+
             let candidate = Candidate {
                 needed,
                 first: parts.len(),
@@ -197,9 +204,10 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
                 traits,
                 load_min: self.load_min(needed, of),
             };
-            if self.is_hopeless(&candidate.traits, candidate.load_min) {
+            if self.can_prune(&candidate.traits, candidate.load_min) {
                 return ControlFlow::Continue(());
             }
+
             parts.extend_from_slice(of);
             batch.push(candidate);
             if batch.len() >= BATCH {
@@ -209,6 +217,7 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
             }
             ControlFlow::Continue(())
         });
+
         let ended = match ended {
             ControlFlow::Continue(()) => self.batch(shapes, &mut batch, &parts, keep_going),
             stopped => stopped,
@@ -224,56 +233,57 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         parts: &[ShapeId],
         keep_going: &mut dyn FnMut() -> bool,
     ) -> ControlFlow<()> {
-        let objective = self.setting.objective;
-        let failures = self.setting.failures;
-        let setting = &self.setting;
+        let objective = self.problem.objective;
+        let failures = self.problem.failures;
+        let problem = &self.problem;
         batch.sort_by(|one, other| {
             let [one_least, other_least] = [one, other].map(|candidate| match objective {
                 Objective::Load => candidate.load_min,
-                Objective::Latency => setting.mean(candidate.traits.latency_ms),
-                Objective::Network => setting.mean(sizes(&candidate.traits, failures)),
+                Objective::Latency => problem.mean(candidate.traits.latency_ms),
+                Objective::Network => problem.mean(sizes(&candidate.traits, failures)),
             });
             let by_least = one_least.total_cmp(&other_least);
             by_least.then_with(|| one.traits.gates.cmp(&other.traits.gates))
         });
-        let mut is_newer = false;
+
+        let mut has_new_prices = false;
         for candidate in batch {
             let of = parts.get(candidate.first..candidate.first + candidate.of).unwrap_or(&[]);
-            if is_newer {
+            if has_new_prices {
                 let load_min = self.load_min(candidate.needed, of);
                 candidate.load_min = candidate.load_min.max(load_min);
             }
-            if self.is_hopeless(&candidate.traits, candidate.load_min) {
+            if self.can_prune(&candidate.traits, candidate.load_min) {
                 continue;
             }
             if !keep_going() {
                 return ControlFlow::Break(());
             }
-            let (table, expression) = self.built(shapes, candidate.needed, of);
+
+            let (table, expression) = self.build(shapes, candidate.needed, of);
             if let Some(prices) = self.try_system(table, &candidate.traits, expression) {
                 if self.prices.len() == PRICES_MAX {
-                    // The even prices, which come first, stay.
+                    // Keep the initial capacity-based prices at index 0.
                     self.prices.remove(1);
                 }
                 self.prices.push(self.prices_of(&prices, shapes));
-                is_newer = true;
+                has_new_prices = true;
             }
         }
         ControlFlow::Continue(())
     }
 
     /// Whether a system is resilient enough, and could satisfy the latency and network load limits.
-    fn survives(&self, traits: &Traits) -> bool {
-        let needed = self.question.resilience_min.max(self.setting.failures);
+    fn may_be_feasible(&self, traits: &Traits) -> bool {
+        let needed = self.question.resilience_min.max(self.problem.failures);
         if resilience(traits) < needed {
             return false;
         }
-        let within =
-            |figure: f64, most: Option<f64>| most.is_none_or(|most| figure <= most * SLACK);
-        within(self.setting.mean(traits.latency_ms), self.setting.latency_ms_max)
+        let within = |number: f64, max: Option<f64>| max.is_none_or(|max| number <= max * SLACK);
+        within(self.problem.mean(traits.latency_ms), self.problem.latency_ms_max)
             && within(
-                self.setting.mean(sizes(traits, self.setting.failures)),
-                self.setting.network_load_max,
+                self.problem.mean(sizes(traits, self.problem.failures)),
+                self.problem.network_load_max,
             )
     }
 
@@ -284,19 +294,19 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
     }
 
     /// Whether a system with at least this load cannot be within the limits, or in the front.
-    fn is_hopeless(&self, traits: &Traits, load_min: f64) -> bool {
-        let setting = &self.setting;
-        if setting.load_max.is_some_and(|most| load_min > most * SLACK) {
+    fn can_prune(&self, traits: &Traits, load_min: f64) -> bool {
+        let problem = &self.problem;
+        if problem.load_max.is_some_and(|max| load_min > max * SLACK) {
             return true;
         }
-        let figures: Figures = [
+        let scores: Scores = [
             load_min * (2.0 - SLACK),
-            setting.mean(traits.latency_ms),
-            setting.mean(sizes(traits, setting.failures)),
+            problem.mean(traits.latency_ms),
+            problem.mean(sizes(traits, problem.failures)),
             shortfall(traits),
             0.0,
         ];
-        self.front.has_better(&figures)
+        self.front.has_better(&scores)
     }
 
     /// Computes a system's best strategy and offers it to the front. Returns the node prices of a
@@ -311,73 +321,78 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
             .up
             .as_ref()
             .map(|up| [unavailability(table, up), unavailability(table.dual(), up)]);
-        let unavailability = sides.map(|sides| self.setting.mean(sides));
-        if let (Some(most), Some(unavailability)) =
+        let unavailability = sides.map(|sides| self.problem.mean(sides));
+        if let (Some(max), Some(unavailability)) =
             (self.question.unavailability_max, unavailability)
-            && unavailability > most * SLACK
+            && unavailability > max * SLACK
         {
             return None;
         }
+
         self.solved += 1;
-        let columns = self.setting.columns(table);
+        let columns = self.problem.columns(table);
         let ceiling = self.front.ceiling();
         if let Some(at_mean) = &self.at_mean {
             match at_mean.solve(&columns, ceiling) {
-                Answer::Solved(solved) if self.is_hopeless(traits, solved.proof.bound) => {
+                SolveResult::Solved(solved) if self.can_prune(traits, solved.proof.bound) => {
                     return None;
                 }
-                Answer::Infeasible | Answer::TooDear => return None,
+                SolveResult::Infeasible | SolveResult::AboveCeiling => return None,
                 // Without a bound, the full program decides.
-                Answer::Solved(_) | Answer::Unsolved => {}
+                SolveResult::Solved(_) | SolveResult::Unsolved => {}
             }
         }
-        let solved = match self.setting.solve(&columns, ceiling) {
-            Answer::Solved(solved) => solved,
-            Answer::Infeasible | Answer::TooDear => return None,
-            Answer::Unsolved => {
+
+        let solved = match self.problem.solve(&columns, ceiling) {
+            SolveResult::Solved(solved) => solved,
+            SolveResult::Infeasible | SolveResult::AboveCeiling => return None,
+            SolveResult::Unsolved => {
                 self.unsolved += 1;
                 return None;
             }
         };
+
         let metrics = solved.metrics;
-        let figures: Figures = [
+        let scores: Scores = [
             metrics.load,
             metrics.latency_ms,
             metrics.network_load,
             shortfall(traits),
             unavailability.unwrap_or(0.0),
         ];
-        if self.front.has_better(&figures) {
+        if self.front.has_better(&scores) {
             return None;
         }
-        let prices = self.setting.evened(&solved.proof);
+
+        let prices = self.problem.normalized_prices(&solved.proof);
         self.front.offer(Member {
-            figures,
+            scores,
             gates: traits.gates,
-            system: Kept { solved, reads, resilience: resilience(traits), unavailability },
+            system: FrontEntry { solved, reads, resilience: resilience(traits), unavailability },
         });
         Some(prices)
     }
 
     /// The truth table of a candidate and its expression, with nodes in place of classes: each
     /// class supplies its nodes in order.
-    fn built(&self, shapes: &Shapes, needed: usize, of: &[ShapeId]) -> (Table, Vec<Part>) {
+    fn build(&self, shapes: &Shapes, needed: usize, of: &[ShapeId]) -> (Table, Vec<Part>) {
         let mut next = Vec::with_capacity(self.counts.len());
         let mut first = 0;
         for count in &self.counts {
             next.push(first);
             first += count;
         }
+
         let mut expression = Vec::with_capacity(2 * NODES_MAX);
         let mut tables: Vec<Table> = Vec::with_capacity(NODES_MAX);
         enum Todo {
-            See(ShapeId),
+            Visit(ShapeId),
             Close(usize, usize),
         }
         let mut todo = vec![Todo::Close(needed, of.len())];
-        todo.extend(of.iter().rev().map(|part| Todo::See(*part)));
-        while let Some(now) = todo.pop() {
-            match now {
+        todo.extend(of.iter().rev().map(|part| Todo::Visit(*part)));
+        while let Some(task) = todo.pop() {
+            match task {
                 Todo::Close(needed, of) => {
                     let at = tables.len().saturating_sub(of);
                     let table = Table::at_least(needed, tables.get(at..).unwrap_or(&[]));
@@ -385,12 +400,12 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
                     tables.push(table);
                     expression.push(Part::Gate { needed, of });
                 }
-                Todo::See(shape) => match shapes.see(shape) {
-                    Some(Seen::Gate(needed, of)) => {
+                Todo::Visit(shape) => match shapes.view(shape) {
+                    Some(ShapeView::Gate(needed, of)) => {
                         todo.push(Todo::Close(needed, of.len()));
-                        todo.extend(of.iter().rev().map(|part| Todo::See(*part)));
+                        todo.extend(of.iter().rev().map(|part| Todo::Visit(*part)));
                     }
-                    Some(Seen::Leaf(class)) => {
+                    Some(ShapeView::Leaf(class)) => {
                         if let Some(next) = next.get_mut(class) {
                             tables.push(Table::of_node(*next));
                             expression.push(Part::Node(*next));
@@ -404,19 +419,19 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         (tables.pop().unwrap_or(Table::NONE), expression)
     }
 
-    /// The price of every node by its capacity.
-    fn even(&self) -> Vec<[f64; NODES_MAX]> {
+    /// Initial node prices, proportional to capacity.
+    fn capacity_prices(&self) -> Vec<[f64; NODES_MAX]> {
         let of_share = |(share, weight): &(f64, f64)| {
             let mut prices = [0.0; NODES_MAX];
             for (node, price) in prices.iter_mut().enumerate().take(self.nodes.len()) {
-                let burden = self.setting.burden(node, *share, false)
-                    + self.setting.burden(node, *share, true);
-                *price = 1.0 / burden;
+                let node_load = self.problem.node_load(node, *share, false)
+                    + self.problem.node_load(node, *share, true);
+                *price = 1.0 / node_load;
             }
             let sum: f64 = prices.iter().sum();
             prices.map(|price| price * weight / sum)
         };
-        self.setting.mix.iter().map(of_share).collect()
+        self.problem.mix.iter().map(of_share).collect()
     }
 
     fn prices_of(&self, prices: &[[f64; NODES_MAX]], shapes: &Shapes) -> Prices {
@@ -425,13 +440,14 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
         for count in &self.counts {
             let mean = [false, true].map(|side| {
                 let nodes = first..first + count;
-                nodes.map(|node| self.setting.price(prices, node, side)).sum::<f64>()
+                nodes.map(|node| self.problem.price(prices, node, side)).sum::<f64>()
                     / *count as f64
             });
             of_class.push(mean);
             first += count;
         }
-        let (nodes, failures) = (self.nodes.len() as f64, self.setting.failures as f64);
+
+        let (nodes, failures) = (self.nodes.len() as f64, self.problem.failures as f64);
         let factor = if failures < nodes { nodes / (nodes - failures) } else { 1.0 };
         Prices::new(&of_class, factor, shapes)
     }
@@ -469,7 +485,7 @@ fn sizes(traits: &Traits, failures: usize) -> [f64; 2] {
     traits.size.map(|size| f64::from(size) + failures as f64)
 }
 
-impl Setting {
+impl Problem {
     /// The mean over reads and writes of a value for each side.
     fn mean(&self, sides: [f64; 2]) -> f64 {
         let [read, write] = sides;
@@ -477,9 +493,12 @@ impl Setting {
     }
 }
 
-fn found<N: Clone + Debug + Ord>(nodes: &[N], kept: Kept) -> Result<Found<N>, SearchError<N>> {
+fn found<N: Clone + Debug + Ord>(
+    nodes: &[N],
+    entry: FrontEntry,
+) -> Result<Found<N>, SearchError<N>> {
     let mut stack: Vec<Expression<N>> = Vec::new();
-    for part in &kept.reads {
+    for part in &entry.reads {
         match *part {
             Part::Node(node) => stack.extend(nodes.get(node).cloned().map(Expression::node)),
             Part::Gate { needed, of } => {
@@ -490,17 +509,19 @@ fn found<N: Clone + Debug + Ord>(nodes: &[N], kept: Kept) -> Result<Found<N>, Se
     }
     let reads = stack.pop().ok_or(SearchError::NoNodes)?;
     let system = QuorumSystem::from_reads(reads).map_err(SearchError::System)?;
+
     let named = |sets: &[(Set, f64)]| -> Vec<(Vec<N>, f64)> {
-        let sets = sets.iter().map(|(set, chance)| {
+        let sets = sets.iter().map(|(set, probability)| {
             let mut named: Vec<N> =
                 nodes_of(*set).filter_map(|node| nodes.get(node).cloned()).collect();
             named.sort();
-            (named, *chance)
+            (named, *probability)
         });
         sets.collect()
     };
-    let solved = &kept.solved;
+    let solved = &entry.solved;
     let strategy = Strategy { reads: named(&solved.reads), writes: named(&solved.writes) };
+
     let priced = |prices: &[f64; NODES_MAX]| {
         let mut priced: Vec<(N, f64)> = nodes.iter().cloned().zip(prices.iter().copied()).collect();
         priced.sort_by(|one, other| one.0.cmp(&other.0));
@@ -515,7 +536,7 @@ fn found<N: Clone + Debug + Ord>(nodes: &[N], kept: Kept) -> Result<Found<N>, Se
     Ok(Found {
         system,
         optimum: Optimum { strategy, metrics: solved.metrics, certificate, steps: 0 },
-        resilience: kept.resilience,
-        unavailability: kept.unavailability,
+        resilience: entry.resilience,
+        unavailability: entry.unavailability,
     })
 }
