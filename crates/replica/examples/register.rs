@@ -75,7 +75,7 @@ fn config(node: NodeId, voters: &[NodeId], register: Register) -> Config<Registe
 /// 100 runs with lost messages, crashes, partitions, slow disks, bad clocks, and a snapshot every 10 commands.
 fn simulate(register: &Register) -> Result<SimulationReport, SimulatorError> {
     let configs = NODES.map(|node| config(node, &NODES, register.clone()).snapshots(10, 1 << 20));
-    let draw = |id: RequestId, choices: &mut dyn Choose| {
+    let generate = |id: RequestId, choices: &mut dyn Choose| {
         let operation = if choices.choose(2) == 0 { Operation::Get } else { Operation::Set(id.0) };
         (operation, Request { id, ask: operation })
     };
@@ -85,10 +85,16 @@ fn simulate(register: &Register) -> Result<SimulationReport, SimulatorError> {
         }
         *value
     });
-    simulator::simulate::<Routed<Register>, _>(&configs, &specification, draw, Event::ended, 0..100)
+    simulator::simulate::<Routed<Register>, _>(
+        &configs,
+        &specification,
+        generate,
+        Event::ended,
+        0..100,
+    )
 }
 
-/// Every order of messages, pauses and one timeout, for one request.
+/// Explores every interleaving of messages, pauses and one timeout, for one request.
 fn explore() -> Result<(), Box<dyn Error>> {
     let node = |node| config(node, &NODES, Register::default());
     let client = Requests::new([(NODES[0], SET_SEVEN)]);

@@ -7,11 +7,11 @@ use transport::NodeId;
 
 use crate::Machine;
 
-/// A membership change, a leadership transfer or a version request. A machine recognizes the requests
-/// for one in [`Machine::cluster_change`], and the leader plans it.
+/// A membership change, a leadership transfer or a version request. The state machine identifies
+/// these requests in [`Machine::cluster_change`], and the leader plans them.
 ///
-/// Each is computed from the leader's newest members, and succeeds if it has taken effect already.
-/// So it can be repeated after any error.
+/// Each change is computed from the leader's latest membership, and succeeds if it has already
+/// taken effect, so it can be retried after any error.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub enum ClusterChange {
@@ -21,17 +21,17 @@ pub enum ClusterChange {
     Join {
         /// The new node.
         node: NodeId,
-        /// A member that leaves in the same configuration. So the cluster has a learner for as
+        /// A member to remove in the same configuration, so that the cluster has a learner for as
         /// long as it lacks a voter.
         replaces: Option<NodeId>,
     },
-    /// Makes a learner a voter, if it runs and has caught up. It never adds a member.
+    /// Promotes a learner to voter, if it is running and has caught up. Never adds a member.
     Promote(NodeId),
-    /// Removes a member, if a majority of the remaining voters runs and has caught up.
+    /// Removes a member, if a majority of the remaining voters are running and have caught up.
     Remove(NodeId),
     /// Transfers the leadership to this voter, or to the [best one](crate::Replica::successor).
     Transfer(Option<NodeId>),
-    /// Puts this cluster version in force: see
+    /// Activates this cluster version. See
     /// [`Config::raise_version_on_request`](crate::Config::raise_version_on_request).
     RaiseVersion(u32),
 }
@@ -39,7 +39,7 @@ pub enum ClusterChange {
 /// Encodes the result of a [`ClusterChange`] as a machine's reply.
 pub type ChangeReply<M> = fn(Result<(), Rejection>) -> <M as Machine>::Reply;
 
-/// Why the leader has not begun a [`ClusterChange`].
+/// The reason why the leader rejected a [`ClusterChange`].
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Rejection {
@@ -55,10 +55,10 @@ pub enum Rejection {
     /// No voter would remain.
     #[error("node {} is the last voter", .0.0)]
     LastVoter(NodeId),
-    /// The cluster would stop. These voters are down or behind.
+    /// The cluster would lose its quorum, because these voters are down or behind.
     #[error("with {} down or behind, the remaining voters would have no running majority", Nodes(.0))]
     NoLiveMajority(Vec<NodeId>),
-    /// The node cannot lead, because it is no voter or does not respond.
+    /// The node cannot lead, because it is not a voter or does not respond.
     #[error("node {} cannot lead: it is not a running voter", .0.0)]
     CannotLead(NodeId),
     /// The node [has diverged](Machine::has_diverged).
@@ -67,7 +67,7 @@ pub enum Rejection {
     /// These members are down, or do not support the version.
     #[error("the version is held back by {}: every member must run a build that supports it", Nodes(.0))]
     HeldBack(Vec<NodeId>),
-    /// The result would be no valid membership.
+    /// The resulting membership would be invalid.
     #[error(transparent)]
     Members(raft_core::ConfigError),
 }

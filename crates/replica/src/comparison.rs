@@ -1,8 +1,9 @@
 //! Detection of diverged replicas: nodes compare the digests of their states at one log entry.
 //!
-//! A process around a [`Routed`](crate::Routed) replica supplies the log entry, the digest and the
-//! encoding of a [note](crate::Forward::note). Its machine holds the [`Progress`], and the process
-//! itself the [`Comparisons`], whose [`Actions`] it carries out. The crate `service` does all this.
+//! A process that wraps a [`Routed`](crate::Routed) replica supplies the log entry, the digest and
+//! the encoding of a [note](crate::Forward::note). Its state machine holds the [`Progress`]. The
+//! process holds the [`Comparisons`], and executes their [`Actions`]. The `service` crate does all
+//! this.
 //!
 //! | state | event | effect |
 //! |---|---|---|
@@ -12,8 +13,8 @@
 //! | scanning | the node loads a snapshot | *idle* |
 //! | any | the table changes | sends it to all members, three times |
 //! | any | the table has a difference | sends it until none is left, so that restarted nodes learn of it |
-//! | idle | it leads, and the interval and the rest after its last scan have passed | requests a comparison |
-//! | idle | it has a verdict against a state that it has reloaded since | requests a comparison |
+//! | idle | it leads, and the interval and the cooldown after its last scan have passed | requests a comparison |
+//! | idle | its state was found to differ, and has since been reloaded | requests a comparison |
 //!
 //! A node whose verdict is [`Verdict::Diverged`] hands its leadership over and withholds its
 //! snapshots. Unless it [only warns](Comparisons::only_warn), it is also *fenced*: it serves no
@@ -25,8 +26,8 @@
 //!
 //! - *No false alarm*: only digests of one entry are compared. The process must drop the notes of
 //!   builds that define the digest differently, or [distinguish](Comparisons::with_definition) them.
-//! - *Earlier releases see nothing*: no table has a row before the first entry, and an empty one is
-//!   not sent.
+//! - *Backward compatibility*: earlier releases receive no tables, because a table is empty until
+//!   the first comparison entry, and an empty table is not sent.
 
 mod fence;
 mod table;
@@ -46,10 +47,10 @@ use table::{Definition, Table};
 
 /// The time from one step of a scan to the next, in which the node serves clients.
 const STEP_PAUSE: Duration = Duration::from_millis(1);
-/// How often a changed table is sent, and the time between two copies.
+/// How many times a changed table is sent, and the interval between copies.
 const REPEATS: u8 = 3;
 const REPEAT_PAUSE: Duration = Duration::from_millis(250);
-/// The time after which a comparison that is due, and has not begun, is tried again.
+/// The retry interval for a comparison that is due but has not started.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The first comparison after a restart is early, because only a diverged node stores its verdict.
 const RESTART_PAUSE: Duration = Duration::from_secs(5);
@@ -72,8 +73,9 @@ pub struct Scanned<D> {
 }
 
 impl<D> Scanned<D> {
-    /// Without a `digest`, this node takes no part in the comparison. It requests no periodic one
-    /// for the time `rest`, which should grow with the cost of the scan.
+    /// Creates a result. Without a `digest`, this node does not take part in the comparison. `rest`
+    /// is the cooldown before it requests the next periodic comparison, and should grow with the
+    /// cost of the scan.
     pub const fn new(digest: Option<D>, rest: Duration) -> Self {
         Self { digest, rest }
     }
@@ -82,7 +84,8 @@ impl<D> Scanned<D> {
 /// The part of the comparisons that a machine needs to apply entries and to plan requests.
 #[derive(Clone, Debug)]
 pub struct Progress<S> {
-    /// The end of the recovered log, which the process sets. The comparisons up to there are over.
+    /// The end of the recovered log, which the process sets. Comparisons up to this index are not
+    /// repeated.
     pub recovered_to: Index,
     running: Option<Running<S>>,
     /// Whether a scan has ended since the state was last loaded.
@@ -107,7 +110,7 @@ impl<S> Progress<S> {
         }
     }
 
-    /// Notes that the machine is about to load a snapshot.
+    /// Records that the machine is about to load a snapshot.
     pub fn on_load(&mut self) {
         self.running = None;
         self.has_scanned = false;
@@ -170,9 +173,9 @@ pub struct Comparisons<D> {
     /// The entry of the verdict against this node.
     diverged_at: Option<Index>,
     is_newly_fenced: bool,
-    /// Set by the first snapshot that it withholds, until another node can lead.
+    /// Set when the first snapshot is withheld, and cleared when another node leads.
     withholding: Option<Withholding>,
-    /// The term in which this node has last begun a handover, and the end of that handover.
+    /// The term of this node's last handover, and the deadline of that handover.
     handover: Option<(Term, Time)>,
 }
 
@@ -197,7 +200,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         }
     }
 
-    /// Fences no node. A diverged one keeps serving, and leads while no other voter can.
+    /// Disables fencing. A diverged node keeps serving, and leads while no other voter can.
     #[must_use]
     pub const fn only_warn(mut self) -> Self {
         self.fences = false;
@@ -211,8 +214,8 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self
     }
 
-    /// Takes the [stored](crate::Replica::stored_divergence) verdict against the node `own`, before
-    /// its start. Its row shows the `placeholder` at entry zero until a digest is known.
+    /// Restores the [stored](crate::Replica::stored_divergence) verdict of the node `own`, before
+    /// it starts. Its row shows `placeholder` at entry zero until a digest is known.
     pub fn recall(&mut self, own: NodeId, diverged_at: Option<Index>, placeholder: D) {
         if let Some(index) = diverged_at {
             self.table = Table::of(Comparison::recalled(own, index, placeholder));
@@ -239,14 +242,15 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         if !peers(raft).contains(&from) {
             return;
         }
-        // The sender may have missed the comparison that has ended this difference.
+        // The sender may have missed the comparison that resolved this difference.
         if rows.iter().any(|row| row.verdict().0.is_difference()) {
             self.send_by(cx.now() + REPEAT_PAUSE, 1);
         }
         self.record(rows, raft, cx);
     }
 
-    /// Does what is due. Carry out the actions, and then call [`schedule`](Self::schedule).
+    /// Runs the expired timers. Execute the returned actions, then call
+    /// [`schedule`](Self::schedule).
     pub fn advance<S: Scan<Digest = D>, C, P: Process>(
         &mut self,
         progress: &mut Progress<S>,
@@ -291,7 +295,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.deadline = [self.step_at, self.request_at, self.send_at].into_iter().flatten().min();
     }
 
-    /// Whether [`advance`](Self::advance) has work. Ask after each step.
+    /// Whether [`advance`](Self::advance) has work. Call this after each step.
     #[inline]
     #[must_use]
     pub fn is_due(&self, is_scanning: bool, now: Time) -> bool {
@@ -329,7 +333,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.diverged_at
     }
 
-    /// Sends the table at least so many more times, the first time by `at`.
+    /// Sends the table at least `repeats` more times, starting no later than `at`.
     fn send_by(&mut self, at: Time, repeats: u8) {
         self.repeats = self.repeats.max(repeats);
         self.send_at = Some(self.send_at.map_or(at, |planned| planned.min(at)));
@@ -372,11 +376,11 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
             return;
         }
 
-        let mut has_news = false;
+        let mut has_new_verdict = false;
         for row in self.rows() {
             if let Some(warning) = self.warning(row, before.verdict_of(row.node), own) {
                 cx.warn(warning);
-                has_news = true;
+                has_new_verdict = true;
             }
         }
 
@@ -390,18 +394,18 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         }
         self.diverged_at = diverged_at;
 
-        let pause = if has_news { Duration::ZERO } else { REPEAT_PAUSE };
+        let pause = if has_new_verdict { Duration::ZERO } else { REPEAT_PAUSE };
         self.send_by(cx.now() + pause, REPEATS);
     }
 
-    /// The members to which the table goes now.
+    /// Returns the members to send the table to now, and schedules the next copy.
     fn take_recipients<S, C, P: Process>(
         &mut self,
         progress: &Progress<S>,
         raft: &Raft<C>,
         cx: &mut Context<'_, P>,
     ) -> Vec<NodeId> {
-        // A member that was removed takes its difference with it.
+        // Drop the rows of removed members, so that their differences no longer count.
         self.record(&[], raft, cx);
 
         let now = cx.now();
@@ -416,7 +420,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         if self.rows().is_empty() { Vec::new() } else { peers(raft) }
     }
 
-    /// Whether a restart or a snapshot may have repaired the state that the table objects to.
+    /// Whether a restart or a snapshot may have repaired the state since it was found to differ.
     fn wants_recheck<S, C>(&self, progress: &Progress<S>, raft: &Raft<C>) -> bool {
         self.verdict_of(raft.config().id()).is_difference() && !progress.has_scanned
     }
@@ -429,9 +433,9 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     ) -> bool {
         let own = raft.config().id();
         let is_periodic = self.interval.is_some();
-        // A node without peers has nobody to differ from, but may have a verdict to clear.
-        let has_use = self.verdict_of(own) == Verdict::Diverged || !peers(raft).is_empty();
-        let is_wanted = is_periodic && raft.leader() == Some(own) && has_use
+        // A node without peers has nothing to compare, but may have a verdict to clear.
+        let is_useful = self.verdict_of(own) == Verdict::Diverged || !peers(raft).is_empty();
+        let is_wanted = is_periodic && raft.leader() == Some(own) && is_useful
             || self.wants_recheck(progress, raft);
         self.request_at = (is_periodic || is_wanted).then(|| now + RETRY_PAUSE);
         is_wanted && raft.leader().is_some() && progress.running.is_none()
@@ -468,7 +472,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     }
 }
 
-/// The other members, with or without a vote.
+/// The other members: voters and learners.
 fn peers<C>(raft: &Raft<C>) -> Vec<NodeId> {
     let mut ids = raft.members().map_or(Vec::new(), Members::ids);
     ids.retain(|&id| id != raft.config().id());

@@ -8,10 +8,10 @@ use core::time::Duration;
 /// |---|---|---|
 /// | `patience` | 4 s | the timeout of a [`Routed`](crate::Routed) request, excluding long steps |
 /// | `resend_interval` | none | when a forwarded request that is safe to repeat is sent again |
-/// | `requests_max` | 65,536 | the most open requests of a [`Routed`](crate::Routed) node, and the most blocked ones |
+/// | `requests_max` | 65,536 | the limit on open requests of a [`Routed`](crate::Routed) node, and on blocked requests |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
-/// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state beside an empty log keeps the node out of the cluster |
-/// | `track_health` | no | whether a [`Routed`](crate::Routed) node knows its readiness and alerts |
+/// | `reject_state_without_log` | only with a [`Database`](crate::Database) | whether a persistent state with an empty log keeps the node out of the cluster |
+/// | `track_health` | no | whether a [`Routed`](crate::Routed) node tracks its readiness and alerts |
 /// | `stay_learner` | no | whether the node is ready without a vote |
 /// | `raise_version_on_request` | no | whether a new cluster version waits for a request |
 /// | `snapshots` | 65,536 entries, 16 MiB | how much the log grows before a snapshot replaces it, and how far the machine may lag behind it |
@@ -133,15 +133,15 @@ impl<M> Config<M> {
 
     /// While this node leads, a new cluster version waits for
     /// [`ClusterChange::RaiseVersion`](crate::ClusterChange::RaiseVersion), so that all nodes can
-    /// run a new build and still be rolled back. Set it on every node. A node that founds a
-    /// cluster has nothing to roll back to, and ignores it until its next start.
+    /// run a new build and still be rolled back. Set it on every node. A node that bootstraps a
+    /// cluster has nothing to roll back to, and ignores this setting until its next start.
     #[must_use]
     pub const fn raise_version_on_request(mut self) -> Self {
         self.raises_version_on_request = true;
         self
     }
 
-    /// Sets the most requests that a node holds.
+    /// Sets the maximum number of open requests per node.
     #[must_use]
     pub const fn requests_max(mut self, requests_max: usize) -> Self {
         self.requests_max = requests_max;
@@ -152,7 +152,7 @@ impl<M> Config<M> {
     /// also waits until the log has grown by the size of the last one, so that snapshots cost no
     /// more than the log.
     ///
-    /// A node with more than this left to apply takes no further entries or requests, until it has
+    /// A node with more than this left to apply accepts no further entries or requests until it has
     /// caught up.
     #[must_use]
     pub const fn snapshots(mut self, entries: u64, bytes: usize) -> Self {

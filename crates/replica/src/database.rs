@@ -32,7 +32,7 @@ pub trait Database<C> {
     /// Opens a view of the last commit. Later commits must not change it.
     fn open_view(&mut self, view: ViewId) -> Result<(), DatabaseFailed>;
 
-    /// Returns the next commands of a view, and whether they are the last. They should weigh a few
+    /// Returns the next commands of a view, and whether they are the last. They should total a few
     /// hundred kilobytes.
     fn read_view(&mut self, view: ViewId) -> Result<(Vec<C>, bool), DatabaseFailed>;
 

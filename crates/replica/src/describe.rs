@@ -59,7 +59,7 @@ where
     }
 }
 
-/// The fields by which a response finds its request. `life` differs for each start of the sender.
+/// The fields that match a response to its request. `life` is the sender's incarnation.
 fn attempt_id(Attempt { term, life, number, ticket }: Attempt) -> String {
     format!("#{number}@{term} (life {life:x}, ticket {ticket})")
 }

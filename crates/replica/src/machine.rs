@@ -34,7 +34,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// use replica::{Machine, Plan};
 /// use transport::Time;
 ///
-/// /// Counts what it is given, and answers with the sum.
+/// /// Adds each number to a total, and replies with that total.
 /// #[derive(Clone, Debug, Default)]
 /// struct Sum(u64);
 ///
@@ -67,8 +67,9 @@ pub trait Machine: Sized {
     /// The newest cluster version that this build supports: see [`Rule`].
     const RULES: u32 = 0;
 
-    /// Whether the members begin their snapshots at different entries, up to a third earlier than
-    /// [`Config::snapshots`](crate::Config::snapshots) says. Set it if beginning one pauses the node.
+    /// Whether the members start their snapshots at different entries, up to a third earlier than
+    /// [`Config::snapshots`](crate::Config::snapshots) specifies. Set it if starting a snapshot
+    /// pauses the node.
     const STAGGERS_SNAPSHOTS: bool = false;
 
     /// A client's request.
@@ -158,9 +159,9 @@ pub trait Machine: Sized {
     ///   up, and the age of that command for a node that has restarted or caught up since.
     ///
     /// Log time pauses while requests wait behind long steps, so that the wait does not use up the leases that they take: see
-    /// the [guide](crate::docs::guide#timers-and-leases). A leader never makes up its pauses.
+    /// the [guide](crate::docs::guide#timers-and-leases). Paused time is never added back.
     ///
-    /// To bound the age of the last command, let [`due`](Self::due) ask for a command every few seconds while leases run.
+    /// To bound the age of the last command, let [`due`](Self::due) schedule a command every few seconds while leases run.
     fn time(&self) -> Option<Time> {
         None
     }
@@ -246,8 +247,8 @@ pub trait Machine: Sized {
     /// parts must describe the state at the first call, although commands are applied meanwhile.
     /// With `None`, [`snapshot`](Self::snapshot) is used.
     ///
-    /// A machine that prepares them on another thread returns no commands meanwhile, and is asked
-    /// again within 5 ms.
+    /// A machine that prepares the parts on another thread returns no commands meanwhile, and is
+    /// polled again within 5 ms.
     fn part(&mut self, _is_first: bool) -> Option<(Vec<Self::Command>, bool)> {
         None
     }
@@ -282,7 +283,7 @@ pub trait Machine: Sized {
         None
     }
 
-    /// Decodes a command that [`rule`](Self::rule) has led to.
+    /// Decodes a command that resulted from a [`rule`](Self::rule) request.
     fn said(_command: &Self::Command) -> Option<Rule> {
         None
     }

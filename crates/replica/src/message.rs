@@ -29,7 +29,7 @@ pub enum Message<C, Q, R> {
 pub type MessageOf<M> =
     Message<<M as Machine>::Command, <M as Machine>::Request, <M as Machine>::Reply>;
 
-/// Heartbeats overtake longer requests and responses.
+/// Requests and responses above this size may be overtaken by heartbeats.
 const BULK_BYTES: usize = 1 << 16;
 
 impl<C, Q: Command, R: Command> Message<C, Q, R> {
@@ -42,7 +42,7 @@ impl<C, Q: Command, R: Command> Message<C, Q, R> {
             Self::Raft(message) => matches!(message, raft_core::Message::InstallSnapshot { .. }),
             Self::Forward(forward) => forward.ask.weight_bytes() > BULK_BYTES,
             Self::Answer(answer) => {
-                matches!(&answer.outcome, Fate::Done(reply) if reply.weight_bytes() > BULK_BYTES)
+                matches!(&answer.outcome, Resolution::Done(reply) if reply.weight_bytes() > BULK_BYTES)
             }
         }
     }
@@ -96,7 +96,7 @@ impl<Q> Forward<Q> {
     /// assert_eq!(Forward::note("I have moved").noted(), Some(&"I have moved"));
     /// ```
     pub const fn note(ask: Q) -> Self {
-        // No node leads this term, so a build that knows no notes drops it.
+        // No node leads term 0, so a build without support for notes drops the message.
         Self { attempt: Attempt { term: 0, life: 0, number: 0, ticket: 0 }, ask }
     }
 
@@ -111,7 +111,7 @@ impl<Q> Forward<Q> {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Answer<R> {
     pub(crate) attempt: Attempt,
-    pub(crate) outcome: Fate<R>,
+    pub(crate) outcome: Resolution<R>,
 }
 
 /// The ID of one attempt, which the response repeats.
@@ -120,7 +120,7 @@ pub struct Answer<R> {
 pub(crate) struct Attempt {
     /// The term in which the receiver is believed to lead.
     pub(crate) term: u64,
-    /// A random number for each start of the sender.
+    /// The sender's incarnation: a random number chosen at each start.
     pub(crate) life: u64,
     /// Counts the sender's requests to this leader: 1, 2, 3, …
     pub(crate) number: u64,
@@ -131,21 +131,21 @@ pub(crate) struct Attempt {
 /// The result of a forwarded request.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
-pub(crate) enum Fate<R> {
+pub(crate) enum Resolution<R> {
     Done(R),
-    /// Not executed, and never will be. The next leader may take it.
+    /// Not executed, and never will be. It can be retried at the next leader.
     NotTaken,
     Unknown,
     /// Not executed, for this reason, with the leader that was known.
     Refused(Refusal, Option<NodeId>),
-    /// A read whose reply no link can carry: the asking node reads its own state instead.
+    /// The reply to a read cannot be sent, so the requesting node reads its own state instead.
     ReadLocally,
-    /// Executed, but no link can carry the reply.
+    /// Executed, but the reply cannot be sent.
     ReplyLost,
 }
 
-impl<R> Fate<R> {
-    /// Whether another attempt may succeed, at this leader or the next one, and does no harm.
+impl<R> Resolution<R> {
+    /// Whether a retry is safe and may succeed, at this leader or the next one.
     pub(crate) fn may_repeat(&self, is_read: bool) -> bool {
         use raft_core::Refusal as Raft;
         match self {
@@ -165,7 +165,7 @@ impl<R> Fate<R> {
     }
 }
 
-/// A request of a client of this node, or of another node.
+/// The source of a request.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Origin {
     Client(RequestId),

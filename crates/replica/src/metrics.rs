@@ -69,7 +69,7 @@ impl MetricsPage {
         self.0 += &format!("# HELP {name} {}\n# TYPE {name} {kind}\n", escape(help));
     }
 
-    /// Adds a sample to the metric that has begun last.
+    /// Adds a sample to the most recently begun metric.
     pub fn sample(&mut self, name: &str, label: Option<(&str, &dyn Display)>, value: f64) {
         self.0 += name;
         if let Some((label, text)) = label {

@@ -2,20 +2,20 @@
 //!
 //! | a request is | until | then |
 //! |---|---|---|
-//! | parked | a leader is known; a [`Replica`] asks its own Raft at once | planned if this node leads, else forwarded |
+//! | parked | a leader is known; a [`Replica`] submits it to its own Raft node at once | planned if this node leads, else forwarded |
 //! | held by a leader | it knows the log's cluster version and clocks, its machine keeps up, and it checks its open requests | planned, by ticket: for [`Routed`], the order of arrival |
-//! | probing | the leader knows whether a change of the cluster is safe | settling, or answered |
-//! | planned | the machine returns a [`Plan`] | as below, or answered |
+//! | probing | the leader knows whether a change of the cluster is safe | settling, or completed |
+//! | planned | the machine returns a [`Plan`] | as below, or completed |
 //! | reading | Raft confirms that the state is up to date | the machine reads |
-//! | writing | its command is committed and applied | answered by the machine, or waiting |
+//! | writing | its command is committed and applied | completed with the machine's reply, or waiting |
 //! | settling | a membership change or leadership transfer is complete | the reply of the plan |
 //! | waiting | a command changes the state | planned again |
 //! | waiting | the node loses the leadership | rejected |
 //!
-//! `routes` has the stages of a forwarded request, `apply` the handling of slow commands,
-//! `throttle` the bound of their backlog, and `storage` a state on disk. `planner` has the changes of
-//! the cluster, `health` readiness, and `handover` the stop of a leader. `divergence` has the
-//! only record that is not Raft's.
+//! Related modules: `routes` (forwarded requests), `apply` (slow commands), `throttle`
+//! (backpressure), `storage` (state on disk), `planner` (membership changes), `health` (readiness),
+//! `handover` (graceful leader shutdown) and `divergence` (the only log record that Raft does not
+//! write).
 
 mod apply;
 mod clock;
@@ -47,7 +47,7 @@ use transport::{
     Time, Token,
 };
 
-use crate::message::{Fate, MessageOf, Origin, Wire};
+use crate::message::{MessageOf, Origin, Resolution, Wire};
 use crate::routes::{Resend, Routes, Timeouts};
 use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
@@ -72,7 +72,7 @@ use wall_clock::WallClocks;
 const ALARM: RequestId = RequestId(u64::MAX - 1);
 const ROUND: RequestId = RequestId(u64::MAX);
 
-/// Those of a [`Routed`] node only, where Raft sees tickets instead of the IDs of clients.
+/// Reserved only on a [`Routed`] node, where Raft sees tickets instead of client request IDs.
 const CHECK: RequestId = RequestId(u64::MAX - 2);
 const HANDOVER: RequestId = RequestId(u64::MAX - 3);
 
@@ -81,15 +81,15 @@ const HANDOVER: RequestId = RequestId(u64::MAX - 3);
 const PART_COMMANDS_MAX: usize = 1_024;
 const PART_BYTES_MAX: usize = 256 << 10;
 
-/// When a machine that is still preparing its snapshot is asked again.
+/// The polling interval for a machine that is still preparing its snapshot.
 const PART_PAUSE: Duration = Duration::from_millis(5);
 
-/// How many waiting requests a step plans again, and how many of them may try their commands at the same time: most of
-/// them often want the same thing.
+/// The number of blocked requests that a step replans, and the number that may propose a command at
+/// once. The latter is small because blocked requests often compete for the same resource.
 const PLANS_MAX: usize = 256;
 const TRIES_MAX: usize = 64;
 
-/// The least time between two alarms, so that the first one's command can commit.
+/// The minimum time between two alarms, so that the first one's command can commit.
 const ALARM_PAUSE: Duration = Duration::from_millis(5);
 
 /// One node of a replicated state machine, which exchanges only Raft's messages.
@@ -105,16 +105,16 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     log_guard: LogGuard,
     /// The outbox of the Raft node, empty between steps.
     effects: Effects<Raft<M::Command>>,
-    /// The requests without an answer.
+    /// The requests that have not completed, by ticket.
     pub(crate) open: BTreeMap<u64, Open<M::Request, M::Reply>>,
-    /// How many of them Raft holds.
+    /// The number of open requests that were submitted to Raft.
     planned: usize,
     waiting: Waiting,
     /// Whether a command has changed the state in this step.
     has_changed: bool,
-    /// The answers of the commands applied in this step, in index order; empty between steps.
+    /// The replies to the commands applied in this step, in index order. Empty between steps.
     results: Vec<(Index, Option<M::Reply>)>,
-    /// Events of Raft that wait for a later step, because an earlier one has taken long.
+    /// Raft events that were deferred to a later step, because a step ran too long.
     backlog: VecDeque<(raft_core::Event<M::Command>, Token)>,
     /// The last entry that the machine's state contains.
     reached: Index,
@@ -123,14 +123,15 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     recovered_to: Unhashed<Index>,
     pub(crate) routes: Routes,
     snapshots: SnapshotSchedule,
-    /// The rest of a snapshot that the machine gave as a whole, and the length of the last one.
+    /// The unwritten commands of a non-incremental snapshot.
     rest: VecDeque<M::Command>,
+    /// The number of commands in the last snapshot.
     snapshot_len: usize,
     /// When to propose the machine's own command.
     alarm_at: Option<Time>,
-    /// When the replica itself has something to do: the deadline is asked for after every step.
+    /// The replica's own deadline, cached because it is queried after every step.
     wake_at: Option<Time>,
-    /// Not before this time: the last one may be under way.
+    /// The earliest time for the next alarm, since the previous command may still be in flight.
     alarm_from: Time,
     /// The requests with the ID [`ALARM`] that have not ended.
     open_alarms: usize,
@@ -140,7 +141,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     /// Only while this node leads a machine with a wall clock.
     wall_clocks: Option<WallClocks>,
     /// The voters that are known to run a release with clock probes.
-    answers_probes: SortedSet<NodeId>,
+    supports_probes: SortedSet<NodeId>,
     /// The term of the last entry applied.
     applied_term: Term,
     pub(crate) agreement: Agreement,
@@ -158,15 +159,15 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
 /// One node of a replicated state machine, which accepts any request and forwards it to the leader.
 pub type Routed<M> = Replica<M, MessageOf<M>>;
 
-/// A request without an answer.
+/// A request that has not completed.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Open<Q, R> {
     pub(crate) origin: Origin,
     pub(crate) ask: Q,
     pub(crate) stage: Stage<R>,
-    /// When it is given up; `None`: a [`Replica`] that does not route has the patience of its Raft node.
+    /// The deadline. `None` on a [`Replica`] without forwarding, which relies on Raft's timeout.
     pub(crate) due: Option<Time>,
-    /// [`Replica::stalled`] when the request came. Its growth postpones `due`.
+    /// [`Replica::stalled`] when the request arrived. Any increase postpones `due`.
     pub(crate) stalled: Duration,
     /// Only for a request that is sent again while its response is missing.
     pub(crate) resend: Option<Resend>,
@@ -174,34 +175,36 @@ pub(crate) struct Open<Q, R> {
 
 type OpenOf<M> = Open<<M as Machine>::Request, <M as Machine>::Reply>;
 
-/// The requests that wait for another state. After each change they are planned again, the oldest first, in several steps
-/// where they are many. When [`TRIES_MAX`] of them have a command, the others wait for the change that it makes.
+/// The requests that are blocked until the state changes. After each change they are replanned,
+/// oldest first, over several steps if necessary. Once [`TRIES_MAX`] of them have proposed a
+/// command, the others wait for the resulting change.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Waiting {
     tickets: BTreeSet<u64>,
-    /// How many have not been planned since the last change, and where they begin.
+    /// The number of requests not yet replanned since the last change.
     due: usize,
-    place: u64,
+    /// The ticket at which replanning resumes.
+    cursor: u64,
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum Stage<R> {
     Parked,
-    /// At the leader of this term, under this number.
-    Away(u64, u64),
+    /// Sent to the leader, with the term and the attempt number.
+    Forwarded(u64, u64),
     Read,
     Write,
     Settle(R),
     Wait,
 }
 
-/// A replica, or a process around one with events of its own.
-pub(crate) trait Around<M: Machine>:
+/// A replica, or a process that wraps one and has its own event type.
+pub(crate) trait ReplicaProcess<M: Machine>:
     Process<Message: Wire<M>, Event: From<EventOf<M>>, Record = Record<M::Command>>
 {
 }
 
-impl<M, P> Around<M> for P
+impl<M, P> ReplicaProcess<M> for P
 where
     M: Machine,
     P: Process<Message: Wire<M>, Event: From<EventOf<M>>, Record = Record<M::Command>>,
@@ -241,8 +244,9 @@ impl<M: Machine, W> Replica<M, W> {
         self.open.len()
     }
 
-    /// The total time for which this node, its leader or the leader's quorum was in long steps. A timer that adds the growth of
-    /// this time, up to twice [`Context::step_limit`], outlasts a busy cluster and expires on time if the leader is dead.
+    /// The total time that this node, its leader or the leader's quorum has spent in long steps. A
+    /// timeout that is extended by the increase of this value, up to twice [`Context::step_limit`],
+    /// tolerates a busy cluster but expires on time if the leader is dead.
     #[must_use]
     pub fn stalled<P: Process>(&self, cx: &Context<'_, P>) -> Duration {
         self.raft.peer_busy_time().saturating_add(cx.busy_time())
@@ -250,8 +254,8 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Replaces [`Config::patience`](crate::Config::patience) and
     /// [`Config::resend_interval`](crate::Config::resend_interval) for the requests that this node's
-    /// clients submit from now on. A wrapping process can so give each request its own deadline.
-    /// Requests that other nodes forward keep the configured patience.
+    /// clients submit from now on. A wrapping process can thus give each request its own deadline.
+    /// Requests that other nodes forward keep the configured timeout.
     pub const fn set_timeouts(&mut self, patience: Duration, resend_interval: Option<Duration>) {
         self.routes.client_timeouts = Timeouts { patience, resend_interval };
     }
@@ -276,18 +280,20 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             return;
         }
+
         if let Some(storage) = &mut self.storage {
             storage.is_in_step = true;
         }
         self.stepped_at.0 = cx.now();
         self.pause_clock(cx);
         self.watch_check(cx);
+
         match input {
             Input::Start => {
                 self.log_guard.warn_if_lost(cx);
                 if W::IS_ROUTED {
                     self.routes.sent.life = cx.choose(u64::MAX);
-                    self.routes.taken.first_term = self.raft.term().0;
+                    self.routes.received.first_term = self.raft.term().0;
                 }
                 self.machine.set_step_limit(cx.step_limit());
                 self.reset_clock(cx);
@@ -305,33 +311,35 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             Input::Wake => {
                 let (has_backlog, leader) = (self.has_backlog(), self.raft.leader());
-                self.sound_alarm(cx);
+                self.fire_alarm(cx);
                 if self.raft.deadline().is_some_and(|due| due <= cx.now()) {
                     self.step_raft(Input::Wake, cx);
                 }
                 // The keepalives of a former role must end before the next long step.
                 if has_backlog && leader == self.raft.leader() {
-                    self.work_off(cx);
+                    self.drain_backlog(cx);
                 }
             }
         }
+
         self.watch_wall_clocks(cx);
-        if self.routes.look_at.is_some_and(|at| at <= cx.now()) {
-            self.look_after_all(cx);
+        if self.routes.sweep_at.is_some_and(|at| at <= cx.now()) {
+            self.sweep_requests(cx);
         }
         if mem::take(&mut self.has_changed) {
             self.waiting.due = self.waiting.tickets.len();
         }
         if self.waiting.due > 0 {
-            self.plan_again(cx);
+            self.replan_waiting(cx);
         }
-        if self.has_new_rules() {
-            self.agree_on_rules(cx);
+        if self.has_pending_version() {
+            self.advance_version_agreement(cx);
         }
         self.advance_health(cx);
         if self.handover.is_some() {
             self.advance_handover(cx);
         }
+
         if self.machine.wants_snapshot() {
             self.snapshots.request();
         }
@@ -346,6 +354,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.marker.write(cx);
         }
         self.find_address_entries();
+
         self.alarm_at = self.next_alarm(cx);
         let has_tasks = self.storage.as_mut().is_some_and(|storage| {
             storage.is_in_step = false;
@@ -356,11 +365,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         } else {
             let poll_at = self.wall_clocks.as_ref().map(|clocks| clocks.due);
             let poll_at = earlier(poll_at, self.handover.map(|_| cx.now() + handover::PAUSE));
-            earlier(earlier(self.alarm_at, self.routes.look_at), poll_at)
+            earlier(earlier(self.alarm_at, self.routes.sweep_at), poll_at)
         };
     }
 
-    fn on_request<P: Around<M>>(&mut self, request: Request<M::Request>, cx: &mut Context<'_, P>) {
+    fn on_request<P: ReplicaProcess<M>>(
+        &mut self,
+        request: Request<M::Request>,
+        cx: &mut Context<'_, P>,
+    ) {
         let Request { id, ask } = request;
         let (is_routed, len) = (P::Message::IS_ROUTED, self.open.len());
         // Without routing, Raft bounds the requests that it is given.
@@ -373,12 +386,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             let ticket = (!is_routed).then_some(id.0);
             return self.admit(ticket, Origin::Client(id), ask, cx);
         };
+
         let (request, leader) = (Request { id, ask }, self.raft.leader());
         cx.emit_early(Event::Refused { request, leader, refusal }.into());
     }
 
     /// Stores a request, under a new ticket if none is given.
-    pub(crate) fn admit<P: Around<M>>(
+    pub(crate) fn admit<P: ReplicaProcess<M>>(
         &mut self,
         ticket: Option<u64>,
         origin: Origin,
@@ -389,20 +403,20 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Timeouts { patience, resend_interval } = self.routes.timeouts_of(origin);
         let resend = resend_interval.filter(|_| M::is_read(&ask)).map(Resend::new);
         let due = P::Message::IS_ROUTED.then(|| cx.now() + patience);
-        self.routes.look_by(due);
+        self.routes.sweep_by(due);
         let stalled = if due.is_some() { self.stalled(cx) } else { Duration::ZERO };
         self.open.insert(ticket, Open { origin, ask, stage: Stage::Parked, due, stalled, resend });
         self.route(ticket, cx);
     }
 
-    /// Turns a request into one for Raft.
-    pub(crate) fn plan<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
+    /// Plans a request, and submits the result to Raft.
+    pub(crate) fn plan<P: ReplicaProcess<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         let (id, leads, now) = (RequestId(ticket), self.leads(), self.time(cx));
         let is_queued = self.routes.has_held_requests;
-        let must_wait = || self.is_behind() || self.is_lagging() || self.doubts_wall_clock(now, cx);
+        let must_wait = || self.is_behind() || self.is_lagging() || self.awaits_wall_clock(now, cx);
         if leads && (is_queued || must_wait()) {
             self.routes.has_held_requests = true;
-            return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
+            return self.routes.sweep_by(Some(cx.now() + ALARM_PAUSE));
         }
         let Some(open) = self.open.get(&ticket) else {
             return;
@@ -416,7 +430,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(_) => Some(Plan::Wait),
         };
         let Some(plan) = plan else {
-            return self.routes.look_by(Some(cx.now() + ALARM_PAUSE));
+            return self.routes.sweep_by(Some(cx.now() + ALARM_PAUSE));
         };
 
         let (request, stage) = match plan {
@@ -430,19 +444,20 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 (raft_core::Request::Transfer { id, to }, Stage::Settle(reply))
             }
             Plan::Answer(reply) if leads => {
-                return self.ended(ticket, Fate::Done(reply), Token::NONE, cx);
+                return self.finish(ticket, Resolution::Done(reply), Token::NONE, cx);
             }
             Plan::Wait if leads && self.waiting.tickets.len() < self.routes.requests_max => {
                 return self.wait(ticket);
             }
-            // The state of another node may be an old one.
+            // A follower's state may be stale.
             Plan::Answer(_) | Plan::Wait => {
                 use raft_core::Refusal::{NotLeader, Overloaded};
                 let refusal = Refusal::Raft(if leads { Overloaded } else { NotLeader });
-                let fate = Fate::Refused(refusal, self.raft.leader());
-                return self.ended(ticket, fate, Token::NONE, cx);
+                let resolution = Resolution::Refused(refusal, self.raft.leader());
+                return self.finish(ticket, resolution, Token::NONE, cx);
             }
         };
+
         self.planned += 1;
         if let Some(open) = self.open.get_mut(&ticket) {
             open.stage = stage;
@@ -453,14 +468,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.step_raft(Input::Request(request), cx);
     }
 
-    /// Serves a parked request from this node's state, after the next read round. A round that is under way may have been
-    /// confirmed before the request came.
-    pub(crate) fn join_read_round<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
+    /// Serves a parked request from this node's state, after the next read round. A round that is
+    /// in flight may have been confirmed before the request arrived.
+    pub(crate) fn join_read_round<P: ReplicaProcess<M>>(
+        &mut self,
+        ticket: u64,
+        cx: &mut Context<'_, P>,
+    ) {
         if let Some(open) = self.open.get_mut(&ticket) {
             open.stage = Stage::Read;
             self.planned += 1;
             self.routes.next_readers.push(ticket);
-            self.ask_round(cx);
+            self.start_read_round(cx);
         }
     }
 
@@ -471,59 +490,59 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    /// Takes a request back from Raft, or from waiting. Returns it, and whether it was planned as a read.
+    /// Moves a request back to the parked stage. Returns it, and whether it was planned as a read.
     pub(crate) fn unplan(&mut self, ticket: u64) -> Option<(&mut OpenOf<M>, bool)> {
         let open = self.open.get_mut(&ticket)?;
         let was_read = matches!(open.stage, Stage::Read);
         match mem::replace(&mut open.stage, Stage::Parked) {
             Stage::Read | Stage::Write | Stage::Settle(_) => self.planned -= 1,
             Stage::Wait => drop(self.waiting.tickets.remove(&ticket)),
-            Stage::Parked | Stage::Away(..) => {}
+            Stage::Parked | Stage::Forwarded(..) => {}
         }
         Some((open, was_read))
     }
 
     /// Plans waiting requests again, after the state has changed.
-    fn plan_again<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    fn replan_waiting<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let mut tries = 0;
         for _ in 0..self.waiting.due.min(PLANS_MAX) {
-            let Waiting { tickets, due, place } = &mut self.waiting;
-            let next = tickets.range(*place..).next().or(tickets.first()).copied();
+            let Waiting { tickets, due, cursor } = &mut self.waiting;
+            let next = tickets.range(*cursor..).next().or(tickets.first()).copied();
             let Some(ticket) = next.filter(|_| tries < TRIES_MAX) else {
                 *due = 0;
                 break;
             };
-            (*due, *place) = (*due - 1, ticket + 1);
+            (*due, *cursor) = (*due - 1, ticket + 1);
             self.unplan(ticket);
             self.plan(ticket, cx);
             let stage = self.open.get(&ticket).map(|open| &open.stage);
             tries += usize::from(matches!(stage, Some(Stage::Write)));
         }
         if self.waiting.due == 0 {
-            self.waiting.place = 0;
+            self.waiting.cursor = 0;
         }
     }
 
-    /// Steps the Raft node, and carries out its effects.
-    pub(crate) fn step_raft<P: Around<M>>(
+    /// Steps the Raft node, and executes its effects.
+    pub(crate) fn step_raft<P: ReplicaProcess<M>>(
         &mut self,
         input: Input<Raft<M::Command>>,
         cx: &mut Context<'_, P>,
     ) {
         let mut effects = mem::take(&mut self.effects);
         cx.nested_sharing(&mut effects, |cx| self.raft.step(input, cx));
-        self.carry_out(effects, cx);
+        self.execute_effects(effects, cx);
     }
 
     #[inline]
-    fn carry_out<P: Around<M>>(
+    fn execute_effects<P: ReplicaProcess<M>>(
         &mut self,
         mut effects: Effects<Raft<M::Command>>,
         cx: &mut Context<'_, P>,
     ) {
         for effect in effects.drain() {
             match effect {
-                Effect::Emit { event, after } => self.take_event(event, after, cx),
+                Effect::Emit { event, after } => self.dispatch_event(event, after, cx),
                 Effect::Send { to, message, after } => {
                     if let Some(message) = Wire::send(Message::Raft(message)) {
                         cx.forward(Effect::Send { to, message, after });
@@ -541,7 +560,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     #[inline(always)]
-    pub(crate) fn send<P: Around<M>>(
+    pub(crate) fn send<P: ReplicaProcess<M>>(
         &self,
         to: NodeId,
         message: MessageOf<M>,
@@ -553,8 +572,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    /// Asks Raft once for all reads that have come since the last question was asked.
-    fn ask_round<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    /// Issues one Raft read for all reads that have arrived since the last round started.
+    fn start_read_round<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let routes = &mut self.routes;
         if routes.readers.is_empty() && !routes.next_readers.is_empty() {
             mem::swap(&mut routes.readers, &mut routes.next_readers);
@@ -562,13 +581,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    fn on_raft_event<P: Around<M>>(
+    fn on_raft_event<P: ReplicaProcess<M>>(
         &mut self,
         event: raft_core::Event<M::Command>,
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        let (id, fate) = match event {
+        let (id, resolution) = match event {
             raft_core::Event::Readable { id: id @ (CHECK | HANDOVER), .. } if W::IS_ROUTED => {
                 return self.on_own_response(id, true, cx.now());
             }
@@ -586,13 +605,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             raft_core::Event::Snapshotted { .. } => return,
             raft_core::Event::Proposed { id, outcome } => match outcome {
                 Outcome::Committed { index, .. } => {
-                    return self.carried_out(id.0, index, after, cx);
+                    return self.on_executed(id.0, index, after, cx);
                 }
-                Outcome::Lost { .. } => (id, Fate::NotTaken),
-                Outcome::Unknown { .. } => (id, Fate::Unknown),
+                Outcome::Lost { .. } => (id, Resolution::NotTaken),
+                Outcome::Unknown { .. } => (id, Resolution::Unknown),
             },
             raft_core::Event::Transferred { id } => {
-                return self.carried_out(id.0, Index(0), after, cx);
+                return self.on_executed(id.0, Index(0), after, cx);
             }
             raft_core::Event::Readable { id: ROUND, index } => {
                 return self.read_round(index, after, cx);
@@ -604,31 +623,32 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             raft_core::Event::Refused { request, leader, refusal } if request.id() == ROUND => {
                 for ticket in mem::take(&mut self.routes.readers) {
-                    let fate = Fate::Refused(Refusal::Raft(refusal), leader);
-                    self.ended(ticket, fate, after, cx);
+                    let resolution = Resolution::Refused(Refusal::Raft(refusal), leader);
+                    self.finish(ticket, resolution, after, cx);
                 }
                 return;
             }
             raft_core::Event::Refused { request, leader, refusal } => {
                 let open = self.open.get(&request.id().0);
                 let reply = open.and_then(|open| self.machine.refused(&open.ask, refusal));
-                let refused = Fate::Refused(Refusal::Raft(refusal), leader);
-                (request.id(), reply.map_or(refused, Fate::Done))
+                let refused = Resolution::Refused(Refusal::Raft(refusal), leader);
+                (request.id(), reply.map_or(refused, Resolution::Done))
             }
             raft_core::Event::Members { index, members } => {
                 self.note_members(&members);
                 return cx.emit_after(Event::Members { index, members }.into(), after);
             }
             raft_core::Event::Leader { term, leader } => {
-                self.routes.look_at = Some(Time::ZERO);
+                self.routes.sweep_at = Some(Time::ZERO);
                 if let Some(health) = &mut self.health {
-                    health.fall_behind();
+                    health.mark_stale();
                 }
                 return cx.emit_after(Event::Leader { term, leader }.into(), after);
             }
         };
+
         self.note_ended(id);
-        self.ended(id.0, fate, after, cx);
+        self.finish(id.0, resolution, after, cx);
     }
 
     fn on_own_response(&mut self, id: RequestId, is_confirmed: bool, now: Time) {
@@ -638,9 +658,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    /// Answers a request that Raft has carried out. Raft hands a committed batch over in the same step, before the proposals
-    /// in it end.
-    fn carried_out<P: Around<M>>(
+    /// Completes a request that Raft has executed. Raft emits a committed batch in the same step as
+    /// the outcomes of its proposals, and before them.
+    fn on_executed<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
         index: Index,
@@ -650,40 +670,42 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Some(open) = self.open.get_mut(&ticket) else {
             return self.note_ended(RequestId(ticket));
         };
-        let fate = if let Stage::Settle(reply) = mem::replace(&mut open.stage, Stage::Write) {
-            Fate::Done(reply)
+        let resolution = if let Stage::Settle(reply) = mem::replace(&mut open.stage, Stage::Write) {
+            Resolution::Done(reply)
         } else if let Ok(at) = self.results.binary_search_by_key(&index, |&(index, _)| index) {
             match self.results[at].1.take() {
-                Some(reply) => Fate::Done(reply),
+                Some(reply) => Resolution::Done(reply),
                 None => return self.wait(ticket),
             }
         } else {
-            Fate::Unknown
+            Resolution::Unknown
         };
-        self.ended(ticket, fate, after, cx);
+        self.finish(ticket, resolution, after, cx);
     }
 
     /// Writes the next part of a snapshot, if it is time for one.
-    fn take_snapshot<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    fn take_snapshot<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let turn = self.snapshot_turn();
         if turn == Turn::Rest {
             return;
         }
+
         let applied = self.machine.applied().unwrap_or(self.reached);
         // The machine is loading a snapshot.
         if self.reached < self.snapshot_index() {
             return;
         }
-        // After a restart, a machine with a disk of its own waits for the log.
+        // After a restart, a self-persisting machine can be ahead of Raft.
         if applied > self.raft.applied() {
             return;
         }
+
         let is_first = turn == Turn::Begin;
         let part = self.machine.part(is_first);
         let (commands, is_last) = part.unwrap_or_else(|| self.next_part(is_first));
         if commands.is_empty() && !is_last {
             // No record becomes durable for such a part, so nothing else would wake the node.
-            self.routes.look_by(Some(cx.now() + PART_PAUSE));
+            self.routes.sweep_by(Some(cx.now() + PART_PAUSE));
         }
         let part = self.snapshots.part(applied, commands, is_last);
         self.step_raft(Input::Request(part), cx);
@@ -694,6 +716,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.rest = self.machine.snapshot().into();
             self.snapshot_len = self.rest.len();
         }
+
         let mut bytes = 0_usize;
         let is_within = |command: &&M::Command| {
             let fits = bytes < PART_BYTES_MAX;
@@ -712,7 +735,7 @@ impl<M: Machine, W: Wire<M>> Process for Replica<M, W> {
     type Record = Record<M::Command>;
     const RULES: u32 = M::RULES;
 
-    // Admitting a node needs addresses, which only the process around a replica has.
+    // Admitting a node requires addresses, which only the wrapping process has.
     transport::forward_process!(
         raft: Raft<M::Command>,
         except RULES, fit_messages, shut_down, rules, standing, founding, change_request,

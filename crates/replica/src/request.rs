@@ -63,7 +63,7 @@ pub enum Event<Q, R> {
         leader: Option<NodeId>,
     },
     /// A membership change is committed. If the configuration is joint, another event follows, and
-    /// leaving nodes are still needed: [`raft_core::Removals`] tells when they are not.
+    /// leaving nodes are still needed: [`raft_core::Removals`] reports when they can stop.
     Members {
         /// The index of the configuration entry.
         index: Index,

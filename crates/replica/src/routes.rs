@@ -3,12 +3,12 @@
 //! | a request is | when | then |
 //! |---|---|---|
 //! | planned here | Raft or the machine responds | done, unknown, or parked again if it was not executed |
-//! | forwarded (`Away`) | the leader responds | the same |
+//! | forwarded | the leader responds | the same |
 //! | forwarded | the reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
 //! | a forwarded read | the leader changes | parked again |
 //! | a forwarded read | its resend interval passes | forwarded again; the reply to any copy counts |
 //! | a forwarded write | another node has led for a second | unknown |
-//! | a peer's, and still parked | this node no longer leads | returned to that peer |
+//! | from a peer, and still parked | this node no longer leads | returned to that peer |
 //! | in any stage | it times out | rejected; unknown for a write that is in the log or forwarded |
 //!
 //! The timeout is suspended while this node, its leader or the leader's quorum is in a long step,
@@ -27,15 +27,15 @@ use core::time::Duration;
 use raft_core::Refusal as Raft;
 use transport::{Context, Input, NodeId, Time, Token, Warning};
 
-use crate::message::{Attempt, Fate, MessageOf, Origin, Wire};
-use crate::replica::{Around, Open, Stage};
+use crate::message::{Attempt, MessageOf, Origin, Resolution, Wire};
+use crate::replica::{Open, ReplicaProcess, Stage};
 use crate::{Answer, Event, Forward, Machine, Message, Plan, Refusal, Replica, Request};
-use copies::{Sent, Taken};
+use copies::{Received, Sent};
 
 /// The pause before a rejected request is sent again.
-const PAUSE: Duration = Duration::from_millis(10);
-/// How long a former leader may take to answer.
-const ORPHAN: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_millis(10);
+/// How long to wait for a former leader's response.
+const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Routes {
@@ -46,15 +46,15 @@ pub(crate) struct Routes {
     /// Whether a follower serves reads from its own state.
     pub(crate) reads_locally: bool,
     pub(crate) tickets: u64,
-    /// The reads for which Raft confirms the leadership, and those that gather meanwhile.
+    /// The reads of the round in flight, and those queued for the next round.
     pub(crate) readers: Vec<u64>,
     pub(crate) next_readers: Vec<u64>,
     /// When to check all open requests.
-    pub(crate) look_at: Option<Time>,
-    /// Whether the leader holds requests until `look_at`. Later requests are held with them.
+    pub(crate) sweep_at: Option<Time>,
+    /// Whether the leader holds requests until `sweep_at`. Later requests are held with them.
     pub(crate) has_held_requests: bool,
     pub(crate) sent: Sent,
-    pub(crate) taken: Taken,
+    pub(crate) received: Received,
 }
 
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -74,7 +74,7 @@ pub(crate) struct Resend {
 
 impl Resend {
     pub(crate) fn new(interval: Duration) -> Self {
-        Self { interval: interval.max(PAUSE), sent: Time::ZERO, stalled: Duration::ZERO }
+        Self { interval: interval.max(RETRY_PAUSE), sent: Time::ZERO, stalled: Duration::ZERO }
     }
 
     fn due(self, stalled: Duration) -> Time {
@@ -87,7 +87,7 @@ impl Routes {
         match origin {
             Origin::Client(_) => self.client_timeouts,
             Origin::Own => self.timeouts,
-            // This node answers before the one that asks it gives up.
+            // Respond before the forwarding node times out.
             Origin::Peer(..) => {
                 Timeouts { patience: self.timeouts.patience / 8 * 7, resend_interval: None }
             }
@@ -100,13 +100,13 @@ impl Routes {
         self.tickets
     }
 
-    pub(crate) fn look_by(&mut self, at: Option<Time>) {
-        self.look_at = at.map(|at| self.look_at.map_or(at, |old| old.min(at))).or(self.look_at);
+    pub(crate) fn sweep_by(&mut self, at: Option<Time>) {
+        self.sweep_at = at.map(|at| self.sweep_at.map_or(at, |old| old.min(at))).or(self.sweep_at);
     }
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    pub(crate) fn on_message<P: Around<M>>(
+    pub(crate) fn on_message<P: ReplicaProcess<M>>(
         &mut self,
         from: NodeId,
         message: MessageOf<M>,
@@ -114,49 +114,51 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         match message {
             Message::Raft(message) => {
-                if !self.hear_probe(from, &message, cx)
+                if !self.handle_probe(from, &message, cx)
                     && let Some(message) = self.throttle(message)
                 {
                     self.step_raft(Input::Message { from, message }, cx);
-                    self.note_heard(from, cx.now());
+                    self.note_message(from, cx.now());
                 }
             }
             Message::Forward(Forward { attempt, ask }) => {
                 let members = self.raft.members();
                 let is_member =
                     members.is_some_and(|all| all.is_voter(from) || all.learners().contains(&from));
-                if !is_member || !self.routes.taken.is_first(from, &attempt) {
+                if !is_member || !self.routes.received.is_first(from, &attempt) {
                     return;
                 }
+
                 let is_due = self.leads() && self.raft.term().0 == attempt.term;
                 if is_due && self.open.len() < self.routes.requests_max {
                     return self.admit(None, Origin::Peer(from, attempt), ask, cx);
                 }
-                let outcome = Fate::NotTaken;
+                let outcome = Resolution::NotTaken;
                 self.send(from, Message::Answer(Answer { attempt, outcome }), Token::NONE, cx);
             }
             Message::Answer(Answer { attempt, outcome }) => {
-                // An answer to an earlier attempt says nothing about the present one. But if the
-                // request is safe to repeat, its reply is as good as that of any other copy.
+                // A response to an earlier attempt does not settle the current one. But if the
+                // request is safe to repeat, the reply to any copy is valid.
                 let Attempt { term, life, number, ticket } = attempt;
                 let open = self.open.get(&ticket);
-                let is_present = |open: &Open<_, _>| matches!(open.stage, Stage::Away(t, n) if (t, n) == (term, number));
-                let is_late_reply = matches!(outcome, Fate::Done(_))
+                let is_current = |open: &Open<_, _>| matches!(open.stage, Stage::Forwarded(t, n) if (t, n) == (term, number));
+                let is_late_reply = matches!(outcome, Resolution::Done(_))
                     && open.is_some_and(|open| open.resend.is_some());
-                let counts = open.is_some_and(is_present) || is_late_reply;
+                let counts = open.is_some_and(is_current) || is_late_reply;
                 if life == self.routes.sent.life && counts {
-                    if matches!(outcome, Fate::ReadLocally) {
+                    if matches!(outcome, Resolution::ReadLocally) {
                         return self.join_read_round(ticket, cx);
                     }
-                    // The leader has answered only what is durable on a quorum.
-                    self.ended(ticket, outcome, Token::NONE, cx);
+                    // No fsync is needed: the leader responds only with results that are durable on
+                    // a quorum.
+                    self.finish(ticket, outcome, Token::NONE, cx);
                 }
             }
         }
     }
 
-    /// Gives a parked request to the leader, if one is known.
-    pub(crate) fn route<P: Around<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
+    /// Plans a parked request locally, or forwards it if a leader is known.
+    pub(crate) fn route<P: ReplicaProcess<M>>(&mut self, ticket: u64, cx: &mut Context<'_, P>) {
         if !P::Message::IS_ROUTED || self.leads() {
             return self.plan(ticket, cx);
         }
@@ -168,26 +170,28 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         {
             return self.join_read_round(ticket, cx);
         }
+
         let (ask, term) = (open.ask.clone(), self.raft.term().0);
         let attempt = self.routes.sent.attempt(leader, term, ticket);
         let forward = Message::Forward(Forward { attempt, ask });
         let stalled = self.stalled(cx);
         if let Err(refusal) = self.send_checked(leader, forward, Token::NONE, cx) {
-            self.ended(
+            self.finish(
                 ticket,
-                Fate::Refused(Refusal::Raft(refusal), Some(leader)),
+                Resolution::Refused(Refusal::Raft(refusal), Some(leader)),
                 Token::NONE,
                 cx,
             );
         } else if let Some(open) = self.open.get_mut(&ticket) {
-            open.stage = Stage::Away(term, attempt.number);
+            open.stage = Stage::Forwarded(term, attempt.number);
             open.resend = open.resend.map(|resend| Resend { sent: cx.now(), stalled, ..resend });
-            self.routes.look_by(open.resend.map(|resend| resend.due(stalled)));
+            self.routes.sweep_by(open.resend.map(|resend| resend.due(stalled)));
         }
     }
 
-    /// Sends a message with a request or a reply of the user, unless the link would drop it or the peer could not decode it.
-    fn send_checked<P: Around<M>>(
+    /// Sends a message with an application request or reply, unless the link would drop it or the
+    /// peer could not decode it.
+    fn send_checked<P: ReplicaProcess<M>>(
         &self,
         to: NodeId,
         message: MessageOf<M>,
@@ -210,39 +214,41 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         Ok(())
     }
 
-    /// Answers a forwarded request. If the link cannot carry the reply, the peer hears that instead.
-    fn answer<P: Around<M>>(
+    /// Responds to a forwarded request. If the reply cannot be sent, reports that to the peer
+    /// instead.
+    fn respond<P: ReplicaProcess<M>>(
         &self,
         to: NodeId,
-        answer: Answer<M::Reply>,
+        response: Answer<M::Reply>,
         was_read: bool,
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
-        let attempt = answer.attempt;
-        let Err(refusal) = self.send_checked(to, Message::Answer(answer), after, cx) else {
+        let attempt = response.attempt;
+        let Err(refusal) = self.send_checked(to, Message::Answer(response), after, cx) else {
             return;
         };
+
         if !was_read {
             let cause: &dyn fmt::Display = match &refusal {
                 Raft::Undecodable(cause) => cause,
                 _ => &"it is longer than a message",
             };
-            let why = format_args!(
+            let text = format_args!(
                 "a request of node {} was executed, but its reply cannot be sent: {cause}",
                 to.0
             );
-            cx.warn(Warning::new("reply-not-sent", why));
+            cx.warn(Warning::new("reply-not-sent", text));
         }
-        let outcome = if was_read { Fate::ReadLocally } else { Fate::ReplyLost };
+        let outcome = if was_read { Resolution::ReadLocally } else { Resolution::ReplyLost };
         self.send(to, Message::Answer(Answer { attempt, outcome }), after, cx);
     }
 
-    /// Raft, the machine or another leader has answered.
-    pub(crate) fn ended<P: Around<M>>(
+    /// Completes a request with this result, or parks it for a retry.
+    pub(crate) fn finish<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
-        fate: Fate<M::Reply>,
+        resolution: Resolution<M::Reply>,
         after: Token,
         cx: &mut Context<'_, P>,
     ) {
@@ -250,32 +256,40 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Some((open, was_read)) = self.unplan(ticket) else {
             return;
         };
-        let may_repeat = P::Message::IS_ROUTED && fate.may_repeat(M::is_read(&open.ask));
+
+        let may_repeat = P::Message::IS_ROUTED && resolution.may_repeat(M::is_read(&open.ask));
         if may_repeat && !matches!(open.origin, Origin::Peer(..)) {
-            return self.routes.look_by(Some(cx.now() + PAUSE));
+            return self.routes.sweep_by(Some(cx.now() + RETRY_PAUSE));
         }
+
         let Some(Open { origin, ask, .. }) = self.open.remove(&ticket) else {
             return;
         };
-        let event = match (origin, fate) {
-            (Origin::Peer(node, attempt), fate) => {
+        let event = match (origin, resolution) {
+            (Origin::Peer(node, attempt), resolution) => {
                 // Only a command can begin a lease. The machine's time may be old for other replies.
-                if was_write && matches!(fate, Fate::Done(_)) {
+                if was_write && matches!(resolution, Resolution::Done(_)) {
                     self.note_reply(node, cx.now());
                 }
-                let outcome = match fate {
-                    Fate::Done(reply) => Fate::Done(self.machine().pass_on(&ask, reply)),
-                    Fate::Refused(..) if may_repeat => Fate::NotTaken,
-                    fate => fate,
+                let outcome = match resolution {
+                    Resolution::Done(reply) => {
+                        Resolution::Done(self.machine().pass_on(&ask, reply))
+                    }
+                    Resolution::Refused(..) if may_repeat => Resolution::NotTaken,
+                    resolution => resolution,
                 };
-                return self.answer(node, Answer { attempt, outcome }, was_read, after, cx);
+                return self.respond(node, Answer { attempt, outcome }, was_read, after, cx);
             }
-            (Origin::Own, Fate::Done(_)) => return,
+            (Origin::Own, Resolution::Done(_)) => return,
             (Origin::Own, _) => return self.agreement.forget(),
-            (Origin::Client(id), Fate::Done(reply)) => Event::Done { id, reply },
-            (Origin::Client(id), Fate::NotTaken | Fate::ReadLocally) => Event::Lost { id },
-            (Origin::Client(id), Fate::Unknown | Fate::ReplyLost) => Event::Unknown { id },
-            (Origin::Client(id), Fate::Refused(refusal, leader)) => {
+            (Origin::Client(id), Resolution::Done(reply)) => Event::Done { id, reply },
+            (Origin::Client(id), Resolution::NotTaken | Resolution::ReadLocally) => {
+                Event::Lost { id }
+            }
+            (Origin::Client(id), Resolution::Unknown | Resolution::ReplyLost) => {
+                Event::Unknown { id }
+            }
+            (Origin::Client(id), Resolution::Refused(refusal, leader)) => {
                 Event::Refused { request: Request { id, ask }, leader, refusal }
             }
         };
@@ -284,17 +298,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Checks every open request: after a leader change, at a timeout, and soon after one was
     /// rejected or held.
-    pub(crate) fn look_after_all<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(crate) fn sweep_requests<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let (now, term) = (cx.now(), self.raft.term().0);
-        (self.routes.look_at, self.routes.has_held_requests) = (None, false);
+        (self.routes.sweep_at, self.routes.has_held_requests) = (None, false);
         let (stalled, allowance) = (self.stalled(cx), cx.step_limit().saturating_mul(2));
         let due = |open: &Open<_, _>| {
             open.due.map(|due| due + stalled.saturating_sub(open.stalled).min(allowance))
         };
         let resend_due = |open: &Open<_, _>| {
-            let resend = open.resend.filter(|_| matches!(open.stage, Stage::Away(..)));
+            let resend = open.resend.filter(|_| matches!(open.stage, Stage::Forwarded(..)));
             resend.map(|resend| resend.due(stalled))
         };
+
         for ticket in self.open.keys().copied().collect::<Vec<_>>() {
             let (leads, leader) = (self.leads(), self.raft.leader());
             let Some(open) = self.open.get_mut(&ticket) else {
@@ -303,38 +318,43 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             let (is_read, is_late) =
                 (M::is_read(&open.ask), due(open).is_some_and(|due| due <= now));
             let is_overdue = resend_due(open).is_some_and(|due| due <= now);
-            if is_overdue || is_read && matches!(open.stage, Stage::Away(at, _) if at < term) {
+            if is_overdue || is_read && matches!(open.stage, Stage::Forwarded(at, _) if at < term) {
                 open.stage = Stage::Parked;
             }
-            let fate = match open.stage {
-                Stage::Away(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
-                    Fate::Unknown
+
+            let resolution = match open.stage {
+                Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) if is_late && !is_read => {
+                    Resolution::Unknown
                 }
                 _ if is_late => {
                     let cause = self.raft.why_leaderless();
-                    Fate::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
+                    Resolution::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
                 }
                 // The peer sends its request to the new leader itself. If this node passed it on
                 // too, each change of the leader would double its copies.
                 Stage::Parked if !leads && matches!(open.origin, Origin::Peer(..)) => {
-                    Fate::Refused(Refusal::Raft(Raft::NotLeader), leader)
+                    Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
                 }
                 Stage::Parked => {
                     self.route(ticket, cx);
                     continue;
                 }
-                // Only a leader sees at once that the state changes.
-                Stage::Wait if !leads => Fate::Refused(Refusal::Raft(Raft::LostLeadership), None),
-                Stage::Away(at, _) if at < term => {
-                    (open.due, open.stalled) = (due(open).min(Some(now + ORPHAN)), Duration::MAX);
+                // Only the leader sees state changes immediately.
+                Stage::Wait if !leads => {
+                    Resolution::Refused(Refusal::Raft(Raft::LostLeadership), None)
+                }
+                Stage::Forwarded(at, _) if at < term => {
+                    (open.due, open.stalled) =
+                        (due(open).min(Some(now + FORMER_LEADER_TIMEOUT)), Duration::MAX);
                     continue;
                 }
                 _ => continue,
             };
-            self.ended(ticket, fate, Token::NONE, cx);
+            self.finish(ticket, resolution, Token::NONE, cx);
         }
+
         let next =
             self.open.values().flat_map(|open| [due(open), resend_due(open)]).flatten().min();
-        self.routes.look_by(next.map(|due| due.max(now + PAUSE)));
+        self.routes.sweep_by(next.map(|due| due.max(now + RETRY_PAUSE)));
     }
 }

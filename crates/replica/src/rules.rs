@@ -3,7 +3,7 @@
 //! Every node applies every command. So a build that adds a command or changes a result gives that
 //! change a version, which takes effect at one entry:
 //!
-//! | step | who | when |
+//! | step | action | when |
 //! |---|---|---|
 //! | 1 | every node reports its newest version in the log | after each leader change, until that version is in force |
 //! | 2 | the leader appends the entry that puts the next version in force | all members have reported it in this term; optionally, an operator has requested it |
@@ -20,7 +20,7 @@ use transport::sorted::SortedMap;
 use transport::{Context, NodeId, Rules};
 
 use crate::message::{Origin, Wire};
-use crate::replica::Around;
+use crate::replica::ReplicaProcess;
 use crate::{Machine, Replica};
 
 /// A step of the cluster version agreement.
@@ -54,7 +54,7 @@ pub(crate) struct Agreement {
     stated: Option<Term>,
     /// The term in which it proposed the next version, and that version.
     begun: Option<(Term, u32)>,
-    /// Whether a version needs a request.
+    /// Whether a new version requires an operator's request.
     is_on_request: bool,
     /// The version that was requested of this leader, and its term then.
     requested: Option<(Term, u32)>,
@@ -74,7 +74,7 @@ impl Agreement {
         self.requested >= Some((term, version))
     }
 
-    /// One of the node's own requests has failed, and must be repeated.
+    /// Resets the progress after one of the node's own requests has failed, so that it is retried.
     pub(crate) fn forget(&mut self) {
         (self.stated, self.begun) = (None, None);
     }
@@ -82,11 +82,11 @@ impl Agreement {
 
 impl<M: Machine, W> Replica<M, W> {
     /// Whether this build supports a version that is not in force.
-    pub(crate) fn has_new_rules(&self) -> bool {
+    pub(crate) fn has_pending_version(&self) -> bool {
         self.machine().rules() < self.machine().known_rules()
     }
 
-    pub(crate) fn hear_rules(&mut self, batch: &Batch<M::Command>) {
+    pub(crate) fn record_version_reports(&mut self, batch: &Batch<M::Command>) {
         for rule in batch.entries().iter().filter_map(M::said) {
             if let Rule::Known { node, rules } = rule {
                 self.agreement.known.insert(node, (batch.term(), rules));
@@ -95,8 +95,10 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Takes the next step of the agreement.
-    pub(crate) fn agree_on_rules<P: Around<M>>(&mut self, cx: &mut Context<'_, P>)
-    where
+    pub(crate) fn advance_version_agreement<P: ReplicaProcess<M>>(
+        &mut self,
+        cx: &mut Context<'_, P>,
+    ) where
         W: Wire<M>,
     {
         if !P::Message::IS_ROUTED || self.raft.leader().is_none() {

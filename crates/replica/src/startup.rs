@@ -1,4 +1,4 @@
-//! The startup queue: requests that arrive before a node can take them.
+//! The startup queue: requests that arrive before a node can accept them.
 //!
 //! | the node | a request | at its deadline |
 //! |---|---|---|
@@ -8,15 +8,15 @@
 //!
 //! # Invariant
 //!
-//! A request overtakes a held one only if that one needs a later cluster version. For this, new
-//! requests are judged by the same phase as the held ones, until those are judged again.
+//! A request overtakes a held request only if the latter needs a later cluster version. To ensure
+//! this, the queue's phase changes only when the held requests are re-evaluated.
 
 use alloc::vec::Vec;
 use core::mem;
 
 use transport::Time;
 
-/// How far a node has started.
+/// The startup progress of a node.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub enum StartupPhase {
     /// Its process has not started, or it has not been added.
@@ -31,13 +31,13 @@ pub enum StartupPhase {
 /// A request that leaves a [`StartupQueue`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Released<R> {
-    /// The node can take it.
+    /// The node can accept the request.
     Submit(R),
-    /// The cluster has not formed in time. It was not executed.
+    /// The cluster did not form in time. The request was not executed.
     TimedOut(R),
 }
 
-/// Holds requests in front of a node that starts. Its owner bounds their number.
+/// Holds requests while a node is starting. The caller must limit their number.
 ///
 /// ```
 /// use replica::{Released, StartupPhase, StartupQueue};
@@ -79,7 +79,7 @@ impl<R> StartupQueue<R> {
         }
     }
 
-    /// Takes the phase of the node, and returns the requests whose wait has ended, oldest first.
+    /// Updates the phase, and returns the requests whose wait has ended, oldest first.
     pub fn advance(&mut self, phase: StartupPhase, now: Time) -> Vec<Released<R>> {
         if self.phase != StartupPhase::Running {
             self.phase = phase;

@@ -1,14 +1,14 @@
-//! Containment of a diverged node: it stops leading, and still votes and replicates.
+//! Fencing of a diverged node: it stops leading, but still votes and replicates.
 //!
-//! | what | at a fenced node | at one that only warns |
+//! | | fenced node | warn-only node |
 //! |---|---|---|
 //! | its leadership | transferred. After [`HANDOVER_MAX`] it drops its followers' responses, and so steps down | transferred whenever another voter can lead |
 //! | votes for it, and `TimeoutNow` | dropped, so it wins no election | accepted |
-//! | its snapshots | withheld, because they would spread its state. Its log is still served | withheld, but from voters only until no other node could lead for [`WITHHOLDING_MAX`] |
+//! | its snapshots | withheld, because they would spread its state. Its log is still served | withheld, but released to voters if no other node has been able to lead for [`WITHHOLDING_MAX`] |
 //!
 //! If all voters have diverged, one of them may lead: only a new comparison can end their verdicts.
 //!
-//! Towards Raft the fence only loses messages, as any network may, so Raft's safety does not depend on it.
+//! To Raft, the fence looks like message loss, so it cannot affect Raft's safety.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -22,16 +22,16 @@ use crate::Message;
 /// How long a diverged leader tries to transfer its leadership.
 const HANDOVER_MAX: Duration = Duration::from_secs(1);
 
-/// The pause before a node that only warns tries again. A transfer delays writes.
+/// The retry interval for handovers of a warn-only node. Each transfer delays writes.
 const HANDOVER_PAUSE: Duration = Duration::from_secs(2);
 
-/// How long a node that only warns lets the cluster wait for a member with the correct state.
+/// How long a warn-only node makes the cluster wait for a member with the correct state.
 const WITHHOLDING_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) struct Withholding {
     since: Time,
-    /// The voters that get a snapshot nevertheless.
+    /// The voters that are sent a snapshot anyway.
     exempt: Vec<NodeId>,
 }
 
@@ -58,8 +58,8 @@ impl<D> Comparisons<D> {
         }
     }
 
-    /// Whether the process must not send this message. It warns of the first one, because the
-    /// cluster may have no leader without it.
+    /// Whether the process must not send this message. Warns about the first withheld snapshot,
+    /// because the cluster may be unable to elect a leader without it.
     #[inline]
     pub fn withholds<C, Q, R, P: Process>(
         &mut self,
@@ -81,7 +81,7 @@ impl<D> Comparisons<D> {
         withholds
     }
 
-    /// Releases the snapshots of a node that only warns, if nothing commits without them.
+    /// Releases the snapshots of a warn-only node, if nothing can commit without them.
     pub(super) fn review_withholding<C, P: Process>(
         &mut self,
         successor: Option<NodeId>,
@@ -105,8 +105,9 @@ impl<D> Comparisons<D> {
         }
     }
 
-    /// At the leader: a voter that responds, has the committed entries and has not diverged. One
-    /// without a verdict is the second choice, because it may have this node's snapshot.
+    /// At the leader: a voter that responds, has the committed entries and has not diverged. A
+    /// voter without a verdict is the second choice, because it may have loaded this node's
+    /// snapshot.
     pub(super) fn successor<C>(&self, raft: &raft_core::Raft<C>, now: Time) -> Option<NodeId> {
         let verdict = |peer: &Peer| self.table.verdict_of(peer.id);
         let can_lead = |peer: &Peer| {

@@ -85,7 +85,8 @@ impl<D: Copy + Ord> Comparison<D> {
         Self { node, index, digest, agreed: Index(0), differed: Index(0), diverged: Index(0) }
     }
 
-    /// The row of a node that knows only its verdict. Nothing is decided at entry zero.
+    /// The row of a restarted node, which has a stored verdict but no digest. A comparison at entry
+    /// zero never changes a verdict.
     pub(super) const fn recalled(node: NodeId, diverged: Index, placeholder: D) -> Self {
         Self { diverged, ..Self::new(node, Index(0), placeholder) }
     }
@@ -134,7 +135,8 @@ impl<D: Copy + Ord> Table<D> {
         Self(alloc::vec![row])
     }
 
-    /// Adds what these rows know, drops the rows of other nodes that are no members, and renews the verdicts.
+    /// Merges `rows`, drops the rows of peers that are no longer members, and recomputes the
+    /// verdicts.
     pub(super) fn merge(
         &mut self,
         rows: &[Comparison<D>],
@@ -146,6 +148,7 @@ impl<D: Copy + Ord> Table<D> {
         // A node can still be elected while its removal is not committed.
         ids.push(own);
         self.0.retain(|row| ids.contains(&row.node));
+
         for row in rows.iter().filter(|row| ids.contains(&row.node)) {
             let at = self.0.partition_point(|known| known.node < row.node);
             match self.0.get_mut(at).filter(|known| known.node == row.node) {
@@ -153,31 +156,33 @@ impl<D: Copy + Ord> Table<D> {
                 None => self.0.insert(at, *row),
             }
         }
+
         for at in 0..self.0.len() {
-            self.0[at] = self.judged(self.0[at], members, definition);
+            self.0[at] = self.with_verdict(self.0[at], members, definition);
         }
     }
 
-    /// A row with the verdict that the digests of its entry give.
-    fn judged(
+    /// Returns the row with its verdict updated from the digests at the same entry.
+    fn with_verdict(
         &self,
         mut row: Comparison<D>,
         members: &Members,
         definition: Definition<D>,
     ) -> Comparison<D> {
         let index = row.index;
-        let rivals = self.0.iter().filter(|other| other.index == index);
+        let comparable = self.0.iter().filter(|other| other.index == index);
         let own_definition = definition(row.digest);
-        let rivals = rivals.filter(|other| definition(other.digest) == own_definition);
+        let comparable = comparable.filter(|other| definition(other.digest) == own_definition);
         let support = |digest: D| {
-            let equal = rivals.clone().filter(|other| other.digest == digest);
+            let equal = comparable.clone().filter(|other| other.digest == digest);
             equal.filter(|other| members.voters().contains(&other.node)).count()
         };
+
         let majority = members.voters().members().count() / 2 + 1;
         if support(row.digest) >= majority {
             row.agreed = row.agreed.max(index);
         }
-        for other in rivals.clone().filter(|other| other.digest != row.digest) {
+        for other in comparable.clone().filter(|other| other.digest != row.digest) {
             row.differed = row.differed.max(index);
             // One voter against a learner proves nothing about either.
             if support(other.digest) >= majority.max(2) {
@@ -216,7 +221,7 @@ mod tests {
         digests.iter().map(row).collect()
     }
 
-    /// So many voters from node 1 on, and the learners 8 and 9.
+    /// Voters `1..=voters`, and learners 8 and 9.
     fn members(voters: u32) -> Members {
         let members = Members::majority((1..=voters).map(NodeId)).unwrap();
         members.with_learners([8, 9].map(NodeId)).unwrap()
@@ -232,14 +237,14 @@ mod tests {
     }
 
     #[test]
-    fn only_a_majority_of_two_or_more_voters_decides_against_a_node() {
+    fn divergence_requires_majority_of_at_least_two() {
         assert_eq!(verdicts(3, &[(3, 5, 2), (1, 5, 1), (2, 5, 1)]), "agrees agrees diverged");
         assert_eq!(verdicts(3, &[(1, 5, 1), (2, 5, 2), (3, 5, 3)]), "differs differs differs");
         assert_eq!(verdicts(4, &[(1, 5, 1), (2, 5, 1), (3, 5, 2)]), "differs differs differs");
         assert_eq!(verdicts(3, &[(1, 5, 1), (8, 5, 2), (9, 5, 2)]), "differs differs differs");
         assert_eq!(verdicts(2, &[(1, 5, 1), (2, 5, 1), (8, 5, 2)]), "agrees agrees diverged");
         assert_eq!(verdicts(1, &[(1, 5, 1), (8, 5, 2)]), "agrees differs");
-        assert_eq!(verdicts(3, &[(1, 5, 1), (7, 5, 2)]), "unknown", "node 7 is no member");
+        assert_eq!(verdicts(3, &[(1, 5, 1), (7, 5, 2)]), "unknown", "node 7 is not a member");
         assert_eq!(verdicts(2, &[(0, 5, 2), (1, 5, 1), (2, 5, 1)]), "diverged agrees agrees");
     }
 
@@ -249,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_later_agreement_ends_a_verdict() {
+    fn only_later_agreement_clears_verdict() {
         let after = |later: &[(u32, u64, u64)]| {
             verdicts(3, &[&[(1, 5, 1), (2, 5, 1), (3, 5, 2)], later].concat())
         };

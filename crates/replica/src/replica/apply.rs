@@ -1,13 +1,14 @@
 //! Applying committed entries, snapshots and reads, in steps of bounded length.
 //!
-//! The step limit of an environment holds for one command or one read, not for a page of them. So once a step has taken long
-//! ([`Context::should_yield`]), the remaining events wait in a backlog, and each wake-up works some of it off.
+//! The environment's step limit applies to one command or one read, not to a whole batch. Once a
+//! step has run too long ([`Context::should_yield`]), the remaining events are queued in a backlog,
+//! and each wake-up processes some of them.
 //!
 //! # Invariants
 //!
 //! - The machine sees commands, snapshots and reads in the order of Raft's events. A peer's snapshot replaces the commands
 //!   that still wait.
-//! - A command's request is answered in the step that applies it.
+//! - A command's request completes in the step that applies it.
 //! - Between steps, the machine's state is that of the entry `reached`, unless it is loading a snapshot. A snapshot is taken at
 //!   that index, however long the backlog is.
 
@@ -16,14 +17,14 @@ use core::mem;
 use raft_core::{Batch, Entries, Event, Index, Outcome, Position, Refusal, Request};
 use transport::{Context, Time, Token};
 
-use super::{Around, LogGuard, ROUND, Replica};
+use super::{LogGuard, ROUND, Replica, ReplicaProcess};
 use crate::Machine;
-use crate::message::{Fate, Wire};
+use crate::message::{Resolution, Wire};
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Handles an event of Raft now, or behind the backlog.
+    /// Handles a Raft event now, or appends it to the backlog.
     #[inline]
-    pub(super) fn take_event<P: Around<M>>(
+    pub(super) fn dispatch_event<P: ReplicaProcess<M>>(
         &mut self,
         event: Event<M::Command>,
         after: Token,
@@ -39,7 +40,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let waits = match event {
             Event::Leader { .. } | Event::Snapshotted { .. } => false,
-            // Later, this would abandon the next snapshot instead.
+            // If deferred, this would abandon the next snapshot instead.
             Event::Refused { request: Request::Snapshot { .. }, .. } => false,
             _ if !self.backlog.is_empty() => true,
             Event::Committed(_) | Event::Restore { .. } | Event::Readable { .. } => {
@@ -60,7 +61,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     pub(super) fn skip_waiting_entries(&mut self) {
         self.backlog.retain(|(event, _)| !matches!(event, Event::Committed(_)));
 
-        // A read among them would miss those entries.
+        // A queued read would miss the dropped entries.
         let (leader, refusal) = (self.raft.leader(), Refusal::Overloaded);
         for (event, _) in &mut self.backlog {
             if let Event::Readable { id, .. } = *event {
@@ -75,9 +76,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         !self.backlog.is_empty() && self.log_guard != LogGuard::AwaitsRecord
     }
 
-    /// Handles events of the backlog: at least one, and more until the step has taken long.
+    /// Handles at least one event of the backlog, and continues until the step should yield.
     #[cold]
-    pub(super) fn work_off<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(super) fn drain_backlog<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         // Raft may hold a peer's snapshot back for an fsync. It has discarded the members of the
         // waiting entries by then, so their removals could not be applied.
         if let Some((Event::Committed(batch), _)) = self.backlog.front()
@@ -95,26 +96,31 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.end_applying(cx);
     }
 
-    /// Answers the remaining requests of the commands that this step has applied, and asks for the next read round.
+    /// Completes the remaining requests whose commands this step applied, and starts the next read
+    /// round.
     #[inline]
-    pub(super) fn end_applying<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(super) fn end_applying<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         if let Some(&(applied, _)) = self.results.last()
             && !self.backlog.is_empty()
         {
-            self.answer_from_backlog(applied, cx);
+            self.complete_from_backlog(applied, cx);
         }
         self.results.clear();
-        self.ask_round(cx);
+        self.start_read_round(cx);
     }
 
     #[cold]
-    fn answer_from_backlog<P: Around<M>>(&mut self, applied: Index, cx: &mut Context<'_, P>) {
+    fn complete_from_backlog<P: ReplicaProcess<M>>(
+        &mut self,
+        applied: Index,
+        cx: &mut Context<'_, P>,
+    ) {
         let mut backlog = mem::take(&mut self.backlog);
         backlog.retain(|(event, after)| match *event {
             Event::Proposed { id, outcome: Outcome::Committed { index, .. } }
                 if index <= applied =>
             {
-                self.carried_out(id.0, index, *after, cx);
+                self.on_executed(id.0, index, *after, cx);
                 false
             }
             _ => true,
@@ -122,21 +128,26 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.backlog = backlog;
     }
 
-    pub(super) fn apply<P: Around<M>>(&mut self, batch: Batch<M::Command>, cx: &Context<'_, P>) {
-        if self.has_new_rules() {
-            self.hear_rules(&batch);
+    pub(super) fn apply<P: ReplicaProcess<M>>(
+        &mut self,
+        batch: Batch<M::Command>,
+        cx: &Context<'_, P>,
+    ) {
+        if self.has_pending_version() {
+            self.record_version_reports(&batch);
         }
         self.applied_term = batch.term();
         if batch.entries().is_empty() {
             // Requests wait for the first entry of a leader.
-            self.routes.look_by(Some(Time::ZERO));
+            self.routes.sweep_by(Some(Time::ZERO));
             self.retire_removed(batch.first());
         }
+
         let mut index = batch.first();
         for command in batch.entries() {
             cx.applying(Some(index.0), index <= self.recovered_to.0);
             if self.planned == 0 && self.waiting.tickets.is_empty() {
-                // Without a request the answers are not needed, for example on followers.
+                // No request is waiting for a reply, as is usual on followers.
                 self.machine.replay(index, command);
             } else {
                 let reply = self.machine.apply(index, command);
@@ -149,11 +160,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             index = index.next();
         }
         cx.applying(None, false);
+
         self.machine.reached(index);
         self.reached = index;
         if let Some(storage) = &mut self.storage {
             storage.applied = Position { term: batch.term(), index };
         }
+
         if index == batch.last() {
             return self.note_applied(batch, cx);
         }
@@ -166,13 +179,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    fn note_applied<P: Around<M>>(&mut self, batch: Batch<M::Command>, cx: &Context<'_, P>) {
+    fn note_applied<P: ReplicaProcess<M>>(
+        &mut self,
+        batch: Batch<M::Command>,
+        cx: &Context<'_, P>,
+    ) {
         self.follow_clock(&batch, cx);
         self.snapshots.hear(&Event::Committed(batch), Token::NONE);
     }
 
     /// Serves the reads of a confirmed round.
-    pub(super) fn read_round<P: Around<M>>(
+    pub(super) fn read_round<P: ReplicaProcess<M>>(
         &mut self,
         index: Index,
         after: Token,
@@ -187,6 +204,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 break;
             }
         }
+
         readers.drain(..served);
         if !readers.is_empty() {
             self.backlog.push_front((Event::Readable { id: ROUND, index }, after));
@@ -194,7 +212,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         self.routes.readers = readers;
     }
 
-    pub(super) fn read<P: Around<M>>(
+    pub(super) fn read<P: ReplicaProcess<M>>(
         &mut self,
         ticket: u64,
         after: Token,
@@ -202,7 +220,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         if let Some(open) = self.open.get(&ticket) {
             let reply = self.machine.read(&open.ask);
-            self.ended(ticket, Fate::Done(reply), after, cx);
+            self.finish(ticket, Resolution::Done(reply), after, cx);
         }
     }
 

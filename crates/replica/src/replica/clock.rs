@@ -1,13 +1,14 @@
-//! Log time: the clock that stamps commands, and the commands that the machine wants at a time.
+//! Log time: the clock that timestamps commands and drives the machine's timers.
 //!
-//! Each node counts on from the last command by its monotonic clock. A lease never expires early because of one invariant: *the
-//! timestamps of two commands differ by at most the real time between them*.
+//! Each node extrapolates from the last command with its monotonic clock. A lease never expires
+//! early because of one invariant: *the timestamps of two commands differ by at most the real time
+//! between them*.
 //!
 //! | a node applies | its clock | because |
 //! |---|---|---|
-//! | commands that it stamped in its present term | continues | it stamped them by this clock |
+//! | commands that it stamped in its current term | continues | it stamped them by this clock |
 //! | other commands, or a snapshot | restarts from the machine's time | their leader's clock may be behind this one, for example after a restart |
-//! | a blank entry, or statements about cluster versions | continues | they begin no lease. Each leader writes some, so going back would prolong a lease at every leader change |
+//! | a blank entry, or version reports | continues | they begin no lease. Each leader writes some, so going back would prolong a lease at every leader change |
 //!
 //! A new leader stamps nothing before it has applied all earlier entries. `pause` stops the clock
 //! while requests wait behind long steps.
@@ -15,12 +16,12 @@
 use raft_core::Batch;
 use transport::{Context, Input, Process, RequestId, Time};
 
-use super::{ALARM, ALARM_PAUSE, Around, Replica};
+use super::{ALARM, ALARM_PAUSE, Replica, ReplicaProcess};
 use crate::message::Wire;
 use crate::{Machine, Rule};
 
 impl<M: Machine, W> Replica<M, W> {
-    /// When the machine wants a command of its own.
+    /// The time at which the machine's next timer or clock correction is due.
     pub(super) fn next_alarm<P: Process>(&self, cx: &Context<'_, P>) -> Option<Time> {
         if !self.leads() || self.is_behind() {
             return None;
@@ -30,13 +31,13 @@ impl<M: Machine, W> Replica<M, W> {
             // A correction stays due until it is applied, which may be behind slow commands.
             Some(_) if self.open_alarms > 0 => return None,
             Some(_) => now,
-            None if self.doubts_wall_clock(now, cx) => return None,
+            None if self.awaits_wall_clock(now, cx) => return None,
             None => self.machine.due()?,
         };
         Some(self.alarm_from.max(cx.now() + due.since(now)))
     }
 
-    pub(super) fn sound_alarm<P: Around<M>>(&mut self, cx: &mut Context<'_, P>)
+    pub(super) fn fire_alarm<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>)
     where
         W: Wire<M>,
     {
@@ -57,19 +58,19 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Notes the final event of a request to Raft.
+    /// Records that a Raft request has completed.
     pub(super) fn note_ended(&mut self, id: RequestId) {
         if id == ALARM {
             self.open_alarms -= 1;
         }
     }
 
-    /// The time that commands get.
+    /// The timestamp for new commands.
     pub(crate) fn time<P: Process>(&self, cx: &Context<'_, P>) -> Time {
         self.clock.map_or(cx.wall(), |(time, at)| time + cx.now().since(at))
     }
 
-    /// Counts on from the machine's time.
+    /// Restarts the clock from the machine's time.
     pub(super) fn reset_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
         if let Some(time) = self.machine.time() {
             self.clock = Some((time, cx.now()));
@@ -86,13 +87,14 @@ impl<M: Machine, W> Replica<M, W> {
             return;
         };
         let is_own = self.leads() && batch.term() == self.raft.term();
-        let is_statement = |command| matches!(M::said(command), Some(Rule::Known { .. }));
-        let continues = is_own || batch.entries().iter().all(is_statement);
+        let is_version_report = |command| matches!(M::said(command), Some(Rule::Known { .. }));
+        let continues = is_own || batch.entries().iter().all(is_version_report);
         let own = self.clock.filter(|_| continues).map(|_| self.time(cx));
         self.clock = Some((own.map_or(time, |own| own.max(time)), cx.now()));
     }
 
-    /// Whether a leader does not know yet which cluster version and which time the log has: it has applied no entry of its own term.
+    /// Whether a new leader's cluster version and log time may be stale, because it has not yet
+    /// applied an entry of its own term.
     pub(super) fn is_behind(&self) -> bool {
         self.applied_term != self.raft.term()
             && (self.machine.known_rules() > 0 || self.machine.time().is_some())

@@ -1,17 +1,18 @@
-//! The divergence marker: a record that keeps the verdict against this node over a restart.
+//! The divergence marker: a log record that persists this node's `Diverged` verdict across
+//! restarts.
 //!
-//! It has the form of a chunk of a snapshot that is never completed. So Raft's recovery skips it in
-//! every release, and the record type stays that of Raft.
+//! It is encoded as a chunk of a snapshot that is never completed. Raft's recovery therefore skips
+//! it in every release, and no new record type is needed.
 //!
 //! | event | effect |
 //! |---|---|
 //! | the node diverges, or agrees again | a marker with the entry of that comparison, or with zero |
-//! | a checkpoint while it has diverged | spares the newest marker, and is followed by another |
+//! | a checkpoint while it has diverged | keeps the newest marker, and is followed by another |
 //! | it starts as the only voter, as after a forced recovery | the verdict is dropped |
 //!
 //! # Invariant
 //!
-//! No checkpoint deletes the only marker of a diverged node, wherever a crash cuts the log.
+//! No checkpoint deletes the only marker of a diverged node, wherever a crash truncates the log.
 
 use raft_core::{Batch, Index, Position, Raft, Record, Term};
 use transport::{Context, Process, Stored, Token};
@@ -25,7 +26,7 @@ const MARKER_TERM: Term = Term(u64::MAX);
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Marker {
     diverged_at: Option<Index>,
-    /// The newest record, if it says that the node has diverged.
+    /// The token of the newest marker, if that records a divergence.
     token: Option<Token>,
     /// Whether a record must be written at the end of the step.
     pub(super) is_due: bool,
@@ -34,7 +35,7 @@ pub(super) struct Marker {
 impl Marker {
     pub(super) const NONE: Self = Self { diverged_at: None, token: None, is_due: false };
 
-    /// Takes the next record of the recovered log.
+    /// Processes the next record of the recovered log.
     pub(super) fn recover<C>(&mut self, stored: &Stored<Record<C>>) {
         if let Record::Snapshot { position: Position { term: MARKER_TERM, index }, .. } =
             stored.record
@@ -88,7 +89,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// The value that was [stored](Self::store_divergence) last, also before a restart.
+    /// The most recently [stored](Self::store_divergence) value, which survives restarts.
     #[must_use]
     pub const fn stored_divergence(&self) -> Option<Index> {
         self.marker.diverged_at

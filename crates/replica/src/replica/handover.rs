@@ -1,32 +1,32 @@
-//! The handover of a leader that is about to stop or has diverged, so that no request fails and no
-//! election timeout passes.
+//! Leadership handover by a leader that is about to stop or has diverged. It avoids failed requests
+//! and the wait for an election timeout.
 //!
 //! | phase | the node | next |
 //! |---|---|---|
 //! | confirming | reads through its quorum, which may still be applying a slow command | confirmed |
 //! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after its stop | transferring |
 //! | transferring | transfers the leadership to its successor | draining; confirming if that fails |
-//! | draining | responds to what its peers have forwarded, until they know the next leader | over |
+//! | draining | responds to what its peers have forwarded, until they know the next leader | done |
 //!
-//! The handover is also over after [`HANDOVER_MAX`], or if the node loses the leadership while it
-//! confirms.
+//! The handover also ends after [`HANDOVER_MAX`], or if the node loses the leadership while
+//! confirming.
 
 use core::time::Duration;
 
 use raft_core::Request;
 use transport::{Context, Input, NodeId, Time};
 
-use super::{Around, HANDOVER, Replica, Routed, Timer};
+use super::{HANDOVER, Replica, ReplicaProcess, Routed, Timer};
 use crate::Machine;
 use crate::message::{Origin, Wire};
 
-/// The longest handover, besides long steps.
+/// The maximum duration of a handover, excluding long steps.
 const HANDOVER_MAX: Duration = Duration::from_secs(2);
 
 /// How long the other nodes may take to learn of the next leader.
-const QUIET: Duration = Duration::from_millis(100);
+const DRAIN_PERIOD: Duration = Duration::from_millis(100);
 
-/// How often a handover checks its timers, and repeats what Raft has rejected.
+/// The interval at which a handover checks its timers and retries rejected requests.
 pub(super) const PAUSE: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -53,12 +53,12 @@ enum Phase {
 impl<M: Machine> Routed<M> {
     /// Begins to hand the leadership over, if this node has it and another voter exists. Call it
     /// before a stop, and keep stepping the node while [`is_handing_over`](Self::is_handing_over).
-    /// Requests are served meanwhile. It takes at most 2 s, besides long steps at any member.
+    /// Requests are served meanwhile. It takes at most 2 s, excluding long steps at any member.
     pub fn hand_over(&mut self) {
         self.hand_over_to(None);
     }
 
-    /// As [`hand_over`](Self::hand_over), and tries the `preferred` voter first.
+    /// As [`hand_over`](Self::hand_over), but tries the `preferred` voter first.
     pub fn hand_over_to(&mut self, preferred: Option<NodeId>) {
         if self.handover.is_none() && self.successor().is_some() {
             self.handover =
@@ -69,13 +69,13 @@ impl<M: Machine> Routed<M> {
 }
 
 impl<M: Machine, W> Replica<M, W> {
-    /// Whether a [handover](Routed::hand_over) is under way.
+    /// Whether a [handover](Routed::hand_over) is in progress.
     #[must_use]
     pub const fn is_handing_over(&self) -> bool {
         self.handover.is_some()
     }
 
-    /// Takes Raft's confirmation or rejection of the handover's request.
+    /// Handles Raft's confirmation or rejection of the handover's request.
     pub(super) fn on_handover_response(&mut self, is_confirmed: bool, now: Time) {
         if let Some(Handover { phase, .. }) = &mut self.handover {
             *phase = match *phase {
@@ -92,7 +92,7 @@ impl<M: Machine, W> Replica<M, W> {
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Takes the next step of a handover.
     #[cold]
-    pub(super) fn advance_handover<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(super) fn advance_handover<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let Some(Handover { phase, timer, mut preferred }) = self.handover.take() else {
             return;
         };
@@ -112,7 +112,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let now = cx.now();
         let (phase, request) = match phase {
             Phase::Draining(_) if self.has_waiting_peers() => (Phase::Draining(now), None),
-            Phase::Draining(since) if since + QUIET <= now => return,
+            Phase::Draining(since) if since + DRAIN_PERIOD <= now => return,
             Phase::Draining(_) => (phase, None),
             Phase::Transferring if !self.leads() => (Phase::Draining(now), None),
             _ if !self.leads() => return,

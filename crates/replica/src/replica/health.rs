@@ -1,8 +1,8 @@
-//! Readiness and alerts: whether a node can serve, and what an operator should know.
+//! Readiness and operator alerts.
 //!
-//! A follower cannot tell from its log whether it is behind. So the node *checks* once a second: it
-//! makes a linearizable read of nothing, which ends when it has applied what the leader had
-//! committed. Checks begin in the steps that heartbeats cause, and need no timer of their own.
+//! A follower's log does not show whether it is behind. So the node runs a *check* once a second:
+//! an empty linearizable read, which completes when the node has applied everything that the leader
+//! had committed. Checks start in the steps that heartbeats trigger, so they need no timer.
 //!
 //! | event | the node is current |
 //! |---|---|
@@ -14,7 +14,7 @@
 //! # Invariant
 //!
 //! A ready node has applied every entry that was committed before it started, and before it learned
-//! of its present leader.
+//! of its current leader.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -24,17 +24,17 @@ use core::time::Duration;
 use raft_core::{Members, Request, Term};
 use transport::{Context, Input, Process, Time, Warning};
 
-use super::{Around, CHECK, Replica, Timer};
+use super::{CHECK, Replica, ReplicaProcess, Timer};
 use crate::Machine;
 use crate::change::Nodes;
 use crate::message::Wire;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How far a ready node may be behind, besides two election timeouts and long steps.
+/// How far a ready node may be behind, in addition to two election timeouts and long steps.
 const LAG_MAX: Duration = Duration::from_secs(2);
 
-/// So many new terms within the window raise an alert. A rolling restart has fewer.
+/// This many new terms within the window raise an alert. A rolling restart has fewer.
 const ELECTIONS_MAX: usize = 8;
 const ELECTIONS_WINDOW: Duration = Duration::from_secs(30);
 
@@ -74,7 +74,7 @@ pub(super) struct Health {
     next_check: Time,
     is_current: bool,
     has_caught_up: bool,
-    /// The newest term, and when this node learned of the last ones.
+    /// The newest term. `elections` holds the times at which the most recent terms were observed.
     term: Term,
     elections: VecDeque<Time>,
     alerts: Vec<Warning>,
@@ -89,7 +89,7 @@ struct Check {
 }
 
 impl Readiness {
-    /// Adds what only the environment knows: whether the disk is full.
+    /// Takes into account whether the disk is full, which only the environment can detect.
     #[must_use]
     pub const fn with_disk(self, is_full: bool) -> Self {
         if is_full { Self::DiskFull } else { self }
@@ -137,7 +137,7 @@ impl Health {
         }
     }
 
-    /// Takes Raft's confirmation or rejection of the check.
+    /// Handles Raft's confirmation or rejection of the check.
     pub(super) fn on_response(&mut self, is_confirmed: bool) {
         if let Some(check) = self.check.take() {
             self.has_caught_up |= is_confirmed;
@@ -145,8 +145,8 @@ impl Health {
         }
     }
 
-    /// Requires a new check, at once.
-    pub(super) fn fall_behind(&mut self) {
+    /// Marks the node as not current, and schedules a new check immediately.
+    pub(super) fn mark_stale(&mut self) {
         self.is_current = false;
         self.next_check = Time::ZERO;
         if let Some(check) = &mut self.check {
@@ -183,7 +183,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// The problems that persist. Each was passed to [`Context::warn`] when it began.
+    /// The active alerts. Each was passed to [`Context::warn`] when it was raised.
     ///
     /// | kind | while |
     /// |---|---|
@@ -215,7 +215,7 @@ impl<M: Machine, W> Replica<M, W> {
         let next = self.machine.rules() + 1;
         let mut down = self.silent(DOWNTIME_MAX, now);
         if !(self.machine.awaits_all_members() && self.may_raise_version(next - 1)) {
-            let is_due = self.has_new_rules() && self.may_raise_version(next);
+            let is_due = self.has_pending_version() && self.may_raise_version(next);
             let holding = if is_due { self.lacking_support(next) } else { Vec::new() };
             down.retain(|node| holding.contains(node));
         }
@@ -242,7 +242,8 @@ impl<M: Machine, W> Replica<M, W> {
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Notices an overdue check, at the start of a step: that step may complete it.
+    /// Detects an overdue check. Runs at the start of a step, because that step may complete the
+    /// check.
     pub(super) fn watch_check<P: Process>(&mut self, cx: &Context<'_, P>) {
         let Some(check) = self.health.as_ref().and_then(|health| health.check) else {
             return;
@@ -251,12 +252,12 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.has_expired(check.timer, lag_max, cx)
             && let Some(health) = &mut self.health
         {
-            health.fall_behind();
+            health.mark_stale();
         }
     }
 
-    /// Begins the next check and renews the alerts, if that is due.
-    pub(super) fn advance_health<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    /// Starts the next check and refreshes the alerts, when due.
+    pub(super) fn advance_health<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let Some(health) = &mut self.health else {
             return;
         };

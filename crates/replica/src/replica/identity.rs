@@ -1,8 +1,9 @@
 //! Cluster identity: this node's view of its membership, which the crate `runtime` compares with those of its peers.
 //!
-//! A peer may conclude from this view that a node was removed, and make it exit. So the view names the *committed* members, and a
-//! running node counts as a member only once its addition is committed. After a restart the commit index is unknown, and the
-//! newest members of the log stand in until it is known again.
+//! A peer may conclude from this view that a node was removed, and make it exit. So the view lists
+//! the *committed* members, and a running node counts as a member only once its addition is
+//! committed. After a restart the commit index is unknown, and the log's latest membership is used
+//! until it is known again.
 
 use alloc::vec::Vec;
 
@@ -36,12 +37,13 @@ impl Identity {
         let is_addition_uncertain = !stays_learner
             && raft.members_since() > raft.commit()
             && raft.members().is_some_and(|members| members.learners().contains(&own))
-            && previous.is_none_or(|members| !names(members, raft));
+            && previous.is_none_or(|members| !includes_self(members, raft));
 
-        // An initial member is a member from the first entry on. The list of a joining node has that node alone, as that of a single initial member.
-        let is_named = raft.members().is_some_and(|members| names(members, raft));
+        // An initial member is a member from the first entry on. A configuration with a single
+        // voter is ambiguous, because a joining node also lists only itself.
+        let is_listed = raft.members().is_some_and(|members| includes_self(members, raft));
         Self {
-            was_member: raft.config().voters().len() > 1 || is_named && !is_addition_uncertain,
+            was_member: raft.config().voters().len() > 1 || is_listed && !is_addition_uncertain,
             is_addition_uncertain,
             recovered_change: raft.members_since(),
             waits_for_initial_members,
@@ -50,21 +52,25 @@ impl Identity {
 
     pub(super) fn standing<T>(&self, raft: &Raft<T>) -> Standing {
         let commit = raft.commit();
-        // After a start the commit index may be from before this node joined. Its log knows better, unless it gives that entry up.
-        let recalled = self.recovered_change.min(raft.members_since());
-        let is_recalled = commit < recalled;
-        let is_at_end = is_recalled || commit == Index(0);
+        // After a restart, the commit index may predate this node's addition. Prefer the recovered
+        // membership entry, unless it has since been truncated.
+        let recovered_index = self.recovered_change.min(raft.members_since());
+        let uses_recovered = commit < recovered_index;
+        let is_at_end = uses_recovered || commit == Index(0);
         let members = if is_at_end { raft.members() } else { raft.members_at(commit) };
-        // A joining node gets the entry that names it before that entry is committed. The others may not know it yet, and would take
-        // the node for a removed one.
-        let is_decided = if is_recalled { !self.is_addition_uncertain } else { commit > Index(0) };
-        let is_member = is_decided && members.is_some_and(|members| names(members, raft));
+
+        // A joining node receives the entry that adds it before that entry is committed. Peers that
+        // lack the entry would conclude that the node was removed.
+        let is_decided =
+            if uses_recovered { !self.is_addition_uncertain } else { commit > Index(0) };
+        let is_member = is_decided && members.is_some_and(|members| includes_self(members, raft));
+
         Standing {
             cluster: 0,
             members: members.map_or(Vec::new(), Members::ids),
             is_founded: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
-            commit: commit.max(recalled).0,
-            reign: raft.leader().filter(|_| !is_recalled).map(|leader| (raft.term().0, leader)),
+            commit: commit.max(recovered_index).0,
+            reign: raft.leader().filter(|_| !uses_recovered).map(|leader| (raft.term().0, leader)),
             was_member: self.was_member || is_member,
         }
     }
@@ -80,14 +86,14 @@ impl Identity {
 }
 
 impl<M: Machine, W> Replica<M, W> {
-    /// These members are committed.
+    /// Records a committed membership.
     pub(super) fn note_members(&mut self, members: &Members) {
-        self.identity.0.was_member |= names(members, &self.raft);
+        self.identity.0.was_member |= includes_self(members, &self.raft);
         self.planner.note_members(members);
     }
 }
 
-fn names<T>(members: &Members, raft: &Raft<T>) -> bool {
+fn includes_self<T>(members: &Members, raft: &Raft<T>) -> bool {
     let own = raft.config().id();
     members.is_voter(own) || members.learners().contains(&own)
 }

@@ -1,8 +1,8 @@
-//! A node's view of the members: whom to dial, and how far they are behind.
+//! A node's view of the members: their addresses and replication progress.
 //!
-//! Raft uses the newest members of its log, committed or not, and a restarted node applies nothing
-//! until a leader is elected. So the addresses that an election needs cannot wait to be applied.
-//! The node notes which entries have one, as they enter its log.
+//! Raft uses the latest membership in its log, committed or not, and a restarted node applies
+//! nothing until a leader is elected. An election therefore needs addresses from entries that are
+//! not yet applied. The node indexes such entries as they are appended.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -59,7 +59,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// The members in the order of their IDs, for [`Process::peers`](transport::Process::peers) of
-    /// a wrapping process. That adds the addresses, from its state and the
+    /// a wrapping process. The wrapper adds the addresses, from its state and the
     /// [entries](Self::unapplied_addresses) that follow it.
     #[must_use]
     pub fn members(&self) -> Peers {
@@ -102,7 +102,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Searches the entries that have entered the log since the last call.
+    /// Scans the entries that were appended since the last call.
     #[inline]
     pub(super) fn find_address_entries(&mut self) {
         let log = self.raft.log();

@@ -1,23 +1,23 @@
-//! Pauses of log time: a lease must not run out while its request waits behind a long step.
+//! Pauses of log time: a lease must not expire while its request waits behind a long step.
 //!
 //! A command gets its timestamp before it enters the log, and its client learns of the lease much
 //! later if a node is busy in between. Requests that arrived seconds apart would each find the
 //! previous lease expired, and all be granted the lock at one moment.
 //!
-//! | what waits | known from | log time |
+//! | delayed work | detected by | log time |
 //! |---|---|---|
 //! | replies that this node has not sent, during its own long step | [`Context::busy_time`] | loses the length of the step beyond [`WAIT_COUNTED`] |
 //! | the leader's commands, after a long step of the leader or its quorum | [`Replica::stalled`] | stays within [`WAIT_COUNTED`] of the oldest one, until an entry from after that step is applied |
 //! | a reply, at a follower that is in a long step | a series of its keepalives | stays within [`WAIT_COUNTED`] of that command |
 //!
 //! The second row also covers the followers, which apply a slow command after their leader, and a
-//! backlog of many short commands. The allowance keeps log time from standing still under a load
-//! that never ends: it advances by that much for each passage through the backlog.
+//! backlog of many short commands. [`WAIT_COUNTED`] keeps log time from stopping under sustained
+//! load: it advances by that much for each pass through the backlog.
 //!
 //! # Invariants
 //!
 //! - A pause never sets the clock below a timestamp that this node has issued.
-//! - The clock continues from the end of a pause, and never makes it up.
+//! - The clock resumes from the end of a pause. Paused time is never added back.
 
 use alloc::collections::BTreeMap;
 use core::mem;
@@ -32,7 +32,7 @@ use crate::Machine;
 /// How much of a wait behind long steps counts as log time.
 const WAIT_COUNTED: Duration = Duration::from_millis(100);
 
-/// Keepalives that arrive closer together are copies of one.
+/// Keepalives that arrive closer together than this are duplicates.
 const KEEPALIVE_GAP_MIN: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -43,14 +43,14 @@ pub(super) struct Pauses {
     leader: Waits,
 }
 
-/// What waits at a leader.
+/// The commands and replies that are delayed at a leader.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Waits {
-    /// No command that is proposed and not applied has an earlier timestamp.
+    /// A lower bound on the timestamps of proposed but unapplied commands.
     oldest_stamp: Option<Time>,
     /// The first entry after the latest long step.
     stalled_to: Index,
-    /// The latest reply to a write of each follower, until that is seen to be idle.
+    /// The latest write reply sent to each follower, kept until that follower is seen to be idle.
     replies: BTreeMap<NodeId, Reply>,
 }
 
@@ -61,8 +61,8 @@ struct Reply {
     keepalives: Keepalives,
 }
 
-/// What a follower has sent since its last other message. An idle follower sends one keepalive too,
-/// whenever it accepts a leader.
+/// The keepalives that a follower has sent since its last other message. A single one does not mean
+/// that it is busy: an idle follower sends one whenever it accepts a leader.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 enum Keepalives {
     None,
@@ -71,7 +71,7 @@ enum Keepalives {
 }
 
 impl<M: Machine, W> Replica<M, W> {
-    /// Takes the time that requests have waited off the clock, at the start of each step.
+    /// Subtracts the time that requests have waited from the clock, at the start of each step.
     #[inline]
     pub(super) fn pause_clock<P: Process>(&mut self, cx: &Context<'_, P>) {
         let Some((base, since)) = self.clock else {
@@ -116,7 +116,7 @@ impl<M: Machine, W> Replica<M, W> {
         earlier(waits.oldest_stamp.filter(|_| is_stalled), oldest_reply)
     }
 
-    /// Notes that a command with this timestamp is about to be proposed.
+    /// Records that a command with this timestamp is about to be proposed.
     pub(super) fn note_stamp<P: Process>(&mut self, stamp: Time, cx: &Context<'_, P>) {
         if self.clock.is_some() {
             self.clock = Some((stamp, cx.now()));
@@ -124,7 +124,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Notes that a follower is sent the reply to the command that was applied last.
+    /// Records that a follower is sent the reply to the command that was applied last.
     pub(crate) fn note_reply(&mut self, follower: NodeId, now: Time) {
         if let Some(stamp) = self.machine.time() {
             let replies = &mut self.pauses.leader.replies;
@@ -133,9 +133,10 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Notes a Raft message. A follower that is idle a while after a reply has passed that on.
+    /// Records a Raft message from a follower. A follower that is idle some time after a reply was
+    /// sent has delivered that reply.
     #[inline]
-    pub(crate) fn note_heard(&mut self, follower: NodeId, now: Time) {
+    pub(crate) fn note_message(&mut self, follower: NodeId, now: Time) {
         let replies = &mut self.pauses.leader.replies;
         let Some(reply) = replies.get_mut(&follower) else {
             return;

@@ -1,15 +1,15 @@
-//! The membership planner: from a [`ClusterChange`] to a request for Raft.
+//! The membership planner: turns a [`ClusterChange`] into a Raft request.
 //!
-//! Raft accepts any change, also one after which nothing commits. So a change of the voters first
-//! waits in a *probe*, which notes the time and the commit index. A voter is *live* once it has
+//! Raft accepts any change, even one after which nothing can commit. So a change of voters first
+//! waits for a *probe*, which records the time and the commit index. A voter is *live* once it has
 //! responded after that time, and stores the log up to that index.
 //!
-//! | change | begins when | at the end of the probe |
+//! | change | begins when | rejection if the probe times out |
 //! |---|---|---|
 //! | a learner is added or removed; nothing changes | at once | |
 //! | a voter is removed or replaced | a majority of the remaining voters is live | `NoLiveMajority` |
 //! | a learner is promoted | it is live, and so is a majority of the new voters | `NotCaughtUp`, `NoLiveMajority` |
-//! | the leadership is transferred | the successor is not silent | `CannotLead` |
+//! | the leadership is transferred | the successor has responded recently | `CannotLead` |
 //! | the version is raised | all members are live, and support it | `HeldBack` |
 //!
 //! # Invariants
@@ -31,7 +31,8 @@ use transport::{Context, NodeId, Process, Time};
 use super::{Replica, Timer};
 use crate::{ChangeReply, ClusterChange, Machine, Plan, Rejection};
 
-/// How long a member may take to respond before it counts as down, or an election timeout.
+/// How long a member may take to respond before it counts as down. The election timeout is used if
+/// it is longer.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// How many removed nodes are remembered: those with the greatest IDs.
@@ -39,7 +40,7 @@ const REMOVED_MAX: usize = 1_024;
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Planner {
-    /// By the ticket of their request.
+    /// The running probes, by request ticket.
     probes: BTreeMap<u64, Probe>,
     /// The members of the last configuration that was applied.
     committed: Vec<NodeId>,
@@ -90,7 +91,7 @@ pub fn greatest_id<T>(raft: &Raft<T>) -> NodeId {
 }
 
 impl Planner {
-    /// Takes a configuration that is committed.
+    /// Records a committed configuration.
     pub(super) fn note_members(&mut self, members: &Members) {
         let ids = members.ids();
         self.removed.extend(&self.committed);
@@ -131,8 +132,8 @@ impl<M: Machine, W> Replica<M, W> {
         is_retired || self.planner.removed.contains(&node)
     }
 
-    /// Applies an entry without a command. `Event::Members` cannot serve, because it follows a
-    /// whole page of entries, and pages differ between nodes.
+    /// Retires the members that the entry at `index` removes. `Event::Members` is unsuitable,
+    /// because it follows a whole page of entries, and page boundaries differ between nodes.
     #[cold]
     pub(super) fn retire_removed(&mut self, index: Index) {
         // Before the first entry, each node has the members of its own configuration.
@@ -162,8 +163,8 @@ impl<M: Machine, W> Replica<M, W> {
     #[must_use]
     pub fn successor(&self) -> Option<NodeId> {
         let peers = self.raft.status().peers.into_iter();
-        let fit = peers.filter(|peer| peer.is_voter && !self.machine.has_diverged(peer.id));
-        fit.max_by_key(|peer| (peer.matched, peer.heard, Reverse(peer.id))).map(|peer| peer.id)
+        let eligible = peers.filter(|peer| peer.is_voter && !self.machine.has_diverged(peer.id));
+        eligible.max_by_key(|peer| (peer.matched, peer.heard, Reverse(peer.id))).map(|peer| peer.id)
     }
 
     /// Plans a change at the leader. `None`: the request must be planned again soon.
@@ -201,10 +202,10 @@ impl<M: Machine, W> Replica<M, W> {
         probe: &Probe,
         now: Time,
     ) -> Result<Decision, Rejection> {
-        let present = self.raft.members().ok_or(Rejection::NotMember(self.raft.config().id()))?;
+        let current = self.raft.members().ok_or(Rejection::NotMember(self.raft.config().id()))?;
         let mut roles = Roles {
-            voters: present.voters().members().copied().collect(),
-            learners: present.learners().iter().copied().collect(),
+            voters: current.voters().members().copied().collect(),
+            learners: current.learners().iter().copied().collect(),
         };
 
         match change {
@@ -233,7 +234,7 @@ impl<M: Machine, W> Replica<M, W> {
             ClusterChange::RaiseVersion(version) => return Ok(self.decide_raise(version, probe)),
         }
 
-        let changes_voters = !present.voters().members().eq(&roles.voters);
+        let changes_voters = !current.voters().members().eq(&roles.voters);
         let mut missing = self.not_live(probe);
         missing.retain(|node| roles.voters.contains(node));
         if changes_voters && 2 * missing.len() >= roles.voters.len() {
@@ -267,7 +268,7 @@ impl<M: Machine, W> Replica<M, W> {
             return Err(Rejection::CannotLead(node));
         }
 
-        // The leader accepts no writes during a transfer, so it does not begin a hopeless one.
+        // The leader accepts no writes during a transfer, so avoid one that cannot succeed.
         if self.silent(self.silence_max(), now).contains(&node) {
             return Ok(Decision::Probing(Rejection::CannotLead(node)));
         }
@@ -281,7 +282,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
 
         if !self.agreement.is_requested(self.raft.term(), version) {
-            // A member that is down may come back with an earlier build.
+            // A member that is down may restart with an earlier build.
             let holding = self.lacking_support(version).into_iter().chain(self.not_live(probe));
             let holding: BTreeSet<NodeId> = holding.collect();
             if !holding.is_empty() {
@@ -296,7 +297,7 @@ impl<M: Machine, W> Replica<M, W> {
     pub(super) fn lacking_support(&self, version: u32) -> Vec<NodeId> {
         let unreported = if self.machine.rules() >= version {
             Vec::new()
-        } else if self.has_new_rules() {
+        } else if self.has_pending_version() {
             self.holding_back(version)
         } else {
             // This node lacks the version itself, so it has not collected the reports.

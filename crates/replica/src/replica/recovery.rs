@@ -1,9 +1,9 @@
-//! Recovery from the log, and the guard against a state whose log is lost.
+//! Recovery from the write-ahead log, and detection of a persisted state whose log was lost.
 //!
-//! A machine that persists itself skips the entries up to its own index. Beside a new log, those
-//! are other entries than it has applied. A node with the guard tells that case from a crash:
+//! A machine that persists itself skips the entries up to its applied index. In a new log, those
+//! are not the entries that it applied. The log guard distinguishes this case from a crash:
 //!
-//! | at the start | the node |
+//! | at startup | the node |
 //! |---|---|
 //! | the log has a record | runs |
 //! | the log and the state are empty | applies nothing until its first record is durable |
@@ -61,7 +61,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ///
     /// # Errors
     ///
-    /// The records are no valid log, or the database lacks entries that the log has compacted.
+    /// The records are not a valid log, or the database lacks entries that the log has compacted.
     pub fn recover_owned(
         mut config: Config<M>,
         records: &mut dyn Iterator<Item = Stored<Record<M::Command>>>,
@@ -72,8 +72,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(position) => config.raft.clone().external_snapshots(position),
             None => config.raft.clone().last_applied(applied),
         };
-        // Every routed node reads by itself when the leader's reply is too long for a link.
+        // A routed node reads locally when the leader's reply exceeds the message size limit.
         let raft = if W::IS_ROUTED { raft.follower_reads() } else { raft };
+
         let mut has_log = false;
         let mut marker = Marker::NONE;
         let mut records = records.inspect(|_| has_log = true).inspect(|it| marker.recover(it));
@@ -89,16 +90,18 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Index(0) => LogGuard::Open,
             applied => LogGuard::Lost { applied, is_enforced },
         };
+
         let mut snapshots = SnapshotSchedule::new(config.snapshots.0, config.snapshots.1);
         // The schedule never sees the entries that the database has already, so frequent restarts
         // would let the log grow without a bound.
         if position.is_some() && applied > compacted {
             snapshots.request();
         }
+
         let timeouts =
             Timeouts { patience: config.patience, resend_interval: config.resend_interval };
         let tracks_health = config.tracks_health && W::IS_ROUTED;
-        let founds_cluster = raft.log().last().index == Index(0) && raft.members().is_some();
+        let is_bootstrapping = raft.log().last().index == Index(0) && raft.members().is_some();
         let mut replica = Self {
             health: tracks_health.then(|| Box::new(Health::new(config.stays_learner, raft.term()))),
             identity: Unhashed(Identity::recovered(
@@ -137,9 +140,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             clock: None,
             pauses: Pauses::default(),
             wall_clocks: None,
-            answers_probes: SortedSet::new(),
+            supports_probes: SortedSet::new(),
             applied_term: Term(0),
-            agreement: Agreement::new(config.raises_version_on_request && !founds_cluster),
+            agreement: Agreement::new(config.raises_version_on_request && !is_bootstrapping),
             planner: Planner::default(),
             handover: None,
             marker,

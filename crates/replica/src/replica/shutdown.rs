@@ -10,7 +10,8 @@ use crate::message::Origin;
 use crate::{Event, EventOf, Machine, Refusal, Request};
 
 impl<M: Machine, W> Replica<M, W> {
-    /// [`Process::shut_down`] for a process around this one, as [`step_within`](Self::step_within) is its step.
+    /// Implements [`Process::shut_down`] for a wrapping process, like
+    /// [`step_within`](Self::step_within) for its steps.
     ///
     /// A request that may be in a log ends as [`Event::Unknown`]. All others are rejected with `raft_core::Refusal::Stopped`.
     /// A [`Database`](crate::Database) gets a durable commit, unless the node stops because of an error or a panic.
@@ -24,13 +25,14 @@ impl<M: Machine, W> Replica<M, W> {
                 continue;
             };
             let event = match stage {
-                Stage::Away(..) | Stage::Write | Stage::Settle(_) => Event::Unknown { id },
+                Stage::Forwarded(..) | Stage::Write | Stage::Settle(_) => Event::Unknown { id },
                 Stage::Parked | Stage::Read | Stage::Wait => {
                     Event::Refused { request: Request { id, ask }, leader, refusal }
                 }
             };
             cx.emit_early(event.into());
         }
+
         for request in queued {
             cx.emit_early(Event::Refused { request: request.into(), leader, refusal }.into());
         }

@@ -1,4 +1,4 @@
-//! Staggered snapshots: each member has an interval of its own, so that they pause in turn.
+//! Staggered snapshots: each member uses a different interval, so that they do not pause together.
 //!
 //! All members apply the same entries, so with one interval they would begin each snapshot together.
 //! An offset would not last, because a node that receives a snapshot takes over the sender's phase.
@@ -12,7 +12,7 @@ use super::Replica;
 use crate::Machine;
 
 /// The range of the intervals, in thousandths. Their ratios must not be near small fractions, such as
-/// 3/4, or two members would meet every few snapshots.
+/// 3/4, or two members would coincide every few snapshots.
 const SPREAD: usize = 337;
 
 impl<M: Machine, W> Replica<M, W> {
@@ -22,7 +22,7 @@ impl<M: Machine, W> Replica<M, W> {
         if !M::STAGGERS_SNAPSHOTS {
             return self.snapshots.turn(keys);
         }
-        // Most steps end here, without a list of the members.
+        // Fast path: most steps return here, without allocating the member list.
         if self.snapshots.early_turn(keys, share(1, 1)) == Turn::Rest {
             return Turn::Rest;
         }

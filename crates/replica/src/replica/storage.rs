@@ -22,7 +22,7 @@ use core::mem;
 use raft_core::{Index, Position, SnapshotReport, SnapshotTask, Turn, ViewId};
 use transport::{Context, Input};
 
-use super::{Around, Replica};
+use super::{Replica, ReplicaProcess};
 use crate::message::Wire;
 use crate::{Database, DatabaseFailed, Machine};
 
@@ -31,20 +31,20 @@ pub(super) struct Storage {
     /// The last entry that the machine has applied.
     pub(super) applied: Position,
     committed: Position,
-    /// Whether the next commit must be durable. After `kill -9`, the database can show a commit
-    /// that is not, and Raft relies on it.
+    /// Whether the next commit must be durable. After `kill -9`, the database can report a commit
+    /// that was never fsynced, and Raft relies on that commit.
     needs_sync: bool,
     /// Whether a step has begun and not ended. After a panic or an error, the open transaction may
     /// hold half a command.
     pub(super) is_in_step: bool,
     views: Vec<(ViewId, Position)>,
     pub(super) installs: u64,
-    /// Whether a long step has left tasks of Raft for the next one.
+    /// Whether a long step has deferred snapshot tasks to the next one.
     pub(super) has_tasks: bool,
     pub(super) has_failed: bool,
 }
 
-type Served<T> = Result<T, DatabaseFailed>;
+type DatabaseResult<T> = Result<T, DatabaseFailed>;
 
 impl Storage {
     pub(super) fn new(position: Position) -> Self {
@@ -52,7 +52,11 @@ impl Storage {
         Self { applied: position, committed: position, needs_sync, ..Self::default() }
     }
 
-    fn commit<C>(&mut self, database: &mut dyn Database<C>, is_durable: bool) -> Served<()> {
+    fn commit<C>(
+        &mut self,
+        database: &mut dyn Database<C>,
+        is_durable: bool,
+    ) -> DatabaseResult<()> {
         let is_durable = mem::take(&mut self.needs_sync) || is_durable;
         if is_durable || self.committed != self.applied {
             database.commit(self.applied, is_durable)?;
@@ -65,7 +69,7 @@ impl Storage {
         &mut self,
         task: SnapshotTask<C>,
         database: &mut dyn Database<C>,
-    ) -> Served<Option<SnapshotReport<C>>> {
+    ) -> DatabaseResult<Option<SnapshotReport<C>>> {
         self.commit(database, false)?;
         Ok(match task {
             SnapshotTask::Read { view, is_first, .. } => {
@@ -125,8 +129,12 @@ impl<M: Machine, W> Replica<M, W> {
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    pub(super) fn serve_database<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) -> Served<()> {
+    pub(super) fn serve_database<P: ReplicaProcess<M>>(
+        &mut self,
+        cx: &mut Context<'_, P>,
+    ) -> DatabaseResult<()> {
         self.compact(cx)?;
+
         while let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database()) {
             let is_free = !self.log_guard.holds_tasks(cx);
             let task = if is_free { self.raft.next_snapshot_task(cx.now()) } else { None };
@@ -134,6 +142,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             let Some(task) = task else {
                 break;
             };
+
             if let Some(report) = storage.execute(task, database)? {
                 if matches!(report, SnapshotReport::Installed) {
                     self.reached = storage.applied.index;
@@ -143,12 +152,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 }
                 let mut effects = mem::take(&mut self.effects);
                 cx.nested_sharing(&mut effects, |cx| self.raft.report_snapshot(report, cx));
-                self.carry_out(effects, cx);
+                self.execute_effects(effects, cx);
             }
             if cx.should_yield() {
                 break;
             }
         }
+
         match (&mut self.storage, self.machine.database()) {
             (Some(storage), Some(database)) => storage.commit(database, false),
             _ => Ok(()),
@@ -156,7 +166,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     /// Makes the state durable and lets Raft compact the log, if it is time for that.
-    fn compact<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) -> Served<()> {
+    fn compact<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) -> DatabaseResult<()> {
         let compacted = self.snapshot_index();
         let (Some(storage), Some(database)) = (&mut self.storage, self.machine.database()) else {
             return Ok(());

@@ -1,12 +1,12 @@
-//! Backpressure: a node takes no further entries while its machine is far behind the commit index.
+//! Backpressure: a node accepts no new entries while its machine is far behind the commit index.
 //!
 //! | the machine | a follower | the leader |
 //! |---|---|---|
 //! | has more than a snapshot interval of committed entries to apply | treats the next append as a heartbeat, and drops later ones | holds requests |
 //! | has a snapshot to load | drops the parts of a newer one | |
 //!
-//! The sender repeats what was not taken. So a slow follower lags behind the leader, a slow leader
-//! delays its clients, and neither fills its memory or its disk.
+//! The sender retransmits anything that was dropped. So a slow follower lags behind the leader, a
+//! slow leader delays its clients, and neither fills its memory or its disk.
 //!
 //! Only committed entries count. The node can apply those without any further message, so the
 //! throttle always ends.
@@ -16,7 +16,7 @@ use raft_core::{Entries, Index, Message, Position};
 use super::Replica;
 use crate::Machine;
 
-/// How much of the committed log may wait for the machine.
+/// The limit on committed but unapplied entries.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct LagMax {
     pub(super) entries: u64,
@@ -24,13 +24,13 @@ pub(super) struct LagMax {
 }
 
 impl<M: Machine, W> Replica<M, W> {
-    /// Returns what Raft may see of a peer's message.
+    /// Filters a peer's message before it reaches Raft. Returns `None` to drop it.
     #[inline]
     pub(crate) fn throttle(&self, mut message: Message<M::Command>) -> Option<Message<M::Command>> {
         let leaves_gap = |previous: &Position| previous.index > self.raft.log().last().index;
         match &mut message {
-            // A rejection would make the leader send its whole window again, at once and endlessly.
-            // That of its next heartbeat suffices.
+            // Rejecting the append would make the leader resend its whole window in a tight loop.
+            // It is enough to reject the next heartbeat.
             Message::Append { previous, entries, .. }
                 if !entries.is_empty() && leaves_gap(previous) && self.is_lagging() =>
             {
@@ -42,7 +42,7 @@ impl<M: Machine, W> Replica<M, W> {
                 return None;
             }
             Message::Append { entries, .. } if self.is_lagging() => *entries = Entries::none(),
-            // A probe passes. Its response tells the sender where to resume.
+            // An empty probe is let through, because its response reports where to resume.
             Message::InstallSnapshot { commands, is_last, .. }
                 if (*is_last || !commands.is_empty()) && self.reached < self.snapshot_index() =>
             {

@@ -1,4 +1,4 @@
-//! Timeouts that outlast long steps.
+//! Timeouts that are extended while the cluster is busy with long steps.
 
 use core::time::Duration;
 

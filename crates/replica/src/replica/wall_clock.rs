@@ -1,6 +1,6 @@
-//! Wall clock agreement: whose wall clock may correct that of the log ([`Machine::clock`]).
+//! Wall clock agreement: selects the clock that corrects the log's wall clock ([`Machine::clock`]).
 //!
-//! A leader polls the voters' wall clocks at the start of its term, when its own clock is set, and every ten seconds.
+//! A leader polls the voters' wall clocks at the start of its term, when its own clock jumps, and every ten seconds.
 //!
 //! | the poll shows | the leader | corrects the log by |
 //! |---|---|---|
@@ -8,7 +8,7 @@
 //! | a majority that agrees with it | continues | its own clock |
 //! | a majority that agrees with another voter | transfers the leadership to that voter if the next poll, a second later, confirms it | that voter's clock |
 //! | no majority for any clock | warns, and continues | nothing |
-//! | a live majority of an earlier release, which has never sent a probe or an answer | continues | its own clock |
+//! | a live majority of an earlier release, which has never sent a probe or a probe response | continues | its own clock |
 //!
 //! The confirmation avoids a transfer when all clocks are set at about the same time. Transfers
 //! terminate: a successor must be closer to the majority than a leader that stays, by more than the
@@ -23,29 +23,29 @@ use raft_core::{Index, Term};
 use transport::sorted::{SortedMap, SortedSet};
 use transport::{Context, Input, NodeId, Process, Time, Token, Warning};
 
-use super::{ALARM, Around, Replica};
+use super::{ALARM, Replica, ReplicaProcess};
 use crate::message::Wire;
 use crate::{Machine, Message};
 
 /// How far the clocks of a majority may be from that of a leader, and from that of its successor.
 const LEADER_ERROR_MS: u64 = 2_000;
 const SUCCESSOR_ERROR_MS: u64 = 1_200;
-/// A clock that moves by more against the monotonic one was set.
+/// A larger change relative to the monotonic clock means that the wall clock has jumped.
 const LEAP_MS: u64 = 250;
 /// A reading is wrong by at most half of its round trip.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// How long an idle voter may take to answer.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long an idle voter may take to respond.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_PAUSE: Duration = Duration::from_secs(10);
-/// A difference that every machine with a wall clock wants to correct.
+/// An offset large enough that every machine with a wall clock corrects it.
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
-/// What a leader knows about the wall clocks. It holds for one term, until the own clock is set.
+/// The leader's polling state. It is valid for one term, or until the local wall clock jumps.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct WallClocks {
     term: Term,
-    /// The own wall clock minus the monotonic one.
+    /// The local wall clock minus the monotonic clock.
     skew_ms: i64,
     verdict: Option<Verdict>,
     poll: Option<Poll>,
@@ -67,12 +67,13 @@ struct Poll {
     stalled: Duration,
     /// How far each voter's clock is ahead of this one.
     ahead_ms: SortedMap<NodeId, i64>,
-    /// The nodes that sent other messages after the patience had ended, except those whose answer is only late.
+    /// The nodes that sent other messages after the timeout, except those whose response is merely
+    /// late.
     silent: SortedSet<NodeId>,
 }
 
 impl Poll {
-    /// `None`: further answers may change the result.
+    /// Returns `None` if further responses may change the result.
     fn verdict(&self, own: NodeId, voters: &[NodeId]) -> Option<Verdict> {
         let reading =
             |id: &NodeId| if *id == own { Some(0) } else { self.ahead_ms.get(id).copied() };
@@ -81,6 +82,7 @@ impl Poll {
         let agrees = |ahead_ms: i64, error_ms: u64| {
             is_majority(readings.iter().filter(|it| it.1.abs_diff(ahead_ms) <= error_ms).count())
         };
+
         if agrees(0, LEADER_ERROR_MS) {
             return Some(Verdict::Agreed);
         }
@@ -89,6 +91,7 @@ impl Poll {
         {
             return Some(Verdict::Outvoted { successor, ahead_ms });
         }
+
         let silent = voters.iter().filter(|id| self.silent.contains(id));
         let alive = voters.iter().filter(|id| **id == own || self.silent.contains(id)).count();
         let is_over = readings.len() == voters.len() || is_majority(alive);
@@ -109,7 +112,7 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// Whether requests must wait, because the log's wall clock is or may be wrong. They wait for a small correction only at a
     /// single voter, where it takes no round trip, and after a long step, which may have paused the log time.
-    pub(super) fn doubts_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
+    pub(super) fn awaits_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
         let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
         let wall = verdict.map_or(Some(cx.wall()), |verdict| agreed_wall(verdict, cx.wall()));
         let is_alone = || self.raft.members().is_some_and(|it| it.voters().members().count() == 1);
@@ -129,7 +132,7 @@ impl<M: Machine, W> Replica<M, W> {
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Begins and repeats polls, after each step.
     #[inline]
-    pub(super) fn watch_wall_clocks<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    pub(super) fn watch_wall_clocks<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         if !self.leads() {
             self.wall_clocks = None;
         } else if let Some(clocks) = self.wall_clocks(cx) {
@@ -150,24 +153,27 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 
     #[cold]
-    fn poll_wall_clocks<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let (stalled, own, mut asked) = (self.stalled(cx), self.raft.config().id(), self.voters());
+    fn poll_wall_clocks<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
+        let (stalled, own, mut pending) =
+            (self.stalled(cx), self.raft.config().id(), self.voters());
         let Some(clocks) = &mut self.wall_clocks else {
             return;
         };
         clocks.due = cx.now() + RETRY_PAUSE;
         let poll =
             clocks.poll.get_or_insert_with(|| Poll { began: cx.now(), stalled, ..Poll::default() });
-        asked.retain(|id| *id != own && !poll.ahead_ms.contains_key(id));
-        for voter in asked {
+
+        pending.retain(|id| *id != own && !poll.ahead_ms.contains_key(id));
+        for voter in pending {
             self.send_probe(voter, cx.now().as_nanos(), 0, cx);
         }
-        self.judge_wall_clocks(cx);
+        self.try_finish_poll(cx);
     }
 
-    /// Whether the message is a probe; then it is handled. Any other shows a poll that its sender is alive.
+    /// Handles the message if it is a probe, and returns whether it was. Any other message shows a
+    /// running poll that its sender is alive.
     #[inline]
-    pub(crate) fn hear_probe<P: Around<M>>(
+    pub(crate) fn handle_probe<P: ReplicaProcess<M>>(
         &mut self,
         from: NodeId,
         message: &raft_core::Message<M::Command>,
@@ -175,65 +181,74 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) -> bool {
         if let raft_core::Message::ReadIndexReply { term: Term(0), number, index } = *message {
             if self.raft.members().is_some_and(|members| members.is_voter(from)) {
-                self.answers_probes.insert(from);
+                self.supports_probes.insert(from);
             }
             match index.0 {
                 0 => self.send_probe(from, number, cx.wall().as_nanos().max(1), cx),
-                wall => {
-                    self.hear_reading(from, Time::from_nanos(number), Time::from_nanos(wall), cx)
-                }
+                wall => self.on_reading(from, Time::from_nanos(number), Time::from_nanos(wall), cx),
             }
             return true;
         }
+
         if self.wall_clocks.as_ref().is_some_and(|clocks| clocks.poll.is_some()) {
-            self.hear_silent(from, cx);
+            self.on_other_message(from, cx);
         }
         false
     }
 
-    /// A question has no `wall`. Its answer repeats the time at which it was `asked`.
-    fn send_probe<P: Around<M>>(&self, to: NodeId, asked: u64, wall: u64, cx: &mut Context<'_, P>) {
-        let probe =
-            raft_core::Message::ReadIndexReply { term: Term(0), number: asked, index: Index(wall) };
+    /// Sends a probe request (`wall` is zero) or response. A response echoes the request's
+    /// `sent_at`.
+    fn send_probe<P: ReplicaProcess<M>>(
+        &self,
+        to: NodeId,
+        sent_at: u64,
+        wall: u64,
+        cx: &mut Context<'_, P>,
+    ) {
+        let probe = raft_core::Message::ReadIndexReply {
+            term: Term(0),
+            number: sent_at,
+            index: Index(wall),
+        };
         self.send(to, Message::Raft(probe), Token::NONE, cx);
     }
 
     #[cold]
-    fn hear_reading<P: Around<M>>(
+    fn on_reading<P: ReplicaProcess<M>>(
         &mut self,
         from: NodeId,
-        asked: Time,
+        sent_at: Time,
         wall: Time,
         cx: &mut Context<'_, P>,
     ) {
-        let round_trip = cx.now().since(asked);
+        let round_trip = cx.now().since(sent_at);
         if let Some(WallClocks { poll: Some(poll), skew_ms, .. }) = &mut self.wall_clocks
-            && (poll.began..=cx.now()).contains(&asked)
+            && (poll.began..=cx.now()).contains(&sent_at)
         {
-            let ahead_ms = millis(wall) - millis(asked + round_trip / 2) - *skew_ms;
-            // A slow answer counts only if it shows agreement whatever its error is.
+            let ahead_ms = millis(wall) - millis(sent_at + round_trip / 2) - *skew_ms;
+            // A slow response counts only if it shows agreement even with the worst-case error.
             let worst_ms = u128::from(ahead_ms.unsigned_abs()) + round_trip.as_millis() / 2;
             if round_trip <= ROUND_TRIP_MAX || worst_ms <= LEADER_ERROR_MS.into() {
                 poll.ahead_ms.insert(from, ahead_ms);
-                self.judge_wall_clocks(cx);
+                self.try_finish_poll(cx);
             }
         }
     }
 
     #[cold]
-    fn hear_silent<P: Around<M>>(&mut self, from: NodeId, cx: &mut Context<'_, P>) {
+    fn on_other_message<P: ReplicaProcess<M>>(&mut self, from: NodeId, cx: &mut Context<'_, P>) {
         let stalled = self.stalled(cx);
         if let Some(WallClocks { poll: Some(poll), .. }) = &mut self.wall_clocks
-            && cx.now() >= poll.began + PATIENCE + stalled.saturating_sub(poll.stalled)
-            && (poll.ahead_ms.contains_key(&from) || !self.answers_probes.contains(&from))
+            && cx.now() >= poll.began + RESPONSE_TIMEOUT + stalled.saturating_sub(poll.stalled)
+            && (poll.ahead_ms.contains_key(&from) || !self.supports_probes.contains(&from))
             && poll.silent.insert(from)
         {
-            self.judge_wall_clocks(cx);
+            self.try_finish_poll(cx);
         }
     }
 
     /// Ends the poll if its result is known.
-    fn judge_wall_clocks<P: Around<M>>(&mut self, cx: &mut Context<'_, P>) {
+    fn try_finish_poll<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
         let (own, voters) = (self.raft.config().id(), self.voters());
         let is_valid = self.wall_clocks(cx).is_some();
         let Some(clocks) = self.wall_clocks.as_mut().filter(|_| is_valid) else {
@@ -242,12 +257,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Some(verdict) = clocks.poll.as_ref().and_then(|poll| poll.verdict(own, &voters)) else {
             return;
         };
+
         let before = clocks.verdict.replace(verdict);
         let is_confirmed =
             matches!((before, verdict), (Some(Verdict::Outvoted { .. }), Verdict::Outvoted { .. }));
         let is_settled = is_confirmed || verdict == Verdict::Agreed;
         clocks.poll = None;
-        clocks.due = cx.now() + if is_settled { POLL_PAUSE } else { PATIENCE };
+        clocks.due = cx.now() + if is_settled { POLL_PAUSE } else { RESPONSE_TIMEOUT };
+
         match verdict {
             Verdict::Outvoted { successor, ahead_ms } if is_confirmed => {
                 cx.warn(outvoted(successor, ahead_ms));
@@ -269,7 +286,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     }
 }
 
-/// The wall clock of the majority, at a node whose own one shows `own`.
+/// The majority's wall clock, given that the local one reads `own`.
 fn agreed_wall(verdict: Verdict, own: Time) -> Option<Time> {
     match verdict {
         Verdict::Agreed => Some(own),

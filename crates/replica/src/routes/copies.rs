@@ -15,12 +15,13 @@ use transport::NodeId;
 use crate::message::Attempt;
 
 /// How many sender incarnations a leader remembers, and how many missing numbers of each.
-const LIVES_MAX: usize = 256;
+const INCARNATIONS_MAX: usize = 256;
 const MISSING_MAX: usize = 4_096;
 
 /// The sending side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Sent {
+    /// This node's incarnation: a random number chosen at each start.
     pub(crate) life: u64,
     target: (NodeId, u64),
     number: u64,
@@ -28,17 +29,17 @@ pub(crate) struct Sent {
 
 /// The receiving side.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub(crate) struct Taken {
+pub(crate) struct Received {
     /// The term that the node had reached when it started.
     pub(crate) first_term: u64,
-    /// The newest term in which it took requests.
+    /// The newest term in which the node received requests.
     term: u64,
     numbers: BTreeMap<(NodeId, u64), Numbers>,
     /// The keys of `numbers`, the oldest first.
-    lives: VecDeque<(NodeId, u64)>,
+    incarnations: VecDeque<(NodeId, u64)>,
 }
 
-/// A set of numbers in which few are missing.
+/// A set of sequence numbers, stored as the highest one and the gaps below it.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Numbers {
     highest: u64,
@@ -46,7 +47,7 @@ struct Numbers {
 }
 
 impl Numbers {
-    /// Whether the number is new. One that was forgotten counts as old.
+    /// Inserts a number, and returns whether it is new. An evicted gap counts as already seen.
     fn insert(&mut self, number: u64) -> bool {
         if number <= self.highest {
             return self.missing.remove(&number);
@@ -73,7 +74,7 @@ impl Sent {
     }
 }
 
-impl Taken {
+impl Received {
     /// Whether this is the first copy of a request of this term.
     pub(crate) fn is_first(&mut self, from: NodeId, attempt: &Attempt) -> bool {
         if attempt.term <= self.first_term || attempt.term < self.term {
@@ -82,17 +83,18 @@ impl Taken {
         if attempt.term > self.term {
             self.term = attempt.term;
             self.numbers.clear();
-            self.lives.clear();
+            self.incarnations.clear();
         }
-        let life = (from, attempt.life);
-        if !self.numbers.contains_key(&life) {
-            if self.lives.len() == LIVES_MAX
-                && let Some(oldest) = self.lives.pop_front()
+
+        let sender = (from, attempt.life);
+        if !self.numbers.contains_key(&sender) {
+            if self.incarnations.len() == INCARNATIONS_MAX
+                && let Some(oldest) = self.incarnations.pop_front()
             {
                 self.numbers.remove(&oldest);
             }
-            self.lives.push_back(life);
+            self.incarnations.push_back(sender);
         }
-        self.numbers.entry(life).or_default().insert(attempt.number)
+        self.numbers.entry(sender).or_default().insert(attempt.number)
     }
 }

@@ -1,4 +1,5 @@
-//! Sustained load: snapshots and transfers proceed, and the log is bounded, while the backlog never empties.
+//! Sustained load: even if the apply backlog never empties, snapshots and transfers make progress
+//! and the log stays bounded.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +23,8 @@ const MILLISECOND: Duration = Duration::from_millis(1);
 /// The snapshot interval, and the number of requests that the clients keep open.
 const INTERVAL: u64 = 40;
 const CLIENTS: usize = 16;
-/// One interval that is applied, one that is not, and the entries in flight.
+/// The bound on the log length: one applied interval, one unapplied interval, and the entries in
+/// flight.
 const LOG_MAX: u64 = 2 * INTERVAL + 2 * CLIENTS as u64;
 
 /// The requests that add and remove a learner.
@@ -33,12 +35,13 @@ const LEARNER: NodeId = NodeId(9);
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Kind {
     Memory,
-    /// In memory, and it wants a snapshot in every step.
+    /// In memory, and requests a snapshot in every step.
     Eager,
     Database,
 }
 
-/// Adds numbers, and reads the sum for a zero. A snapshot in memory has three parts.
+/// A running total. Request 0 reads it, and other numbers are added. An in-memory snapshot has
+/// three parts.
 #[derive(Clone, Debug)]
 struct Sum {
     kind: Kind,
@@ -82,7 +85,7 @@ impl Machine for Sum {
         self.sum
     }
     fn snapshot(&self) -> Vec<u64> {
-        unreachable!("snapshots have parts")
+        unreachable!("snapshots are incremental")
     }
     fn part(&mut self, is_first: bool) -> Option<(Vec<u64>, bool)> {
         if is_first {
@@ -113,7 +116,7 @@ impl Database<u64> for Sum {
         self.position
     }
     fn commit(&mut self, position: Position, _: bool) -> Result<(), DatabaseFailed> {
-        assert!(position >= self.position, "an entry is applied after a snapshot that has it");
+        assert!(position >= self.position, "the commit position moved backwards");
         self.position = position;
         Ok(())
     }
@@ -154,7 +157,7 @@ impl StepMonitor for AlwaysYields {
     }
 }
 
-/// A replica that applies one entry in each wake-up, and then needs `cost` before the next one.
+/// A replica that applies one entry per wake-up, with wake-ups at least `cost` apart.
 struct Paced {
     replica: Replica<Sum>,
     effects: Effects<Replica<Sum>>,
@@ -224,7 +227,7 @@ struct Test {
 }
 
 impl Test {
-    /// An entry takes a millisecond, and `last_cost` at the last node.
+    /// Applying an entry takes `last_cost` on the last node, and a millisecond on the others.
     fn new(kind: Kind, last_cost: Duration, (entries, bytes): (u64, usize)) -> Self {
         let config = |id| {
             let raft = raft_core::Config::new(id, IDS).unwrap().kept_bytes_max(0);
@@ -233,6 +236,7 @@ impl Test {
             let config = Config::new(raft, Sum::new(kind)).snapshots(entries, bytes);
             (config.requests_max(100), if id == LAST { last_cost } else { MILLISECOND })
         };
+
         let mut cluster = Cluster::<Paced>::new(IDS, config).start().unwrap();
         cluster.wake(LEADER).unwrap();
         cluster.run(50 * MILLISECOND).unwrap();
@@ -286,11 +290,12 @@ fn busy_nodes_take_snapshots() {
 }
 
 #[test]
-fn a_busy_leader_sends_the_state_of_the_entry_that_it_has_reached() {
+fn busy_leader_sends_snapshot_at_applied_index() {
     for kind in [Kind::Memory, Kind::Eager, Kind::Database] {
         let mut test = Test::new(kind, MILLISECOND, BY_ENTRIES);
         test.cluster.partition(&[LAST]);
         test.load(200, |_| {});
+
         test.cluster.heal();
         test.load(200, |_| {});
         assert!(test.node(LAST).machine().loads > 0, "{kind:?}");
@@ -299,13 +304,13 @@ fn a_busy_leader_sends_the_state_of_the_entry_that_it_has_reached() {
 }
 
 #[test]
-fn the_rejection_of_one_snapshot_does_not_abandon_the_next() {
+fn rejected_snapshot_does_not_abandon_next_one() {
     let mut test = Test::new(Kind::Eager, MILLISECOND, BY_ENTRIES);
     for _ in 0..10 {
-        // With a fast disk, the machine wants a second snapshot of the same entry.
+        // With a fast disk, the machine requests a second snapshot at the same index.
         test.load(10, |_| {});
 
-        // With a slow one, a snapshot is open while the backlog moves on.
+        // With a slow disk, a snapshot is in progress while the backlog advances.
         test.cluster.sync_at_once(false);
         test.load(20, |_| {});
         test.cluster.sync_at_once(true);
@@ -315,7 +320,7 @@ fn the_rejection_of_one_snapshot_does_not_abandon_the_next() {
 }
 
 #[test]
-fn a_slow_follower_has_a_bounded_log() {
+fn slow_follower_has_bounded_log() {
     for kind in [Kind::Memory, Kind::Database] {
         for interval in [BY_ENTRIES, BY_BYTES] {
             let mut test = Test::new(kind, 10 * MILLISECOND, interval);
@@ -327,7 +332,7 @@ fn a_slow_follower_has_a_bounded_log() {
 }
 
 #[test]
-fn a_follower_loads_one_snapshot_before_it_takes_the_next() {
+fn follower_loads_one_snapshot_at_a_time() {
     // The leader takes several snapshots between two wake-ups of the follower.
     let mut test = Test::new(Kind::Memory, 130 * MILLISECOND, (10, usize::MAX));
     test.load(1_000, |test| {
@@ -338,7 +343,7 @@ fn a_follower_loads_one_snapshot_before_it_takes_the_next() {
 }
 
 #[test]
-fn a_snapshot_replaces_the_backlog_of_a_follower_and_no_read_misses_it() {
+fn snapshot_replaces_backlog_without_stale_reads() {
     for kind in [Kind::Memory, Kind::Database] {
         let mut test = Test::new(kind, 50 * MILLISECOND, BY_ENTRIES);
         test.load(15, |_| {});
@@ -351,7 +356,7 @@ fn a_snapshot_replaces_the_backlog_of_a_follower_and_no_read_misses_it() {
         test.load(500, |_| {});
         assert!(test.node(LAST).machine().loads > 0, "{kind:?}");
         let ended = test.cluster.take_events(LAST).into_iter().find_map(Event::ended);
-        match ended.expect("the read has ended") {
+        match ended.expect("the read has completed") {
             Ended::Done(sum) => assert!(sum >= acknowledged, "{kind:?}: a stale read"),
             other => assert_eq!(other, Ended::NotExecuted),
         }
@@ -406,7 +411,7 @@ fn entries_behind_an_unsynced_snapshot_are_skipped() {
 }
 
 #[test]
-fn a_leader_that_gets_more_than_it_can_apply_holds_requests_and_then_rejects_them() {
+fn overloaded_leader_holds_then_rejects_requests() {
     for kind in [Kind::Memory, Kind::Database] {
         let mut test = Test::new(kind, MILLISECOND, BY_ENTRIES);
         for _ in 0..300 {
@@ -416,6 +421,7 @@ fn a_leader_that_gets_more_than_it_can_apply_holds_requests_and_then_rejects_the
                 test.node(LEADER).open_len() <= 110 && test.log_len(LEADER) <= 110 + 2 * INTERVAL
             );
         }
+
         let sums = test.sums();
         assert!(sums == [sums[0]; 3] && (250..500).contains(&sums[0]), "{sums:?}");
     }
@@ -433,8 +439,9 @@ fn join_cannot_overtake_an_unapplied_removal() {
     let cluster = Cluster::<Paced>::new([LEADER, LEARNER], config).start().unwrap();
     let mut test = Test { cluster, writes: 0 };
     test.cluster.run(Duration::from_secs(1)).unwrap();
-    let learners_after = |test: &mut Test, ask, duration| {
-        test.cluster.request(LEADER, Request { id: RequestId(ask), ask }).unwrap();
+
+    let learners_after = |test: &mut Test, op, duration| {
+        test.cluster.request(LEADER, Request { id: RequestId(op), ask: op }).unwrap();
         test.cluster.run(duration).unwrap();
         test.node(LEADER).raft().members().unwrap().learners().len()
     };

@@ -1,4 +1,5 @@
-//! `simulator::Campaign` on a machine: it finds bugs that no client reads, and names their entry.
+//! Tests that `simulator::Campaign` detects state divergence that clients cannot observe, and
+//! reports the log entry that caused it.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
@@ -22,11 +23,12 @@ enum Bug {
     WallClock,
     SnapshotWithoutCounter,
     SnapshotWithoutKeys,
-    /// Node 2 stamps its first entry from this index on.
+    /// Only node 2 sets `stamp`, at its first purchase at or after this index.
     StampFrom(u64),
 }
 
-/// Sells numbered tickets, once for each key. No client reads `payers`, `fees` or `stamp`.
+/// The state of a shop that sells one numbered ticket per idempotency key. No client reads
+/// `payers`, `fees` or `stamp`.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 struct Books {
     sold: u64,
@@ -174,16 +176,17 @@ where
         *sold += 1;
         *sold
     });
-    let ask = |id: RequestId, _: &mut dyn Choose| ((), Request { id, ask: id.0 });
+    let generate = |id: RequestId, _: &mut dyn Choose| ((), Request { id, ask: id.0 });
     let trial = Trial { operations: 15, ..Trial::default() };
-    campaign.trial(trial).simulate(&model, ask, Event::ended, seeds).unwrap()
+    campaign.trial(trial).simulate(&model, generate, Event::ended, seeds).unwrap()
 }
 
-/// The entry that a violation of `rule` names, and the two states that it shows.
+/// Extracts the entry index and the two differing states from a violation of `rule`.
 fn difference(report: SimulationReport, rule: &str) -> (u64, [String; 2]) {
     println!("{report}");
     let Violation { rule: broken, detail } = report.failure.expect("the bug is found").violation;
     assert_eq!(broken, rule);
+
     let (_, rest) = detail.split_once("after entry ").expect("an entry");
     let entry = rest.split([' ', ';', '\n']).next().unwrap().parse().unwrap();
     let states = detail.lines().filter_map(|line| Some(line.split_once(": Books ")?.1.to_owned()));
@@ -193,7 +196,7 @@ fn difference(report: SimulationReport, rule: &str) -> (u64, [String; 2]) {
 }
 
 #[test]
-fn a_correct_machine_holds_with_every_check() {
+fn correct_machine_passes_all_checks() {
     let second = Duration::from_secs(1);
     let slow = SlowSteps::new(second / 4).random(second / 2, second / 3);
     for environment in [Environment::new(), Environment::new().slow_steps(slow).codec()] {
@@ -204,7 +207,7 @@ fn a_correct_machine_holds_with_every_check() {
 }
 
 #[test]
-fn a_difference_names_its_first_entry_although_nodes_receive_batches() {
+fn divergence_reports_exact_entry_within_batch() {
     for seed in 0..12 {
         let first = 3 + seed / 2;
         let report = simulate(replicas(Some(Bug::StampFrom(first))), seed..seed + 12);
@@ -214,14 +217,14 @@ fn a_difference_names_its_first_entry_although_nodes_receive_batches() {
 }
 
 #[test]
-fn hash_order_and_the_wall_clock_make_replicas_differ() {
+fn hash_order_and_wall_clock_cause_divergence() {
     for bug in [Bug::HashOrder, Bug::WallClock] {
         difference(simulate(replicas(Some(bug)), 0..5), "divergence");
     }
 }
 
 #[test]
-fn a_snapshot_that_omits_state_is_found_at_the_first_command() {
+fn incomplete_snapshot_is_detected_at_first_command() {
     for (bug, kept, lost) in [
         (Bug::SnapshotWithoutCounter, "fees: 2", "fees: 0"),
         (Bug::SnapshotWithoutKeys, ": 1}", "keys: {}"),
@@ -233,14 +236,14 @@ fn a_snapshot_that_omits_state_is_found_at_the_first_command() {
 }
 
 #[test]
-fn a_node_that_differs_after_loading_a_snapshot_is_reported_as_such() {
+fn divergence_after_restore_mentions_snapshot() {
     let report = simulate(replicas(Some(Bug::SnapshotWithoutCounter)), 0..50);
     assert!(report.to_string().contains("from a snapshot"), "{report}");
     difference(report, "divergence");
 }
 
 #[test]
-fn retries_show_clients_that_a_snapshot_omits_the_keys() {
+fn retries_expose_snapshot_without_idempotency_keys() {
     let configs = IDS.map(|node| config(node, shop(Some(Bug::SnapshotWithoutKeys))));
     let report = simulate(Campaign::new(&configs).retry_requests(), 0..200);
     let failure = report.failure.expect("a ticket is sold twice");
@@ -249,13 +252,15 @@ fn retries_show_clients_that_a_snapshot_omits_the_keys() {
 }
 
 #[test]
-fn a_machine_whose_clones_share_state_holds_only_if_it_is_opened_anew() {
+fn shared_state_machine_requires_campaign_open() {
     let open = |node, _| config(node, Shared(Rc::new(RefCell::new(shop(None)))));
     let state = |node: &Routed<Shared>| node.machine().0.borrow().books.clone();
+
     let configs = IDS.map(|node| open(node, 0));
     let campaign = Campaign::new(&configs).compare_replicas(state);
     let report = simulate(campaign, 0..12);
     difference(report, "divergence");
+
     let report = simulate(Campaign::open(3, open).compare_replicas(state), 0..12);
     assert!(report.holds(), "{report}");
 }

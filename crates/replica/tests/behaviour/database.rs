@@ -1,4 +1,5 @@
-//! The calls that a `Database` receives. The crate `service` tests whole clusters with one.
+//! Tests of the calls that a replica makes to its `Database`. Cluster-level tests are in the
+//! `service` crate.
 
 use raft_core::{Batch, Entries, Index, Message, Position, Raft, Term, ViewId};
 use replica::{Config, Database, DatabaseFailed, Event, Machine, Plan, Replica, Request};
@@ -7,7 +8,7 @@ use transport::{Input, RequestId, Time};
 
 use crate::queue::IDS;
 
-/// Records its commits. The one after the command 0 fails.
+/// A mock database that records its commits. After command 0 is applied, commits fail.
 #[derive(Clone, Debug, Default)]
 struct Recorder {
     position: Position,
@@ -72,7 +73,7 @@ fn cluster() -> Cluster<Replica<Recorder>> {
     Cluster::new(IDS, |id| config(id, Recorder::default())).start().unwrap()
 }
 
-/// Gives node 2 this entry, as committed.
+/// Delivers a committed entry to node 2.
 fn append(cluster: &mut Cluster<Replica<Recorder>>, index: u64, number: u64) {
     let (term, commit) = (Term(1), Index(index));
     let previous = Position { term: Term(u64::from(index > 1)), index: Index(index - 1) };
@@ -82,14 +83,16 @@ fn append(cluster: &mut Cluster<Replica<Recorder>>, index: u64, number: u64) {
 }
 
 #[test]
-fn a_follower_that_cannot_apply_takes_a_bounded_number_of_entries() {
+fn blocked_follower_accepts_bounded_entries() {
     let mut cluster = cluster();
     let last = |cluster: &Cluster<Replica<Recorder>>| {
         cluster.process(IDS[2]).unwrap().raft().log().last().index
     };
+
     // A new node applies nothing before its first fsync.
     (1..=100).for_each(|index| append(&mut cluster, index, 1));
     assert_eq!(last(&cluster), Index(11));
+
     cluster.sync(IDS[2]).unwrap();
     cluster.step(IDS[2], Input::Wake).unwrap();
     (12..=100).for_each(|index| append(&mut cluster, index, 1));
@@ -97,12 +100,13 @@ fn a_follower_that_cannot_apply_takes_a_bounded_number_of_entries() {
 }
 
 #[test]
-fn a_start_makes_the_last_commit_durable() {
+fn startup_makes_last_commit_durable() {
     let mut cluster = cluster();
     append(&mut cluster, 1, 1);
     cluster.sync(IDS[2]).unwrap();
     cluster.crash(IDS[2], usize::MAX).unwrap();
-    // The database is ahead of the log, so no compaction asks for the commit.
+
+    // The database is ahead of the log, so the commit cannot come from a compaction.
     let position = Position { term: Term(1), index: Index(5) };
     cluster
         .configure(IDS[2], config(IDS[2], Recorder { position, ..Recorder::default() }))
@@ -112,11 +116,12 @@ fn a_start_makes_the_last_commit_durable() {
 }
 
 #[test]
-fn after_an_error_the_replica_calls_nothing_and_rejects_requests() {
+fn database_error_stops_replica() {
     let mut cluster = cluster();
     append(&mut cluster, 1, 0);
     cluster.sync(IDS[2]).unwrap();
     cluster.step(IDS[2], Input::Wake).unwrap();
+
     append(&mut cluster, 2, 1);
     cluster.request(IDS[2], Request { id: RequestId(1), ask: 1 }).unwrap();
     let node = cluster.process(IDS[2]).unwrap();

@@ -1,4 +1,4 @@
-//! Commands, requests, replies and snapshots that the codec of the crate `runtime` cannot carry.
+//! Tests of commands, requests, replies and snapshots that are too large or cannot be decoded.
 
 use std::collections::BTreeMap;
 
@@ -11,11 +11,11 @@ use transport::environment::EncodingError;
 use transport::groups::{self, GroupId, Groups};
 use transport::{Driver, Effect, Limits, NodeId, RequestId, Time};
 
-use crate::served::{MESSAGE_BYTES_MAX, Node, PATIENCE, Site, raft, roles};
+use crate::served::{Harness, MESSAGE_BYTES_MAX, Node, TIMEOUT, raft, roles};
 
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
-enum Ask {
-    /// Appends so many bytes. The reply has all bytes so far.
+enum Op {
+    /// Appends this many bytes. The reply is the whole state.
     Grow(usize),
     Read,
     Load(Vec<u8>),
@@ -46,47 +46,47 @@ struct Skipping {
     name: Vec<u8>,
 }
 
-impl Command for Ask {}
+impl Command for Op {}
 
 #[derive(Clone, Debug, Default)]
 struct Blob(Vec<u8>);
 
 impl Machine for Blob {
-    type Request = Ask;
-    type Command = Ask;
+    type Request = Op;
+    type Command = Op;
     type Reply = Vec<u8>;
 
-    fn plan(&self, ask: &Ask, _: Time, _: &Raft<Ask>) -> Plan<Self> {
-        if *ask == Ask::Read { Plan::Read } else { Plan::Write(ask.clone()) }
+    fn plan(&self, op: &Op, _: Time, _: &Raft<Op>) -> Plan<Self> {
+        if *op == Op::Read { Plan::Read } else { Plan::Write(op.clone()) }
     }
-    fn apply(&mut self, _: Index, ask: &Ask) -> Option<Vec<u8>> {
-        match ask {
-            Ask::Grow(bytes) => self.0.resize(self.0.len() + bytes, 7),
-            Ask::Load(bytes) => self.0.clone_from(bytes),
+    fn apply(&mut self, _: Index, op: &Op) -> Option<Vec<u8>> {
+        match op {
+            Op::Grow(bytes) => self.0.resize(self.0.len() + bytes, 7),
+            Op::Load(bytes) => self.0.clone_from(bytes),
             _ => {}
         }
         Some(self.0.clone())
     }
-    fn read(&self, _: &Ask) -> Vec<u8> {
+    fn read(&self, _: &Op) -> Vec<u8> {
         self.0.clone()
     }
-    fn is_read(ask: &Ask) -> bool {
-        *ask == Ask::Read
+    fn is_read(op: &Op) -> bool {
+        *op == Op::Read
     }
-    fn snapshot(&self) -> Vec<Ask> {
-        vec![Ask::Load(self.0.clone())]
+    fn snapshot(&self) -> Vec<Op> {
+        vec![Op::Load(self.0.clone())]
     }
     fn clear(&mut self) {
         self.0.clear();
     }
 }
 
-fn start(site: &Site) -> [Node<Blob>; 2] {
-    site.start([1, 2].map(|id| Config::new(raft(id, &[1, 2]), Blob::default())), &[])
+fn start(harness: &Harness) -> [Node<Blob>; 2] {
+    harness.start([1, 2].map(|id| Config::new(raft(id, &[1, 2]), Blob::default())), &[])
 }
 
-fn refusal(node: &Node<Blob>, ask: Ask) -> raft_core::Refusal {
-    match node.ask(ask) {
+fn refusal(node: &Node<Blob>, op: Op) -> raft_core::Refusal {
+    match node.call(op) {
         Event::Refused { refusal: Refusal::Raft(refusal), .. } => refusal,
         other => panic!("{other:?}"),
     }
@@ -94,42 +94,44 @@ fn refusal(node: &Node<Blob>, ask: Ask) -> raft_core::Refusal {
 
 // bincode-org/bincode#713, databendlabs/openraft#677.
 #[test]
-fn a_command_that_does_not_decode_is_rejected_at_every_node_with_its_cause() {
-    let site = Site::new();
-    let nodes = start(&site);
-    let skipping = |amount, name| Ask::Skipping(Skipping { note: None, amount, name });
-    let nested = (0..60).fold(Ask::Read, |ask, _| Ask::Nested(Some(ask.into())));
-    for node in roles(&nodes, &Ask::Read) {
-        for (ask, cause) in [
-            (Ask::Json(7.into()), EncodingError::NotSelfDescribing),
-            (Ask::Tagged(Tagged::Deposit { amount: 7 }), EncodingError::NotSelfDescribing),
-            (Ask::Flat(Flat { rest: BTreeMap::new() }), EncodingError::UnknownLength),
+fn undecodable_command_is_rejected_with_cause() {
+    let harness = Harness::new();
+    let nodes = start(&harness);
+    let skipping = |amount, name| Op::Skipping(Skipping { note: None, amount, name });
+    let nested = (0..60).fold(Op::Read, |op, _| Op::Nested(Some(op.into())));
+
+    for node in roles(&nodes, &Op::Read) {
+        for (op, cause) in [
+            (Op::Json(7.into()), EncodingError::NotSelfDescribing),
+            (Op::Tagged(Tagged::Deposit { amount: 7 }), EncodingError::NotSelfDescribing),
+            (Op::Flat(Flat { rest: BTreeMap::new() }), EncodingError::UnknownLength),
             (skipping(0, vec![]), EncodingError::Mismatch),
-            // These decode to other values: with bytes left over, and without.
+            // These decode to different values, the first with trailing bytes.
             (skipping(0, vec![0, 7]), EncodingError::Mismatch),
             (skipping(0, vec![0]), EncodingError::Mismatch),
             (nested.clone(), EncodingError::TooDeep),
         ] {
-            assert_eq!(refusal(node, ask), raft_core::Refusal::Undecodable(cause));
+            assert_eq!(refusal(node, op), raft_core::Refusal::Undecodable(cause));
         }
     }
-    nodes[0].done(&Ask::Load(vec![7]));
+
+    nodes[0].done(&Op::Load(vec![7]));
     drop(nodes);
-    assert_eq!(start(&site)[1].done(&Ask::Read), [7]);
+    assert_eq!(start(&harness)[1].done(&Op::Read), [7]);
 }
 
 #[test]
-fn a_request_that_is_too_long_for_a_link_is_rejected_at_a_follower() {
-    let site = Site::new();
-    let nodes = start(&site);
-    let [_, follower] = roles(&nodes, &Ask::Read);
-    let refusal = refusal(follower, Ask::Load(vec![7; MESSAGE_BYTES_MAX]));
+fn follower_rejects_oversized_request() {
+    let harness = Harness::new();
+    let nodes = start(&harness);
+    let [_, follower] = roles(&nodes, &Op::Read);
+    let refusal = refusal(follower, Op::Load(vec![7; MESSAGE_BYTES_MAX]));
     assert!(matches!(refusal, raft_core::Refusal::TooLarge { .. }), "{refusal}");
 }
 
 fn warning(node: &Node<Blob>) -> transport::Warning {
-    match node.notices.recv_timeout(PATIENCE).unwrap() {
-        // A busy machine causes these at any time.
+    match node.notices.recv_timeout(TIMEOUT).unwrap() {
+        // A loaded test host can cause this warning at any time.
         Notice::Warning(other) if other.kind == "long-step" => warning(node),
         Notice::Warning(warning) => warning,
         other => panic!("{other}"),
@@ -137,22 +139,24 @@ fn warning(node: &Node<Blob>) -> transport::Warning {
 }
 
 #[test]
-fn a_reply_that_is_too_long_for_a_link_is_never_reported_as_not_executed() {
-    let site = Site::new();
-    let nodes = start(&site);
-    let [leader, follower] = roles(&nodes, &Ask::Read);
-    assert!(matches!(follower.ask(Ask::Grow(MESSAGE_BYTES_MAX)), Event::Unknown { .. }));
+fn oversized_reply_ends_write_as_unknown() {
+    let harness = Harness::new();
+    let nodes = start(&harness);
+    let [leader, follower] = roles(&nodes, &Op::Read);
+    assert!(matches!(follower.call(Op::Grow(MESSAGE_BYTES_MAX)), Event::Unknown { .. }));
     assert_eq!(warning(leader).kind, "reply-not-sent");
-    let read = follower.ask(Ask::Read).ended();
+
+    // An oversized read still succeeds, because the follower serves it locally.
+    let read = follower.call(Op::Read).ended();
     assert!(read == Some(transport::Ended::Done(vec![7; MESSAGE_BYTES_MAX])));
 }
 
 #[test]
-fn a_snapshot_that_is_too_large_is_reported() {
-    let site = Site::new();
+fn oversized_snapshot_raises_warning() {
+    let harness = Harness::new();
     let config = Config::new(raft(1, &[1]), Blob::default()).snapshots(2, 1 << 20);
-    let [node] = site.start([config], &[]);
-    node.done(&Ask::Grow(MESSAGE_BYTES_MAX));
+    let [node] = harness.start([config], &[]);
+    node.done(&Op::Grow(MESSAGE_BYTES_MAX));
     let warning = warning(&node);
     assert_eq!(warning.kind, "snapshot-rejected");
     assert!(warning.message.contains("bytes is larger than"), "{warning}");
@@ -171,7 +175,7 @@ fn wrapped_replica_rejects_an_undecodable_command() {
     for second in 0..12 {
         let now = Time::from_millis(1_000 * second);
         if second == 10 {
-            let request = Request { id: RequestId(1), ask: Ask::Json(7.into()) };
+            let request = Request { id: RequestId(1), ask: Op::Json(7.into()) };
             assert!(node.request(groups::Request::Ask { group, request }, now).is_ok());
         }
 

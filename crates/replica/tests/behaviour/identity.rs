@@ -1,4 +1,5 @@
-//! Cluster identity: an operator's mistake costs no acknowledged data, without any support from the machine.
+//! Cluster identity: operator mistakes do not lose acknowledged writes, and the state machine needs
+//! no code for that.
 
 use std::fs;
 use std::path::Path;
@@ -8,36 +9,36 @@ use replica::{Config, Machine, Plan};
 use runtime::Error;
 use transport::{Bincode, Framing, NodeId, Time};
 
-use crate::served::{Node, Site, raft, wait};
+use crate::served::{Harness, Node, raft, wait};
 
-/// The greatest number so far. Requests can be repeated.
+/// A max register. Its requests are idempotent, so they can be retried.
 #[derive(Clone, Debug, Default)]
-struct Greatest(u64);
+struct MaxRegister(u64);
 
 #[derive(Clone, Debug, serde::Deserialize, serde::Serialize)]
-enum Ask {
+enum Op {
     Raise(u64),
     Members(Box<Members>),
 }
 
-const GET: Ask = Ask::Raise(0);
+const GET: Op = Op::Raise(0);
 
-impl Machine for Greatest {
-    type Request = Ask;
+impl Machine for MaxRegister {
+    type Request = Op;
     type Command = u64;
     type Reply = u64;
 
-    fn plan(&self, ask: &Ask, _: Time, _: &Raft<u64>) -> Plan<Self> {
-        match ask {
-            Ask::Raise(number) => Plan::Write(*number),
-            Ask::Members(members) => Plan::Change(members.clone(), 0),
+    fn plan(&self, op: &Op, _: Time, _: &Raft<u64>) -> Plan<Self> {
+        match op {
+            Op::Raise(number) => Plan::Write(*number),
+            Op::Members(members) => Plan::Change(members.clone(), 0),
         }
     }
     fn apply(&mut self, _: Index, number: &u64) -> Option<u64> {
         self.0 = self.0.max(*number);
         Some(self.0)
     }
-    fn read(&self, _: &Ask) -> u64 {
+    fn read(&self, _: &Op) -> u64 {
         self.0
     }
     fn snapshot(&self) -> Vec<u64> {
@@ -48,50 +49,53 @@ impl Machine for Greatest {
     }
 }
 
-fn config(id: u32, voters: &[u32]) -> Config<Greatest> {
-    Config::new(raft(id, voters), Greatest::default())
+fn config(id: u32, voters: &[u32]) -> Config<MaxRegister> {
+    Config::new(raft(id, voters), MaxRegister::default())
 }
 
-/// Founds a cluster, stores 100, and stops it.
-fn found<const N: usize>(site: &Site, voters: [u32; N]) {
-    let nodes = site.start(voters.map(|id| config(id, &voters)), &[]);
-    nodes.iter().for_each(|node| assert_eq!(node.done(&Ask::Raise(100)), 100));
+/// Bootstraps a cluster, writes 100, and stops the cluster.
+fn bootstrap<const N: usize>(harness: &Harness, voters: [u32; N]) {
+    let nodes = harness.start(voters.map(|id| config(id, &voters)), &[]);
+    nodes.iter().for_each(|node| assert_eq!(node.done(&Op::Raise(100)), 100));
 }
 
 fn is_other_history(error: &Error, id: u32) -> bool {
     matches!(error, Error::OtherHistory { node, .. } if node.0 == id)
 }
 
-/// Whether a running node takes a peer for one of another cluster.
-fn is_foreign(node: &Node<Greatest>, peer: u32) -> bool {
-    let links = node.runtime.status().expect("it runs").links;
+/// Whether `node` has rejected `peer` as a member of another cluster.
+fn is_foreign(node: &Node<MaxRegister>, peer: u32) -> bool {
+    let links = node.runtime.status().expect("the node is running").links;
     let down = links.into_iter().find(|link| link.peer == NodeId(peer)).and_then(|link| link.down);
     down.is_some_and(|reason| reason.contains("another cluster"))
 }
 
-// hashicorp/raft#122: two new nodes founded a cluster over the data of an old one.
+// hashicorp/raft#122: two new nodes bootstrapped a cluster over the data of an old node.
 #[test]
-fn a_single_node_whose_list_was_edited_exits_and_keeps_its_data() {
-    let site = Site::new();
-    found(&site, [1]);
-    let [two, three] = site.start([2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
-    assert_eq!(two.done(&Ask::Raise(7)), 7, "a majority starts without the third node");
-    let [one] = site.start([config(1, &[1, 2, 3])], &[&two, &three]);
+fn node_with_edited_members_exits_and_keeps_data() {
+    let harness = Harness::new();
+    bootstrap(&harness, [1]);
+
+    let [two, three] = harness.start([2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
+    assert_eq!(two.done(&Op::Raise(7)), 7, "a majority starts without the third node");
+    let [one] = harness.start([config(1, &[1, 2, 3])], &[&two, &three]);
     assert!(is_other_history(&one.exit(), 1));
     assert_eq!(three.done(&GET), 7);
+
     drop((one, two, three));
-    let [one] = site.start([config(1, &[1])], &[]);
+    let [one] = harness.start([config(1, &[1])], &[]);
     assert_eq!(one.done(&GET), 100);
 }
 
 #[test]
-fn new_nodes_that_wait_for_all_initial_members_found_no_second_cluster() {
-    let site = Site::new();
-    found(&site, [1]);
+fn wait_for_initial_members_prevents_second_cluster() {
+    let harness = Harness::new();
+    bootstrap(&harness, [1]);
     let edited = |id| config(id, &[1, 2, 3]).wait_for_initial_members();
-    let [two, three] = site.start([2, 3].map(edited), &[]);
+    let [two, three] = harness.start([2, 3].map(edited), &[]);
     wait(|| two.runtime.awaited() == [NodeId(1)] && three.runtime.awaited() == [NodeId(1)]);
-    let [one] = site.start([edited(1)], &[&two, &three]);
+
+    let [one] = harness.start([edited(1)], &[&two, &three]);
     for node in [two, three] {
         assert_eq!(node.exit(), Error::Stranger { node: node.id, peer: NodeId(1) });
     }
@@ -99,40 +103,42 @@ fn new_nodes_that_wait_for_all_initial_members_found_no_second_cluster() {
 }
 
 #[test]
-fn the_last_member_of_a_cluster_does_not_follow_a_new_one() {
-    let site = Site::new();
-    found(&site, [1, 2, 3]);
-    let [four, five] = site.start([4, 5].map(|id| config(id, &[3, 4, 5])), &[]);
-    four.done(&Ask::Raise(7));
-    let [three] = site.start([config(3, &[3, 4, 5])], &[&four, &five]);
+fn old_member_does_not_follow_new_cluster() {
+    let harness = Harness::new();
+    bootstrap(&harness, [1, 2, 3]);
+
+    let [four, five] = harness.start([4, 5].map(|id| config(id, &[3, 4, 5])), &[]);
+    four.done(&Op::Raise(7));
+    let [three] = harness.start([config(3, &[3, 4, 5])], &[&four, &five]);
     wait(|| is_foreign(&three, 4) && is_foreign(&three, 5));
     assert_eq!(five.done(&GET), 7);
+
     drop((three, four, five));
-    let [_one, three] = site.start([1, 3].map(|id| config(id, &[1, 2, 3])), &[]);
+    let [_one, three] = harness.start([1, 3].map(|id| config(id, &[1, 2, 3])), &[]);
     assert_eq!(three.done(&GET), 100);
 }
 
 /// The random cluster ID in the file `identity` of a node.
-fn cluster_id(site: &Site, id: u32) -> u64 {
+fn cluster_id(harness: &Harness, id: u32) -> u64 {
     type Identity = (u8, u64, Vec<(u32, u64, u64, u64)>, (u32, u32), (u64, u64), Vec<(u64, u64)>);
-    let bytes = fs::read(site.directory(id).join("identity")).unwrap();
+    let bytes = fs::read(harness.directory(id).join("identity")).unwrap();
     Framing::new(Bincode, 1 << 20).decode::<Identity>(&bytes).unwrap().4.0
 }
 
 #[test]
-fn a_wrong_address_in_another_cluster_stops_neither() {
-    let sites = [Site::new(), Site::new()];
-    let start = |site: &Site| site.start([1, 2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
-    let [own, other] = sites.each_ref().map(start);
-    let ids = || sites.each_ref().map(|site| [1, 2, 3].map(|id| cluster_id(site, id)));
+fn peer_address_in_other_cluster_stops_neither() {
+    let harnesses = [Harness::new(), Harness::new()];
+    let start = |harness: &Harness| harness.start([1, 2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
+    let [own, other] = harnesses.each_ref().map(start);
+    let ids = || harnesses.each_ref().map(|harness| [1, 2, 3].map(|id| cluster_id(harness, id)));
     wait(|| !ids().as_flattened().contains(&0));
     let [[first, ..], [second, ..]] = ids();
     assert!(first != second && ids() == [[first; 3], [second; 3]], "{:?}", ids());
-    own[0].done(&Ask::Raise(100));
+    own[0].done(&Op::Raise(100));
 
-    // Two nodes restart while the address of their third leads into the other cluster.
+    // Two nodes restart, with node 3's address pointing into the other cluster.
     drop(own);
-    let own = sites[0].start([1, 2].map(|id| config(id, &[1, 2, 3])), &[]);
+    let own = harnesses[0].start([1, 2].map(|id| config(id, &[1, 2, 3])), &[]);
     own.iter().for_each(|node| node.runtime.connect(NodeId(3), other[2].runtime.address()));
     wait(|| own.iter().all(|node| is_foreign(node, 3)));
     own.iter().for_each(|node| assert_eq!(node.done(&GET), 100));
@@ -140,13 +146,13 @@ fn a_wrong_address_in_another_cluster_stops_neither() {
 }
 
 #[test]
-fn a_removed_node_exits() {
-    let site = Site::new();
-    let [one, _two, three] = site.start([1, 2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
+fn removed_node_exits() {
+    let harness = Harness::new();
+    let [one, _two, three] = harness.start([1, 2, 3].map(|id| config(id, &[1, 2, 3])), &[]);
     three.done(&GET);
-    one.done(&Ask::Members(Members::majority([1, 2].map(NodeId)).unwrap().into()));
+    one.done(&Op::Members(Members::majority([1, 2].map(NodeId)).unwrap().into()));
     assert!(matches!(three.exit(), Error::Removed { node: NodeId(3), .. }));
-    assert_eq!(one.done(&Ask::Raise(7)), 7);
+    assert_eq!(one.done(&Op::Raise(7)), 7);
 }
 
 fn copy(source: &Path, target: &Path) {
@@ -158,27 +164,29 @@ fn copy(source: &Path, target: &Path) {
 }
 
 #[test]
-fn the_witness_of_a_rollback_exits_with_the_last_copy_of_the_lost_writes() {
-    let site = Site::new();
+fn node_detecting_peer_rollback_exits_and_keeps_log() {
+    let harness = Harness::new();
     let member = |id| config(id, &[1, 2, 3]);
-    found(&site, [1, 2, 3]);
-    copy(&site.directory(2), &site.directory(9));
-    let [one, two] = site.start([1, 2].map(member), &[]);
-    one.done(&Ask::Raise(200));
+    bootstrap(&harness, [1, 2, 3]);
+    copy(&harness.directory(2), &harness.directory(9));
+    let [one, two] = harness.start([1, 2].map(member), &[]);
+    one.done(&Op::Raise(200));
     drop((one, two));
-    copy(&site.directory(9), &site.directory(2));
-    let [two, three] = site.start([2, 3].map(member), &[]);
-    // More records than were lost.
+
+    // Roll node 2 back to its backup. Node 1 now has the only copy of the write.
+    copy(&harness.directory(9), &harness.directory(2));
+    let [two, three] = harness.start([2, 3].map(member), &[]);
+    // Write more records than the rollback lost.
     (0..30).for_each(|_| assert_eq!(two.done(&GET), 100));
 
-    let [one] = site.start([member(1)], &[&two, &three]);
+    let [one] = harness.start([member(1)], &[&two, &three]);
     let error = one.exit();
     assert!(
         matches!(error, Error::PeerRolledBack { node: NodeId(1), peer: NodeId(2), .. }),
         "{error}"
     );
     assert_eq!(three.done(&GET), 100);
-    let (_, records) = runtime::StoppedLog::open(site.directory(1)).unwrap();
+    let (_, records) = runtime::StoppedLog::open(harness.directory(1)).unwrap();
     let raft = <Raft<u64> as transport::Recover>::recover(&raft(1, &[1, 2, 3]), records).unwrap();
     assert!(raft.log().batches().iter().any(|batch| batch.entries().contains(&200)));
 }

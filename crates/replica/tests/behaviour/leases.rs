@@ -1,4 +1,4 @@
-//! Leases by log time: never early, and late only by the documented bound.
+//! Leases based on log time never expire early, and expire late by at most the documented bound.
 
 use std::time::Duration;
 
@@ -16,34 +16,34 @@ struct Lock {
     now: Time,
     held: Option<(u64, Time)>,
     /// The cluster version that this build supports.
-    known: u32,
+    supported_version: u32,
 }
 
 #[derive(Clone, Debug)]
-enum Ask {
+enum Op {
     Acquire(u64),
     Transfer(NodeId),
-    Says(Rule),
+    Version(Rule),
 }
 
 #[derive(Clone, Debug)]
 enum Entry {
     At { now: Time, owner: Option<u64> },
-    Says(Rule),
+    Version(Rule),
 }
 
 impl Command for Entry {}
 
 impl Machine for Lock {
-    type Request = Ask;
+    type Request = Op;
     type Command = Entry;
     type Reply = Option<u64>;
 
-    fn plan(&self, ask: &Ask, now: Time, _: &Raft<Entry>) -> Plan<Self> {
-        match *ask {
-            Ask::Acquire(owner) => Plan::Write(Entry::At { now, owner: Some(owner) }),
-            Ask::Transfer(to) => Plan::Transfer(Some(to), None),
-            Ask::Says(rule) => Plan::Write(Entry::Says(rule)),
+    fn plan(&self, op: &Op, now: Time, _: &Raft<Entry>) -> Plan<Self> {
+        match *op {
+            Op::Acquire(owner) => Plan::Write(Entry::At { now, owner: Some(owner) }),
+            Op::Transfer(to) => Plan::Transfer(Some(to), None),
+            Op::Version(rule) => Plan::Write(Entry::Version(rule)),
         }
     }
     fn apply(&mut self, _: Index, entry: &Entry) -> Option<Option<u64>> {
@@ -54,7 +54,7 @@ impl Machine for Lock {
         }
         Some(self.held.map(|(owner, _)| owner))
     }
-    fn read(&self, _: &Ask) -> Option<u64> {
+    fn read(&self, _: &Op) -> Option<u64> {
         unreachable!("nothing is planned as a read")
     }
     fn time(&self) -> Option<Time> {
@@ -73,23 +73,24 @@ impl Machine for Lock {
         unreachable!("the log stays short")
     }
     fn known_rules(&self) -> u32 {
-        self.known
+        self.supported_version
     }
-    fn rule(rule: Rule) -> Option<Ask> {
-        Some(Ask::Says(rule))
+    fn rule(rule: Rule) -> Option<Op> {
+        Some(Op::Version(rule))
     }
     fn said(entry: &Entry) -> Option<Rule> {
-        if let Entry::Says(rule) = entry { Some(*rule) } else { None }
+        if let Entry::Version(rule) = entry { Some(*rule) } else { None }
     }
 }
 
 type Nodes = Cluster<Routed<Lock>>;
 
-/// Node 1 leads, and the log has been quiet for a minute. The first `upgraded` nodes support a new cluster version.
+/// Returns a cluster led by node 1 that has been idle for a minute. The first `upgraded` nodes
+/// support a new cluster version.
 fn idle(count: u32, upgraded: u32) -> Nodes {
     let ids: Vec<NodeId> = (1..=count).map(NodeId).collect();
     let config = |id: NodeId| {
-        let lock = Lock { known: u32::from(id.0 <= upgraded), ..Lock::default() };
+        let lock = Lock { supported_version: u32::from(id.0 <= upgraded), ..Lock::default() };
         let raft = raft_core::Config::new(id, ids.clone()).unwrap();
         let raft = raft.election_timeout(Duration::from_millis(600)).unwrap();
         Config::new(raft.heartbeat_interval(Duration::from_millis(200)).unwrap(), lock)
@@ -101,8 +102,8 @@ fn idle(count: u32, upgraded: u32) -> Nodes {
     cluster
 }
 
-fn submit(cluster: &mut Nodes, node: NodeId, ask: Ask) {
-    cluster.request(node, Request { id: RequestId(1), ask }).unwrap();
+fn submit(cluster: &mut Nodes, node: NodeId, op: Op) {
+    cluster.request(node, Request { id: RequestId(1), ask: op }).unwrap();
 }
 
 fn replies(cluster: &Nodes, node: NodeId) -> impl Iterator<Item = Option<u64>> {
@@ -112,8 +113,8 @@ fn replies(cluster: &Nodes, node: NodeId) -> impl Iterator<Item = Option<u64>> {
     })
 }
 
-/// Runs until the node answers, and no further.
-fn answer(cluster: &mut Nodes, node: NodeId) -> Option<u64> {
+/// Runs until the node replies, and returns the reply.
+fn await_reply(cluster: &mut Nodes, node: NodeId) -> Option<u64> {
     cluster.run_until(|cluster| replies(cluster, node).next().is_some()).unwrap();
     let reply = replies(cluster, node).next().unwrap();
     cluster.take_events(node);
@@ -121,8 +122,8 @@ fn answer(cluster: &mut Nodes, node: NodeId) -> Option<u64> {
 }
 
 fn acquire(cluster: &mut Nodes, node: NodeId, owner: u64) -> Option<u64> {
-    submit(cluster, node, Ask::Acquire(owner));
-    answer(cluster, node)
+    submit(cluster, node, Op::Acquire(owner));
+    await_reply(cluster, node)
 }
 
 fn restart(cluster: &mut Nodes, node: NodeId) {
@@ -131,33 +132,38 @@ fn restart(cluster: &mut Nodes, node: NodeId) {
 }
 
 #[test]
-fn a_restarted_leader_stamps_nothing_before_it_knows_the_time_of_the_log() {
+fn restarted_leader_recovers_log_time_before_stamping() {
     let one = NodeId(1);
     let mut cluster = idle(3, 0);
     assert_eq!(acquire(&mut cluster, one, 1), Some(1));
-    // Its clock starts at zero, and passes the end of the lease while the log has no leader.
+
+    // After the restart, node 1's clock starts at zero and passes the lease expiry while there is
+    // no leader.
     (1..=3).for_each(|id| cluster.crash(NodeId(id), usize::MAX).unwrap());
     cluster.restart(one).unwrap();
     cluster.advance(Duration::from_secs(100));
     (2..=3).for_each(|id| cluster.restart(NodeId(id)).unwrap());
-    submit(&mut cluster, one, Ask::Acquire(2));
+
+    submit(&mut cluster, one, Op::Acquire(2));
     cluster.wake(one).unwrap();
-    assert_eq!(answer(&mut cluster, one), Some(1), "the time without a leader does not count");
+    assert_eq!(await_reply(&mut cluster, one), Some(1), "the time without a leader does not count");
 }
 
 #[test]
-fn a_lease_outlives_a_leader_that_restarted_and_fails() {
+fn lease_survives_failure_of_restarted_leader() {
     let (one, two) = (NodeId(1), NodeId(2));
     let mut cluster = idle(5, 0);
     restart(&mut cluster, one);
-    submit(&mut cluster, one, Ask::Acquire(1));
+    submit(&mut cluster, one, Op::Acquire(1));
     cluster.wake(one).unwrap();
-    // Every message arrives, in order. A leader writes its proposals between them.
+
+    // Deliver all messages in order, flushing the leader's proposals after each.
     while !cluster.wire.is_empty() {
         cluster.deliver(0).unwrap();
         cluster.flush().unwrap();
     }
-    assert_eq!(answer(&mut cluster, one), Some(1));
+    assert_eq!(await_reply(&mut cluster, one), Some(1));
+
     cluster.crash(one, usize::MAX).unwrap();
     cluster.advance(Duration::from_millis(700));
     cluster.wake(two).unwrap();
@@ -167,7 +173,7 @@ fn a_lease_outlives_a_leader_that_restarted_and_fails() {
 }
 
 #[test]
-fn a_lease_outlives_a_catch_up_from_a_peer() {
+fn lease_survives_catch_up_from_peer() {
     for upgraded in [0, 4] {
         let [one, two, hub, four, five] = [1, 2, 3, 4, 5].map(NodeId);
         let mut cluster = idle(5, upgraded);
@@ -193,7 +199,7 @@ fn a_lease_outlives_a_catch_up_from_a_peer() {
 
 #[test]
 fn leader_transfers_do_not_prolong_a_lease() {
-    // During an upgrade, each leader change adds statements about cluster versions to the log.
+    // During an upgrade, each leader change adds version reports to the log.
     for upgraded in [0, 2] {
         let mut cluster = idle(3, upgraded);
         assert_eq!(acquire(&mut cluster, NodeId(1), 1), Some(1));
@@ -203,32 +209,33 @@ fn leader_transfers_do_not_prolong_a_lease() {
             if cluster.now() >= end {
                 break;
             }
-            submit(&mut cluster, to, Ask::Transfer(to));
+            submit(&mut cluster, to, Op::Transfer(to));
         }
         assert_eq!(cluster.process(NodeId(1)).unwrap().machine().held, None, "{upgraded}");
     }
 }
 
-/// Restarts, partitions and transfers at random, with quiet periods that are longer than a lease.
+/// Random restarts, partitions and transfers, with idle periods longer than a lease.
 #[test]
-fn two_owners_never_hold_the_lock_within_one_lease() {
+fn leases_never_overlap_under_random_faults() {
     let mut grants = 0;
     for seed in 0..20 {
         let (mut cluster, mut choices) = (idle(3, seed as u32 % 3), Seeded::new(seed));
-        // When each owner asked, and the last one that got the lock.
-        let (mut asked, mut holder) = (Vec::new(), None::<usize>);
+        // The request time of each owner, and the last owner that was granted the lock.
+        let (mut requested_at, mut holder) = (Vec::new(), None::<usize>);
         for _ in 0..60 {
             let node = NodeId(1 + choices.choose(3) as u32);
             match choices.choose(8) {
                 0 | 1 => restart(&mut cluster, node),
                 2 => cluster.partition(&[node]),
                 3 => cluster.heal(),
-                4 => submit(&mut cluster, node, Ask::Transfer(node)),
+                4 => submit(&mut cluster, node, Op::Transfer(node)),
                 _ => {
-                    submit(&mut cluster, node, Ask::Acquire(asked.len() as u64));
-                    asked.push(cluster.now());
+                    submit(&mut cluster, node, Op::Acquire(requested_at.len() as u64));
+                    requested_at.push(cluster.now());
                 }
             }
+
             let pause_ms =
                 [0, 0, 100, 1_500, 1_500, 1_500, 4_000, 35_000][choices.choose(8) as usize];
             for slice in [pause_ms / 4; 4] {
@@ -237,7 +244,7 @@ fn two_owners_never_hold_the_lock_within_one_lease() {
                 let newest = machines.max_by_key(|node| node.raft().applied()).unwrap().machine();
                 let Some(owner) = newest.held.map(|(owner, _)| owner as usize) else { continue };
                 if let Some(former) = holder.filter(|&former| owner > former) {
-                    assert!(cluster.now().since(asked[former]) >= LEASE, "seed {seed}");
+                    assert!(cluster.now().since(requested_at[former]) >= LEASE, "seed {seed}");
                     grants += 1;
                 }
                 holder = holder.max(Some(owner));

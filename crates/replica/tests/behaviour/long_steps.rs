@@ -1,4 +1,5 @@
-//! Long steps in the simulator: a busy node is not a dead node, and a dead one is not mistaken for a busy one.
+//! Failure detection during long steps, in the simulator: a busy node is not treated as dead, nor a
+//! dead node as busy.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,42 +12,42 @@ use simulator::{
 };
 use transport::{Ends, NodeId, Time};
 
-use crate::environments::{ask, correct};
-use crate::queue::{Ask, IDS, Queue, config};
+use crate::environments::{random_request, specification};
+use crate::queue::{IDS, Op, Queue, config};
 use crate::requests::request;
 
 const LIMIT: Duration = Duration::from_secs(10);
 const STEP: Duration = Duration::from_millis(9_900);
-/// When the script begins: a leader has been elected long before.
+/// The start time of the script, well after the first election.
 const BEGIN: Duration = Duration::from_secs(3);
 
 type Node = Routed<Queue>;
 
-/// An action, on nodes by their rank at [`BEGIN`]: the leader is 0.
+/// A scripted action. Nodes are numbered relative to the leader at [`BEGIN`], which is 0.
 #[derive(Clone, Copy)]
-enum Act {
+enum Action {
     Slow(u32, Duration),
     Push(u32),
-    /// Nothing reaches the node.
-    Deafen(u32),
-    /// Nothing leaves the node.
-    Mute(u32),
+    /// Drops all messages to the node.
+    DropInbound(u32),
+    /// Drops all messages from the node.
+    DropOutbound(u32),
 }
 
-/// Plays actions at their milliseconds after [`BEGIN`], and notes what clients hear.
+/// Runs each action at its offset in milliseconds from [`BEGIN`], and records the client events.
 #[derive(Default)]
 struct Script {
-    acts: Vec<(u64, Act)>,
+    actions: Vec<(u64, Action)>,
     leader: Option<NodeId>,
     first_leader: Option<NodeId>,
-    /// When each later term got its leader.
+    /// The time at which each later term elected a leader.
     terms: BTreeMap<Term, Duration>,
-    endings: Vec<(Duration, EventOf<Queue>)>,
+    outcomes: Vec<(Duration, EventOf<Queue>)>,
 }
 
 impl Workload<Node> for Script {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
-        for (timer, (ms, _)) in (0..).zip(&self.acts) {
+        for (timer, (ms, _)) in (0..).zip(&self.actions) {
             cx.set_timer(BEGIN + Duration::from_millis(*ms), timer);
         }
     }
@@ -55,11 +56,11 @@ impl Workload<Node> for Script {
         let leader = *self.first_leader.get_or_insert(self.leader.expect("a leader"));
         let nodes: Vec<NodeId> = cx.nodes().collect();
         let node = |rank| NodeId((leader.0 + rank) % nodes.len() as u32);
-        assert!(match self.acts[timer as usize].1 {
-            Act::Slow(rank, length) => cx.slow_step(node(rank), length),
-            Act::Push(rank) => cx.request(node(rank), request(timer, Ask::Push(timer))),
-            Act::Deafen(rank) => cx.cut(nodes.iter().map(|&other| (other, node(rank)))),
-            Act::Mute(rank) => cx.cut(nodes.iter().map(|&other| (node(rank), other))),
+        assert!(match self.actions[timer as usize].1 {
+            Action::Slow(rank, length) => cx.slow_step(node(rank), length),
+            Action::Push(rank) => cx.request(node(rank), request(timer, Op::Push(timer))),
+            Action::DropInbound(rank) => cx.cut(nodes.iter().map(|&other| (other, node(rank)))),
+            Action::DropOutbound(rank) => cx.cut(nodes.iter().map(|&other| (node(rank), other))),
         });
     }
 
@@ -70,7 +71,7 @@ impl Workload<Node> for Script {
                 self.leader = Some(leader)
             }
             Event::Leader { term, leader: Some(_) } => drop(self.terms.entry(term).or_insert(at)),
-            event if event.ends().is_some() => self.endings.push((at, event)),
+            event if event.ends().is_some() => self.outcomes.push((at, event)),
             _ => {}
         }
     }
@@ -90,10 +91,10 @@ fn configs(count: u32, has_leases: bool) -> Vec<Config<Queue>> {
     (0..count).map(config).collect()
 }
 
-/// The script for three seeds.
-fn play(count: u32, acts: &[(u64, Act)]) -> impl Iterator<Item = Script> {
+/// Runs the script with three seeds.
+fn play(count: u32, actions: &[(u64, Action)]) -> impl Iterator<Item = Script> {
     (0..3).map(move |seed| {
-        let mut script = Script { acts: acts.to_vec(), ..Script::default() };
+        let mut script = Script { actions: actions.to_vec(), ..Script::default() };
         let settings = Settings { chaos_ns: 40_000_000_000, ..Settings::new(count) };
         let (slow, configs) = (SlowSteps::new(LIMIT), configs(count, seed == 0));
         let outcome = Environment::new().slow_steps(slow).run(
@@ -108,72 +109,80 @@ fn play(count: u32, acts: &[(u64, Act)]) -> impl Iterator<Item = Script> {
     })
 }
 
-fn assert_undisturbed(count: u32, acts: &[(u64, Act)]) {
-    let pushes = acts.iter().filter(|(_, act)| matches!(act, Act::Push(_))).count();
-    for Script { terms, endings, .. } in play(count, acts) {
+fn assert_undisturbed(count: u32, actions: &[(u64, Action)]) {
+    let pushes = actions.iter().filter(|(_, action)| matches!(action, Action::Push(_))).count();
+    for Script { terms, outcomes, .. } in play(count, actions) {
         assert_eq!(terms, BTreeMap::new());
-        let done = endings.iter().filter(|(_, event)| matches!(event, Event::Done { .. }));
-        assert_eq!(done.count(), pushes, "{endings:?}");
+        let done = outcomes.iter().filter(|(_, event)| matches!(event, Event::Done { .. }));
+        assert_eq!(done.count(), pushes, "{outcomes:?}");
     }
 }
 
-/// When the first new leader was known.
-fn replaced(script: &Script) -> f64 {
+/// The time of the first leader change, in seconds after [`BEGIN`].
+fn failover_secs(script: &Script) -> f64 {
     script.terms.values().next().expect("a new leader").as_secs_f64()
 }
 
 #[test]
-fn clients_of_all_nodes_wait_for_a_busy_leader_and_then_for_its_followers() {
-    let slow = [(0, Act::Slow(0, STEP)), (9_800, Act::Slow(1, STEP)), (9_800, Act::Slow(2, STEP))];
-    let pushes = [(500, Act::Push(0)), (500, Act::Push(1)), (9_700, Act::Push(2))];
+fn requests_wait_for_busy_leader_and_followers() {
+    let slow = [
+        (0, Action::Slow(0, STEP)),
+        (9_800, Action::Slow(1, STEP)),
+        (9_800, Action::Slow(2, STEP)),
+    ];
+    let pushes = [(500, Action::Push(0)), (500, Action::Push(1)), (9_700, Action::Push(2))];
     assert_undisturbed(3, &[slow, pushes].concat());
 }
 
 #[test]
 fn all_nodes_may_be_busy_at_once() {
-    let acts = (0..3).flat_map(|rank| [(0, Act::Slow(rank, STEP)), (1, Act::Push(rank))]);
-    assert_undisturbed(3, &acts.collect::<Vec<_>>());
+    let actions = (0..3).flat_map(|rank| [(0, Action::Slow(rank, STEP)), (1, Action::Push(rank))]);
+    assert_undisturbed(3, &actions.collect::<Vec<_>>());
 }
 
 #[test]
-fn the_client_of_an_idle_follower_waits_for_a_busy_quorum() {
-    let acts = [Act::Slow(1, STEP), Act::Slow(2, STEP), Act::Slow(3, STEP)].map(|act| (0, act));
-    assert_undisturbed(5, &[&acts[..], &[(500, Act::Push(4))]].concat());
+fn idle_follower_waits_for_busy_quorum() {
+    let actions = [Action::Slow(1, STEP), Action::Slow(2, STEP), Action::Slow(3, STEP)]
+        .map(|action| (0, action));
+    assert_undisturbed(5, &[&actions[..], &[(500, Action::Push(4))]].concat());
 }
 
 #[test]
-fn a_step_beyond_the_limit_costs_the_leadership_at_the_limit() {
-    for script in play(3, &[(0, Act::Slow(0, 3 * LIMIT))]) {
-        assert!((10.0..13.0).contains(&replaced(&script)), "{:?}", script.terms);
+fn leader_is_replaced_at_step_limit() {
+    for script in play(3, &[(0, Action::Slow(0, 3 * LIMIT))]) {
+        assert!((10.0..13.0).contains(&failover_secs(&script)), "{:?}", script.terms);
     }
 }
 
 #[test]
-fn a_busy_leader_that_is_cut_off_is_replaced_at_once_and_its_requests_fail() {
-    let acts = [(0, Act::Slow(0, STEP)), (1_000, Act::Push(1)), (2_000, Act::Mute(0))];
-    for script in play(3, &acts) {
-        assert!(replaced(&script) < 5.0, "{:?}", script.terms);
-        let (at, event) = &script.endings[0];
+fn partitioned_busy_leader_is_replaced_promptly() {
+    let actions =
+        [(0, Action::Slow(0, STEP)), (1_000, Action::Push(1)), (2_000, Action::DropOutbound(0))];
+    for script in play(3, &actions) {
+        assert!(failover_secs(&script) < 5.0, "{:?}", script.terms);
+        let (at, event) = &script.outcomes[0];
         assert!(matches!(event, Event::Unknown { .. }) && *at < Duration::from_secs(6), "{at:?}");
     }
 }
 
 #[test]
-fn a_deaf_leader_is_replaced_after_its_step() {
-    for script in play(3, &[(0, Act::Slow(0, STEP / 2)), (200, Act::Deafen(0))]) {
-        assert!((4.9..8.0).contains(&replaced(&script)), "{:?}", script.terms);
+fn leader_without_inbound_links_is_replaced_after_step() {
+    for script in play(3, &[(0, Action::Slow(0, STEP / 2)), (200, Action::DropInbound(0))]) {
+        assert!((4.9..8.0).contains(&failover_secs(&script)), "{:?}", script.terms);
     }
 }
 
 #[test]
-fn a_follower_without_a_leader_is_not_kept_waiting_by_earlier_steps() {
-    let acts = [(0, Act::Slow(0, STEP)), (12_000, Act::Deafen(1)), (12_000, Act::Push(1))];
-    for script in play(3, &acts) {
-        assert!(script.endings[0].0 < Duration::from_millis(16_100), "{:?}", script.endings);
+fn earlier_long_steps_do_not_extend_timeout() {
+    let actions =
+        [(0, Action::Slow(0, STEP)), (12_000, Action::DropInbound(1)), (12_000, Action::Push(1))];
+    for script in play(3, &actions) {
+        assert!(script.outcomes[0].0 < Duration::from_millis(16_100), "{:?}", script.outcomes);
     }
 }
 
-/// Fails if a node loses the first leader that all nodes have followed.
+/// Reports a violation if the term or leader changes after all nodes have followed the first
+/// leader.
 #[derive(Default)]
 struct OneTerm {
     term: Option<Term>,
@@ -198,7 +207,7 @@ impl Observer<Node> for OneTerm {
 }
 
 #[test]
-fn random_steps_within_the_limit_cause_no_election() {
+fn steps_within_limit_cause_no_election() {
     let slow = SlowSteps::new(LIMIT).random(LIMIT, STEP);
     let mut waited = Duration::ZERO;
     for seed in 0..12 {
@@ -217,15 +226,15 @@ fn random_steps_within_the_limit_cause_no_election() {
 }
 
 #[test]
-fn clients_see_one_queue_with_slow_steps_and_faults() {
+fn queue_is_linearizable_with_slow_steps() {
     let second = Duration::from_secs(1);
     let slow = SlowSteps::new(second / 4).random(second / 2, second / 3);
     let config = |id| config(id).snapshots(10, 1 << 20);
     let trial = Trial { operations: 20, ..Trial::default() };
-    let proof = Campaign::<Node>::new(&IDS.map(config))
+    let report = Campaign::<Node>::new(&IDS.map(config))
         .trial(trial)
         .environment(Environment::new().slow_steps(slow))
-        .simulate(&correct(), ask, Event::ended, 0..24)
+        .simulate(&specification(), random_request, Event::ended, 0..24)
         .unwrap();
-    assert!(proof.holds() && proof.operations > 200, "{proof}");
+    assert!(report.holds() && report.operations > 200, "{report}");
 }

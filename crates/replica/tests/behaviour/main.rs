@@ -1,4 +1,4 @@
-//! The behaviour of replicated machines, alone and in every environment.
+//! Integration tests of replicated state machines, in one test binary.
 
 mod backlog;
 mod campaign;

@@ -1,4 +1,4 @@
-//! The membership planner, readiness and alerts.
+//! Tests of membership changes, readiness and alerts.
 
 use std::time::Duration;
 
@@ -101,7 +101,7 @@ fn config(id: NodeId, supported: u32) -> Config<Counter> {
 struct Test(Cluster<Routed<Counter>>);
 
 impl Test {
-    /// Node 1 leads.
+    /// Starts a cluster with node 1 as the leader.
     fn new() -> Self {
         Self::with(|id| config(id, 0))
     }
@@ -121,7 +121,7 @@ impl Test {
         self.0.run(duration).unwrap();
     }
 
-    /// Runs while the network loses some messages, and returns those.
+    /// Runs the cluster, dropping the messages that match `is_lost`. Returns the dropped messages.
     fn run_losing(
         &mut self,
         duration: Duration,
@@ -143,7 +143,7 @@ impl Test {
         lost
     }
 
-    fn begin(&mut self, node: NodeId, call: Call) {
+    fn submit(&mut self, node: NodeId, call: Call) {
         self.0.take_events(node);
         self.0.request(node, Request { id: RequestId(1), ask: call }).unwrap();
     }
@@ -156,7 +156,7 @@ impl Test {
     }
 
     fn change(&mut self, change: ClusterChange) -> Result<(), Rejection> {
-        self.begin(ONE, Call::Change(change));
+        self.submit(ONE, Call::Change(change));
         self.run(2 * SECOND);
         self.reply(ONE).expect("the change has a reply")
     }
@@ -183,7 +183,7 @@ impl Test {
 }
 
 #[test]
-fn a_removal_right_after_a_crash_is_rejected_if_it_leaves_no_live_majority() {
+fn removal_without_live_majority_is_rejected() {
     let mut test = Test::new();
     test.crash(THREE);
     let last = test.node(ONE).raft().log().last();
@@ -195,7 +195,7 @@ fn a_removal_right_after_a_crash_is_rejected_if_it_leaves_no_live_majority() {
 }
 
 #[test]
-fn a_voter_that_responds_but_lacks_entries_is_not_live() {
+fn lagging_voter_does_not_count_as_live() {
     let mut test = Test::new();
     let has_entries_for_three = |to, message: &MessageOf<Counter>| {
         let Message::Raft(raft_core::Message::Append { entries, .. }) = message else {
@@ -203,16 +203,16 @@ fn a_voter_that_responds_but_lacks_entries_is_not_live() {
         };
         to == THREE && !entries.is_empty()
     };
-    test.begin(ONE, Call::Count);
+    test.submit(ONE, Call::Count);
     test.run_losing(SECOND / 10, has_entries_for_three);
 
-    test.begin(ONE, Call::Change(Remove(TWO)));
+    test.submit(ONE, Call::Change(Remove(TWO)));
     test.run_losing(2 * SECOND, has_entries_for_three);
     assert_eq!(test.reply(ONE), Some(Err(Rejection::NoLiveMajority(vec![THREE]))));
 }
 
 #[test]
-fn a_learner_that_has_caught_up_and_crashed_is_not_promoted() {
+fn crashed_learner_is_not_promoted() {
     let mut test = Test::new();
     assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
     test.crash(SPARE);
@@ -221,12 +221,12 @@ fn a_learner_that_has_caught_up_and_crashed_is_not_promoted() {
     assert_eq!(test.change(Promote(SPARE)), Ok(()));
 }
 
-/// Otherwise its peers would take it for a removed node, if the next leader replaces that entry.
+/// Otherwise, if the next leader overwrites the entry, peers would treat the node as removed.
 #[test]
-fn a_node_that_restarts_with_its_uncommitted_addition_is_no_member_yet() {
+fn uncommitted_addition_does_not_count_after_restart() {
     let mut test = Test::new();
     let is_for_a_follower = |to, _: &MessageOf<Counter>| to == TWO || to == THREE;
-    test.begin(ONE, Call::Change(AddLearner(SPARE)));
+    test.submit(ONE, Call::Change(AddLearner(SPARE)));
     test.run_losing(SECOND / 10, is_for_a_follower);
 
     test.crash(SPARE);
@@ -239,7 +239,7 @@ fn a_node_that_restarts_with_its_uncommitted_addition_is_no_member_yet() {
 }
 
 #[test]
-fn a_removed_node_returns_neither_by_a_join_nor_by_a_promotion_at_any_leader() {
+fn removed_node_cannot_rejoin_after_leader_change() {
     let mut test = Test::new();
     let join = Join { node: SPARE, replaces: None };
     for change in [join, join, Remove(SPARE), Transfer(Some(TWO))] {
@@ -250,7 +250,7 @@ fn a_removed_node_returns_neither_by_a_join_nor_by_a_promotion_at_any_leader() {
 }
 
 #[test]
-fn every_configuration_without_a_replaced_voter_has_its_successor() {
+fn replacement_removes_and_adds_atomically() {
     let mut test = Test::new();
     test.crash(THREE);
     assert_eq!(test.change(Join { node: SPARE, replaces: Some(THREE) }), Ok(()));
@@ -263,7 +263,7 @@ fn every_configuration_without_a_replaced_voter_has_its_successor() {
 }
 
 #[test]
-fn the_leadership_goes_only_to_a_running_voter() {
+fn transfer_requires_running_voter() {
     let mut test = Test::new();
     test.crash(TWO);
     assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
@@ -279,11 +279,11 @@ fn the_leadership_goes_only_to_a_running_voter() {
 }
 
 #[test]
-fn a_restarted_node_is_ready_only_when_it_has_caught_up() {
+fn restarted_node_is_ready_after_catching_up() {
     let mut test = Test::new();
     test.crash(THREE);
     for _ in 0..20 {
-        test.begin(ONE, Call::Count);
+        test.submit(ONE, Call::Count);
         test.0.settle().unwrap();
     }
     test.0.restart(THREE).unwrap();
@@ -296,7 +296,7 @@ fn a_restarted_node_is_ready_only_when_it_has_caught_up() {
 }
 
 #[test]
-fn a_node_is_not_ready_while_its_check_is_overdue_or_was_too_slow() {
+fn overdue_check_makes_node_not_ready() {
     let mut test = Test::new();
     let is_confirmation = |to, message: &MessageOf<Counter>| {
         to == TWO && matches!(message, Message::Raft(raft_core::Message::ReadIndexReply { .. }))
@@ -312,11 +312,11 @@ fn a_node_is_not_ready_while_its_check_is_overdue_or_was_too_slow() {
 }
 
 #[test]
-fn a_node_that_finds_its_leader_again_is_not_ready_before_the_next_check() {
+fn reconnected_node_is_ready_after_next_check() {
     let mut test = Test::new();
     test.run(SECOND / 4);
     test.0.partition(&[THREE]);
-    test.begin(ONE, Call::Count);
+    test.submit(ONE, Call::Count);
     test.run(SECOND / 2);
     test.0.heal();
 
@@ -327,7 +327,7 @@ fn a_node_that_finds_its_leader_again_is_not_ready_before_the_next_check() {
 }
 
 #[test]
-fn a_learner_is_ready_only_if_it_is_meant_to_stay_one() {
+fn learner_is_ready_only_with_stay_learner() {
     let mut test = Test::new();
     assert_eq!(test.node(SPARE).readiness(), Readiness::NotMember);
     assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
@@ -337,7 +337,7 @@ fn a_learner_is_ready_only_if_it_is_meant_to_stay_one() {
 }
 
 #[test]
-fn a_version_waits_for_its_request_and_that_for_every_member() {
+fn version_raise_needs_request_and_all_members() {
     let on_request = |id, supported| config(id, supported).raise_version_on_request();
     let mut test = Test::with(|id| on_request(id, 1));
     assert_eq!(test.node(ONE).machine().version, 1, "a new cluster needs no request");
@@ -364,13 +364,13 @@ fn outdated_leader_blames_no_upgraded_member() {
 }
 
 #[test]
-fn the_leader_alerts_while_a_member_that_is_down_delays_a_version() {
+fn down_member_raises_version_delayed_alert() {
     let mut test = Test::new();
     test.restart_with(config(ONE, 1));
     test.restart_with(config(TWO, 1));
     assert_eq!(test.change(Transfer(Some(ONE))), Ok(()));
     test.run(12 * SECOND);
-    assert!(test.alerts(ONE).is_empty(), "an old build that runs is no surprise");
+    assert!(test.alerts(ONE).is_empty(), "a running old build raises no alert");
 
     test.crash(THREE);
     test.run(12 * SECOND);
@@ -384,7 +384,7 @@ fn the_leader_alerts_while_a_member_that_is_down_delays_a_version() {
 }
 
 #[test]
-fn a_cluster_that_keeps_electing_alerts_until_it_is_stable() {
+fn repeated_elections_alert_clears_when_stable() {
     let mut test = Test::new();
     let is_vote = |_, message: &MessageOf<Counter>| {
         matches!(message, Message::Raft(raft_core::Message::VoteReply { .. }))
@@ -402,10 +402,10 @@ fn a_cluster_that_keeps_electing_alerts_until_it_is_stable() {
 }
 
 #[test]
-fn an_address_counts_from_its_append_until_it_is_applied_or_overwritten() {
+fn unapplied_address_is_listed_until_overwritten() {
     let mut test = Test::new();
     test.0.partition(&[ONE]);
-    test.begin(ONE, Call::Address);
+    test.submit(ONE, Call::Address);
     test.0.settle().unwrap();
     test.restart_with(config(ONE, 0));
     assert_eq!(test.node(ONE).unapplied_addresses().count(), 1);
@@ -417,7 +417,7 @@ fn an_address_counts_from_its_append_until_it_is_applied_or_overwritten() {
 }
 
 #[test]
-fn a_held_request_is_overtaken_only_if_it_needs_a_later_version() {
+fn startup_queue_reorders_only_by_version() {
     let (mut queue, deadline) = (StartupQueue::default(), Time::from_millis(10));
     for (request, version) in [("early", 1), ("new", 2), ("late", 1)] {
         let deadline = if request == "early" { Time::ZERO } else { deadline };
@@ -430,15 +430,15 @@ fn a_held_request_is_overtaken_only_if_it_needs_a_later_version() {
 }
 
 #[test]
-fn a_deposed_leader_returns_a_forwarded_change_instead_of_passing_it_on() {
+fn deposed_leader_returns_forwarded_change_to_sender() {
     let mut test = Test::new();
     test.crash(SPARE);
     assert_eq!(test.change(AddLearner(SPARE)), Ok(()));
-    test.begin(TWO, Call::Change(Promote(SPARE)));
+    test.submit(TWO, Call::Change(Promote(SPARE)));
     test.run(SECOND / 10);
 
     // The promotion still waits in its probe. Node 2 must not depend on node 1 for the reply.
-    test.begin(ONE, Call::Change(Transfer(Some(THREE))));
+    test.submit(ONE, Call::Change(Transfer(Some(THREE))));
     test.run(SECOND / 5);
     assert_eq!(test.leader(), THREE);
     test.crash(ONE);

@@ -1,4 +1,5 @@
-//! Leases behind long steps, in the simulator: clients that count from the reply do not share a lock.
+//! Log time pauses, in the simulator: despite long steps, clients that measure a lease from its
+//! reply never hold the lock at the same time.
 
 use std::time::Duration;
 
@@ -8,16 +9,17 @@ use simulator::{Environment, Settings, SlowSteps, Tape, Workload, WorkloadContex
 use transport::{NodeId, RequestId, Time};
 
 const LEASE: Duration = Duration::from_secs(1);
-/// What may count of a wait: the allowance at the leader and at a follower, and three heartbeats.
+/// The maximum part of a lease that waiting may consume: the allowances of the leader and a
+/// follower, plus three heartbeats.
 const WAIT_COUNTED_MAX: Duration = Duration::from_millis(350);
 const STEP: Duration = Duration::from_secs(3);
 const LIMIT: Duration = Duration::from_secs(10);
-/// When a script begins: a leader has been elected long before.
+/// The start time of a script, well after the first election.
 const BEGIN: Duration = Duration::from_secs(3);
-/// The wall clock may be this far ahead of the log's before the machine wants a correction.
+/// The wall clock error above which the machine requests a correction.
 const WALL_ERROR: Duration = Duration::from_millis(20);
 
-/// One lock that is never released, and optionally the offset of the wall clock.
+/// A lock that is freed only by lease expiry. Optionally tracks the wall clock offset too.
 #[derive(Clone, Debug, Default)]
 struct Lock {
     now: Time,
@@ -26,7 +28,7 @@ struct Lock {
 }
 
 #[derive(Clone, Copy, Debug, Hash)]
-enum Ask {
+enum Op {
     Acquire,
     WallTime,
     /// The leader responds without a log entry.
@@ -35,7 +37,7 @@ enum Ask {
 
 #[derive(Clone, Debug, Hash)]
 enum Entry {
-    Ask(Time, Ask),
+    Op(Time, Op),
     WallAhead(Time, Duration),
 }
 
@@ -49,34 +51,34 @@ enum Reply {
 impl Command for Entry {}
 
 impl Machine for Lock {
-    type Request = Ask;
+    type Request = Op;
     type Command = Entry;
     type Reply = Reply;
 
-    fn plan(&self, ask: &Ask, now: Time, _: &Raft<Entry>) -> Plan<Self> {
-        match ask {
-            Ask::Ping => Plan::Answer(Reply::Denied),
-            Ask::Acquire | Ask::WallTime => Plan::Write(Entry::Ask(now, *ask)),
+    fn plan(&self, op: &Op, now: Time, _: &Raft<Entry>) -> Plan<Self> {
+        match op {
+            Op::Ping => Plan::Answer(Reply::Denied),
+            Op::Acquire | Op::WallTime => Plan::Write(Entry::Op(now, *op)),
         }
     }
     fn apply(&mut self, _: Index, entry: &Entry) -> Option<Reply> {
-        let (Entry::Ask(now, _) | Entry::WallAhead(now, _)) = *entry;
-        assert!(now >= self.now, "a pause has set the clock below a timestamp");
+        let (Entry::Op(now, _) | Entry::WallAhead(now, _)) = *entry;
+        assert!(now >= self.now, "log time moved backwards");
         self.now = now;
         Some(match *entry {
-            Entry::Ask(_, Ask::Acquire) if self.held_until <= now => {
+            Entry::Op(_, Op::Acquire) if self.held_until <= now => {
                 self.held_until = now + LEASE;
                 Reply::Granted
             }
-            Entry::Ask(_, Ask::Acquire | Ask::Ping) => Reply::Denied,
-            Entry::Ask(_, Ask::WallTime) => Reply::WallTime(now + self.wall_ahead?),
+            Entry::Op(_, Op::Acquire | Op::Ping) => Reply::Denied,
+            Entry::Op(_, Op::WallTime) => Reply::WallTime(now + self.wall_ahead?),
             Entry::WallAhead(_, ahead) => {
                 self.wall_ahead = Some(ahead);
                 Reply::Denied
             }
         })
     }
-    fn read(&self, _: &Ask) -> Reply {
+    fn read(&self, _: &Op) -> Reply {
         unreachable!("nothing is planned as a read")
     }
     fn time(&self) -> Option<Time> {
@@ -99,19 +101,19 @@ impl Machine for Lock {
 
 type Node = Routed<Lock>;
 
-/// An action, on nodes by their rank at [`BEGIN`]: the leader is 0.
+/// A scripted action. Nodes are numbered relative to the leader at [`BEGIN`], which is 0.
 #[derive(Clone, Copy)]
-enum Act {
+enum Action {
     Slow(u32, Duration),
     Restart(u32, Duration),
-    Ask(u32, Ask),
+    Op(u32, Op),
 }
 
-/// Plays actions at their milliseconds after [`BEGIN`], and notes what clients hear.
+/// Runs each action at its offset in milliseconds from [`BEGIN`], and records the replies.
 #[derive(Default)]
 struct Script {
-    acts: Vec<(u64, Act)>,
-    /// Slow steps begin this much later than their milliseconds say.
+    actions: Vec<(u64, Action)>,
+    /// An additional delay before each slow step.
     slow_delay: Duration,
     leader: Option<NodeId>,
     grants: Vec<Time>,
@@ -120,8 +122,9 @@ struct Script {
 
 impl Workload<Node> for Script {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
-        for (timer, (ms, act)) in (0..).zip(&self.acts) {
-            let delay = if let Act::Slow(..) = act { self.slow_delay } else { Duration::ZERO };
+        for (timer, (ms, action)) in (0..).zip(&self.actions) {
+            let delay =
+                if let Action::Slow(..) = action { self.slow_delay } else { Duration::ZERO };
             cx.set_timer(BEGIN + Duration::from_millis(*ms) + delay, timer);
         }
     }
@@ -129,10 +132,11 @@ impl Workload<Node> for Script {
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Node>) {
         let (leader, count) = (self.leader.expect("a leader"), cx.nodes().count() as u32);
         let node = |rank| NodeId((leader.0 + rank) % count);
-        assert!(match self.acts[timer as usize].1 {
-            Act::Slow(rank, length) => cx.slow_step(node(rank), length),
-            Act::Restart(rank, downtime) => cx.restart(node(rank), downtime),
-            Act::Ask(rank, ask) => cx.request(node(rank), Request { id: RequestId(timer), ask }),
+        assert!(match self.actions[timer as usize].1 {
+            Action::Slow(rank, length) => cx.slow_step(node(rank), length),
+            Action::Restart(rank, downtime) => cx.restart(node(rank), downtime),
+            Action::Op(rank, op) =>
+                cx.request(node(rank), Request { id: RequestId(timer), ask: op }),
         });
     }
 
@@ -169,7 +173,7 @@ impl Run {
         }
     }
 
-    fn play(self, acts: impl IntoIterator<Item = (u64, Act)>) -> Script {
+    fn play(self, actions: impl IntoIterator<Item = (u64, Action)>) -> Script {
         let config = |id| {
             let raft = raft_core::Config::new(NodeId(id), (0..self.nodes).map(NodeId)).unwrap();
             let raft = raft.election_timeout(Duration::from_millis(500)).unwrap();
@@ -179,7 +183,7 @@ impl Run {
         let configs: Vec<_> = (0..self.nodes).map(config).collect();
         let settings = Settings { chaos_ns: 30_000_000_000, ..Settings::new(self.nodes) };
         let mut script = Script {
-            acts: acts.into_iter().collect(),
+            actions: actions.into_iter().collect(),
             slow_delay: self.slow_delay,
             ..Script::default()
         };
@@ -194,7 +198,7 @@ impl Run {
 }
 
 impl Script {
-    /// The times between two grants.
+    /// The intervals between consecutive grants.
     fn gaps(&self) -> Vec<Duration> {
         self.grants.windows(2).map(|pair| pair[1].since(pair[0])).collect()
     }
@@ -207,119 +211,121 @@ impl Script {
     }
 }
 
-/// A client asks for the lock every 50 ms, for 12 s.
-fn contender(rank: u32, from_ms: u64) -> impl Iterator<Item = (u64, Act)> {
-    (0..240).map(move |turn| (from_ms + 50 * turn, Act::Ask(rank, Ask::Acquire)))
+/// A client requests the lock every 50 ms, for 12 s.
+fn contender(rank: u32, from_ms: u64) -> impl Iterator<Item = (u64, Action)> {
+    (0..240).map(move |turn| (from_ms + 50 * turn, Action::Op(rank, Op::Acquire)))
 }
 
 /// A slow command runs at the leader, and then at its followers.
-fn slow_command(nodes: u32) -> impl Iterator<Item = (u64, Act)> {
-    (0..nodes).map(|rank| (if rank == 0 { 0 } else { 3_000 }, Act::Slow(rank, STEP)))
+fn slow_command(nodes: u32) -> impl Iterator<Item = (u64, Action)> {
+    (0..nodes).map(|rank| (if rank == 0 { 0 } else { 3_000 }, Action::Slow(rank, STEP)))
 }
 
 #[test]
-fn behind_a_slow_command_one_of_three_clients_gets_the_lock() {
+fn lock_is_granted_once_behind_slow_command() {
     for nodes in [2, 3, 5] {
-        let clients = [3_100, 4_200, 5_300].map(|ms| (ms, Act::Ask(0, Ask::Acquire)));
+        let clients = [3_100, 4_200, 5_300].map(|ms| (ms, Action::Op(0, Op::Acquire)));
         let script = Run::new(nodes).play(slow_command(nodes).chain(clients));
         assert_eq!(script.grants.len(), 1, "{nodes} nodes");
     }
 }
 
 #[test]
-fn a_wait_for_a_busy_quorum_does_not_use_up_a_lease() {
-    let slow = [1, 2].map(|rank| (0, Act::Slow(rank, STEP)));
+fn busy_quorum_does_not_consume_lease() {
+    let slow = [1, 2].map(|rank| (0, Action::Slow(rank, STEP)));
     Run::new(3).play(slow.into_iter().chain(contender(0, 60))).assert_no_lock_is_shared();
 }
 
 #[test]
-fn a_long_step_of_the_leader_between_the_timestamp_and_the_reply_does_not_use_up_a_lease() {
-    // A slow step defers the entry that it commits, so the second one applies it in some runs.
-    let slow = [(0, Act::Slow(0, Duration::from_millis(20))), (15, Act::Slow(0, STEP))];
+fn long_leader_step_does_not_consume_lease() {
+    // The long step must fall between timestamp and reply. A slow step defers the entry that it
+    // commits, so in some runs the second slow step applies it.
+    let slow = [(0, Action::Slow(0, Duration::from_millis(20))), (15, Action::Slow(0, STEP))];
     for nodes in [1, 3] {
         for slow_delay in (0..10).map(|power| Duration::from_micros(10 << power)) {
-            let acts = contender(0, 0).take(120).chain(slow);
-            Run { slow_delay, ..Run::new(nodes) }.play(acts).assert_no_lock_is_shared();
+            let actions = contender(0, 0).take(120).chain(slow);
+            Run { slow_delay, ..Run::new(nodes) }.play(actions).assert_no_lock_is_shared();
         }
     }
 }
 
 #[test]
-fn many_short_steps_do_not_use_up_a_lease() {
+fn many_short_steps_do_not_consume_lease() {
     // Each step is within the allowance. The leader's inputs queue up, and its followers' too.
     let short = Duration::from_millis(80);
-    let slow = (0..60).flat_map(|turn| [0, 1, 2].map(|rank| (50 * turn, Act::Slow(rank, short))));
+    let slow =
+        (0..60).flat_map(|turn| [0, 1, 2].map(|rank| (50 * turn, Action::Slow(rank, short))));
     Run::new(3).play(slow.chain(contender(0, 60))).assert_no_lock_is_shared();
 }
 
 #[test]
-fn a_reply_that_waits_at_a_busy_follower_does_not_use_up_a_lease() {
-    let acts = [(0, Act::Ask(1, Ask::Acquire)), (1, Act::Slow(1, STEP))];
-    Run::new(3).play(acts.into_iter().chain(contender(0, 100))).assert_no_lock_is_shared();
+fn reply_at_busy_follower_does_not_consume_lease() {
+    let actions = [(0, Action::Op(1, Op::Acquire)), (1, Action::Slow(1, STEP))];
+    Run::new(3).play(actions.into_iter().chain(contender(0, 100))).assert_no_lock_is_shared();
 }
 
 #[test]
-fn a_pause_that_is_noticed_late_does_not_set_the_clock_back() {
-    // The machine checks its timestamps.
-    let acts = [(0, Act::Ask(1, Ask::Acquire)), (95, Act::Slow(1, STEP))];
-    Run::new(3).play(acts.into_iter().chain(contender(0, 10))).assert_no_lock_is_shared();
+fn late_detected_pause_keeps_log_time_monotonic() {
+    // `Lock::apply` asserts that timestamps never decrease.
+    let actions = [(0, Action::Op(1, Op::Acquire)), (95, Action::Slow(1, STEP))];
+    Run::new(3).play(actions.into_iter().chain(contender(0, 10))).assert_no_lock_is_shared();
 }
 
 #[test]
-fn a_busy_follower_that_holds_no_reply_does_not_prolong_a_lease() {
-    let acts = [(0, Act::Ask(1, Ask::Acquire)), (500, Act::Slow(1, STEP))];
-    let gaps = Run::new(3).play(acts.into_iter().chain(contender(0, 100))).gaps();
+fn busy_follower_without_reply_does_not_extend_lease() {
+    let actions = [(0, Action::Op(1, Op::Acquire)), (500, Action::Slow(1, STEP))];
+    let gaps = Run::new(3).play(actions.into_iter().chain(contender(0, 100))).gaps();
     assert!(gaps.len() > 9 && gaps.iter().all(|&gap| gap < LEASE * 11 / 10), "{gaps:?}");
 }
 
 #[test]
-fn the_one_keepalive_of_a_follower_that_returns_does_not_prolong_a_lease() {
-    // The leader still counts the reply as unsent when the follower accepts it again.
-    let acts = [
-        (0, Act::Ask(1, Ask::Acquire)),
-        (40, Act::Restart(1, 2 * LEASE)),
-        (2_400, Act::Ask(0, Ask::Acquire)),
+fn single_keepalive_does_not_extend_lease() {
+    // The leader still counts the reply as undelivered when the restarted follower reconnects.
+    let actions = [
+        (0, Action::Op(1, Op::Acquire)),
+        (40, Action::Restart(1, 2 * LEASE)),
+        (2_400, Action::Op(0, Op::Acquire)),
     ];
-    assert_eq!(Run::new(3).play(acts).grants.len(), 2);
+    assert_eq!(Run::new(3).play(actions).grants.len(), 2);
 }
 
 #[test]
-fn a_reply_without_an_entry_does_not_prolong_a_lease() {
-    let acts = [
-        (0, Act::Ask(0, Ask::Acquire)),
-        (800, Act::Ask(1, Ask::Ping)),
-        (801, Act::Slow(1, STEP)),
-        (1_200, Act::Ask(0, Ask::Acquire)),
+fn reply_without_entry_does_not_extend_lease() {
+    let actions = [
+        (0, Action::Op(0, Op::Acquire)),
+        (800, Action::Op(1, Op::Ping)),
+        (801, Action::Slow(1, STEP)),
+        (1_200, Action::Op(0, Op::Acquire)),
     ];
-    assert_eq!(Run::new(3).play(acts).grants.len(), 2);
+    assert_eq!(Run::new(3).play(actions).grants.len(), 2);
 }
 
 #[test]
-fn log_time_continues_at_the_real_rate_after_a_pause() {
+fn log_time_resumes_at_real_rate() {
     let gaps = Run::new(3).play(slow_command(3).chain(contender(0, 3_100))).gaps();
     let is_one_lease = |gap: &Duration| gap.abs_diff(LEASE) < LEASE / 10;
     assert!(gaps.len() > 6 && gaps[1..].iter().all(is_one_lease), "{gaps:?}");
 }
 
 #[test]
-fn leases_expire_although_the_long_steps_never_end() {
-    let slow = (0..2_000).map(|turn| (10 * turn, Act::Slow(0, Duration::from_millis(15))));
-    let clients = (0..40).map(|turn| (500 * turn, Act::Ask(0, Ask::Acquire)));
+fn leases_expire_under_continuous_long_steps() {
+    let slow = (0..2_000).map(|turn| (10 * turn, Action::Slow(0, Duration::from_millis(15))));
+    let clients = (0..40).map(|turn| (500 * turn, Action::Op(0, Op::Acquire)));
     let script = Run::new(1).play(slow.chain(clients));
     assert!(script.grants.len() >= 10, "{:?}", script.gaps());
 }
 
 #[test]
-fn the_wall_clock_of_the_log_does_not_pause() {
+fn log_wall_clock_does_not_pause() {
     for nodes in [1, 3] {
         let lock = Lock { wall_ahead: Some(Duration::ZERO), ..Lock::default() };
-        let asked_ms = [0, 1_000, 4_000, 9_000];
-        let clients = asked_ms.map(|ms| (ms, Act::Ask(0, Ask::WallTime)));
-        let slow = slow_command(nodes).map(|(ms, act)| (ms + 500, act));
+        let requested_ms = [0, 1_000, 4_000, 9_000];
+        let clients = requested_ms.map(|ms| (ms, Action::Op(0, Op::WallTime)));
+        let slow = slow_command(nodes).map(|(ms, action)| (ms + 500, action));
         let times = Run { lock, ..Run::new(nodes) }.play(slow.chain(clients)).wall_times;
 
-        assert_eq!(times.len(), asked_ms.len());
-        for (time, ms) in times.iter().zip(asked_ms) {
+        assert_eq!(times.len(), requested_ms.len());
+        for (time, ms) in times.iter().zip(requested_ms) {
             let passed = time.since(times[0]) + 2 * WALL_ERROR;
             assert!(passed >= Duration::from_millis(ms), "{nodes} nodes: {times:?}");
         }
@@ -332,7 +338,7 @@ fn no_lock_is_shared_under_random_slow_steps() {
         let nodes = [1, 3, 3, 5][seed as usize % 4];
         let slow = SlowSteps::new(LIMIT).random(4 * STEP, STEP);
         let clients =
-            (0..200).map(|turn| (6_000 + 100 * turn, Act::Ask(turn as u32, Ask::Acquire)));
+            (0..200).map(|turn| (6_000 + 100 * turn, Action::Op(turn as u32, Op::Acquire)));
         Run { slow, seed, ..Run::new(nodes) }.play(clients).assert_no_lock_is_shared();
     }
 }

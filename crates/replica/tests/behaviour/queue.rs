@@ -1,4 +1,4 @@
-//! The machine of these tests: a queue that uses every part of the contract.
+//! The shared test state machine: a blocking queue with timers, snapshots and membership changes.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, VecDeque};
@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 use transport::{NodeId, Time};
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
-pub(crate) enum Ask {
+pub(crate) enum Op {
     Push(u64),
-    /// After so many milliseconds.
+    /// Pushes the second number after a delay, which the first gives in milliseconds.
     PushLater(u64, u64),
     /// Waits while the queue is empty.
     Pop,
@@ -26,30 +26,30 @@ pub(crate) enum Entry {
     Push(u64),
     PushAt(Time, u64),
     Pop,
-    /// What is due by then is pushed.
+    /// Pushes all scheduled numbers that are due by this time.
     Until(Time),
 }
 
-impl Command for Ask {}
+impl Command for Op {}
 impl Command for Entry {}
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Queue {
     numbers: VecDeque<u64>,
-    later: BTreeMap<(Time, u64), ()>,
-    /// The last entry, if it has a database of its own.
+    scheduled: BTreeMap<(Time, u64), ()>,
+    /// The last applied index, if the queue simulates its own persistence.
     pub(crate) applied: Option<Index>,
-    /// How many commands it was given.
+    /// The number of commands applied.
     pub(crate) executed: u64,
 }
 
 thread_local! {
-    /// How many requests were planned in this step, and in the longest one.
+    /// The number of requests planned in the current step, and the maximum over all steps.
     static PLANS: Cell<(usize, usize)> = const { Cell::new((0, 0)) };
 }
 
-/// How many requests a step planned at most, since the last look.
-pub(crate) fn longest_planning() -> usize {
+/// Returns and resets the maximum number of requests planned in one step.
+pub(crate) fn take_max_plans_per_step() -> usize {
     PLANS.replace((0, 0)).1
 }
 
@@ -63,29 +63,29 @@ impl Queue {
     }
 
     fn entries(&self) -> Vec<Entry> {
-        let later = self.later.keys().map(|&(at, number)| Entry::PushAt(at, number));
-        self.numbers.iter().map(|&number| Entry::Push(number)).chain(later).collect()
+        let scheduled = self.scheduled.keys().map(|&(at, number)| Entry::PushAt(at, number));
+        self.numbers.iter().map(|&number| Entry::Push(number)).chain(scheduled).collect()
     }
 }
 
 impl Machine for Queue {
-    type Request = Ask;
+    type Request = Op;
     type Command = Entry;
     type Reply = u64;
 
-    fn plan(&self, ask: &Ask, now: Time, _: &Raft<Entry>) -> Plan<Self> {
+    fn plan(&self, op: &Op, now: Time, _: &Raft<Entry>) -> Plan<Self> {
         let (step, longest) = PLANS.get();
         PLANS.set((step + 1, longest.max(step + 1)));
-        match ask {
-            Ask::Push(number) => Plan::Write(Entry::Push(*number)),
-            Ask::PushLater(ms, number) => {
+        match op {
+            Op::Push(number) => Plan::Write(Entry::Push(*number)),
+            Op::PushLater(ms, number) => {
                 Plan::Write(Entry::PushAt(now + Duration::from_millis(*ms), *number))
             }
-            Ask::Pop if self.numbers.is_empty() => Plan::Wait,
-            Ask::Pop => Plan::Write(Entry::Pop),
-            Ask::Len => Plan::Read,
-            Ask::Members(members) => Plan::Change(members.clone(), 0),
-            Ask::Transfer(to) => Plan::Transfer(*to, 0),
+            Op::Pop if self.numbers.is_empty() => Plan::Wait,
+            Op::Pop => Plan::Write(Entry::Pop),
+            Op::Len => Plan::Read,
+            Op::Members(members) => Plan::Change(members.clone(), 0),
+            Op::Transfer(to) => Plan::Transfer(*to, 0),
         }
     }
 
@@ -97,24 +97,24 @@ impl Machine for Queue {
         match entry {
             Entry::Push(number) => self.numbers.push_back(*number),
             Entry::PushAt(at, number) => {
-                self.later.insert((*at, *number), ());
+                self.scheduled.insert((*at, *number), ());
             }
             Entry::Pop => return self.numbers.pop_front(),
             Entry::Until(now) => {
-                let rest = self.later.split_off(&(now.plus_nanos(1), 0));
-                let due = std::mem::replace(&mut self.later, rest);
+                let rest = self.scheduled.split_off(&(now.plus_nanos(1), 0));
+                let due = std::mem::replace(&mut self.scheduled, rest);
                 self.numbers.extend(due.into_keys().map(|(_, number)| number));
             }
         }
         Some(self.numbers.len() as u64)
     }
 
-    fn read(&self, _: &Ask) -> u64 {
+    fn read(&self, _: &Op) -> u64 {
         self.numbers.len() as u64
     }
 
-    fn is_read(ask: &Ask) -> bool {
-        *ask == Ask::Len
+    fn is_read(op: &Op) -> bool {
+        *op == Op::Len
     }
 
     fn snapshot(&self) -> Vec<Entry> {
@@ -130,9 +130,9 @@ impl Machine for Queue {
     }
 
     fn due(&self) -> Option<Time> {
-        // The last question of each step.
+        // The leader calls this at the end of each step, so reset the per-step count here.
         PLANS.set((0, PLANS.get().1));
-        self.later.keys().next().map(|&(at, _)| at)
+        self.scheduled.keys().next().map(|&(at, _)| at)
     }
 
     fn alarm(&self, now: Time) -> Option<Entry> {

@@ -6,35 +6,37 @@ use replica::{Config, Event, Message, Routed};
 use transport::cluster::Cluster;
 use transport::{Ends, Input, NodeId, RequestId};
 
-use crate::queue::{Ask, IDS, Queue, config};
+use crate::queue::{IDS, Op, Queue, config};
 use crate::requests::request;
 
 type Nodes = Cluster<Routed<Queue>>;
 
-fn led_by_the_first(config: impl Fn(NodeId) -> Config<Queue>) -> Nodes {
+fn start_cluster(config: impl Fn(NodeId) -> Config<Queue>) -> Nodes {
     let mut cluster = Nodes::new(IDS, config).start().unwrap();
     cluster.wake(IDS[0]).unwrap();
     cluster.settle().unwrap();
     cluster
 }
 
-fn ending(cluster: &Nodes, node: NodeId, id: u64) -> Option<&Event<Ask, u64>> {
+fn final_event(cluster: &Nodes, node: NodeId, id: u64) -> Option<&Event<Op, u64>> {
     cluster.events(node).iter().find(|event| event.ends() == Some(RequestId(id)))
 }
 
-fn done(id: u64, reply: u64) -> Event<Ask, u64> {
+fn done(id: u64, reply: u64) -> Event<Op, u64> {
     Event::Done { id: RequestId(id), reply }
 }
 
 #[test]
-fn a_read_does_not_join_a_round_that_began_before_it() {
+fn read_does_not_join_earlier_round() {
     let [old, new, third] = IDS;
-    let mut cluster = led_by_the_first(config);
-    // A follower confirms the round of the first read, and its answer is delayed.
-    cluster.request(old, request(1, Ask::Len)).unwrap();
+    let mut cluster = start_cluster(config);
+
+    // A follower confirms the round of the first read, and its response is delayed.
+    cluster.request(old, request(1, Op::Len)).unwrap();
     cluster.flush().unwrap();
     let round = cluster.take(old, third).pop().unwrap();
     let confirmation = cluster.hear(third, old, round).unwrap().pop().unwrap();
+
     // The others elect a leader and write, while the old one is paused.
     cluster.partition(&[old]);
     cluster.advance(Duration::from_secs(1));
@@ -42,81 +44,87 @@ fn a_read_does_not_join_a_round_that_began_before_it() {
     while !cluster.process(new).unwrap().leads() {
         cluster.deliver(0).unwrap();
     }
-    cluster.request(new, request(1, Ask::Push(7))).unwrap();
-    while ending(&cluster, new, 1).is_none() {
+    cluster.request(new, request(1, Op::Push(7))).unwrap();
+    while final_event(&cluster, new, 1).is_none() {
         cluster.step(new, Input::Wake).unwrap();
         cluster.deliver_all().unwrap();
     }
 
-    cluster.request(old, request(2, Ask::Len)).unwrap();
+    cluster.request(old, request(2, Op::Len)).unwrap();
     cluster.step(old, Input::Message { from: third, message: confirmation }).unwrap();
-    assert_eq!(ending(&cluster, old, 1), Some(&done(1, 0)), "it began before the write");
-    assert_eq!(ending(&cluster, old, 2), None);
+    assert_eq!(final_event(&cluster, old, 1), Some(&done(1, 0)), "read 1 preceded the write");
+    assert_eq!(final_event(&cluster, old, 2), None);
 }
 
 #[test]
-fn a_write_that_is_in_the_log_when_the_patience_ends_is_unknown() {
-    let impatient = |id| config(id).patience(Duration::from_millis(50));
-    let mut cluster = led_by_the_first(impatient);
+fn appended_write_times_out_as_unknown() {
+    let short_timeout = |id| config(id).patience(Duration::from_millis(50));
+    let mut cluster = start_cluster(short_timeout);
     cluster.sync_at_once(false);
-    cluster.request(IDS[0], request(1, Ask::Push(7))).unwrap();
+    cluster.request(IDS[0], request(1, Op::Push(7))).unwrap();
     cluster.run(Duration::from_millis(100)).unwrap();
-    assert_eq!(ending(&cluster, IDS[0], 1), Some(&Event::Unknown { id: RequestId(1) }));
+    assert_eq!(final_event(&cluster, IDS[0], 1), Some(&Event::Unknown { id: RequestId(1) }));
+
     IDS.into_iter().for_each(|id| cluster.sync(id).unwrap());
     cluster.settle().unwrap();
     assert_eq!(cluster.process(IDS[0]).unwrap().machine().numbers(), [7]);
 }
 
 #[test]
-fn a_late_copy_of_a_write_from_an_earlier_term_is_not_rejected() {
+fn duplicate_from_earlier_term_is_ignored() {
     let [leader, first, second] = IDS;
-    let mut cluster = led_by_the_first(config);
-    // So that the write has another number than its repetition in a later term would have.
-    cluster.request(first, request(9, Ask::Len)).unwrap();
+    let mut cluster = start_cluster(config);
+
+    // Use up one attempt number, so that the write and a retry in a later term would have different
+    // numbers.
+    cluster.request(first, request(9, Op::Len)).unwrap();
     cluster.settle().unwrap();
-    // The leader takes a write, and its answer is lost.
-    cluster.request(first, request(1, Ask::Push(7))).unwrap();
+
+    // The leader accepts a write, and its response is lost.
+    cluster.request(first, request(1, Op::Push(7))).unwrap();
     let copy = cluster.take(first, leader).pop().unwrap();
     cluster.step(leader, Input::Message { from: first, message: copy.clone() }).unwrap();
     cluster.cut_one_way(leader, first);
     cluster.settle().unwrap();
     cluster.heal();
-    // It leads again in a later term, and takes another request there.
+
+    // The same node leads again in a later term, and accepts another request.
     for (id, to) in [(2, second), (3, leader)] {
-        cluster.request(to, request(id, Ask::Transfer(Some(to)))).unwrap();
+        cluster.request(to, request(id, Op::Transfer(Some(to)))).unwrap();
         cluster.run(Duration::from_millis(100)).unwrap();
     }
-    cluster.request(second, request(4, Ask::Len)).unwrap();
+    cluster.request(second, request(4, Op::Len)).unwrap();
     cluster.settle().unwrap();
 
+    // Rejecting the duplicate would make the sender retry a write that was already executed.
     cluster.step(leader, Input::Message { from: first, message: copy }).unwrap();
     cluster.run(Duration::from_secs(2)).unwrap();
     assert_eq!(cluster.process(leader).unwrap().machine().numbers(), [7]);
 }
 
 #[test]
-fn with_follower_reads_a_follower_serves_reads_and_forwards_writes() {
+fn follower_reads_are_not_forwarded() {
     let [leader, follower, _] = IDS;
     for is_local in [true, false] {
-        let mut cluster = led_by_the_first(|id| {
+        let mut cluster = start_cluster(|id| {
             let raft = config(id).raft().clone();
             Config::new(if is_local { raft.follower_reads() } else { raft }, Queue::default())
         });
-        cluster.request(follower, request(1, Ask::Push(7))).unwrap();
+        cluster.request(follower, request(1, Op::Push(7))).unwrap();
         cluster.settle().unwrap();
-        assert_eq!(ending(&cluster, follower, 1), Some(&done(1, 1)));
+        assert_eq!(final_event(&cluster, follower, 1), Some(&done(1, 1)));
         assert!(
             cluster.process(follower).unwrap().machine().numbers().is_empty(),
             "not applied yet"
         );
 
-        cluster.request(follower, request(2, Ask::Len)).unwrap();
+        cluster.request(follower, request(2, Op::Len)).unwrap();
         let is_forwarded = cluster
             .wire
             .iter()
             .any(|it| it.target == leader && matches!(it.message, Message::Forward(_)));
         assert_eq!(is_forwarded, !is_local);
         cluster.settle().unwrap();
-        assert_eq!(ending(&cluster, follower, 2), Some(&done(2, 1)));
+        assert_eq!(final_event(&cluster, follower, 2), Some(&done(2, 1)));
     }
 }

@@ -1,4 +1,4 @@
-//! Clusters whose nodes are upgraded one by one to a build that applies commands in another way.
+//! Cluster versions: rolling upgrades to a build that applies commands differently.
 
 use std::time::Duration;
 
@@ -9,11 +9,11 @@ use transport::{NodeId, RequestId, Time};
 
 const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 
-/// Adds numbers. By rules 1 it adds them twice.
+/// A running total. From cluster version 1 on, each number is added twice.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 struct Sum {
-    /// The rules of the build.
-    known: u32,
+    /// The newest version that this build supports.
+    supported: u32,
     rules: u32,
     cluster: u64,
     sum: u64,
@@ -22,7 +22,7 @@ struct Sum {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 enum Entry {
     Add(u64),
-    Says(Rule),
+    Version(Rule),
     Load { sum: u64, rules: u32, cluster: u64 },
 }
 
@@ -41,11 +41,11 @@ impl Machine for Sum {
         match entry {
             Entry::Add(number) if self.rules > 0 => self.sum += 2 * number,
             Entry::Add(number) => self.sum += number,
-            Entry::Says(Rule::Begins { rules, random }) if self.known > 0 => {
+            Entry::Version(Rule::Begins { rules, random }) if self.supported > 0 => {
                 self.rules = *rules;
                 self.cluster = if self.cluster == 0 { *random } else { self.cluster };
             }
-            Entry::Says(_) => {} // as a build does that does not know the command
+            Entry::Version(_) => {} // An old build ignores these commands.
             Entry::Load { sum, rules, cluster } => {
                 (self.sum, self.rules, self.cluster) = (*sum, *rules, *cluster);
             }
@@ -62,11 +62,11 @@ impl Machine for Sum {
     }
 
     fn clear(&mut self) {
-        *self = Self { known: self.known, ..Self::default() };
+        *self = Self { supported: self.supported, ..Self::default() };
     }
 
     fn known_rules(&self) -> u32 {
-        self.known
+        self.supported
     }
 
     fn rules(&self) -> u32 {
@@ -74,18 +74,18 @@ impl Machine for Sum {
     }
 
     fn rule(rule: Rule) -> Option<Entry> {
-        Some(Entry::Says(rule))
+        Some(Entry::Version(rule))
     }
 
     fn said(entry: &Entry) -> Option<Rule> {
-        if let Entry::Says(rule) = entry { Some(*rule) } else { None }
+        if let Entry::Version(rule) = entry { Some(*rule) } else { None }
     }
 }
 
-/// With snapshots every few entries, or with none.
-fn config(id: NodeId, known: u32, entries: u64) -> Config<Sum> {
+/// A node that supports version `supported`, and takes a snapshot every `entries` entries.
+fn config(id: NodeId, supported: u32, entries: u64) -> Config<Sum> {
     let raft = raft_core::Config::new(id, IDS).unwrap();
-    Config::new(raft, Sum { known, ..Sum::default() }).snapshots(entries, 1 << 20)
+    Config::new(raft, Sum { supported, ..Sum::default() }).snapshots(entries, 1 << 20)
 }
 
 fn cluster(entries: u64) -> Cluster<Routed<Sum>> {
@@ -95,11 +95,17 @@ fn cluster(entries: u64) -> Cluster<Routed<Sum>> {
     cluster
 }
 
-/// Starts a node with another build, and adds some numbers.
-fn start_as(cluster: &mut Cluster<Routed<Sum>>, id: NodeId, known: u32, entries: u64) {
+/// Restarts a node with a different build, and adds the numbers 1 to 5.
+fn restart_with_version(
+    cluster: &mut Cluster<Routed<Sum>>,
+    id: NodeId,
+    supported: u32,
+    entries: u64,
+) {
     cluster.crash(id, usize::MAX).unwrap();
-    cluster.configure(id, config(id, known, entries)).unwrap();
+    cluster.configure(id, config(id, supported, entries)).unwrap();
     cluster.restart(id).unwrap();
+
     for number in 1..=5 {
         cluster.run(Duration::from_secs(2)).unwrap();
         let request = Request { id: RequestId(number), ask: Entry::Add(number) };
@@ -118,51 +124,54 @@ fn machines(cluster: &Cluster<Routed<Sum>>) -> [(u32, u64, u64); 3] {
 }
 
 #[test]
-fn in_every_order_of_upgrades_the_rules_begin_at_one_entry_after_the_last_one() {
+fn version_activates_after_last_upgrade_in_any_order() {
     for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
         let mut cluster = cluster(3);
         for (step, id) in order.into_iter().enumerate() {
-            start_as(&mut cluster, NodeId(id), 1, 3);
+            restart_with_version(&mut cluster, NodeId(id), 1, 3);
             let [one, two, three] = machines(&cluster);
             assert_eq!((one, one), (two, three), "{order:?}, step {step}");
             assert_eq!(one.0, u32::from(step == 2), "{order:?}, step {step}");
         }
-        let [(_, number, sum), ..] = machines(&cluster);
-        assert!(number != 0 && sum > 45, "{order:?}: by both rules");
-        // Then nodes are silent about rules, and a snapshot keeps them.
+        let [(_, cluster_id, sum), ..] = machines(&cluster);
+        assert!(cluster_id != 0 && sum > 45, "{order:?}: both versions were used");
+
+        // Once the version is active, nodes stop reporting it, and snapshots preserve it.
         let commit = cluster.process(IDS[0]).unwrap().raft().commit();
         cluster.run(Duration::from_secs(5)).unwrap();
         assert_eq!(cluster.process(IDS[0]).unwrap().raft().commit(), commit);
-        start_as(&mut cluster, IDS[1], 1, 3);
-        assert!(machines(&cluster).iter().all(|it| (it.0, it.1) == (1, number)));
+        restart_with_version(&mut cluster, IDS[1], 1, 3);
+        assert!(machines(&cluster).iter().all(|it| (it.0, it.1) == (1, cluster_id)));
     }
 }
 
 #[test]
-fn a_node_that_returned_to_the_earlier_build_holds_the_rules_back() {
+fn downgraded_node_blocks_new_version() {
     let mut cluster = cluster(1_000);
-    start_as(&mut cluster, IDS[0], 1, 1_000);
-    start_as(&mut cluster, IDS[0], 0, 1_000);
-    start_as(&mut cluster, IDS[1], 1, 1_000);
-    start_as(&mut cluster, IDS[2], 1, 1_000);
+    restart_with_version(&mut cluster, IDS[0], 1, 1_000);
+    restart_with_version(&mut cluster, IDS[0], 0, 1_000);
+    restart_with_version(&mut cluster, IDS[1], 1, 1_000);
+    restart_with_version(&mut cluster, IDS[2], 1, 1_000);
     let [one, two, three] = machines(&cluster);
     assert_eq!((one, one), (two, three));
     assert_eq!(one, (0, 0, 60));
-    start_as(&mut cluster, IDS[0], 1, 1_000);
+
+    restart_with_version(&mut cluster, IDS[0], 1, 1_000);
     assert!(machines(&cluster).iter().all(|it| it.0 == 1));
 }
 
 #[test]
-fn two_new_rules_begin_one_after_the_other() {
+fn versions_activate_one_at_a_time() {
     let mut cluster = cluster(1_000);
     for id in IDS {
-        start_as(&mut cluster, id, 2, 1_000);
+        restart_with_version(&mut cluster, id, 2, 1_000);
     }
     assert_eq!(machines(&cluster).map(|it| it.0), [2; 3]);
+
     let log = cluster.process(IDS[0]).unwrap().raft().log();
     let begun =
         log.batches().iter().flat_map(|batch| batch.entries()).filter_map(|entry| match entry {
-            Entry::Says(Rule::Begins { rules, .. }) => Some(*rules),
+            Entry::Version(Rule::Begins { rules, .. }) => Some(*rules),
             _ => None,
         });
     assert_eq!(begun.collect::<Vec<_>>(), [1, 2]);

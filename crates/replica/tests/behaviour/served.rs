@@ -1,4 +1,4 @@
-//! Nodes on the loopback address with data directories, for the tests that need the crate `runtime`.
+//! Test harness that runs nodes on `runtime`, with loopback sockets and temporary data directories.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use testkit::sockets::listen;
 use transport::{Ends, NodeId, RequestId};
 
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 10;
 
 /// A value that can be stored and sent.
@@ -28,7 +28,7 @@ pub(crate) trait Service:
 impl<M: Machine<Request: Data, Command: Data, Reply: Data> + Clone + Send + 'static> Service for M {}
 
 /// The data directories of some nodes.
-pub(crate) struct Site {
+pub(crate) struct Harness {
     data: tempfile::TempDir,
     step_limit: Duration,
 }
@@ -40,15 +40,15 @@ pub(crate) struct Node<M: Service> {
     pub(crate) notices: Receiver<Notice>,
 }
 
-/// The configuration of Raft. Other tests may take the processor away.
+/// A Raft configuration whose election timeout tolerates CPU contention from other tests.
 pub(crate) fn raft(id: u32, voters: &[u32]) -> raft_core::Config {
     let config = raft_core::Config::new(NodeId(id), voters.iter().copied().map(NodeId)).unwrap();
     config.election_timeout(Duration::from_millis(500)).unwrap().members_change()
 }
 
-impl Site {
+impl Harness {
     pub(crate) fn new() -> Self {
-        Self::with_step_limit(PATIENCE)
+        Self::with_step_limit(TIMEOUT)
     }
 
     pub(crate) fn with_step_limit(step_limit: Duration) -> Self {
@@ -59,7 +59,7 @@ impl Site {
         self.data.path().join(id.to_string())
     }
 
-    /// Starts nodes that know each other's addresses, and those of the `running` ones.
+    /// Starts nodes, and connects them to each other and to the `running` nodes.
     pub(crate) fn start<M: Service, const N: usize>(
         &self,
         configs: [Config<M>; N],
@@ -70,18 +70,21 @@ impl Site {
             configs.iter().map(|(it, listener)| (it.raft().id(), listener.local_addr().unwrap()));
         let old = running.iter().map(|node| (node.id, node.runtime.address()));
         let peers: Vec<(NodeId, SocketAddr)> = new.chain(old).collect();
+
         configs.map(|(config, listener)| {
             let (id, (emit, events), (notify, notices)) =
                 (config.raft().id(), channel(), channel());
-            let links = runtime::Config::new("test", id, self.directory(id.0), listener)
+            let settings = runtime::Config::new("test", id, self.directory(id.0), listener)
                 .segment_bytes(1 << 16)
                 .message_bytes_max(MESSAGE_BYTES_MAX as u32)
                 .step_limit(self.step_limit)
                 .on_notice(move |notice| drop(notify.send(notice)));
-            let links =
-                peers.iter().fold(links, |links, &(peer, address)| links.peer(peer, address));
+            let settings = peers
+                .iter()
+                .fold(settings, |settings, &(peer, address)| settings.peer(peer, address));
+
             let runtime =
-                Runtime::start(links, &config, move |event| drop(emit.send(event))).unwrap();
+                Runtime::start(settings, &config, move |event| drop(emit.send(event))).unwrap();
             running.iter().for_each(|node| node.runtime.connect(id, runtime.address()));
             Node { id, runtime, events, notices }
         })
@@ -89,25 +92,25 @@ impl Site {
 }
 
 impl<M: Service> Node<M> {
-    /// The final event of one request.
-    pub(crate) fn ask(&self, ask: M::Request) -> EventOf<M> {
+    /// Submits a request, and waits for its final event.
+    pub(crate) fn call(&self, op: M::Request) -> EventOf<M> {
         assert!(
-            self.runtime.request(Request { id: RequestId(1), ask }).is_ok(),
+            self.runtime.request(Request { id: RequestId(1), ask: op }).is_ok(),
             "{:?}",
             self.runtime.stop()
         );
-        let mut events = std::iter::repeat_with(|| self.events.recv_timeout(PATIENCE).unwrap());
+        let mut events = std::iter::repeat_with(|| self.events.recv_timeout(TIMEOUT).unwrap());
         events.find(|event| event.ends().is_some()).unwrap()
     }
 
     /// Repeats a request until it is acknowledged.
-    pub(crate) fn done(&self, ask: &M::Request) -> M::Reply {
+    pub(crate) fn done(&self, op: &M::Request) -> M::Reply {
         let begin = Instant::now();
         loop {
-            if let Event::Done { reply, .. } = self.ask(ask.clone()) {
+            if let Event::Done { reply, .. } = self.call(op.clone()) {
                 return reply;
             }
-            assert!(begin.elapsed() < PATIENCE, "{} does not answer", self.id);
+            assert!(begin.elapsed() < TIMEOUT, "{} did not acknowledge the request", self.id);
         }
     }
 
@@ -118,23 +121,23 @@ impl<M: Service> Node<M> {
     /// Waits until the node exits by itself.
     pub(crate) fn exit(&self) -> Error {
         loop {
-            if let Notice::Exited(result) = self.notices.recv_timeout(PATIENCE).expect("an exit") {
+            if let Notice::Exited(result) = self.notices.recv_timeout(TIMEOUT).expect("an exit") {
                 return result.unwrap_err();
             }
         }
     }
 }
 
-/// The leader and a follower, once they have answered this request.
-pub(crate) fn roles<'a, M: Service>(nodes: &'a [Node<M>], ask: &M::Request) -> [&'a Node<M>; 2] {
-    nodes.iter().for_each(|node| drop(node.done(ask)));
+/// Returns the leader and a follower, after every node has acknowledged this request.
+pub(crate) fn roles<'a, M: Service>(nodes: &'a [Node<M>], op: &M::Request) -> [&'a Node<M>; 2] {
+    nodes.iter().for_each(|node| drop(node.done(op)));
     [true, false].map(|leads| nodes.iter().find(|node| node.leads() == leads).unwrap())
 }
 
 pub(crate) fn wait(condition: impl Fn() -> bool) {
     let begin = Instant::now();
     while !condition() {
-        assert!(begin.elapsed() < PATIENCE, "waited too long");
+        assert!(begin.elapsed() < TIMEOUT, "timed out");
         std::thread::sleep(Duration::from_millis(5));
     }
 }

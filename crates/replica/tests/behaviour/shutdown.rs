@@ -1,11 +1,12 @@
-//! A node that stops or fails ends its open requests, and tells the program. hashicorp/raft#504.
+//! A node that stops or fails completes its open requests and notifies the application. See
+//! hashicorp/raft#504.
 
 use raft_core::{Index, Raft};
 use replica::{Config, Machine, Plan, Request};
 use runtime::{Error, Refused};
 use transport::{Ended, Ends, RequestId, Time};
 
-use crate::served::{Node, Site, raft, roles, wait};
+use crate::served::{Harness, Node, raft, roles, wait};
 
 const WAITS: u64 = 0;
 const PANICS: u64 = 13;
@@ -33,26 +34,27 @@ impl Machine for Fragile {
 }
 
 fn config(id: u32, voters: &[u32]) -> Config<Fragile> {
-    Config::new(raft(id, voters), Fragile).patience(crate::served::PATIENCE)
+    Config::new(raft(id, voters), Fragile).patience(crate::served::TIMEOUT)
 }
 
-fn submit(node: &Node<Fragile>, asks: &[u64]) {
-    for (id, &ask) in (1..).map(RequestId).zip(asks) {
-        node.runtime.request(Request { id, ask }).unwrap();
+fn submit(node: &Node<Fragile>, ops: &[u64]) {
+    for (id, &op) in (1..).map(RequestId).zip(ops) {
+        node.runtime.request(Request { id, ask: op }).unwrap();
     }
 }
 
 /// The final events of a node that has exited.
-fn endings(node: &Node<Fragile>) -> Vec<(u64, Ended<()>)> {
+fn outcomes(node: &Node<Fragile>) -> Vec<(u64, Ended<()>)> {
     node.events.iter().filter_map(|event| Some((event.ends()?.0, event.ended()?))).collect()
 }
 
 #[test]
-fn a_stop_ends_open_requests_truthfully() {
-    let site = Site::new();
-    let nodes = site.start([1, 2].map(|id| config(id, &[1, 2])), &[]);
+fn stop_completes_requests_with_correct_outcome() {
+    let harness = Harness::new();
+    let nodes = harness.start([1, 2].map(|id| config(id, &[1, 2])), &[]);
     let [leader, follower] = roles(&nodes, &1);
-    // The follower holds its thread, so that the write cannot commit.
+
+    // Block the follower's thread, so that the write cannot commit.
     let (release, held) = std::sync::mpsc::channel::<()>();
     let (holds, is_held) = std::sync::mpsc::channel();
     std::thread::scope(|scope| {
@@ -64,25 +66,26 @@ fn a_stop_ends_open_requests_truthfully() {
         leader.runtime.stop().unwrap();
         drop(release);
     });
-    assert_eq!(endings(leader), [(1, Ended::NotExecuted), (2, Ended::Unknown)]);
+
+    assert_eq!(outcomes(leader), [(1, Ended::NotExecuted), (2, Ended::Unknown)]);
     let late = Request { id: RequestId(3), ask: 1 };
     assert_eq!(leader.runtime.request(late.clone()), Err(Refused::Stopped(late)));
 }
 
 #[test]
-fn requests_that_were_never_stepped_are_rejected() {
-    let site = Site::new();
-    let [node] = site.start([config(1, &[1, 2]).wait_for_initial_members()], &[]);
+fn stop_rejects_queued_requests() {
+    let harness = Harness::new();
+    let [node] = harness.start([config(1, &[1, 2]).wait_for_initial_members()], &[]);
     submit(&node, &[1, 2]);
     node.runtime.stop().unwrap();
-    assert_eq!(endings(&node), [(1, Ended::NotExecuted), (2, Ended::NotExecuted)]);
+    assert_eq!(outcomes(&node), [(1, Ended::NotExecuted), (2, Ended::NotExecuted)]);
 }
 
 #[test]
-fn a_node_that_panics_ends_its_requests_and_reports_its_exit() {
-    let site = Site::new();
-    let [node] = site.start([config(1, &[1])], &[]);
+fn panic_completes_requests_and_reports_exit() {
+    let harness = Harness::new();
+    let [node] = harness.start([config(1, &[1])], &[]);
     submit(&node, &[PANICS]);
     assert_eq!(node.exit(), Error::Panicked { reason: "an unlucky number".into() });
-    assert_eq!(endings(&node), [(1, Ended::Unknown)]);
+    assert_eq!(outcomes(&node), [(1, Ended::Unknown)]);
 }

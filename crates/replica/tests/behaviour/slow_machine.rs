@@ -1,4 +1,5 @@
-//! A machine that knows nothing of long steps, on sockets: slow commands and reads, and commands that fail.
+//! Slow, hanging and panicking commands on `runtime`, with a state machine that has no special
+//! support for long steps.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -9,14 +10,14 @@ use replica::{Config, Event, Machine, Plan, Request};
 use runtime::{Error, Notice, Unavailable};
 use transport::{Ends, RequestId, Time};
 
-use crate::served::{Node, PATIENCE, Site, raft, roles, wait};
+use crate::served::{Harness, Node, TIMEOUT, raft, roles, wait};
 
-/// A request from this number on is a read. The rest of the number is the milliseconds that it takes.
+/// A request is a duration in milliseconds. Adding `READ` makes it a read instead of a write.
 const READ: u64 = 1 << 20;
 const PANICS: u64 = READ - 1;
-/// Work that takes until it is released.
+/// A request that blocks until the test releases it.
 const HANGS: u64 = READ - 2;
-/// Work that the watchdog notices, even if a busy machine delays it.
+/// A duration that the watchdog detects even on a loaded test host.
 const SLOW: u64 = 2_000;
 
 #[derive(Clone, Debug, Default)]
@@ -41,16 +42,16 @@ impl Machine for Sleeper {
     type Command = u64;
     type Reply = ();
 
-    fn plan(&self, &ask: &u64, _: Time, _: &Raft<u64>) -> Plan<Self> {
-        if ask >= READ { Plan::Read } else { Plan::Write(ask) }
+    fn plan(&self, &op: &u64, _: Time, _: &Raft<u64>) -> Plan<Self> {
+        if op >= READ { Plan::Read } else { Plan::Write(op) }
     }
     fn apply(&mut self, index: Index, &command: &u64) -> Option<()> {
         *self.begun.lock().unwrap() = index.0;
         self.work(command);
         Some(())
     }
-    fn read(&self, ask: &u64) {
-        self.work(ask - READ);
+    fn read(&self, op: &u64) {
+        self.work(op - READ);
     }
     fn snapshot(&self) -> Vec<u64> {
         Vec::new()
@@ -58,20 +59,20 @@ impl Machine for Sleeper {
     fn clear(&mut self) {}
 }
 
-/// The election timeout leaves room for a loaded machine.
+/// The election timeout tolerates a loaded test host.
 fn config(id: u32, voters: &[u32], machine: &Sleeper) -> Config<Sleeper> {
     let timeout = Duration::from_millis(if voters.len() > 1 { 1_000 } else { 50 });
     Config::new(raft(id, voters).election_timeout(timeout).unwrap(), machine.clone())
 }
 
-fn submit(node: &Node<Sleeper>, asks: &[u64]) {
-    for (id, &ask) in (1..).zip(asks) {
-        node.runtime.request(Request { id: RequestId(id), ask }).unwrap();
+fn submit(node: &Node<Sleeper>, ops: &[u64]) {
+    for (id, &op) in (1..).zip(ops) {
+        node.runtime.request(Request { id: RequestId(id), ask: op }).unwrap();
     }
 }
 
 fn next_is_done(node: &Node<Sleeper>) -> bool {
-    let mut events = std::iter::repeat_with(|| node.events.recv_timeout(PATIENCE).unwrap());
+    let mut events = std::iter::repeat_with(|| node.events.recv_timeout(TIMEOUT).unwrap());
     matches!(events.find(|event| event.ends().is_some()), Some(Event::Done { .. }))
 }
 
@@ -81,7 +82,7 @@ fn term(node: &Node<Sleeper>) -> u64 {
 
 fn warning(node: &Node<Sleeper>, kind: &str) -> String {
     loop {
-        match node.notices.recv_timeout(PATIENCE).expect(kind) {
+        match node.notices.recv_timeout(TIMEOUT).expect(kind) {
             Notice::Warning(warning) if warning.kind == kind => return warning.message,
             _ => {}
         }
@@ -89,17 +90,17 @@ fn warning(node: &Node<Sleeper>, kind: &str) -> String {
 }
 
 #[test]
-fn a_slow_command_causes_no_election_and_other_clients_wait() {
-    let (site, machine) = (Site::new(), Sleeper::default());
+fn slow_command_causes_no_election_or_timeout() {
+    let (harness, machine) = (Harness::new(), Sleeper::default());
     let config = |id| config(id, &[1, 2, 3], &machine).patience(Duration::from_secs(2));
-    let nodes = site.start([1, 2, 3].map(config), &[]);
+    let nodes = harness.start([1, 2, 3].map(config), &[]);
     let [leader, follower] = roles(&nodes, &0);
     let before = term(leader);
     submit(leader, &[HANGS]);
     warning(leader, "long-step");
     assert_eq!(leader.runtime.inspect_within(Duration::ZERO, |_| ()), Err(Unavailable::Busy));
 
-    // The step outlasts the election timeout and the patience of this request.
+    // The step outlasts the election timeout and this request's timeout.
     submit(follower, &[0]);
     std::thread::sleep(Duration::from_millis(2_500));
     machine.is_released.store(true, Ordering::Relaxed);
@@ -108,39 +109,43 @@ fn a_slow_command_causes_no_election_and_other_clients_wait() {
     assert_eq!(nodes.each_ref().map(term), [before; 3]);
 }
 
-/// Whether all requests are answered while the last one, which shares a batch or a read round with them, holds the node.
-fn is_answered_before_the_next(asks: &[u64]) -> bool {
-    let (site, machine) = (Site::new(), Sleeper::default());
-    let [node] = site.start([config(1, &[1], &machine)], &[]);
+/// Whether the earlier requests complete while the last one, which is in the same batch or read
+/// round, blocks the node.
+fn earlier_requests_complete(ops: &[u64]) -> bool {
+    let (harness, machine) = (Harness::new(), Sleeper::default());
+    let [node] = harness.start([config(1, &[1], &machine)], &[]);
     node.done(&0);
-    // The requests gather while the loop is held.
+
+    // Block the event loop, so that the requests are batched.
     let (release, held) = std::sync::mpsc::channel::<()>();
     let _ = node.runtime.inspect_within(Duration::ZERO, move |_| held.recv());
-    submit(&node, asks);
+    submit(&node, ops);
     drop(release);
-    let events = std::iter::from_fn(|| node.events.recv_timeout(PATIENCE / 2).ok());
-    let done = events.filter(|it| matches!(it, Event::Done { .. })).take(asks.len() - 1).count();
+
+    let events = std::iter::from_fn(|| node.events.recv_timeout(TIMEOUT / 2).ok());
+    let done = events.filter(|it| matches!(it, Event::Done { .. })).take(ops.len() - 1).count();
     machine.is_released.store(true, Ordering::Relaxed);
-    done == asks.len() - 1
+    done == ops.len() - 1
 }
 
 #[test]
-fn the_limit_holds_for_each_command_of_a_batch() {
-    assert!(is_answered_before_the_next(&[SLOW, HANGS]));
+fn step_yields_between_commands_of_batch() {
+    assert!(earlier_requests_complete(&[SLOW, HANGS]));
 }
 
 #[test]
-fn the_limit_holds_for_each_read_of_a_round() {
-    // The first read has a round of its own.
-    assert!(is_answered_before_the_next(&[READ, READ + SLOW, READ + HANGS]));
+fn step_yields_between_reads_of_round() {
+    // The first read starts a round alone. The other two share the next round.
+    assert!(earlier_requests_complete(&[READ, READ + SLOW, READ + HANGS]));
 }
 
 #[test]
-fn an_entry_that_hangs_is_named_and_the_node_is_stuck_at_the_limit() {
+fn hanging_entry_is_reported_at_step_limit() {
     const STEP_LIMIT: Duration = Duration::from_secs(4);
-    let (site, machine) = (Site::with_step_limit(STEP_LIMIT), Sleeper::default());
-    let [node] = site.start([config(1, &[1], &machine)], &[]);
+    let (harness, machine) = (Harness::with_step_limit(STEP_LIMIT), Sleeper::default());
+    let [node] = harness.start([config(1, &[1], &machine)], &[]);
     submit(&node, &[HANGS]);
+
     let text = warning(&node, "step-beyond-limit");
     let (limit, index) = (STEP_LIMIT.as_secs(), machine.begun.lock().unwrap().to_string());
     assert!(text.contains(&format!("{limit} s, applying log entry {index}:")), "{text}");
@@ -150,10 +155,10 @@ fn an_entry_that_hangs_is_named_and_the_node_is_stuck_at_the_limit() {
 }
 
 #[test]
-fn an_entry_that_panics_is_named_also_when_the_log_is_replayed() {
-    let (site, machine) = (Site::new(), Sleeper::default());
+fn panicking_entry_is_reported_again_on_replay() {
+    let (harness, machine) = (Harness::new(), Sleeper::default());
     for run in 0..2 {
-        let [node] = site.start([config(1, &[1], &machine)], &[]);
+        let [node] = harness.start([config(1, &[1], &machine)], &[]);
         if run == 0 {
             submit(&node, &[0, 0, PANICS, 0]);
         }
@@ -164,22 +169,25 @@ fn an_entry_that_panics_is_named_also_when_the_log_is_replayed() {
 }
 
 #[test]
-fn an_entry_during_whose_replay_a_node_was_killed_is_named_at_the_next_start() {
-    let (site, machine) = (Site::new(), Sleeper::default());
-    let start = || site.start([config(1, &[1], &machine)], &[]);
-    let file = site.directory(1).join("applying");
+fn entry_interrupted_during_replay_is_reported() {
+    let (harness, machine) = (Harness::new(), Sleeper::default());
+    let start = || harness.start([config(1, &[1], &machine)], &[]);
+    let file = harness.directory(1).join("applying");
     machine.is_released.store(true, Ordering::Relaxed);
     start()[0].done(&HANGS);
+
     machine.is_released.store(false, Ordering::Relaxed);
     let [node] = start();
     wait(|| std::fs::read_to_string(&file).is_ok_and(|text| text.trim() == "2"));
-    // What a kill would leave at this moment.
-    let left = std::fs::read(&file).unwrap();
+
+    // Save the file as `kill -9` would leave it.
+    let saved = std::fs::read(&file).unwrap();
     machine.is_released.store(true, Ordering::Relaxed);
     node.done(&0);
     assert!(!file.exists(), "the replay is over");
     drop(node);
-    std::fs::write(&file, left).unwrap();
+
+    std::fs::write(&file, saved).unwrap();
     let [node] = start();
     assert_eq!(
         warning(&node, "entry-aborted"),

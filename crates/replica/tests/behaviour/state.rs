@@ -1,4 +1,4 @@
-//! The state of a machine, through snapshots and restarts.
+//! Tests that a machine's state survives snapshots and restarts.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use replica::{Config, Replica};
 use transport::Input;
 use transport::cluster::Cluster;
 
-use crate::queue::{Ask, IDS, Queue, config};
+use crate::queue::{IDS, Op, Queue, config};
 use crate::requests::request;
 
 fn filled(
@@ -18,19 +18,20 @@ fn filled(
     cluster.wake(IDS[0]).unwrap();
     cluster.settle().unwrap();
     for id in 1..=count {
-        cluster.request(IDS[0], request(id, Ask::Push(id))).unwrap();
+        cluster.request(IDS[0], request(id, Op::Push(id))).unwrap();
         cluster.settle().unwrap();
     }
     cluster
 }
 
 #[test]
-fn a_snapshot_replaces_the_log_and_a_restart_reads_it() {
+fn restart_restores_state_from_snapshot() {
     let mut cluster = filled(config, 100);
     let leader = cluster.process(IDS[0]).unwrap();
     let (taken, _) = leader.snapshots();
-    assert!(taken > 0 && taken < 4, "{taken}: each waits for as many entries as the last had");
+    assert!(taken > 0 && taken < 4, "{taken}: the interval must grow with the snapshot size");
     assert!(leader.raft().snapshot().is_some());
+
     for id in IDS {
         cluster.crash(id, usize::MAX).unwrap();
         cluster.restart(id).unwrap();
@@ -39,13 +40,13 @@ fn a_snapshot_replaces_the_log_and_a_restart_reads_it() {
     for id in IDS {
         let replica = cluster.process(id).unwrap();
         assert_eq!(replica.machine().numbers(), (1..=100).collect::<Vec<_>>());
-        assert_eq!(replica.snapshots().1, 1, "loaded");
+        assert_eq!(replica.snapshots().1, 1, "one snapshot was loaded");
     }
 }
 
-/// More commands than a part may have.
+/// The snapshot has several parts, and must contain the state as of its first part.
 #[test]
-fn a_large_snapshot_goes_in_parts_and_holds_the_state_at_its_beginning() {
+fn multi_part_snapshot_is_consistent() {
     let mut cluster = Cluster::<Replica<Queue>>::new([IDS[0]], move |id| {
         let raft = raft_core::Config::new(id, [id]).unwrap();
         Config::new(raft, Queue::default()).snapshots(3_000, 1 << 30)
@@ -53,17 +54,20 @@ fn a_large_snapshot_goes_in_parts_and_holds_the_state_at_its_beginning() {
     cluster = cluster.start().unwrap();
     cluster.wake(IDS[0]).unwrap();
     cluster.settle().unwrap();
+
     for id in 1..=3_500 {
-        cluster.request(IDS[0], request(id, Ask::Push(id))).unwrap();
+        cluster.request(IDS[0], request(id, Op::Push(id))).unwrap();
         if id % 100 == 0 {
             cluster.settle().unwrap();
         }
     }
     cluster.settle().unwrap();
+
     let snapshot = cluster.process(IDS[0]).unwrap().raft().snapshot().unwrap();
     let count =
         snapshot.commands().batches().iter().map(|batch| batch.entries().len()).sum::<usize>();
     assert!((2_999..3_500).contains(&count), "{count}");
+
     cluster.crash(IDS[0], usize::MAX).unwrap();
     cluster.restart(IDS[0]).unwrap();
     cluster.run(Duration::from_secs(1)).unwrap();
@@ -71,62 +75,67 @@ fn a_large_snapshot_goes_in_parts_and_holds_the_state_at_its_beginning() {
     assert_eq!(numbers, (1..=3_500).collect::<Vec<_>>());
 }
 
-// openraft#586, hashicorp/raft#523, dragonboat#45: an application with a database got old commands again.
+// openraft#586, hashicorp/raft#523, dragonboat#45: an application with a database reapplied old commands.
 #[test]
-fn a_machine_with_a_database_gets_no_command_twice() {
+fn persistent_machine_does_not_reapply_commands() {
     let durable =
         |id| Config::new(raft_core::Config::new(id, IDS).unwrap(), Queue::with_database());
     let mut cluster = filled(durable, 50);
     let machine = cluster.process(IDS[0]).unwrap().machine().clone();
     assert_eq!((machine.executed, machine.applied), (50, Some(Index(51))));
+
     cluster.crash(IDS[0], usize::MAX).unwrap();
     let raft = raft_core::Config::new(IDS[0], IDS).unwrap();
     cluster.configure(IDS[0], Config::new(raft, machine)).unwrap();
     cluster.restart(IDS[0]).unwrap();
     cluster.run(Duration::from_secs(2)).unwrap();
+
     let node = cluster.process(IDS[0]).unwrap();
     assert!(node.raft().applied() > Index(51));
     assert_eq!((node.machine().executed, node.machine().numbers().len()), (50, 50));
 }
 
 #[test]
-fn a_snapshot_replaces_the_state_of_a_follower() {
+fn snapshot_replaces_follower_state() {
     let compacting = |id| {
         let raft = config(id).raft().clone().kept_bytes_max(0);
         Config::new(raft, Queue::default()).snapshots(40, 1 << 20)
     };
     let mut cluster = filled(compacting, 10);
+
     cluster.partition(&[IDS[2]]);
     for id in 11..=100 {
-        cluster.request(IDS[0], request(id, Ask::Push(id))).unwrap();
+        cluster.request(IDS[0], request(id, Op::Push(id))).unwrap();
         cluster.settle().unwrap();
     }
+
     cluster.heal();
     cluster.run(Duration::from_secs(1)).unwrap();
     let follower = cluster.process(IDS[2]).unwrap();
-    assert_eq!(follower.snapshots().1, 1, "loaded");
+    assert_eq!(follower.snapshots().1, 1, "one snapshot was loaded");
     assert_eq!(follower.machine().numbers(), (1..=100).collect::<Vec<_>>());
 }
 
 #[test]
-fn a_restored_database_beside_an_empty_log_swallows_no_write() {
+fn restored_database_with_empty_log_rejects_writes() {
     let restored = |id| {
         let mut queue = Queue::with_database();
         queue.applied = Some(Index(20));
         Config::new(raft_core::Config::new(id, IDS).unwrap(), queue)
     };
     let mut cluster = Cluster::<replica::Routed<Queue>>::new(IDS, restored).start().unwrap();
-    cluster.request(IDS[0], request(1, Ask::Push(7))).unwrap();
+    cluster.request(IDS[0], request(1, Op::Push(7))).unwrap();
     cluster.run(Duration::from_secs(5)).unwrap();
+
     let cause = raft_core::Refusal::StateAheadOfLog { applied: Index(20), last: Index(0) };
-    let (request, refusal) = (request(1, Ask::Push(7)), replica::Refusal::Raft(cause));
+    let (request, refusal) = (request(1, Op::Push(7)), replica::Refusal::Raft(cause));
     assert_eq!(
         cluster.events(IDS[0]),
         [replica::Event::Refused { request, leader: None, refusal }]
     );
 }
 
-/// Node 2 has a database with this index, and the guard. The others are new.
+/// A new cluster with `reject_state_without_log`, in which node 2's database is at index `applied`.
 fn with_one_database(applied: u64) -> Cluster<Replica<Queue>> {
     let configure = move |id| {
         let mut queue = Queue::with_database();
@@ -137,27 +146,29 @@ fn with_one_database(applied: u64) -> Cluster<Replica<Queue>> {
 }
 
 #[test]
-fn a_restored_database_does_not_follow_the_leader_of_a_new_log() {
+fn restored_database_ignores_leader_of_new_log() {
     let mut cluster = with_one_database(20);
     cluster.wake(IDS[0]).unwrap();
     cluster.settle().unwrap();
     for id in 1..=30 {
-        cluster.request(IDS[0], request(id, Ask::Push(id))).unwrap();
+        cluster.request(IDS[0], request(id, Op::Push(id))).unwrap();
     }
     cluster.run(Duration::from_secs(1)).unwrap();
+
     assert_eq!(cluster.process(IDS[1]).unwrap().machine().numbers().len(), 30);
     let restored = cluster.process(IDS[2]).unwrap();
     assert_eq!((restored.machine().executed, restored.raft().log().last().index), (0, Index(0)));
 }
 
 #[test]
-fn a_new_node_applies_nothing_before_its_log_has_a_durable_record() {
+fn new_node_applies_nothing_before_first_fsync() {
     let mut cluster = with_one_database(0);
     cluster.partition(&[IDS[2]]);
     cluster.wake(IDS[0]).unwrap();
     cluster.settle().unwrap();
-    cluster.request(IDS[0], request(1, Ask::Push(1))).unwrap();
+    cluster.request(IDS[0], request(1, Op::Push(1))).unwrap();
     cluster.settle().unwrap();
+
     let leader = cluster.process(IDS[0]).unwrap().raft();
     let (term, commit) = (leader.term(), leader.commit());
     for batch in leader.log().batches().to_vec() {
@@ -167,6 +178,7 @@ fn a_new_node_applies_nothing_before_its_log_has_a_durable_record() {
         let message = Message::Append { term, round: 1, previous, entries, commit };
         cluster.step(IDS[2], Input::Message { from: IDS[0], message }).unwrap();
     }
+
     let node = cluster.process(IDS[2]).unwrap();
     assert_eq!((node.raft().commit(), node.machine().applied), (commit, Some(Index(0))));
     cluster.run(Duration::from_millis(1)).unwrap();

@@ -7,12 +7,12 @@ use replica::{Config, Event, Machine, Message, Plan, Request, Routed};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId, Time};
 
-/// What a right clock shows at the start, in seconds.
+/// The correct wall clock time at the start, in seconds.
 const BEGIN: u64 = 1_700_000_000;
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Its commands set how far the wall clock is ahead of the log's time, in seconds. A read returns all of them.
-/// It tolerates an error of an hour.
+/// Records clock corrections: each command is the offset of the wall clock from log time, in
+/// seconds. A read returns all corrections so far. An error of an hour is tolerated.
 #[derive(Clone, Debug, Default)]
 struct Calendar(Vec<u64>);
 
@@ -51,7 +51,8 @@ impl Machine for Calendar {
 
 type Nodes = Cluster<Routed<Calendar>>;
 
-/// Node 0 is about to be elected. The clock of each node is ahead by so many hours.
+/// Returns a cluster in which node 0 is about to be elected, and node `i`'s clock is `hours[i]`
+/// ahead.
 fn cluster(hours: &[u64]) -> Nodes {
     let ids: Vec<NodeId> = (0..hours.len() as u32).map(NodeId).collect();
     let config =
@@ -66,12 +67,12 @@ fn set_clock(cluster: &mut Nodes, id: NodeId, hours: u64) {
     cluster.set_wall(id, cluster.now() + Duration::from_secs(BEGIN + hours * 3_600));
 }
 
-fn ask(cluster: &mut Nodes) {
+fn submit_read(cluster: &mut Nodes) {
     cluster.request(NodeId(0), Request { id: RequestId(1), ask: () }).unwrap();
 }
 
-/// The hours by which the corrections so far were ahead.
-fn answer(cluster: &mut Nodes) -> Option<Vec<u64>> {
+/// Takes the reply to the read: the offset of each correction so far, in hours.
+fn take_reply(cluster: &mut Nodes) -> Option<Vec<u64>> {
     cluster.take_events(NodeId(0)).into_iter().find_map(|event| match event {
         Event::Done { reply, .. } => {
             Some(reply.iter().map(|it| (it + 100 - BEGIN) / 3_600).collect())
@@ -81,59 +82,64 @@ fn answer(cluster: &mut Nodes) -> Option<Vec<u64>> {
 }
 
 fn corrections(cluster: &mut Nodes) -> Vec<u64> {
-    ask(cluster);
+    submit_read(cluster);
     cluster.run(3 * SECOND).unwrap();
-    answer(cluster).expect("an answer")
+    take_reply(cluster).expect("the read has completed")
 }
 
-fn reign(cluster: &Nodes) -> (Term, Option<NodeId>) {
+fn term_and_leader(cluster: &Nodes) -> (Term, Option<NodeId>) {
     let raft = cluster.process(NodeId(0)).unwrap().raft();
     (raft.term(), raft.leader())
 }
 
 #[test]
-fn a_leader_with_the_majoritys_clock_corrects_the_log_before_the_first_read() {
+fn leader_corrects_clock_before_first_read() {
     for hours in [&[5][..], &[5, 5], &[5, 9, 5], &[5, 1, 5, 9, 5]] {
         let mut cluster = cluster(hours);
         assert_eq!(corrections(&mut cluster), [5]);
-        assert_eq!(reign(&cluster), (Term(1), Some(NodeId(0))));
+        assert_eq!(term_and_leader(&cluster), (Term(1), Some(NodeId(0))));
     }
 }
 
 #[test]
-fn a_leader_with_an_odd_clock_hands_over_once_and_its_time_never_enters_the_log() {
+fn outvoted_leader_transfers_without_using_its_clock() {
     for hours in [&[9, 5, 5][..], &[1, 1, 5, 5, 5]] {
         let mut cluster = cluster(hours);
         assert_eq!(corrections(&mut cluster), [5]);
         cluster.run(30 * SECOND).unwrap();
-        let (term, leader) = reign(&cluster);
+        let (term, leader) = term_and_leader(&cluster);
         assert_eq!((term, hours[leader.unwrap().0 as usize]), (Term(2), 5));
     }
 }
 
 #[test]
-fn a_leader_whose_clock_is_set_asks_again() {
+fn clock_jump_triggers_new_poll() {
     let mut cluster = cluster(&[5, 5, 5]);
     assert_eq!(corrections(&mut cluster), [5]);
+
     set_clock(&mut cluster, NodeId(0), 9);
     assert_eq!(corrections(&mut cluster), [5]);
-    assert_eq!(reign(&cluster).0, Term(2));
+    assert_eq!(term_and_leader(&cluster).0, Term(2));
+
     (0..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 7));
     assert_eq!(corrections(&mut cluster), [5, 7]);
-    assert_eq!(reign(&cluster).0, Term(2));
+    assert_eq!(term_and_leader(&cluster).0, Term(2));
 }
 
-// Each leader change held requests for two round trips, and a rolling restart failed them.
+// Regression test: each leader change delayed requests by two round trips, so they failed during a
+// rolling restart.
 #[test]
-fn requests_do_not_wait_for_a_tolerable_correction() {
+fn tolerable_correction_does_not_delay_requests() {
     let mut cluster = cluster(&[5, 5, 5]);
     assert_eq!(corrections(&mut cluster), [5]);
+
     (0..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 6));
-    ask(&mut cluster);
+    submit_read(&mut cluster);
     // The first probes are lost.
     cluster.wire.clear();
     cluster.run(SECOND / 20).unwrap();
-    assert_eq!(answer(&mut cluster), Some(vec![5]));
+    assert_eq!(take_reply(&mut cluster), Some(vec![5]));
+
     cluster.run(SECOND).unwrap();
     assert_eq!(corrections(&mut cluster), [5, 6]);
 }
@@ -143,7 +149,7 @@ fn one_correction_is_in_flight() {
     let mut cluster = cluster(&[5, 5, 5]);
     assert_eq!(corrections(&mut cluster), [5]);
     (0..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 9));
-    ask(&mut cluster);
+    submit_read(&mut cluster);
     cluster.deliver_all().unwrap();
 
     // The poll has ended. The leader's timers fire while its entries are delayed.
@@ -152,13 +158,14 @@ fn one_correction_is_in_flight() {
     }
 
     cluster.run(SECOND).unwrap();
-    assert_eq!(answer(&mut cluster), Some(vec![5, 9]));
+    assert_eq!(take_reply(&mut cluster), Some(vec![5, 9]));
 }
 
 #[test]
-fn a_request_does_not_overtake_one_that_the_leader_holds() {
+fn request_does_not_overtake_held_request() {
     let mut cluster = cluster(&[5]);
     assert_eq!(corrections(&mut cluster), [5]);
+
     // The clock is wrong only when the first request arrives.
     for (id, hours) in [(1, 9), (2, 5)] {
         set_clock(&mut cluster, NodeId(0), hours);
@@ -173,7 +180,7 @@ fn a_request_does_not_overtake_one_that_the_leader_holds() {
 }
 
 #[test]
-fn a_leader_notices_that_the_other_clocks_were_set() {
+fn leader_detects_follower_clock_jumps() {
     let mut cluster = cluster(&[9, 9, 9]);
     assert_eq!(corrections(&mut cluster), [9]);
     (1..3).for_each(|id| set_clock(&mut cluster, NodeId(id), 5));
@@ -182,7 +189,7 @@ fn a_leader_notices_that_the_other_clocks_were_set() {
 }
 
 #[test]
-fn without_a_majority_for_any_clock_the_leader_stays_and_serves() {
+fn leader_keeps_serving_without_clock_majority() {
     for is_third_down in [false, true] {
         let mut cluster = cluster(&[1, 5, 9]);
         if is_third_down {
@@ -190,7 +197,8 @@ fn without_a_majority_for_any_clock_the_leader_stays_and_serves() {
         }
         assert_eq!(corrections(&mut cluster), [0; 0]);
         cluster.run(30 * SECOND).unwrap();
-        assert_eq!(reign(&cluster), (Term(1), Some(NodeId(0))));
+        assert_eq!(term_and_leader(&cluster), (Term(1), Some(NodeId(0))));
+
         set_clock(&mut cluster, NodeId(1), 1);
         cluster.run(3 * SECOND).unwrap();
         assert_eq!(corrections(&mut cluster), [1]);
@@ -213,15 +221,15 @@ fn run_without_probes(cluster: &mut Nodes) {
 }
 
 #[test]
-fn a_leader_among_nodes_of_an_earlier_release_corrects_the_log_by_its_own_clock() {
+fn leader_uses_own_clock_with_old_peers() {
     let mut cluster = cluster(&[5, 5, 5]);
-    ask(&mut cluster);
+    submit_read(&mut cluster);
     run_without_probes(&mut cluster);
-    assert_eq!(answer(&mut cluster), Some(vec![5]));
+    assert_eq!(take_reply(&mut cluster), Some(vec![5]));
 }
 
 #[test]
-fn a_node_that_has_answered_once_is_not_taken_for_an_earlier_release() {
+fn lost_probes_do_not_mark_peer_as_old() {
     let mut cluster = cluster(&[5, 5]);
     assert_eq!(corrections(&mut cluster), [5]);
     set_clock(&mut cluster, NodeId(0), 9);
