@@ -8,21 +8,22 @@ use transport::{NodeId, RequestId};
 
 /// The pending requests, each with the node that holds it.
 ///
-/// A client calls [`asked`](Self::asked) when a node that is up has been given a request,
-/// [`heard`](Self::heard) at every event, [`crashed`](Self::crashed) when a node crashes, and
-/// [`none_open`](Self::none_open) when everything must have been answered.
+/// A workload calls [`asked`](Self::asked) when it submits a request to a running node,
+/// [`heard`](Self::heard) for every event, [`crashed`](Self::crashed) when a node crashes, and
+/// [`none_open`](Self::none_open) when all requests must have completed.
 #[derive(Debug, Default)]
 pub struct Answers {
-    open: SortedMap<RequestId, NodeId>,
+    pending: SortedMap<RequestId, NodeId>,
 }
 
 impl Answers {
-    /// Notes that a running node has been given a request.
+    /// Records that a running node has received a request.
     pub fn asked(&mut self, id: RequestId, node: NodeId) {
-        self.open.insert(id, node);
+        self.pending.insert(id, node);
     }
 
-    /// The request that an event of `node` ends, if it ends one. The node must hold that request.
+    /// Records an event of `node`. If it completes a request (`ended`), that request must be
+    /// pending at the same node.
     pub fn heard(
         &mut self,
         node: NodeId,
@@ -30,8 +31,9 @@ impl Answers {
         event: &dyn Debug,
     ) -> Result<(), Violation> {
         match ended {
-            Some(id) if self.open.remove(&id) != Some(node) => {
-                let detail = format!("{node} answered {id}, which it did not hold: {event:?}");
+            Some(id) if self.pending.remove(&id) != Some(node) => {
+                let detail =
+                    format!("{node} answered {id}, which was not pending there: {event:?}");
                 Err(Violation::new("answers", detail))
             }
             _ => Ok(()),
@@ -40,12 +42,12 @@ impl Answers {
 
     /// Forgets the requests of a node that has crashed.
     pub fn crashed(&mut self, node: NodeId) {
-        self.open.retain(|_, holder| *holder != node);
+        self.pending.retain(|_, holder| *holder != node);
     }
 
-    /// Requires that every request has had its response.
+    /// Checks that no request is pending.
     pub fn none_open(&self) -> Result<(), Violation> {
-        let Some((id, node)) = self.open.first_key_value() else {
+        let Some((id, node)) = self.pending.first_key_value() else {
             return Ok(());
         };
         let detail = format!("{node} never answered {id}, and did not crash");

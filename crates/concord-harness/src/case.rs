@@ -12,7 +12,7 @@ pub struct Case {
     pub nodes: u32,
     /// The number of concurrent clients.
     pub clients: u32,
-    /// Operations of all clients while faults happen.
+    /// The total number of client operations during fault injection.
     pub operations: u64,
 }
 
@@ -24,7 +24,7 @@ impl Case {
         (0..clients).map(move |client| each + u64::from(client < rest))
     }
 
-    /// The mean pause of a client between two operations, if faults happen for so long.
+    /// A client's mean pause between two operations, if fault injection lasts for `chaos`.
     pub fn pause_ns(&self, chaos: Duration) -> u64 {
         let clients = u64::from(self.clients.max(1));
         nanos(chaos) / self.operations.div_ceil(clients).max(1)
@@ -56,7 +56,7 @@ pub struct Setup {
     pub plan: FaultPlan,
     /// The limits of the nodes, serialized by the system.
     pub limits: serde_json::Value,
-    /// Which steps take long, if any.
+    /// The injection of slow steps, if enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slow_steps: Option<SlowSteps>,
     /// Whether messages and records pass through the runtime's codec.
@@ -86,7 +86,7 @@ pub struct Drawn {
     pub moments_max: usize,
     /// The virtual time at which the diagram begins.
     pub from_ns: u64,
-    /// Whether the diagram is for an HTML report, which also has rows of boxes and chapters.
+    /// Whether the diagram is for an HTML report, which also shows node states and chapters.
     pub is_report: bool,
 }
 
@@ -102,7 +102,7 @@ impl Drawn {
     }
 }
 
-/// A duration in nanoseconds; the longest ones saturate.
+/// Converts a duration to nanoseconds, saturating at `u64::MAX`.
 pub fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

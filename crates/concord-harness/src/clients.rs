@@ -31,27 +31,29 @@ use super::tally::Tally;
 
 /// The mean pause before a retry.
 const BACKOFF_NS: u64 = 20_000_000;
-/// The timer of the settling; those of clients are below it.
+/// The ID of the timer that ends the settling period. Client timers have lower IDs.
 pub const SETTLED: u64 = u64::MAX;
 
 /// A protocol's client logic: generates requests, and interprets responses.
 ///
-/// `client` is the number of a client, from 0. An error is a violation of the protocol, and ends the run.
+/// `client` is a zero-based client index. An error is a protocol violation, and ends the run.
 pub trait Dialogue {
     /// The process on each node.
     type Process: Simulated<Event: Ends>;
-    /// An operation under way.
+    /// An operation in progress.
     type Operation;
 
-    /// How long a client waits for an answer. `None`: until the node answers or crashes.
+    /// How long a client waits for a response. With `None`, it waits until the node responds or
+    /// crashes.
     const TIMEOUT: Option<Duration> = Some(Duration::from_millis(400));
-    /// How long the run goes on after the last operation. `None`: until [`is_settled`](Self::is_settled).
+    /// How long the run continues after the last operation. With `None`, it continues until
+    /// [`is_settled`](Self::is_settled) returns `true`.
     const SETTLING: Option<Duration>;
 
     /// How many operations a client begins after the last fault; at least one.
     fn operations_after_heal(client: usize) -> u64;
 
-    /// Draws the next operation. `left` operations of the client follow it.
+    /// Generates the client's next operation. `left` is the number that remain after it.
     fn begin(
         &mut self,
         client: usize,
@@ -65,7 +67,7 @@ pub trait Dialogue {
         any_node(cx)
     }
 
-    /// The next attempt as a request.
+    /// Builds the request for the next attempt.
     fn request(
         &mut self,
         client: usize,
@@ -73,7 +75,7 @@ pub trait Dialogue {
         operation: &mut Self::Operation,
     ) -> <Self::Process as Process>::Request;
 
-    /// The meaning of the event that ended the present attempt. The history takes the result.
+    /// Interprets the event that ended the current attempt, and records its result in the history.
     fn answer(
         &mut self,
         client: usize,
@@ -85,7 +87,7 @@ pub trait Dialogue {
     /// Whether an attempt with an unknown outcome may be retried.
     fn repetition(operation: &Self::Operation) -> Repetition;
 
-    /// The operation ends without a result. `is_in_doubt`: some attempt may take effect.
+    /// Abandons the operation. `is_in_doubt` is set if an attempt may take effect.
     fn give_up(
         &mut self,
         client: usize,
@@ -94,12 +96,12 @@ pub trait Dialogue {
         now: Time,
     ) -> Result<(), Violation>;
 
-    /// The node has taken the request.
+    /// Called when a node has received the request.
     fn asked(&mut self, node: NodeId, operation: &mut Self::Operation, now: Time) {
         let _ = (node, operation, now);
     }
 
-    /// Any event of a node, also one that no client waits for.
+    /// Called for every event of a node, even if no client is waiting for it.
     fn heard(
         &mut self,
         node: NodeId,
@@ -109,12 +111,12 @@ pub trait Dialogue {
         Ok(())
     }
 
-    /// A node has crashed.
+    /// Called when a node has crashed.
     fn crashed(&mut self, node: NodeId) {
         let _ = node;
     }
 
-    /// The node is about to lose its disk: see [`Workload::replace_disk`].
+    /// Called before a node loses its disk: see [`Workload::replace_disk`].
     fn replace_disk(
         &mut self,
         node: NodeId,
@@ -124,8 +126,8 @@ pub trait Dialogue {
         None
     }
 
-    /// After an attempt without a result: the pause before the next one, which goes to `node`. `None` gives up.
-    /// `leader` is the node that the answer named.
+    /// Returns the pause before a retry, or `None` to give up, and sets `node` to the target of the
+    /// retry. `leader` is the leader hint from the response.
     fn back_off(
         &self,
         node: &mut NodeId,
@@ -144,7 +146,7 @@ pub trait Dialogue {
         0
     }
 
-    /// The longest pause between two operations of a client while faults happen.
+    /// A client's longest pause between two operations during fault injection.
     fn pause_max_ns(&self, mean_ns: u64) -> u64 {
         mean_ns.saturating_mul(2)
     }
@@ -157,13 +159,13 @@ pub trait Dialogue {
 
 /// The outcome of an operation according to a response.
 pub enum Answer {
-    /// It is done.
+    /// The operation has completed.
     Done,
-    /// Its next request can be asked at once.
+    /// The operation's next request can be sent immediately.
     Next,
-    /// The attempt had no effect. The node may name another one to ask.
+    /// The attempt was rejected without effect, possibly with a redirect to another node.
     Refused(Option<NodeId>),
-    /// The attempt had no effect, and no other would have one.
+    /// The attempt was rejected without effect, and a retry would be rejected too.
     Hopeless,
     /// The attempt may take effect, now or later.
     Unknown,
@@ -183,34 +185,34 @@ pub enum Repetition {
 pub struct Clients<D: Dialogue> {
     dialogue: D,
     clients: Vec<Client<D::Operation>>,
-    answers: Answers,
+    pending: Answers,
     tally: Tally,
     pause_ns: u64,
     /// Whether the last operations have to wait for the end of the continuing load.
     is_under_load: bool,
-    /// Whether all operations after the last fault are answered.
-    is_answered: bool,
+    /// Whether all operations after the last fault have completed.
+    is_complete: bool,
     is_settled: bool,
 }
 
 struct Client<O> {
-    /// Operations still to begin.
+    /// The number of operations that it has yet to start.
     left: u64,
     node: NodeId,
-    /// Grows with every attempt and pause: the answer or timer of an earlier one is stale.
+    /// Incremented for every attempt and pause, to detect stale responses and timers.
     attempt: u64,
-    /// `None` while it rests.
+    /// `None` while the client is idle.
     busy: Option<Busy<O>>,
 }
 
-/// An operation under way.
+/// An operation in progress.
 struct Busy<O> {
     operation: O,
-    /// Whether the last attempt is over, and the next one waits for its pause.
+    /// Whether the client is pausing before a retry.
     is_backing_off: bool,
     /// Whether some attempt may take effect.
     is_in_doubt: bool,
-    /// Its kind, if it belongs to the continuing load. It then stays at its node.
+    /// Set if the operation belongs to the continuing load. Its retries then go to the same node.
     load: Option<Kind>,
 }
 
@@ -225,36 +227,36 @@ impl<O> Client<O> {
         self.busy.as_ref()?.load
     }
 
-    /// Names an attempt: the client in the upper bits, the attempt in the lower 40.
-    const fn ticket(&self, number: usize) -> u64 {
-        ((number as u64) << 40) | (self.attempt & ((1 << 40) - 1))
+    /// The request and timer ID: the client in the upper bits, and the attempt in the lower 40.
+    const fn ticket(&self, index: usize) -> u64 {
+        ((index as u64) << 40) | (self.attempt & ((1 << 40) - 1))
     }
 
     /// Begins an attempt or a pause.
-    const fn next_ticket(&mut self, number: usize) -> u64 {
+    const fn next_ticket(&mut self, index: usize) -> u64 {
         self.attempt += 1;
-        self.ticket(number)
+        self.ticket(index)
     }
 }
 
 impl<D: Dialogue> Clients<D> {
-    /// The clients of a run in which faults happen for `chaos`.
+    /// Creates the clients of a run in which fault injection lasts for `chaos`.
     pub fn new(case: &Case, chaos: Duration, dialogue: D) -> Self {
         let clients =
             case.shares().map(|left| Client { left, node: NodeId(0), attempt: 0, busy: None });
         Self {
             dialogue,
             clients: clients.collect(),
-            answers: Answers::default(),
+            pending: Answers::default(),
             tally: Tally::default(),
             pause_ns: case.pause_ns(chaos),
             is_under_load: false,
-            is_answered: false,
+            is_complete: false,
             is_settled: false,
         }
     }
 
-    /// How the operations ended. An operation still open is unknown.
+    /// Returns the counts of outcomes. Pending operations count as unknown.
     pub fn finish(mut self) -> (Tally, D) {
         let open = self.clients.iter().filter(|client| client.busy.is_some());
         self.tally.unknown += open.count() as u64;
@@ -266,76 +268,85 @@ impl<D: Dialogue> Clients<D> {
         &self.dialogue
     }
 
-    fn rest(&mut self, number: usize, later_ns: u64, cx: &mut WorkloadContext<'_, D::Process>) {
+    fn become_idle(
+        &mut self,
+        index: usize,
+        delay_ns: u64,
+        cx: &mut WorkloadContext<'_, D::Process>,
+    ) {
         let pause_ns = if cx.is_healed() {
             cx.choose(1_000_000)
         } else {
             cx.choose(self.dialogue.pause_max_ns(self.pause_ns))
         };
-        if let Some(client) = self.clients.get_mut(number) {
+        if let Some(client) = self.clients.get_mut(index) {
             client.busy = None;
-            let pause = Duration::from_nanos(pause_ns.saturating_add(later_ns));
-            cx.set_timer(pause, client.next_ticket(number));
+            let pause = Duration::from_nanos(pause_ns.saturating_add(delay_ns));
+            cx.set_timer(pause, client.next_ticket(index));
         }
+
         let is_idle = |client: &Client<_>| client.left == 0 && client.busy.is_none();
         let is_ending = cx.is_healed() && !self.is_under_load;
-        if is_ending && !self.is_answered && self.clients.iter().all(is_idle) {
-            self.is_answered = true;
+        if is_ending && !self.is_complete && self.clients.iter().all(is_idle) {
+            self.is_complete = true;
             if let Some(settling) = D::SETTLING {
                 cx.set_timer(settling, SETTLED);
             }
         }
     }
 
-    fn begin(&mut self, number: usize, cx: &mut WorkloadContext<'_, D::Process>) {
-        let Some(client) = self.clients.get_mut(number) else {
+    fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, D::Process>) {
+        let Some(client) = self.clients.get_mut(index) else {
             return;
         };
         let Some(left) = client.left.checked_sub(1) else {
             return;
         };
+
         client.left = left;
         client.node = self.dialogue.first_node(client.node, cx);
-        match self.dialogue.begin(number, left, cx) {
+        match self.dialogue.begin(index, left, cx) {
             Err(violation) => cx.violate(violation),
             Ok(operation) => {
                 client.busy = Some(Busy::new(operation, None));
-                self.ask(number, cx);
+                self.send_request(index, cx);
             }
         }
     }
 
-    fn ask(&mut self, number: usize, cx: &mut WorkloadContext<'_, D::Process>) {
-        let Some(client) = self.clients.get_mut(number) else {
+    fn send_request(&mut self, index: usize, cx: &mut WorkloadContext<'_, D::Process>) {
+        let Some(client) = self.clients.get_mut(index) else {
             return;
         };
-        let (ticket, node) = (client.next_ticket(number), client.node);
+        let (ticket, node) = (client.next_ticket(index), client.node);
         let Some(busy) = &mut client.busy else {
             return;
         };
+
         busy.is_backing_off = false;
         if let Some(timeout) = D::TIMEOUT {
             cx.set_timer(timeout, ticket);
         }
+
         let id = RequestId(ticket);
-        let request = self.dialogue.request(number, id, &mut busy.operation);
+        let request = self.dialogue.request(index, id, &mut busy.operation);
         if cx.request(node, request) {
-            self.answers.asked(id, node);
+            self.pending.asked(id, node);
             self.dialogue.asked(node, &mut busy.operation, cx.now());
         } else {
-            // A node that is down never hears of the request.
-            self.retry(number, None, cx);
+            // A node that is down never receives the request.
+            self.retry(index, None, cx);
         }
     }
 
-    /// The attempt ended without a result.
+    /// Backs off or gives up after an attempt without a result.
     fn retry(
         &mut self,
-        number: usize,
+        index: usize,
         leader: Option<NodeId>,
         cx: &mut WorkloadContext<'_, D::Process>,
     ) {
-        let Some(client) = self.clients.get_mut(number) else {
+        let Some(client) = self.clients.get_mut(index) else {
             return;
         };
         let mut next = client.node;
@@ -345,82 +356,87 @@ impl<D: Dialogue> Clients<D> {
         }
 
         match pause {
-            None => self.give_up(number, cx),
+            None => self.give_up(index, cx),
             Some(pause) => {
                 if let Some(busy) = &mut client.busy {
                     busy.is_backing_off = true;
                 }
-                cx.set_timer(pause, client.next_ticket(number));
+                cx.set_timer(pause, client.next_ticket(index));
             }
         }
     }
 
     /// Handles an attempt whose outcome is unknown.
-    fn doubt(&mut self, number: usize, cx: &mut WorkloadContext<'_, D::Process>) {
-        let client = self.clients.get_mut(number);
+    fn on_unknown_outcome(&mut self, index: usize, cx: &mut WorkloadContext<'_, D::Process>) {
+        let client = self.clients.get_mut(index);
         let Some(busy) = client.and_then(|client| client.busy.as_mut()) else {
             return;
         };
+
         let repetition = D::repetition(&busy.operation);
         busy.is_in_doubt |= !matches!(repetition, Repetition::Harmless);
         if matches!(repetition, Repetition::Never) {
-            self.give_up(number, cx);
+            self.give_up(index, cx);
         } else {
-            self.retry(number, None, cx);
+            self.retry(index, None, cx);
         }
     }
 
-    fn give_up(&mut self, number: usize, cx: &mut WorkloadContext<'_, D::Process>) {
-        let client = self.clients.get_mut(number);
+    fn give_up(&mut self, index: usize, cx: &mut WorkloadContext<'_, D::Process>) {
+        let client = self.clients.get_mut(index);
         let Some(busy) = client.and_then(|client| client.busy.take()) else {
             return;
         };
+
         if busy.is_in_doubt {
             self.tally.unknown += 1;
         } else {
             self.tally.failed += 1;
         }
+
         let (operation, is_in_doubt) = (busy.operation, busy.is_in_doubt);
-        let given_up = self.dialogue.give_up(number, operation, is_in_doubt, cx.now());
+        let given_up = self.dialogue.give_up(index, operation, is_in_doubt, cx.now());
         if let Err(violation) = given_up {
             cx.violate(violation);
         }
-        self.rest(number, 0, cx);
+        self.become_idle(index, 0, cx);
     }
 
-    /// The client whose present attempt or pause this is.
+    /// The client that owns `ticket`, unless the ticket is stale.
     fn current(&self, ticket: u64) -> Option<usize> {
-        let number = usize::try_from(ticket >> 40).ok()?;
-        let client = self.clients.get(number)?;
-        (client.ticket(number) == ticket).then_some(number)
+        let index = usize::try_from(ticket >> 40).ok()?;
+        let client = self.clients.get(index)?;
+        (client.ticket(index) == ticket).then_some(index)
     }
 
-    fn answered(
+    fn handle_event(
         &mut self,
         node: NodeId,
         event: <D::Process as Process>::Event,
         cx: &mut WorkloadContext<'_, D::Process>,
     ) -> Result<(), Violation> {
         let ended = event.ends();
-        self.answers.heard(node, ended, &event)?;
+        self.pending.heard(node, ended, &event)?;
         self.dialogue.heard(node, &event)?;
-        let Some(number) = ended.and_then(|id| self.current(id.0)) else {
+
+        let Some(index) = ended.and_then(|id| self.current(id.0)) else {
             return Ok(());
         };
-        let client = self.clients.get_mut(number);
+        let client = self.clients.get_mut(index);
         let Some(busy) = client.and_then(|client| client.busy.as_mut()) else {
             return Ok(());
         };
+
         let operation = &mut busy.operation;
-        match self.dialogue.answer(number, operation, event, cx.now())? {
+        match self.dialogue.answer(index, operation, event, cx.now())? {
             Answer::Done => {
                 self.tally.ok += 1;
-                self.rest(number, 0, cx);
+                self.become_idle(index, 0, cx);
             }
-            Answer::Next => self.ask(number, cx),
-            Answer::Refused(leader) => self.retry(number, leader, cx),
-            Answer::Hopeless => self.give_up(number, cx),
-            Answer::Unknown => self.doubt(number, cx),
+            Answer::Next => self.send_request(index, cx),
+            Answer::Refused(leader) => self.retry(index, leader, cx),
+            Answer::Hopeless => self.give_up(index, cx),
+            Answer::Unknown => self.on_unknown_outcome(index, cx),
         }
         Ok(())
     }
@@ -429,7 +445,7 @@ impl<D: Dialogue> Clients<D> {
 impl<D: Dialogue> Workload<D::Process> for Clients<D> {
     fn start(&mut self, cx: &mut WorkloadContext<'_, D::Process>) {
         let start_ns = self.dialogue.start_ns(cx);
-        (0..self.clients.len()).for_each(|number| self.rest(number, start_ns, cx));
+        (0..self.clients.len()).for_each(|index| self.become_idle(index, start_ns, cx));
     }
 
     fn on_event(
@@ -438,7 +454,7 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
         event: <D::Process as Process>::Event,
         cx: &mut WorkloadContext<'_, D::Process>,
     ) {
-        if let Err(violation) = self.answered(node, event, cx) {
+        if let Err(violation) = self.handle_event(node, event, cx) {
             cx.violate(violation);
         }
     }
@@ -446,31 +462,32 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, D::Process>) {
         if timer == SETTLED {
             self.is_settled = true;
-            if let Err(violation) = self.answers.none_open() {
+            if let Err(violation) = self.pending.none_open() {
                 cx.violate(violation);
             }
             return;
         }
-        let Some(number) = self.current(timer) else {
+
+        let Some(index) = self.current(timer) else {
             return;
         };
-        let client = self.clients.get(number);
+        let client = self.clients.get(index);
         match client.and_then(|client| client.busy.as_ref()) {
-            None => self.begin(number, cx),
-            Some(busy) if busy.is_backing_off => self.ask(number, cx),
-            Some(_) => self.doubt(number, cx),
+            None => self.begin(index, cx),
+            Some(busy) if busy.is_backing_off => self.send_request(index, cx),
+            Some(_) => self.on_unknown_outcome(index, cx),
         }
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, D::Process>) {
-        self.answers.crashed(node);
+        self.pending.crashed(node);
         self.dialogue.crashed(node);
-        for number in 0..self.clients.len() {
-            let client = self.clients.get(number);
+        for index in 0..self.clients.len() {
+            let client = self.clients.get(index);
             let client = client.filter(|client| client.node == node);
             let busy = client.and_then(|client| client.busy.as_ref());
             if busy.is_some_and(|busy| !busy.is_backing_off) {
-                self.doubt(number, cx);
+                self.on_unknown_outcome(index, cx);
             }
         }
     }
@@ -484,13 +501,13 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
     }
 
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, D::Process>) {
-        for number in 0..self.clients.len() {
-            let Some(client) = self.clients.get_mut(number) else {
+        for index in 0..self.clients.len() {
+            let Some(client) = self.clients.get_mut(index) else {
                 continue;
             };
-            client.left = D::operations_after_heal(number);
+            client.left = D::operations_after_heal(index);
             if client.busy.is_none() {
-                self.rest(number, 0, cx);
+                self.become_idle(index, 0, cx);
             }
         }
     }
@@ -499,12 +516,12 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
         if D::SETTLING.is_some() {
             return self.is_settled;
         }
-        self.is_answered && self.dialogue.is_settled() && self.answers.none_open().is_ok()
+        self.is_complete && self.dialogue.is_settled() && self.pending.none_open().is_ok()
     }
 }
 
-/// The same text with requests named by their clients: `r4.3` is the third attempt or pause of client 4, and `ro.3` the third
-/// request of an operator, whose names have the highest bit.
+/// Abbreviates the request IDs in `text`. `r4.3` is the third attempt or pause of client 4. `ro.3`
+/// is the third request of the operator, whose IDs have the highest bit set.
 pub fn short_names(text: &str) -> String {
     let short = |word: &str| {
         let digits = word.strip_prefix('r')?;
@@ -537,7 +554,7 @@ mod tests {
     use super::short_names;
 
     #[test]
-    fn requests_are_named_by_their_clients() {
+    fn short_names_abbreviates_request_ids() {
         let id = (4_u64 << 40) | 3;
         assert_eq!(short_names(&format!("answers r{id}: written")), "answers r4.3: written");
         assert_eq!(short_names(&format!("r{}: read x", (1_u64 << 63) + 7)), "ro.7: read x");

@@ -1,13 +1,13 @@
-//! Favoured commands: in each run, a few pairs of a command and a key make up half of the traffic.
+//! Skewed command selection: in each run, a few (command, key) pairs make up half of the traffic.
 
 use simulator::Mix;
 use transport::Choose;
 
-/// The source of a run's commands. It draws its mix when it is first used.
+/// The command generator of a run. Its distribution is chosen on first use.
 #[derive(Default)]
 pub struct Commands(Option<Mix>);
 
-/// The numbers of a command's kind and of its key.
+/// The indexes of a selected command and its key.
 pub struct Drawn {
     /// The kind of command.
     pub kind: u64,

@@ -4,7 +4,7 @@
 use simulator::{Cluster, Simulated, Violation};
 use transport::{NodeId, Recover, Stored, Token};
 
-/// Steps between two checks of all disks. Every crash adds one.
+/// Steps between two checks of all disks. They are also checked at every crash.
 const STEPS_PER_CHECK: u64 = 512;
 
 /// The processes that would start if every node crashed now, for the checks of durability.
@@ -44,7 +44,7 @@ impl<P: Simulated> DiskChecks<P> {
             let token = |stored: &Stored<_>| stored.token;
             let version = (records.len(), records.first().map(token), records.last().map(token));
 
-            // A node that has lost its disk returns with another configuration.
+            // Always recover from an empty disk: a node that lost its disk has a new configuration.
             if !records.is_empty() && self.versions.get(index) == Some(&version) {
                 continue;
             }
@@ -71,7 +71,8 @@ pub fn recover<P: Simulated>(node: NodeId, cluster: &Cluster<'_, P>) -> Result<P
 
 /// Checks that checkpoints bound each log.
 pub struct LogBound {
-    /// The most records of a log, and the most that an incarnation adds without a checkpoint.
+    /// The maximum number of records in a log. It also bounds how many an incarnation adds without
+    /// a checkpoint.
     records_max: usize,
     logs: Vec<Log>,
 }
@@ -111,7 +112,7 @@ impl LogBound {
         Err(Violation::new("bounded-log", detail))
     }
 
-    /// Checks what a crash has left, and allows for the next incarnation.
+    /// Checks the log after a crash, and raises its bound for the next incarnation.
     pub fn crashed<P: Simulated>(
         &mut self,
         node: NodeId,
@@ -131,20 +132,21 @@ pub struct LostDisks {
 }
 
 impl LostDisks {
-    /// Whether `node` can lose its disk now, and return with `config`. Two nodes without their disks would wait for
-    /// each other, so every other node must have its records, or must have returned, durably.
+    /// Whether `node` can lose its disk now, and rejoin with `config`. Two nodes without their
+    /// disks would wait for each other, so every other node must either have its records or have
+    /// durably rejoined.
     pub fn can_lose<P: Simulated>(
         &mut self,
         node: NodeId,
         config: &<P as Recover>::Config,
         cluster: &Cluster<'_, P>,
-        is_returning: impl Fn(&P) -> bool,
+        is_rejoining: impl Fn(&P) -> bool,
     ) -> bool {
         if P::recover(config, Vec::new()).is_err() {
             self.returns_refused += 1;
             return false;
         }
         let mut others = cluster.nodes().filter(|&other| other != node);
-        others.all(|other| recover(other, cluster).is_ok_and(|process| !is_returning(&process)))
+        others.all(|other| recover(other, cluster).is_ok_and(|process| !is_rejoining(&process)))
     }
 }

@@ -2,7 +2,7 @@
 
 use transport::Choose;
 
-/// One of three limits: the ordinary one, which is also the benign choice, and two others.
+/// Picks one of three limits. The first is the normal limit, which the benign choice 0 selects.
 pub fn pick<T: Copy>(choices: &mut impl Choose, options: [T; 3]) -> T {
     let [ordinary, second, third] = options;
     match choices.choose(3) {
@@ -12,10 +12,11 @@ pub fn pick<T: Copy>(choices: &mut impl Choose, options: [T; 3]) -> T {
     }
 }
 
-/// The longest value that a store takes, in bytes.
+/// The maximum length of a stored value, in bytes.
 pub const VALUE_BYTES_MAX: usize = 64;
 
-/// Makes every eighth value as long as the store allows, and counts them. The text must not end with a point.
+/// Pads every eighth value to the maximum length, and counts those values in `full`. The padding
+/// consists of periods, so `text` must not end with one.
 pub fn lengthen(text: String, number: u64, full: &mut u64) -> String {
     if !number.is_multiple_of(8) {
         return text;

@@ -17,9 +17,9 @@ use super::witness;
 
 /// Configurations the checker may remember for one key before a seed counts as unknown.
 const ENTRIES_MAX: usize = 2_000_000;
-/// How often the checker may ask whether to go on (every 64 steps of the model) before it gives up
-/// on a seed. A count, not a clock: the verdict of a seed must not depend on the machine.
-const QUESTIONS_MAX: u64 = 50_000;
+/// How often the checker may poll for cancellation (every 64 steps of the model) before it gives up
+/// on a seed. A time limit would make the verdict depend on the machine.
+const POLLS_MAX: u64 = 50_000;
 
 type KvOperation = Operation<ObjectInput, ObjectOutput>;
 
@@ -55,17 +55,17 @@ impl KvHistory {
         let process = self.processes.get(client).copied().unwrap_or_default();
         let input = ObjectInput::Kv(input);
         let begun = self.recorder.invoke(process, input, now.as_nanos());
-        begun.map_err(|refused| misuse(&refused.error))
+        begun.map_err(|rejected| misuse(&rejected.error))
     }
 
     /// Records a result.
     pub fn done(&mut self, id: OperationId, output: KvOutput, now: Time) -> Result<(), Violation> {
         let output = ObjectOutput::Kv(output);
         let done = self.recorder.ok(id, output, now.as_nanos());
-        done.map_err(|refused| misuse(&refused.error))
+        done.map_err(|rejected| misuse(&rejected.error))
     }
 
-    /// Ends an operation that may take effect later, or certainly had none.
+    /// Records an abandoned operation: as unknown if `is_in_doubt`, and otherwise as failed.
     pub fn give_up(
         &mut self,
         client: usize,
@@ -85,7 +85,7 @@ impl KvHistory {
         ended.map_err(|error| misuse(&error))
     }
 
-    /// Adds the verdict on the history to the outcome, unless something was violated before.
+    /// Checks the history and adds the verdict to `outcome`, unless it already has a violation.
     pub fn check(self, mut outcome: Outcome, tally: Tally) -> SeedRun {
         let history = self.recorder.finish();
         let model = Object::Kv(KeyValue::new(Value::Nil));
@@ -110,7 +110,7 @@ impl KvHistory {
     }
 }
 
-/// The clients did not keep to one operation at a time.
+/// Reports a bug in the workload: a client had more than one pending operation.
 fn misuse(error: &consistency::Error) -> Violation {
     Violation::new("workload", error.to_string())
 }
@@ -128,7 +128,7 @@ fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<
         }
         Verdict::Violated(violation) => {
             let operations = violation.operations.iter();
-            let operations = operations.filter_map(|&OperationId(place)| history.get(place));
+            let operations = operations.filter_map(|&OperationId(index)| history.get(index));
             evidence.extend(operations.map(|operation| {
                 let at_ms = operation.call.time_ns.unwrap_or(0) / 1_000_000;
                 format!("at {at_ms} ms {}", describe(model, operation))
@@ -158,10 +158,10 @@ fn holds_in_order(model: &Object, history: &[KvOperation], writes: &[OperationId
 
 fn search(model: &Object, history: &[KvOperation]) -> Verdict<Option<Value>> {
     let limits = Limits { entries_max: ENTRIES_MAX, ..Limits::default() };
-    let mut questions = 0;
+    let mut polls = 0;
     model.check_linearizable(history, &limits, &mut || {
-        questions += 1;
-        questions < QUESTIONS_MAX
+        polls += 1;
+        polls < POLLS_MAX
     })
 }
 

@@ -2,7 +2,7 @@
 
 use transport::{Context, Effects, Input, Process};
 
-/// Lets `inner` take the wrapper's step, and forwards its effects. `effects` is its outbox.
+/// Passes the wrapper's input to `inner`, and forwards its effects, using `effects` as a buffer.
 pub fn step<W, P>(inner: &mut P, effects: &mut Effects<P>, input: Input<W>, cx: &mut Context<'_, W>)
 where
     W: Process,

@@ -6,7 +6,7 @@ use consistency::report::space_time::SpaceTime;
 
 use super::system::SeedRun;
 
-/// The maximum number of lines. A longer timeline loses its middle.
+/// The maximum number of lines. The middle of a longer timeline is omitted.
 const LINES_MAX: usize = 1_000;
 /// How often a request or response is shown between two other events.
 const REPETITIONS_MAX: usize = 2;
@@ -31,7 +31,7 @@ pub fn final_states(run: &SeedRun) -> Vec<String> {
     run.diagram.iter().flat_map(SpaceTime::last_states).collect()
 }
 
-/// Replaces each run of lines that only repeat earlier ones by their number.
+/// Replaces each run of lines that only repeat earlier ones with a count.
 fn fold(lines: &[&str]) -> Vec<String> {
     let (lines, final_lines) = lines.split_at(lines.len().saturating_sub(FINAL_LINES));
 

@@ -19,7 +19,7 @@ pub enum Quorums {
 }
 
 impl Quorums {
-    /// Half of the seeds have majorities.
+    /// Picks a random kind. Half of the seeds use majorities.
     pub fn drawn(choices: &mut impl Choose) -> Self {
         match choices.choose(6) {
             0..=2 => Self::Majority,
@@ -29,8 +29,8 @@ impl Quorums {
         }
     }
 
-    /// The system on these nodes, in which at least `read_min` of them read: Raft's elections need
-    /// more than half.
+    /// Builds the quorum system on `nodes`. Flexible read quorums have at least `read_min` nodes,
+    /// because Raft's elections need more than half.
     pub fn system(
         self,
         nodes: &[NodeId],
@@ -44,7 +44,7 @@ impl Quorums {
             Self::ReadMore => QuorumSystem::flexible(all, more.max(read_min), rest),
             Self::WriteMore => QuorumSystem::flexible(all, rest.max(read_min), more),
             Self::Weighted => {
-                let weights = (0..).map(|place: u32| if place == 0 { 2 } else { 1 });
+                let weights = (0..).map(|index: u32| if index == 0 { 2 } else { 1 });
                 QuorumSystem::weighted(all.zip(weights))
             }
         }
@@ -56,15 +56,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_is_a_system_for_every_cluster() {
+    fn every_kind_supports_every_cluster_size() {
         let kinds = [Quorums::Majority, Quorums::ReadMore, Quorums::WriteMore, Quorums::Weighted];
         for count in 1..=64_u32 {
             let nodes: Vec<NodeId> = (0..count).map(NodeId).collect();
             for kind in kinds {
-                let system = kind.system(&nodes, 1).expect("quorums that meet");
+                let system = kind.system(&nodes, 1).expect("quorums intersect");
                 assert_eq!(system.size(), nodes.len(), "{kind:?}");
                 let election = kind.system(&nodes, nodes.len() / 2 + 1);
-                assert!(election.expect("a system").is_read_self_intersecting());
+                assert!(election.expect("valid quorum system").is_read_self_intersecting());
             }
         }
     }

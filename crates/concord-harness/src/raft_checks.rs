@@ -47,7 +47,7 @@ pub struct RaftChecks<P, T> {
 }
 
 impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> {
-    /// `raft` finds the Raft node in a process.
+    /// Creates the checks. `raft` extracts the Raft node from a process.
     pub fn new(raft: fn(&P) -> &Raft<T>) -> Self {
         Self {
             raft,
@@ -73,11 +73,11 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         self.acknowledgements.on_message(from, to, message, self.raft, cluster)
     }
 
-    /// `ledger` must have observed this step.
+    /// Checks a node after a step, which `checker` must already have observed.
     pub fn after_step(
         &mut self,
         node: NodeId,
-        ledger: &InvariantChecker<T>,
+        checker: &InvariantChecker<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         if let Some(raft) = cluster.process(node).map(self.raft) {
@@ -85,7 +85,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             self.leaders.after_step(raft, cluster.now())?;
         }
         if self.disk_checks.is_due(cluster) {
-            self.committed_is_durable(ledger, cluster)?;
+            self.committed_is_durable(checker, cluster)?;
         }
         Ok(())
     }
@@ -94,21 +94,21 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
     pub fn after_crash(
         &mut self,
         node: NodeId,
-        ledger: &InvariantChecker<T>,
+        checker: &InvariantChecker<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         self.leaders.crashed(node);
-        self.committed_is_durable(ledger, cluster)
+        self.committed_is_durable(checker, cluster)
     }
 
-    /// A snapshot is due after at most `snapshot_entries` entries.
+    /// Runs the final checks. A snapshot is due after at most `snapshot_entries` entries.
     pub fn at_end(
         &mut self,
         snapshot_entries: u64,
-        ledger: &InvariantChecker<T>,
+        checker: &InvariantChecker<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
-        self.committed_is_durable(ledger, cluster)?;
+        self.committed_is_durable(checker, cluster)?;
         self.logs_are_bounded(snapshot_entries, cluster)
     }
 
@@ -150,11 +150,11 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
     /// If every node crashed now, a quorum would recover every committed entry.
     fn committed_is_durable(
         &mut self,
-        ledger: &InvariantChecker<T>,
+        checker: &InvariantChecker<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
-        ledger.committed_is_durable(recovered.iter().map(self.raft)).map_err(broken)
+        checker.committed_is_durable(recovered.iter().map(self.raft)).map_err(broken)
     }
 
     fn is_bounded(
@@ -192,7 +192,7 @@ pub fn halves(members: &Members) -> impl Iterator<Item = &QuorumSystem<NodeId>> 
     members.outgoing().into_iter().chain([members.voters()])
 }
 
-/// The part of a node's state that explains most stalls, and that its summary lacks.
+/// Describes a node's membership, which explains most stalls but is missing from its summary.
 pub fn membership<T>(raft: &Raft<T>) -> String {
     raft.members().map_or_else(|| "no members".to_owned(), |members| format!("members {members}"))
 }

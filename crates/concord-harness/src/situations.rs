@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct Situations(BTreeMap<Cow<'static, str>, u64>);
 
 impl Situations {
-    /// The counters with one situation, if it occurred.
+    /// Creates counters with `count` occurrences of one situation.
     pub fn of(name: &'static str, count: u64) -> Self {
         let mut situations = Self::default();
         situations.add(name, count);
@@ -46,9 +46,9 @@ impl Situations {
 
 impl fmt::Display for Situations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, (name, count)) in self.0.iter().enumerate() {
-            let between = if place == 0 { "" } else { ", " };
-            write!(f, "{between}{name} {count}")?;
+        for (index, (name, count)) in self.0.iter().enumerate() {
+            let separator = if index == 0 { "" } else { ", " };
+            write!(f, "{separator}{name} {count}")?;
         }
         Ok(())
     }

@@ -21,17 +21,17 @@ use super::clients::short_names;
 use super::situations::Situations;
 use super::tally::Tally;
 
-/// The seeds of a campaign, unless far fewer find all the bugs that were planted in its protocol.
+/// The default number of seeds. A system overrides it if far fewer find all its injected bugs.
 const SEEDS_DEFAULT: u64 = 3_000;
 /// How long the cluster may take to complete all requests after the last fault, per 25 clients. A
 /// node that admits three requests at a time rejects most requests of many clients.
 const PROGRESS: Duration = Duration::from_secs(30);
-/// A run that takes more events than this is given up as unknown.
+/// A run that exceeds this number of events is aborted with an unknown verdict.
 const EVENTS_MAX: u64 = 20_000_000;
 
 /// A protocol as `concord sim` runs it. The implementations are in `concord-testbed`.
 pub trait System {
-    /// The machine that is run on every node.
+    /// The state machine that runs on every node.
     type Process: Simulated
         + 'static
         + Describe
@@ -47,7 +47,7 @@ pub trait System {
     /// The name and the description.
     const ABOUT: About;
 
-    /// How long faults happen, in virtual time.
+    /// The duration of fault injection, in virtual time.
     const CHAOS: Duration = Duration::from_secs(4);
 
     /// The default number of seeds.
@@ -71,10 +71,10 @@ pub trait System {
         FaultSet::all()
     }
 
-    /// Zero draws the ordinary limits.
+    /// Draws the limits of the nodes. Choices of zero select the normal limits.
     fn limits(choices: &mut impl Choose) -> Self::Limits;
 
-    /// Draws the faults that the workload injects itself. A list of faults excludes them.
+    /// Draws the faults that the workload injects itself. Not called for an explicit fault list.
     fn draw_own_faults(_: &mut Self::Limits, _: &mut impl Choose) {}
 
     /// The configuration of node `id` among `nodes`.
@@ -84,8 +84,8 @@ pub trait System {
         nodes: &[NodeId],
     ) -> Result<<Self::Process as Recover>::Config, TestbedError>;
 
-    /// The clients of one run, `case.clients` of them with `case.operations` to ask for while faults
-    /// happen, and its invariants. Both may share a ledger of requests and answers.
+    /// Creates the clients and the invariant checker of one run. They may share a record of
+    /// requests and responses.
     fn players(case: &Case, limits: &Self::Limits) -> (Self::Clients, Self::Invariants);
 
     /// Checks the whole run, and adds a violation to the outcome unless there is one.
@@ -188,7 +188,7 @@ pub type WriteHistory = Box<dyn FnOnce() -> Result<History, consistency::Error>>
 pub struct Entry {
     /// The description for users.
     pub about: About,
-    /// How long faults happen, in virtual time.
+    /// The duration of fault injection, in virtual time.
     pub chaos: Duration,
     /// The default number of seeds.
     pub seeds: u64,
@@ -231,6 +231,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     for &id in &nodes {
         configs.push(S::config(&limits, id, &nodes)?);
     }
+
     let (mut clients, mut invariants) = S::players(case, &limits);
     let mut settings = settings(case, setup, S::CHAOS);
     let mut environment = S::environment(&limits, &mut settings);
@@ -252,6 +253,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
         let outcome = environment.run(&settings, &configs, &mut clients, &mut invariants, tape);
         return Ok(S::verdict(outcome.map_err(TestbedError::new)?, clients, invariants));
     };
+
     let diagram = SpaceTime::new(S::ABOUT.name, nodes.iter().map(NodeId::to_string))
         .moments_max(drawn.moments_max)
         .from_ns(drawn.from_ns);
@@ -264,6 +266,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     let (outcome, mut diagram) = environment
         .record_with(&settings, &configs, &mut clients, &mut invariants, tape, (diagram, inspector))
         .map_err(TestbedError::new)?;
+
     diagram.reword(short_names);
     if drawn.is_report {
         diagram.separate_responses(is_response);
@@ -272,6 +275,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
         open_at_first_activity(&mut diagram);
         S::annotate(&clients, &mut diagram);
     }
+
     let run = S::verdict(outcome, clients, invariants);
     // The verdict on the clients' history comes after the run.
     if let Some(violation) = &run.outcome.violation {

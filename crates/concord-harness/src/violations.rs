@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use simulator::Violation;
 
-/// A violation of `rule`. The protocols begin their messages with the rule in words, which is
-/// dropped here because a report prints the rule before the detail.
+/// Creates a violation of `rule`. The protocols prefix their messages with the rule's name, which
+/// is stripped here because a report prints the rule before the detail.
 pub fn of_rule(rule: &str, message: &impl Display) -> Violation {
     let message = message.to_string();
     let prefix = format!("{}: ", rule.replace('-', " "));
@@ -17,7 +17,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_rule_is_named_once() {
+    fn of_rule_strips_rule_prefix() {
         assert_eq!(of_rule("log-matching", &"log matching: a: b").detail, "a: b");
         assert_eq!(of_rule("log-matching", &"entry 3: differs").detail, "entry 3: differs");
     }

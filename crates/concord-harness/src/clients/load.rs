@@ -1,8 +1,8 @@
 //! Progress under continuing load, for the clients of the stores.
 //!
-//! Silent clients would hide a timer that traffic restarts. So when the faults end, the nodes get
-//! requests in turn, of every kind. A request is retried only at its own node. All use
-//! [`LOADED_KEY`], so that they cannot repair the other keys.
+//! Idle clients would hide a bug in which traffic keeps resetting a timer. So when the faults end,
+//! requests of every kind go to the nodes in round-robin order. A request is retried only at its
+//! own node. All requests use [`LOADED_KEY`], so that they cannot repair the other keys.
 //!
 //! | state | condition | next state |
 //! |---|---|---|
@@ -28,7 +28,7 @@ pub const LOADED_KEY: u64 = 0;
 const ROUND: Duration = Duration::from_millis(40);
 /// Bounds the rate of requests in clusters of more than eight nodes.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
-/// Per 25 clients. It leaves time to settle before the simulator's own deadline.
+/// The time limit per 25 clients. It leaves time to settle before the simulator's own deadline.
 const DURATION_MAX: Duration = Duration::from_secs(20);
 const LONG: Duration = Duration::from_millis(500);
 const RUNS_PER_LONG_LOAD: u64 = 16;
@@ -47,7 +47,7 @@ pub enum Kind {
     Delete,
 }
 
-/// A dialogue that can continue its load after the faults.
+/// Client logic that can keep generating load after the faults.
 pub trait Load: Dialogue {
     /// The requests that every node must complete.
     const KINDS: &[Kind];
@@ -68,7 +68,7 @@ pub trait Load: Dialogue {
     /// Describes a replica that has not caught up.
     fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<String>;
 
-    /// A key without load whose tombstone every replica holds.
+    /// A key, other than the loaded one, whose tombstone every replica holds.
     fn purgeable(_: &WorkloadContext<'_, Self::Process>) -> Option<&'static str> {
         None
     }
@@ -77,7 +77,7 @@ pub trait Load: Dialogue {
 /// The progress that the limits of a run guarantee.
 #[derive(Clone, Copy, Debug)]
 pub struct Expectations {
-    /// Every key fits. Otherwise a final rejection also completes a write.
+    /// Whether the store has room for every key. If not, a final rejection also completes a write.
     pub has_room: bool,
     /// Whether tombstones must be purged too.
     pub has_purges: bool,
@@ -90,7 +90,7 @@ pub struct LoadedClients<D: Load> {
     expectations: Expectations,
     since: Time,
     is_long: bool,
-    /// The number of turns that nodes have had.
+    /// The round-robin counter that selects the next node.
     turns: usize,
     /// For each node, the position of its next request in the cycle of kinds.
     positions: Vec<usize>,
@@ -168,7 +168,7 @@ impl<D: Load> LoadedClients<D> {
         let operation = dialogue.begin_load(number, kind, cx)?;
         clients[number].node = node;
         clients[number].busy = Some(Busy::new(operation, Some(kind)));
-        self.inner.ask(number, cx);
+        self.inner.send_request(number, cx);
         Ok(())
     }
 }
@@ -188,7 +188,7 @@ impl<D: Load> Workload<D::Process> for LoadedClients<D> {
         let number = event.ends().and_then(|id| self.inner.current(id.0));
         let kind = number.and_then(|number| self.inner.clients[number].load());
         let before = self.inner.tally;
-        if let Err(Violation { rule, detail }) = self.inner.answered(node, event, cx) {
+        if let Err(Violation { rule, detail }) = self.inner.handle_event(node, event, cx) {
             return cx.violate(Violation::new(rule, format!("at {node}, {detail}")));
         }
 

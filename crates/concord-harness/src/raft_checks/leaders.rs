@@ -8,7 +8,7 @@
 //! | `commit-quorum` | a leader commits only an entry of its term that a write quorum has acknowledged (§5.4.2) |
 //! | `match-index` | a response from an earlier term does not raise the match index of its sender (figure 2) |
 //! | `membership-change` | a leader appends a membership only after the previous one and an entry of its term are committed, and changes the voters only by joint consensus (§6) |
-//! | `check-quorum` | a running leader that hears from no write quorum steps down (dissertation §6.2) |
+//! | `check-quorum` | a running leader that loses contact with a write quorum steps down (dissertation §6.2) |
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -20,8 +20,8 @@ use transport::{NodeId, Time};
 
 use super::halves;
 
-/// The longest time for which a leader may hear from no quorum: two default election timeouts, with
-/// room for clock drift and for the transmission of a snapshot chunk.
+/// How long a leader may be out of contact with a quorum: two default election timeouts, with room
+/// for clock drift and for the transmission of a snapshot chunk.
 const SILENCE_MAX: Duration = Duration::from_millis(700);
 
 /// A leader takes a step for each heartbeat. After a longer gap it was paused or busy, and has yet
@@ -30,7 +30,7 @@ const STEP_GAP_MAX: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 pub(super) struct Leaders {
-    /// The receiver, the kind, the term that it allows, and the sender.
+    /// The grants delivered so far, as (receiver, kind, granted term, sender).
     grants: BTreeSet<(NodeId, Grant, Term, NodeId)>,
     /// The latest term in which each node was a candidate.
     campaigns: SortedMap<NodeId, Term>,
@@ -53,16 +53,16 @@ struct Tenure {
     peers: SortedMap<NodeId, Peer>,
     /// Whether a message of an earlier term has arrived since that step.
     has_stale_message: bool,
-    stepped: Time,
-    /// The time from which its silence counts.
-    attentive_since: Time,
+    last_step: Time,
+    /// The start of the period in which it must have contact with a quorum.
+    monitored_since: Time,
 }
 
-/// The messages of one peer to a leader.
+/// A summary of the messages that a leader has received from one peer.
 #[derive(Clone, Copy, Default)]
 struct Peer {
     matched: Index,
-    heard: Time,
+    last_contact: Time,
 }
 
 impl Leaders {
@@ -87,7 +87,7 @@ impl Leaders {
         tenure.has_stale_message |= message.term() < tenure.term;
         if message.term() == tenure.term {
             let peer = tenure.peers.entry(from).or_default();
-            peer.heard = now;
+            peer.last_contact = now;
             if let Message::AppendReply { verdict: Verdict::Matched { index }, .. } = *message {
                 peer.matched = peer.matched.max(index);
             }
@@ -107,13 +107,14 @@ impl Leaders {
         let Some(members) = raft.members() else {
             return Ok(());
         };
+
         match raft.role() {
             Role::Leader => match self.tenures.get_mut(&node).filter(|it| it.term == term) {
                 Some(tenure) => {
                     tenure.check_matches(raft)?;
                     tenure.check_commit(raft)?;
                     tenure.check_change(raft, members, now)?;
-                    tenure.check_silence(node, now)
+                    tenure.check_quorum_contact(node, now)
                 }
                 None => {
                     self.tenures.insert(node, Tenure::new(raft, members, now));
@@ -130,24 +131,26 @@ impl Leaders {
     fn check_campaign(&self, node: NodeId, term: Term, members: &Members) -> Result<(), Violation> {
         let is_transfer = !self.granted(node, Grant::TimeoutNow, term).is_empty();
         let granted = self.granted(node, Grant::PreVote, term);
-        if is_transfer || elects(members, node, &granted) {
+        if is_transfer || is_election_quorum(members, node, &granted) {
             return Ok(());
         }
         let granted = names(&granted);
         let detail = format!(
-            "{node} campaigns in {term} with pre-votes from {granted}, which is no quorum of {members}"
+            "{node} campaigns in {term} with pre-votes from {granted}, \
+             which is not a quorum of {members}"
         );
         Err(Violation::new("pre-vote", detail))
     }
 
     fn check_election(&self, node: NodeId, term: Term, members: &Members) -> Result<(), Violation> {
         let granted = self.granted(node, Grant::Vote, term);
-        if elects(members, node, &granted) {
+        if is_election_quorum(members, node, &granted) {
             return Ok(());
         }
         let granted = names(&granted);
         let detail = format!(
-            "{node} leads {term} with votes from {granted}, which is no quorum of {members}"
+            "{node} leads {term} with votes from {granted}, \
+             which is not a quorum of {members}"
         );
         Err(Violation::new("election-quorum", detail))
     }
@@ -168,8 +171,8 @@ impl Tenure {
             members_since: raft.members_since(),
             peers: SortedMap::new(),
             has_stale_message: false,
-            stepped: now,
-            attentive_since: now,
+            last_step: now,
+            monitored_since: now,
         }
     }
 
@@ -177,11 +180,13 @@ impl Tenure {
         if !std::mem::take(&mut self.has_stale_message) {
             return Ok(());
         }
+
         let acknowledged = |id| self.peers.get(&id).map_or(Index(0), |peer| peer.matched);
         let peers = raft.status().peers;
         let Some(peer) = peers.iter().find(|peer| peer.matched > acknowledged(peer.id)) else {
             return Ok(());
         };
+
         let detail = format!(
             "{} counts entry {} as stored by {}, which has not acknowledged it in {}",
             raft.config().id(),
@@ -209,7 +214,8 @@ impl Tenure {
             let holders: Vec<NodeId> = self.members.ids().into_iter().filter(holds).collect();
             let (holders, members) = (names(&holders), &self.members);
             format!(
-                "{node} commits entry {index}, stored by {holders}, which is no quorum of {members}"
+                "{node} commits entry {index}, stored by {holders}, \
+                 which is not a quorum of {members}"
             )
         } else {
             return Ok(());
@@ -229,13 +235,13 @@ impl Tenure {
         }
         let old = std::mem::replace(&mut self.members, new.clone());
         let old_index = std::mem::replace(&mut self.members_since, raft.members_since());
-        self.attentive_since = now;
+        self.monitored_since = now;
 
         let overlaps = match new.outgoing() {
             Some(outgoing) => !old.is_joint() && outgoing == old.voters(),
             None => new.voters() == old.voters(),
         };
-        let why = if old_index > raft.commit() {
+        let reason = if old_index > raft.commit() {
             format!("before entry {old_index} with {old} is committed")
         } else if raft.log().term_at(raft.commit()) != Some(self.term) {
             format!("before it has committed an entry in {}", self.term)
@@ -244,31 +250,32 @@ impl Tenure {
         } else {
             return Ok(());
         };
-        let detail = format!("{} appends the membership {new} {why}", raft.config().id());
+        let detail = format!("{} appends the membership {new} {reason}", raft.config().id());
         Err(Violation::new("membership-change", detail))
     }
 
-    fn check_silence(&mut self, node: NodeId, now: Time) -> Result<(), Violation> {
-        if now.since(std::mem::replace(&mut self.stepped, now)) > STEP_GAP_MAX {
-            self.attentive_since = now;
+    fn check_quorum_contact(&mut self, node: NodeId, now: Time) -> Result<(), Violation> {
+        if now.since(std::mem::replace(&mut self.last_step, now)) > STEP_GAP_MAX {
+            self.monitored_since = now;
         }
-        if now.since(self.attentive_since) <= SILENCE_MAX {
+        if now.since(self.monitored_since) <= SILENCE_MAX {
             return Ok(());
         }
 
-        let is_heard = |id: &NodeId| {
-            *id == node || self.peers.get(id).is_some_and(|it| now.since(it.heard) <= SILENCE_MAX)
+        let is_in_contact = |id: &NodeId| {
+            *id == node
+                || self.peers.get(id).is_some_and(|it| now.since(it.last_contact) <= SILENCE_MAX)
         };
-        if halves(&self.members).all(|voters| voters.is_write_quorum(is_heard)) {
+        if halves(&self.members).all(|voters| voters.is_write_quorum(is_in_contact)) {
             return Ok(());
         }
-        let detail = format!("{node} still leads, and has heard no quorum for {SILENCE_MAX:?}");
+        let detail = format!("{node} still leads after losing its quorum for {SILENCE_MAX:?}");
         Err(Violation::new("check-quorum", detail))
     }
 }
 
 /// Whether these peers and the candidate itself are an election quorum.
-fn elects(members: &Members, candidate: NodeId, granted: &[NodeId]) -> bool {
+fn is_election_quorum(members: &Members, candidate: NodeId, granted: &[NodeId]) -> bool {
     halves(members)
         .all(|voters| voters.is_read_quorum(|id| *id == candidate || granted.contains(id)))
 }
