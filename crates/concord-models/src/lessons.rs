@@ -120,6 +120,7 @@ impl Script {
                 return Ok(diagram);
             }
         }
+
         let missing = match self.chapters.get(found_max) {
             Some(chapter) => format!("an event for the chapter {:?}", chapter.title),
             None => format!("the events {:?}", self.counts),
@@ -172,6 +173,7 @@ fn record<P: Simulated + Describe + 'static>(
         chaos_ns: 60_000_000_000,
         ..Settings::new(nodes)
     };
+
     let diagram = SpaceTime::new(title, (0..nodes).map(|id| NodeId(id).to_string()));
     let tape = Tape::seeded(seed).unrecorded();
     let (outcome, mut diagram) = Environment::new()
@@ -180,28 +182,29 @@ fn record<P: Simulated + Describe + 'static>(
     if let Some(violation) = outcome.violation {
         return Err(TestbedError::at(title, violation));
     }
+
     diagram.separate_responses(super::rows::is_response);
     diagram.end(Finding::Holds, "");
     Ok(diagram)
 }
 
 /// Whether the text of the event contains `part`.
-fn says(event: &Event<'_>, part: &str) -> bool {
+fn text_contains(event: &Event<'_>, part: &str) -> bool {
     event.text().contains(part)
 }
 
 /// Whether the event happens at `node`, and its text contains `part`.
-fn says_at(event: &Event<'_>, node: usize, part: &str) -> bool {
-    event.node() == Some(node) && says(event, part)
+fn text_contains_at(event: &Event<'_>, node: usize, part: &str) -> bool {
+    event.node() == Some(node) && text_contains(event, part)
 }
 
 /// Whether the state of the event's node contains `part`.
-fn holds(event: &Event<'_>, part: &str) -> bool {
+fn state_contains(event: &Event<'_>, part: &str) -> bool {
     event.state().is_some_and(|state| state.rest.contains(part))
 }
 
 /// Whether the state text of every node has the suffix `end`.
-fn all_hold(event: &Event<'_>, end: &str) -> bool {
+fn all_states_end_with(event: &Event<'_>, end: &str) -> bool {
     event.states().all(|state| state.rest.ends_with(end))
 }
 
@@ -210,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_chapter_of_every_scenario_finds_its_event() {
+    fn every_chapter_matches_an_event() {
         for lesson in Lesson::ALL {
             let text = lesson.play().unwrap_or_else(|error| panic!("{error}")).text();
             let chapters = text.matches("\nChapter ").count();
@@ -221,11 +224,19 @@ mod tests {
     }
 
     #[test]
-    fn a_chapter_without_an_event_is_an_error() {
+    fn unmatched_chapter_is_an_error() {
         const CHAPTERS: &[Chapter] = &[
-            Chapter { title: "Elected", when: |event| says(event, "is the leader"), text: "" },
+            Chapter {
+                title: "Elected",
+                when: |event| text_contains(event, "is the leader"),
+                text: "",
+            },
             // This happens, but only before the previous chapter.
-            Chapter { title: "Too early", when: |event| says(event, "is a candidate"), text: "" },
+            Chapter {
+                title: "Too early",
+                when: |event| text_contains(event, "is a candidate"),
+                text: "",
+            },
         ];
         let error = Script { chapters: CHAPTERS, ..raft::ELECTION }.play(1).expect_err("no event");
         assert!(error.to_string().contains("the chapter \"Too early\""), "{error}");

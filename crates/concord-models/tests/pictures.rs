@@ -1,4 +1,4 @@
-//! The scenario pictures in the READMEs of the core crates are current.
+//! Checks that the scenario pictures in the READMEs of the core crates are up to date.
 //!
 //! `CONCORD_TRACES=write cargo test -p concord-models --test pictures` rewrites them.
 //! `docs/scenario.svg` is for git hosts. Relative paths do not work in rustdoc, so
@@ -10,15 +10,16 @@ use concord_models::lessons::Lesson;
 use consistency::space_time::Excerpt;
 
 fn check(lesson: Lesson, excerpt: &Excerpt<'_>, crates: &[&str]) {
-    let svg = lesson.play().expect("a run").svg(excerpt).expect("the chapters exist");
+    let svg = lesson.play().expect("the scenario runs").svg(excerpt).expect("the chapters exist");
     assert!(svg.len() < 12 << 10, "{} bytes", svg.len());
     let link = format!("[scenario]: data:image/svg+xml;base64,{}\n", base64(svg.as_bytes()));
+
     for name in crates {
         let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("docs");
         for (file, text) in [("scenario.svg", &svg), ("scenario.rustdoc", &link)] {
             if std::env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
-                std::fs::create_dir_all(&docs).expect("a directory");
-                std::fs::write(docs.join(file), text).expect("a file");
+                std::fs::create_dir_all(&docs).expect("create the docs directory");
+                std::fs::write(docs.join(file), text).expect("write the picture");
             }
             let is_current = std::fs::read_to_string(docs.join(file)).is_ok_and(|it| it == *text);
             assert!(is_current, "{name}/docs/{file} is outdated: run with CONCORD_TRACES=write");
@@ -39,32 +40,32 @@ fn base64(bytes: &[u8]) -> String {
 }
 
 #[test]
-fn base64_matches_the_test_vectors_of_its_rfc() {
+fn base64_matches_rfc_test_vectors() {
     let encoded = ["f", "fo", "foobar"].map(|text| base64(text.as_bytes()));
     assert_eq!(encoded, ["Zg==", "Zm8=", "Zm9vYmFy"]);
 }
 
 #[test]
-fn raft_core_shows_a_lost_leader() {
+fn lost_leader_picture_is_up_to_date() {
     let omitted = &["heartbeat", "matched", "pre-vote"];
     let excerpt = Excerpt { skipped: 1, chapters: &[1, 3, 5], omitted };
     check(Lesson::LostLeader, &excerpt, &["raft-core"]);
 }
 
 #[test]
-fn paxos_core_shows_competing_proposers() {
+fn paxos_picture_is_up_to_date() {
     let excerpt = Excerpt { chapters: &[2, 4, 5], ..Excerpt::default() };
     check(Lesson::Paxos, &excerpt, &["paxos-core"]);
 }
 
 #[test]
-fn snapshot_shows_a_message_in_transit() {
+fn snapshot_picture_is_up_to_date() {
     let excerpt = Excerpt { chapters: &[1, 2, 5], ..Excerpt::default() };
     check(Lesson::Snapshot, &excerpt, &["snapshot"]);
 }
 
 #[test]
-fn consistency_and_clocks_show_siblings() {
+fn siblings_picture_is_up_to_date() {
     let excerpt = Excerpt { skipped: 0, chapters: &[2, 3, 5], omitted: &["compare"] };
     check(Lesson::Eventual, &excerpt, &["consistency", "clocks"]);
 }

@@ -37,7 +37,7 @@ pub struct CaseRow {
     pub found: Found,
 }
 
-/// One placement of two clients in a control.
+/// One placement of two clients in a control experiment.
 #[derive(Debug)]
 pub struct ControlRow {
     /// The condition under which the protocol must serve both clients.

@@ -64,12 +64,14 @@ pub(super) fn all(nodes: u32) -> Result<Vec<(Family, Shape)>, CapError> {
         let family = Family::Split(one.min(other), one.max(other));
         shapes.push((family, Shape::split(nodes, side)?));
     }
+
     if nodes > 1 {
         for node in each() {
-            let deaf = Side::of([node])?;
-            shapes.push((Family::OneWay, Shape::one_way(nodes, deaf)?));
+            let unreachable = Side::of([node])?;
+            shapes.push((Family::OneWay, Shape::one_way(nodes, unreachable)?));
         }
     }
+
     // With fewer nodes the other shapes are one of those above.
     if nodes > 2 {
         for middle in each().skip(1).take(nodes as usize - 2) {
@@ -78,6 +80,7 @@ pub(super) fn all(nodes: u32) -> Result<Vec<(Family, Shape)>, CapError> {
             shapes.push((family, Shape::bridge(nodes, middle)?));
         }
     }
+
     if nodes > 3 {
         shapes.push((Family::Chain, Shape::chain(nodes)?));
         for centre in each() {

@@ -29,48 +29,50 @@ mod tests {
     use super::common::{majority, members};
     use super::*;
 
-    /// Every operation at every node in every state of the directed links of three nodes, against
-    /// what quorum arithmetic says.
+    /// Compares measured availability with the quorum-based forecast, for every operation, node and
+    /// state of the directed links of three nodes.
     fn check_forecasts(subject: &AnySubject, is_exact: bool) {
         let system = majority(3).expect("three nodes");
         let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
+
         for shape in link_states(3).expect("three nodes") {
             let measured = adversary.measure(&shape).expect("within the limits");
             let forecasts: Vec<Forecast> =
                 members(3).map(|node| forecast(&system, &shape, node)).collect();
             for trial in &measured.trials {
                 let forecast = forecasts[trial.node.0 as usize];
-                let can = |forecast: Forecast| match trial.operation {
+                let is_available = |forecast: Forecast| match trial.operation {
                     Operation::Update => forecast.can_write,
                     _ => forecast.can_read,
                 };
                 if is_exact {
-                    assert_eq!(trial.result.is_ok(), can(forecast), "{shape}: {trial:?}");
+                    assert_eq!(trial.result.is_ok(), is_available(forecast), "{shape}: {trial:?}");
                 } else if trial.result.is_ok() {
-                    let somebody_can = forecasts.iter().any(|&forecast| can(forecast));
-                    assert!(somebody_can, "{shape}: {trial:?}");
+                    let any_available = forecasts.iter().any(|&forecast| is_available(forecast));
+                    assert!(any_available, "{shape}: {trial:?}");
                 }
             }
+
             for cell in &measured.cells {
-                let is_true =
+                let is_linearizable =
                     cell.consistency.is_none_or(|seen| seen.to_string() == "linearizable");
-                assert!(is_true, "{shape}: {cell:?}");
+                assert!(is_linearizable, "{shape}: {cell:?}");
             }
         }
     }
 
     #[test]
-    fn the_strong_store_answers_exactly_where_a_quorum_can_be_reached_and_heard() {
+    fn strong_store_responds_iff_quorum_is_reachable() {
         check_forecasts(&any(StrongSubject::new(3).expect("a subject")), true);
     }
 
     #[test]
-    fn paxos_answers_exactly_where_a_quorum_can_be_reached_and_heard() {
+    fn paxos_responds_iff_quorum_is_reachable() {
         check_forecasts(&any(PaxosSubject::new(3).expect("a subject")), true);
     }
 
     #[test]
-    fn raft_answers_nowhere_unless_somebody_can_reach_and_hear_a_quorum() {
+    fn raft_responds_only_if_some_node_has_quorum() {
         check_forecasts(&any(RaftSubject::new(3).expect("a subject")), false);
     }
 
@@ -79,15 +81,15 @@ mod tests {
         let adversary = Adversary::new(subject, &Settings::default()).expect("a steady cluster");
         let injection = Injection::uniform(subject.nodes()).expect("a few nodes");
         let derivation = derive(&adversary, &injection).expect("within the limits");
-        let words = derivation.claims.map(|claim| {
+        let classes = derivation.claims.map(|claim| {
             assert!(claim.is_confirmed(), "{claim}");
             claim.words()
         });
-        assert_eq!(words, expected);
+        assert_eq!(classes, expected);
     }
 
     #[test]
-    fn each_protocol_has_the_claims_that_its_papers_give_it() {
+    fn pacelc_classes_match_literature() {
         for nodes in [2, 3, 4] {
             check_claims(&any(RaftSubject::new(nodes).expect("raft")), ["PC/EC", "PC/EC"]);
             check_claims(&any(PaxosSubject::new(nodes).expect("paxos")), ["PC/EC", "PC/EC"]);
@@ -100,28 +102,33 @@ mod tests {
     }
 
     #[test]
-    fn the_partial_store_answers_exactly_where_so_many_can_be_reached_and_heard() {
+    fn partial_store_responds_iff_enough_replicas_are_reachable() {
         for (read, write) in [(1, 1), (1, 2), (2, 1), (1, 3), (3, 1)] {
-            let subject = any(PartialSubject::on(3, read, write).expect("a subject"));
+            let subject = any(PartialSubject::with_sizes(3, read, write).expect("a subject"));
             let adversary = Adversary::new(&subject, &Settings::default()).expect("steady");
+
             for shape in link_states(3).expect("three nodes") {
                 let measured = adversary.measure(&shape).expect("within the limits");
                 for trial in &measured.trials {
                     let both_ways =
                         members(3).filter(|&node| shape.works_both_ways(trial.node, node));
-                    let wanted = match trial.operation {
+                    let quorum_size = match trial.operation {
                         Operation::Update => write,
                         _ => read,
                     };
-                    let can = both_ways.count() >= wanted as usize;
-                    assert_eq!(trial.result.is_ok(), can, "R={read} W={write} {shape}: {trial:?}");
+                    let has_quorum = both_ways.count() >= quorum_size as usize;
+                    assert_eq!(
+                        trial.result.is_ok(),
+                        has_quorum,
+                        "R={read} W={write} {shape}: {trial:?}"
+                    );
                 }
             }
         }
     }
 
     #[test]
-    fn the_eventual_store_answers_everywhere() {
+    fn eventual_store_is_always_available() {
         let subject = any(EventualSubject::new(3).expect("a subject"));
         let adversary = Adversary::new(&subject, &Settings::default()).expect("a steady cluster");
         for shape in link_states(3).expect("three nodes") {

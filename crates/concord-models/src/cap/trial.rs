@@ -22,7 +22,7 @@ enum Job {
 
 /// The result of a job.
 #[derive(Default)]
-struct Done {
+struct JobResult {
     cases: Vec<CaseRow>,
     controls: Vec<ControlRow>,
     cells: Vec<CellRow>,
@@ -38,47 +38,53 @@ pub fn run(
     seed: u64,
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<Results, TestbedError> {
-    let bad = |error: CapError| TestbedError::at("--nodes", error);
+    let invalid_nodes = |error: CapError| TestbedError::at("--nodes", error);
     let settings = Settings { seed, ..Settings::default() };
-    let whole = protocol.subject(nodes)?;
-    let alone = protocol.subject(1)?;
-    let operations = Operation::BOTH.map(|op| whole.operation_name(op));
+    let cluster = protocol.subject(nodes)?;
+    let single_node = protocol.subject(1)?;
+
+    let operations = Operation::BOTH.map(|op| cluster.operation_name(op));
     let mut results = Results { operations, ..Results::default() };
-    let adversary = match Adversary::new(&whole, &settings) {
+    let adversary = match Adversary::new(&cluster, &settings) {
         Ok(adversary) => adversary,
         Err(error) => {
             results.failures.push(error.to_string());
             return Ok(results);
         }
     };
-    let mut jobs: Vec<Job> = splits(nodes).map_err(bad)?.map(Job::Refute).collect();
+
+    let mut jobs: Vec<Job> = splits(nodes).map_err(invalid_nodes)?.map(Job::Refute).collect();
     results.splits = jobs.len();
-    let shapes = shapes::all(nodes).map_err(bad)?.into_iter();
+    let shapes = shapes::all(nodes).map_err(invalid_nodes)?.into_iter();
     jobs.extend(shapes.map(|(family, shape)| Job::Measure(family, shape)));
     jobs.push(Job::Controls);
     if nodes > 1 {
         jobs.push(Job::OneNode);
     }
-    let done: Vec<Done> = jobs
+
+    let done: Vec<JobResult> = jobs
         .par_iter()
         .map(|job| {
             let done = match job {
-                Job::Refute(side) => adversary.refute(*side).map(|found| refuted(&whole, &found)),
-                Job::Measure(family, shape) => {
-                    adversary.measure(shape).map(|measured| measurement(&whole, *family, &measured))
+                Job::Refute(side) => {
+                    adversary.refute(*side).map(|found| case_rows(&cluster, &found))
                 }
-                Job::Controls => adversary.controls().map(|found| controlled(&whole, &found)),
-                Job::OneNode => Adversary::new(&alone, &settings)
+                Job::Measure(family, shape) => adversary
+                    .measure(shape)
+                    .map(|measured| measurement(&cluster, *family, &measured)),
+                Job::Controls => adversary.controls().map(|found| control_rows(&cluster, &found)),
+                Job::OneNode => Adversary::new(&single_node, &settings)
                     .and_then(|adversary| adversary.controls())
-                    .map(|found| controlled(&alone, &found)),
+                    .map(|found| control_rows(&single_node, &found)),
             };
             progress(jobs.len() as u64);
-            done.unwrap_or_else(|error| Done {
+            done.unwrap_or_else(|error| JobResult {
                 failures: vec![error.to_string()],
-                ..Done::default()
+                ..JobResult::default()
             })
         })
         .collect();
+
     for done in done {
         results.cases.extend(done.cases);
         results.controls.extend(done.controls);
@@ -89,76 +95,82 @@ pub fn run(
     Ok(results)
 }
 
-fn refuted(subject: &AnySubject, refutation: &Refutation<AnyObject>) -> Done {
+fn case_rows(subject: &AnySubject, refutation: &Refutation<AnyObject>) -> JobResult {
     let cases = refutation.cases.iter().map(|case| CaseRow {
         side: refutation.side,
         update_at: case.update_at,
         observe_at: case.observe_at,
         found: found(subject, &case.finding),
     });
-    Done { cases: cases.collect(), ..Done::default() }
+    JobResult { cases: cases.collect(), ..JobResult::default() }
 }
 
-fn controlled(subject: &AnySubject, controls: &[Control<AnyObject>]) -> Done {
+fn control_rows(subject: &AnySubject, controls: &[Control<AnyObject>]) -> JobResult {
     let controls = controls.iter().map(|control| ControlRow {
         kind: control.kind,
         update_at: control.update_at,
         observe_at: control.observe_at,
         found: found(subject, &control.finding),
     });
-    Done { controls: controls.collect(), ..Done::default() }
+    JobResult { controls: controls.collect(), ..JobResult::default() }
 }
 
-fn measurement(subject: &AnySubject, family: Family, measured: &Measurement<AnyObject>) -> Done {
+fn measurement(
+    subject: &AnySubject,
+    family: Family,
+    measured: &Measurement<AnyObject>,
+) -> JobResult {
     let shape = measured.shape.to_string();
     let cells =
         measured.cells.iter().map(|cell| CellRow { family, shape: shape.clone(), cell: *cell });
     let trial = |trial: &cap_model::Trial<_>| TrialRow {
         shape: shape.clone(),
         text: match &trial.result {
-            Ok(answered) => named(subject, answered.operation, answered),
-            Err(silence) => named(subject, silence.operation, silence),
+            Ok(answered) => format_operation(subject, answered.operation, answered),
+            Err(failure) => format_operation(subject, failure.operation, failure),
         },
     };
+
     // Evidence for observations that were not linearizable.
     let pairs = measured.pairs.iter().filter_map(|pair| {
         let splice = pair.evidence.as_ref()?;
         let text = format!(
             "{}: {}; then {}",
             pair.consistency,
-            named(subject, Operation::Update, &splice.update),
-            named(subject, Operation::Observe, &splice.observe),
+            format_operation(subject, Operation::Update, &splice.update),
+            format_operation(subject, Operation::Observe, &splice.observe),
         );
         let shape = shape.clone();
         Some(TrialRow { shape, text })
     });
-    Done {
+
+    JobResult {
         cells: cells.collect(),
         trials: measured.trials.iter().map(trial).chain(pairs).collect(),
-        ..Done::default()
+        ..JobResult::default()
     }
 }
 
 fn found(subject: &AnySubject, finding: &Finding<AnyObject>) -> Found {
     match finding {
-        Finding::Witness(Witness::Unavailable(silence)) => Found::Unavailable {
-            operation: silence.operation,
-            is_proof: silence.is_quiescent,
-            text: format!("unavailable: {}", named(subject, silence.operation, silence)),
+        Finding::Witness(Witness::Unavailable(failure)) => Found::Unavailable {
+            operation: failure.operation,
+            is_proof: failure.is_quiescent,
+            text: format!("unavailable: {}", format_operation(subject, failure.operation, failure)),
         },
         Finding::Witness(Witness::NotLinearizable(splice)) => Found::NotLinearizable {
             text: format!(
                 "not linearizable: {}; then {}; the observer's side repeated {} steps of its run alone",
-                named(subject, Operation::Update, &splice.update),
-                named(subject, Operation::Observe, &splice.observe),
+                format_operation(subject, Operation::Update, &splice.update),
+                format_operation(subject, Operation::Observe, &splice.observe),
                 splice.steps_repeated,
             ),
         },
         Finding::Clear { update, observe } => Found::Nothing {
             text: format!(
                 "linearizable: {}; then {}",
-                named(subject, Operation::Update, update),
-                named(subject, Operation::Observe, observe),
+                format_operation(subject, Operation::Update, update),
+                format_operation(subject, Operation::Observe, observe),
             ),
         },
         Finding::Inconclusive(error) => Found::Unknown { text: format!("no verdict: {error}") },
@@ -166,7 +178,11 @@ fn found(subject: &AnySubject, finding: &Finding<AnyObject>) -> Found {
 }
 
 /// The text of an operation, with the protocol's name for it.
-fn named(subject: &AnySubject, operation: Operation, text: &impl std::fmt::Display) -> String {
+fn format_operation(
+    subject: &AnySubject,
+    operation: Operation,
+    text: &impl std::fmt::Display,
+) -> String {
     let text = text.to_string();
     match text.strip_prefix(&operation.to_string()) {
         Some(rest) => format!("{}{rest}", subject.operation_name(operation)),

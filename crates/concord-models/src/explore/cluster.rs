@@ -6,13 +6,12 @@ use transport::NodeId;
 
 use super::run::Bounds;
 
-/// The nodes of a cluster.
-pub(super) fn names(bounds: &Bounds) -> Vec<NodeId> {
+pub(super) fn node_ids(bounds: &Bounds) -> Vec<NodeId> {
     (0..bounds.nodes).map(NodeId).collect()
 }
 
 pub(super) fn majority(bounds: &Bounds) -> Result<QuorumSystem<NodeId>, ExploreError> {
-    QuorumSystem::majority(names(bounds)).map_err(|error| refused(&error))
+    QuorumSystem::majority(node_ids(bounds)).map_err(|error| invalid_config(&error))
 }
 
 /// A configuration for each node.
@@ -20,11 +19,11 @@ pub(super) fn configs<T, E: core::error::Error>(
     bounds: &Bounds,
     config: impl Fn(NodeId) -> Result<T, E>,
 ) -> Result<Vec<T>, ExploreError> {
-    let configs: Result<Vec<T>, E> = names(bounds).into_iter().map(config).collect();
-    configs.map_err(|error| refused(&error))
+    let configs: Result<Vec<T>, E> = node_ids(bounds).into_iter().map(config).collect();
+    configs.map_err(|error| invalid_config(&error))
 }
 
-/// A configuration that the protocol does not accept.
-fn refused(error: &dyn core::error::Error) -> ExploreError {
+/// The error for a configuration that the protocol rejects.
+fn invalid_config(error: &dyn core::error::Error) -> ExploreError {
     ExploreError::NotRecovered { node: NodeId(0), reason: error.to_string() }
 }

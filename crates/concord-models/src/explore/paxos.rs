@@ -5,52 +5,52 @@ use paxos_core::invariants::{agreement, one_value_a_ballot};
 use paxos_core::{Ballot, Config, Event, Paxos, Proposal, Record, Request};
 use transport::{NodeId, RequestId};
 
-use super::cluster::{configs, majority, names};
+use super::cluster::{configs, majority, node_ids};
 use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 use crate::rows;
 
-pub(super) const PROMISE: &str = "one value is decided, for ever and at all nodes; a ballot has one value (Paxos Made Simple, §2)";
+pub(super) const GUARANTEES: &str = "one value is decided, for ever and at all nodes; a ballot has one value (Paxos Made Simple, §2)";
 
-pub(super) const USUAL: Run =
+pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "two proposals", bounds: FAULT_FREE };
 
 pub(super) const RUNS: &[Run] = &[
-    USUAL,
-    Run { scene: Scene::ThirdBallot, requests: "two proposals after two ballots", ..USUAL },
-    Run { bounds: Bounds { crashes: 1, ..FAULT_FREE }, ..USUAL },
+    BASE_RUN,
+    Run { scene: Scene::ThirdBallot, requests: "two proposals after two ballots", ..BASE_RUN },
+    Run { bounds: Bounds { crashes: 1, ..FAULT_FREE }, ..BASE_RUN },
     Run {
         bounds: Bounds { crashes: 1, crashing: Some(2), has_slow_disks: true, ..FAULT_FREE },
-        ..USUAL
+        ..BASE_RUN
     },
 ];
 
-pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..FAULT_FREE }, ..USUAL };
+pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..FAULT_FREE }, ..BASE_RUN };
 
 /// The nodes that have yet to propose their own IDs, and the decision that a client has learned.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Callers {
-    open: Vec<NodeId>,
-    heard: Option<u64>,
-    has_heard_another: bool,
+struct Proposers {
+    remaining: Vec<NodeId>,
+    decision: Option<u64>,
+    has_conflict: bool,
 }
 
-impl Clients<Paxos<u64>> for Callers {
+impl Clients<Paxos<u64>> for Proposers {
     fn offers(&self) -> Vec<(NodeId, Request<u64>)> {
         let propose = |node: &NodeId| {
             let value = u64::from(node.0);
             (*node, Request::Propose { id: RequestId(value), value })
         };
-        self.open.iter().map(propose).collect()
+        self.remaining.iter().map(propose).collect()
     }
 
-    fn asked(&mut self, place: usize) {
-        self.open.remove(place);
+    fn asked(&mut self, index: usize) {
+        self.remaining.remove(index);
     }
 
     fn heard(&mut self, _: NodeId, event: &Event<u64>) {
         if let Event::Decided { value, .. } | Event::Learned { value } = event {
-            self.has_heard_another |= self.heard.is_some_and(|heard| heard != *value);
-            self.heard = self.heard.or(Some(*value));
+            self.has_conflict |= self.decision.is_some_and(|decision| decision != *value);
+            self.decision = self.decision.or(Some(*value));
         }
     }
 }
@@ -64,32 +64,35 @@ pub(super) fn explore(
     let quorums = majority(bounds)?;
     let configs = configs(bounds, |id| Config::new(id, quorums.clone()))?;
     let config = |id: NodeId| configs[id.0 as usize].clone();
-    let mut open = vec![NodeId(0), NodeId(1 % bounds.nodes)];
-    open.dedup();
-    let clients = Callers { open, heard: None, has_heard_another: false };
-    let mut explorer = Explorer::<Paxos<u64>, _>::new(names(bounds), config, clients);
+
+    let mut remaining = vec![NodeId(0), NodeId(1 % bounds.nodes)];
+    remaining.dedup();
+    let clients = Proposers { remaining, decision: None, has_conflict: false };
+    let mut explorer = Explorer::<Paxos<u64>, _>::new(node_ids(bounds), config, clients);
     if run.scene == Scene::ThirdBallot {
         for (node, records) in two_ballots() {
             explorer = explorer.with_disk(node, records);
         }
     }
+
     let (reason, reached) = (Reason::default(), Reached::new(["rounds", "decided nodes"]));
-    let (sentence, far) = (reason.clone(), reached.clone());
+    let (check, coverage) = (reason.clone(), reached.clone());
     let explorer = explorer
         .always("a single value is decided", move |view| {
             let nodes = || view.nodes().map(|(_, paxos)| paxos);
             let rounds = nodes().filter_map(Paxos::ballot).map(|ballot| ballot.round);
             let decided = nodes().filter(|paxos| paxos.decided().is_some()).count();
-            far.note([rounds.max().unwrap_or_default(), decided as u64]);
-            sentence.holds(agreement(nodes()).and_then(|()| one_value_a_ballot(nodes())))
+            coverage.record([rounds.max().unwrap_or_default(), decided as u64]);
+            check.holds(agreement(nodes()).and_then(|()| one_value_a_ballot(nodes())))
         })
-        .always("clients hear of one decision", |view| !view.clients().has_heard_another);
+        .always("clients hear of one decision", |view| !view.clients().has_conflict);
+
     let explorer = explorer.with_states_max(states_max);
     search(explorer, bounds, &reached, &reason, rows::paxos, keep_going)
 }
 
-/// Node 0 proposed in round 1, and only it accepted. Then a majority accepted node 1's value, and
-/// node 1 crashed before announcing it.
+/// The disks after two ballots. Node 0 proposed in round 1, and was the only acceptor of its value.
+/// Then a majority accepted node 1's value, and node 1 crashed before announcing it.
 fn two_ballots() -> Vec<(NodeId, Vec<Record<u64>>)> {
     let ballot = |round: u64, node: u32| Ballot { round, node: NodeId(node) };
     let accepted = |ballot, value| Record::Accepted(Proposal { ballot, value });

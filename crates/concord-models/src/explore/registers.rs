@@ -12,17 +12,17 @@ use consistency::{
 use explorer::{Clients, ExploreError, Explorer};
 use transport::{NodeId, RequestId};
 
-use super::cluster::{configs, majority, names};
+use super::cluster::{configs, majority, node_ids};
 use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 
-pub(super) const PROMISE: &str =
+pub(super) const GUARANTEES: &str =
     "what the clients of a register see is linearizable (Attiya, Bar-Noy and Dolev 1995)";
 
-pub(super) const USUAL: Run =
+pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "a write and two reads", bounds: FAULT_FREE };
 
 pub(super) const RUNS: &[Run] = &[
-    USUAL,
+    BASE_RUN,
     Run { scene: Scene::SecondWrite, requests: "a write, a write, a read", bounds: FAULT_FREE },
     Run {
         scene: Scene::Read,
@@ -31,17 +31,18 @@ pub(super) const RUNS: &[Run] = &[
     },
 ];
 
-/// Client 0 writes, and the others write or read. Each asks the node with its own number, once.
+/// An event in the history, with the ID of its client. Client 0 writes, and the others write or
+/// read. Each client sends one request, to the node with the same ID.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-enum Moment {
-    Begins(u64),
-    Ends(u64, Seen),
+enum HistoryEvent {
+    Invoke(u64),
+    Return(u64, Response),
 }
 
 /// The result of an operation.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-enum Seen {
-    Nothing,
+enum Response {
+    Written,
     /// The client that wrote the value, or none.
     Value(Option<u8>),
     /// The store rejected the operation, so it had no effect.
@@ -50,29 +51,29 @@ enum Seen {
 
 /// The clients, with their history.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Callers {
+struct RegisterClients {
     nodes: u32,
     clients: u64,
     /// How many of the clients write.
     writers: u64,
     /// Whether each client waits for the responses to the earlier ones.
-    is_patient: bool,
-    history: Vec<Moment>,
+    is_sequential: bool,
+    history: Vec<HistoryEvent>,
 }
 
-impl Callers {
+impl RegisterClients {
     fn waiting(&self) -> impl Iterator<Item = u64> + '_ {
-        let is_next = |client: &u64| !self.history.contains(&Moment::Begins(*client));
-        let is_open = matches!(self.history.last(), Some(Moment::Begins(_)));
-        let at_once = match self.is_patient {
-            true => usize::from(!is_open),
+        let is_next = |client: &u64| !self.history.contains(&HistoryEvent::Invoke(*client));
+        let is_pending = matches!(self.history.last(), Some(HistoryEvent::Invoke(_)));
+        let concurrency = match self.is_sequential {
+            true => usize::from(!is_pending),
             false => usize::MAX,
         };
-        (0..self.clients).filter(is_next).take(at_once)
+        (0..self.clients).filter(is_next).take(concurrency)
     }
 }
 
-impl Clients<Store> for Callers {
+impl Clients<Store> for RegisterClients {
     fn offers(&self) -> Vec<(NodeId, Request)> {
         let offer = |client: u64| {
             let (id, key) = (RequestId(client), "x".into());
@@ -87,37 +88,37 @@ impl Clients<Store> for Callers {
         self.waiting().map(offer).collect()
     }
 
-    fn asked(&mut self, place: usize) {
-        let client = self.waiting().nth(place);
-        self.history.extend(client.map(Moment::Begins));
+    fn asked(&mut self, index: usize) {
+        let client = self.waiting().nth(index);
+        self.history.extend(client.map(HistoryEvent::Invoke));
     }
 
     fn heard(&mut self, _: NodeId, event: &Event) {
-        let (id, seen) = match event {
-            Event::Written { id, .. } => (id, Seen::Nothing),
+        let (id, response) = match event {
+            Event::Written { id, .. } => (id, Response::Written),
             Event::Read { id, version, .. } => {
                 let value = version.value.as_ref();
-                (id, Seen::Value(value.and_then(|value| value.first().copied())))
+                (id, Response::Value(value.and_then(|value| value.first().copied())))
             }
-            Event::Refused { request, .. } => (&request.id(), Seen::Failed),
-            // The operation stays open.
+            Event::Refused { request, .. } => (&request.id(), Response::Failed),
+            // The operation remains pending.
             _ => return,
         };
-        self.history.push(Moment::Ends(id.0, seen));
+        self.history.push(HistoryEvent::Return(id.0, response));
     }
 }
 
-/// The histories that were checked before: many states share one.
+/// A cache of linearizable histories, because many states share the same history.
 #[derive(Debug, Default)]
-struct Known(RefCell<BTreeSet<Vec<Moment>>>);
+struct VerifiedHistories(RefCell<BTreeSet<Vec<HistoryEvent>>>);
 
-impl Known {
-    fn is_linearizable(&self, callers: &Callers) -> bool {
-        let history = &callers.history;
+impl VerifiedHistories {
+    fn is_linearizable(&self, clients: &RegisterClients) -> bool {
+        let history = &clients.history;
         if self.0.borrow().contains(history) {
             return true;
         }
-        let holds = is_linearizable(history, callers.writers);
+        let holds = is_linearizable(history, clients.writers);
         if holds {
             self.0.borrow_mut().insert(history.clone());
         }
@@ -125,12 +126,12 @@ impl Known {
     }
 }
 
-fn is_linearizable(history: &[Moment], writers: u64) -> bool {
+fn is_linearizable(history: &[HistoryEvent], writers: u64) -> bool {
     let mut recorder = Recorder::new();
-    let mut open = BTreeMap::new();
-    for moment in history {
-        let noted = match *moment {
-            Moment::Begins(client) => {
+    let mut pending = BTreeMap::new();
+    for event in history {
+        let recorded = match *event {
+            HistoryEvent::Invoke(client) => {
                 let input = if client < writers {
                     KvInput::put("x", client.to_string())
                 } else {
@@ -139,19 +140,21 @@ fn is_linearizable(history: &[Moment], writers: u64) -> bool {
                 let begun = recorder.invoke(ProcessId(client), ObjectInput::Kv(input), 0);
                 begun
                     .map(|operation| {
-                        open.insert(client, operation);
+                        pending.insert(client, operation);
                     })
                     .map_err(drop)
             }
-            Moment::Ends(client, seen) => {
-                let Some(operation) = open.remove(&client) else {
+            HistoryEvent::Return(client, response) => {
+                let Some(operation) = pending.remove(&client) else {
                     return false;
                 };
-                let output = match seen {
-                    Seen::Nothing => Some(KvOutput::Done),
-                    Seen::Value(Some(writer)) => Some(KvOutput::Value(writer.to_string().into())),
-                    Seen::Value(None) => Some(KvOutput::Value(Value::Nil)),
-                    Seen::Failed => None,
+                let output = match response {
+                    Response::Written => Some(KvOutput::Done),
+                    Response::Value(Some(writer)) => {
+                        Some(KvOutput::Value(writer.to_string().into()))
+                    }
+                    Response::Value(None) => Some(KvOutput::Value(Value::Nil)),
+                    Response::Failed => None,
                 };
                 match output {
                     Some(output) => {
@@ -161,11 +164,12 @@ fn is_linearizable(history: &[Moment], writers: u64) -> bool {
                 }
             }
         };
-        if noted.is_err() {
+        if recorded.is_err() {
             return false;
         }
     }
-    // The checker for `Object` is compiled anyway.
+
+    // Use the `Object` model, whose checker is already instantiated elsewhere.
     let model = Object::Kv(KeyValue::new(Value::Nil));
     let verdict = model.check_linearizable(&recorder.finish(), &Limits::default(), &mut || true);
     matches!(verdict, Verdict::Holds(_))
@@ -180,25 +184,33 @@ pub(super) fn explore(
     let quorums = majority(bounds)?;
     let configs = configs(bounds, |id| Config::new(id, quorums.clone()))?;
     let config = |id: NodeId| configs[id.0 as usize].clone();
+
     let (clients, writers) = match run.scene {
         Scene::SecondWrite => (3, 2),
         Scene::Read => (2, 1),
         _ => (3, 1),
     };
-    let is_patient = run.scene == Scene::SecondWrite;
-    let callers =
-        Callers { nodes: bounds.nodes, clients, writers, is_patient, history: Vec::new() };
-    let (known, reached) = (Known::default(), Reached::new(["answered requests"]));
-    let far = reached.clone();
-    let explorer = Explorer::<Store, _>::new(names(bounds), config, callers).always(
+    let is_sequential = run.scene == Scene::SecondWrite;
+    let workload = RegisterClients {
+        nodes: bounds.nodes,
+        clients,
+        writers,
+        is_sequential,
+        history: Vec::new(),
+    };
+
+    let (verified, reached) = (VerifiedHistories::default(), Reached::new(["answered requests"]));
+    let coverage = reached.clone();
+    let explorer = Explorer::<Store, _>::new(node_ids(bounds), config, workload).always(
         "the clients' history is linearizable",
         move |view| {
-            let callers = view.clients();
-            let ended = callers.history.iter().filter(|it| matches!(it, Moment::Ends(..)));
-            far.note([ended.count() as u64]);
-            known.is_linearizable(callers)
+            let workload = view.clients();
+            let ended = workload.history.iter().filter(|it| matches!(it, HistoryEvent::Return(..)));
+            coverage.record([ended.count() as u64]);
+            verified.is_linearizable(workload)
         },
     );
+
     let explorer = explorer.with_states_max(states_max);
     search(explorer, bounds, &reached, &Reason::default(), |_| Vec::new(), keep_going)
 }

@@ -141,7 +141,7 @@ impl Found {
     }
 }
 
-/// The greatest values that a search has seen.
+/// The maximum of each tracked quantity over all visited states.
 #[derive(Clone, Debug)]
 pub(super) struct Reached(Rc<Vec<(&'static str, Cell<u64>)>>);
 
@@ -150,7 +150,7 @@ impl Reached {
         Self(Rc::new(names.map(|name| (name, Cell::new(0))).to_vec()))
     }
 
-    pub(super) fn note<const N: usize>(&self, values: [u64; N]) {
+    pub(super) fn record<const N: usize>(&self, values: [u64; N]) {
         for ((_, greatest), value) in self.0.iter().zip(values) {
             greatest.set(greatest.get().max(value));
         }
@@ -167,11 +167,11 @@ pub(super) struct Reason(Rc<RefCell<Option<String>>>);
 
 impl Reason {
     /// Whether the invariant holds. Remembers the error otherwise.
-    pub(super) fn holds<E: ToString>(&self, promise: Result<(), E>) -> bool {
-        let broken = promise.err().map(|error| error.to_string());
-        let holds = broken.is_none();
+    pub(super) fn holds<E: ToString>(&self, result: Result<(), E>) -> bool {
+        let message = result.err().map(|error| error.to_string());
+        let holds = message.is_none();
         if !holds {
-            self.0.replace(broken);
+            self.0.replace(message);
         }
         holds
     }
@@ -205,10 +205,12 @@ where
     if let Some(node) = bounds.crashing {
         explorer = explorer.with_crashes_only_at([NodeId(node)]);
     }
+
     let mut explored = explorer.run_while(keep_going)?;
     if let (Some(violation), Some(reason)) = (&mut explored.violation, reason.0.take()) {
         violation.rule = reason;
     }
+
     let mut diagram = explored.diagram_with_rows("", rows);
     diagram.separate_responses(is_response);
     Ok(Found {
@@ -222,7 +224,7 @@ where
         steps_held: explored.steps_held,
         doubts: explored.doubts(),
         story: explored.violation.as_ref().map(|violation| {
-            story(
+            format_trace(
                 &format!("violated after {} steps: {}", violation.way.len(), violation.rule),
                 &diagram,
             )
@@ -233,7 +235,7 @@ where
 }
 
 /// Formats a trace and the final node states. Undelivered messages appear only in the HTML report.
-fn story(head: &str, diagram: &SpaceTime) -> String {
+fn format_trace(head: &str, diagram: &SpaceTime) -> String {
     let (text, states) = (diagram.text(), diagram.last_states());
     let steps = text.lines().filter(|line| !line.ends_with("(under way)")).map(str::to_owned);
     let sentences = diagram.sentences().iter().cloned();

@@ -5,17 +5,17 @@ use snapshot::bank::{Bank, Transfer, total};
 use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 use transport::{NodeId, RequestId};
 
-use super::cluster::names;
+use super::cluster::node_ids;
 use super::run::{FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
 
-pub(super) const PROMISE: &str =
+pub(super) const GUARANTEES: &str =
     "a snapshot has all money, in accounts and on its way (Chandy and Lamport 1985)";
 
-pub(super) const USUAL: Run =
+pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "two snapshots and a payment", bounds: FAULT_FREE };
 
 pub(super) const RUNS: &[Run] = &[
-    USUAL,
+    BASE_RUN,
     Run {
         scene: Scene::PaidInitiator,
         requests: "a snapshot and a payment to its initiator",
@@ -41,27 +41,30 @@ pub(super) fn explore(
         Scene::PaidInitiator => vec![take(1, node(0)), pay(3, node(1), node(0))],
         _ => vec![take(1, node(0)), take(2, node(1)), pay(3, node(1), node(2))],
     };
-    // No channel leads from a node to itself, so a snapshot cannot have the money on it.
+
+    // A node has no channel to itself, so a snapshot could not record such a transfer.
     requests.retain(|(from, request)| {
         !matches!(request, SnapshotRequest::Process(transfer) if transfer.to == *from)
     });
-    let all = BALANCE * u64::from(bounds.nodes);
-    let config = |id| SnapshotConfig::new(id, names(bounds), BALANCE);
+
+    let expected_total = BALANCE * u64::from(bounds.nodes);
+    let config = |id| SnapshotConfig::new(id, node_ids(bounds), BALANCE);
     let explorer =
-        Explorer::<Snapshotting<Bank>, _>::new(names(bounds), config, Requests::new(requests));
+        Explorer::<Snapshotting<Bank>, _>::new(node_ids(bounds), config, Requests::new(requests));
     let reached = Reached::new(["snapshots at once"]);
-    let far = reached.clone();
+    let coverage = reached.clone();
     let explorer = explorer
         .with_network(Network::Fifo)
         .always("snapshots are counted", move |view| {
             let recordings = view.nodes().map(|(_, node)| node.recordings_len() as u64);
-            far.note([recordings.max().unwrap_or_default()]);
+            coverage.record([recordings.max().unwrap_or_default()]);
             true
         })
         .every_event("a snapshot has all money", move |_, _, event| match event {
-            SnapshotEvent::Taken { snapshot, .. } => total(snapshot) == all,
+            SnapshotEvent::Taken { snapshot, .. } => total(snapshot) == expected_total,
             _ => true,
         });
+
     let explorer = explorer.with_states_max(states_max);
     search(explorer, bounds, &reached, &Reason::default(), |_| Vec::new(), keep_going)
 }

@@ -35,10 +35,10 @@ impl System {
     /// The invariants that are checked, as text.
     pub const fn promise(self) -> &'static str {
         match self {
-            Self::Raft => raft::PROMISE,
-            Self::Paxos => paxos::PROMISE,
-            Self::Strong => registers::PROMISE,
-            Self::Snapshot => snapshot::PROMISE,
+            Self::Raft => raft::GUARANTEES,
+            Self::Paxos => paxos::GUARANTEES,
+            Self::Strong => registers::GUARANTEES,
+            Self::Snapshot => snapshot::GUARANTEES,
         }
     }
 
@@ -55,15 +55,15 @@ impl System {
     /// The configuration to which bounds from the command line apply.
     pub const fn usual(self) -> Run {
         match self {
-            Self::Raft => raft::USUAL,
-            Self::Paxos => paxos::USUAL,
-            Self::Strong => registers::USUAL,
-            Self::Snapshot => snapshot::USUAL,
+            Self::Raft => raft::BASE_RUN,
+            Self::Paxos => paxos::BASE_RUN,
+            Self::Strong => registers::BASE_RUN,
+            Self::Snapshot => snapshot::BASE_RUN,
         }
     }
 
-    /// Describes that configuration's workload on a single node, which makes no transfer and one
-    /// proposal.
+    /// Describes the workload of [`usual`](Self::usual) on a single node, which makes no transfer
+    /// and only one proposal.
     pub const fn alone(self) -> &'static str {
         match self {
             Self::Paxos => "a proposal",

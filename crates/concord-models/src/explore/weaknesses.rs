@@ -18,15 +18,15 @@ pub struct Weakness {
     pub unnoticed: Option<&'static str>,
 }
 
-const fn noticed(name: &'static str, guard: &'static str) -> Weakness {
+const fn detected(name: &'static str, guard: &'static str) -> Weakness {
     Weakness { name, guard, own_run: None, unnoticed: None }
 }
 
-const fn noticed_by(run: Run, name: &'static str, guard: &'static str) -> Weakness {
+const fn detected_by(run: Run, name: &'static str, guard: &'static str) -> Weakness {
     Weakness { name, guard, own_run: Some(run), unnoticed: None }
 }
 
-const fn unnoticed(name: &'static str, guard: &'static str, reason: &'static str) -> Weakness {
+const fn undetected(name: &'static str, guard: &'static str, reason: &'static str) -> Weakness {
     Weakness { name, guard, own_run: None, unnoticed: Some(reason) }
 }
 
@@ -48,45 +48,45 @@ pub fn find(name: &str) -> Option<(System, &'static Weakness)> {
 }
 
 const RAFT: &[Weakness] = &[
-    noticed("votes-twice-in-a-term", "one vote a term, first come first served (§5.2)"),
-    noticed(
+    detected("votes-twice-in-a-term", "one vote a term, first come first served (§5.2)"),
+    detected(
         "older-log-elected",
         "a voter denies its vote to a log less up to date than its own (§5.4.1)",
     ),
-    noticed("half-the-voters-elect", "any two elections of a term share a voter (§5.2)"),
-    noticed(
+    detected("half-the-voters-elect", "any two elections of a term share a voter (§5.2)"),
+    detected(
         "older-term-committed-by-counting",
         "a leader counts copies only of an entry of its own term (§5.4.2, figure 8)",
     ),
-    noticed(
+    detected(
         "stale-read-round-accepted",
         "a response to an older round confirms no newer read (dissertation §6.4)",
     ),
-    noticed(
+    detected(
         "read-before-the-blank-entry-commits",
         "a leader that has committed nothing of its term serves no read (dissertation §6.4)",
     ),
-    noticed(
+    detected(
         "vote-told-before-durable",
         "a vote is durable before it is sent (figure 2, persistent state)",
     ),
-    noticed("own-append-counted-before-durable", "a leader's own copy counts once it is durable"),
-    noticed_by(
+    detected("own-append-counted-before-durable", "a leader's own copy counts once it is durable"),
+    detected_by(
         raft::KNOWN_TERM,
         "vote-not-recorded",
         "a vote is remembered across a crash (figure 2, persistent state)",
     ),
-    noticed_by(
+    detected_by(
         raft::SECOND_TRY,
         "stale-vote-counted",
         "a vote given in an older term does not count in this one (§5.2)",
     ),
-    noticed_by(
+    detected_by(
         raft::STALE_TAIL,
         "commit-beyond-what-matches",
         "a follower commits no further than the last entry known to match (figure 2)",
     ),
-    unnoticed(
+    undetected(
         "stale-append-answer-counted",
         "a response from an older term is ignored",
         "does harm only to a node that leads, loses entries, and leads again: four elections, too many states. The test \
@@ -95,52 +95,52 @@ const RAFT: &[Weakness] = &[
 ];
 
 const PAXOS: &[Weakness] = &[
-    noticed(
+    detected(
         "accepted-value-ignored",
         "a proposer that finds a value accepted proposes nothing else (Paxos Made Simple, P2c)",
     ),
-    noticed(
+    detected(
         "accepts-below-the-promise",
         "an acceptor accepts nothing below its promise (Paxos Made Simple, P1a)",
     ),
-    noticed(
+    detected(
         "lowest-accepted-adopted",
         "a proposer adopts the value of the highest ballot accepted (Paxos Made Simple, P2c)",
     ),
-    noticed(
+    detected(
         "promise-forgotten-at-restart",
         "an acceptor remembers its promise across a restart (Paxos Made Simple, §2.5)",
     ),
-    noticed(
+    detected(
         "promise-not-recorded",
         "an acceptor records its promise before it answers (Paxos Made Simple, §2.5)",
     ),
-    noticed("promise-told-before-durable", "a promise is durable before it is sent"),
-    noticed("acceptance-told-before-durable", "an acceptance is durable before it is sent"),
-    noticed_by(
+    detected("promise-told-before-durable", "a promise is durable before it is sent"),
+    detected("acceptance-told-before-durable", "an acceptance is durable before it is sent"),
+    detected_by(
         paxos::SECOND_BALLOT,
         "stale-promise-counted",
         "a promise counts for the ballot it names and no other (Paxos Made Simple, §2.2)",
     ),
-    unnoticed(
+    undetected(
         "accept-raises-no-promise",
         "accepting a ballot promises it: no lower one may replace it",
         "does no harm to three nodes: where an acceptor was not asked about the higher ballot, the lower proposer was, and its \
          value is kept. The test `an_accept_above_the_promise_is_accepted_and_raises_it` of paxos-core shows it",
     ),
-    unnoticed(
+    undetected(
         "ballot-used-again-after-restart",
         "a node's own promise is durable before it sends its ballot, so no ballot is used twice",
         "does no harm alone: an acceptance is durable before it is sent, so a ballot that is used again had no value. The \
          test `a_ballot_is_not_used_again_after_a_restart` of paxos-core shows it",
     ),
-    unnoticed(
+    undetected(
         "ballots-mixed-by-the-learner",
         "acceptances of different ballots are never added up (Paxos Made Simple, §2.1)",
         "does no harm to three nodes: the proposer has accepted its own ballot, and with any other acceptance of it that is a \
          majority. The test `acceptances_of_different_ballots_are_never_added_up` of paxos-core shows it",
     ),
-    unnoticed(
+    undetected(
         "own-acceptance-counted-early",
         "a node counts its own acceptance once it is durable",
         "needs an fsync that covers only some pending records, and here it covers all. The test \
@@ -149,36 +149,36 @@ const PAXOS: &[Weakness] = &[
 ];
 
 const STRONG: &[Weakness] = &[
-    noticed(
+    detected(
         "abd-read-without-write-back",
         "a read writes back what it returns (Attiya, Bar-Noy, Dolev 1995)",
     ),
-    noticed("abd-write-quorum-one-short", "a write ends when a whole write quorum has stored it"),
-    noticed("abd-read-quorum-one-short", "a query ends when a whole read quorum has answered"),
-    noticed(
+    detected("abd-write-quorum-one-short", "a write ends when a whole write quorum has stored it"),
+    detected("abd-read-quorum-one-short", "a query ends when a whole read quorum has answered"),
+    detected(
         "abd-answer-to-an-earlier-phase-counted",
         "an answer to the query does not acknowledge the update",
     ),
-    noticed("abd-older-overwrites-newer", "a replica replaces a version only by a greater one"),
-    noticed(
+    detected("abd-older-overwrites-newer", "a replica replaces a version only by a greater one"),
+    detected(
         "abd-replica-answers-before-durable",
         "a replica acknowledges and returns only what is durable",
     ),
-    noticed(
+    detected(
         "abd-timestamp-reused-after-restart",
         "no other node hears of a timestamp before the writer has stored it durably",
     ),
 ];
 
 const SNAPSHOT: &[Weakness] = &[
-    noticed(
+    detected(
         "snapshot-marker-before-state",
         "a process records its state before it sends its markers (Chandy and Lamport 1985, 3.2)",
     ),
-    noticed(
+    detected(
         "snapshot-records-after-marker",
         "a channel's state ends with its marker (Chandy and Lamport 1985, 3.2)",
     ),
-    noticed("snapshot-ids-mixed", "each snapshot has a recording of its own"),
-    noticed("snapshot-own-channels-not-recorded", "the initiator too records what comes in"),
+    detected("snapshot-ids-mixed", "each snapshot has a recording of its own"),
+    detected("snapshot-own-channels-not-recorded", "the initiator too records what comes in"),
 ];

@@ -8,7 +8,9 @@ use consistency::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
-use super::{Chapter, Script, all_hold, holds, says, says_at};
+use super::{
+    Chapter, Script, all_states_end_with, state_contains, text_contains, text_contains_at,
+};
 use crate::error::TestbedError;
 use crate::rows;
 
@@ -23,32 +25,32 @@ pub(super) const SCRIPT: Script = Script {
     chapters: &[
         Chapter {
             title: "A write reaches all replicas",
-            when: |event| all_hold(event, "cart = tea"),
+            when: |event| all_states_end_with(event, "cart = tea"),
             text: "A client put tea in its cart at n0. The write has the dot n0:1, and the key's vector clock is [1, 0, 0] on every replica. Clients receive this clock as a causal context, and pass it with their next write.",
         },
         Chapter {
             title: "A later write replaces it",
-            when: |event| says_at(event, 1, "tea+jam"),
+            when: |event| text_contains_at(event, 1, "tea+jam"),
             text: "n2 is now partitioned from the others. A client adds jam at n0, with the context [1, 0, 0]. The new clock [2, 0, 0] is at least as high in every position, so the old value happened before the new one, and n1 discards it.",
         },
         Chapter {
             title: "A concurrent write",
-            when: |event| says_at(event, 2, "answers r3"),
+            when: |event| text_contains_at(event, 2, "answers r3"),
             text: "Another client adds rye at n2, also with the context [1, 0, 0]. n2 accepts it without waiting for other replicas. Neither [1, 0, 1] nor [2, 0, 0] covers the other: the writes are concurrent, whichever came first in real time.",
         },
         Chapter {
             title: "Both values are kept as siblings",
-            when: |event| all_hold(event, "tea+jam | tea+rye"),
+            when: |event| all_states_end_with(event, "tea+jam | tea+rye"),
             text: "The partition has healed, and anti-entropy has exchanged the versions. Neither clock covered the other value's dot, so every replica keeps both. The merged clock is the maximum in each position, [2, 0, 1]. Last-writer-wins would have lost one item.",
         },
         Chapter {
             title: "A read returns both",
-            when: |event| says(event, "answers r4") && holds(event, " | "),
+            when: |event| text_contains(event, "answers r4") && state_contains(event, " | "),
             text: "A client reads at n1 and gets both siblings, with the context [2, 0, 1]. Only the application knows how to merge them. For a shopping cart, it takes the union.",
         },
         Chapter {
             title: "A write resolves the conflict",
-            when: |event| all_hold(event, "cart = tea+jam+rye"),
+            when: |event| all_states_end_with(event, "cart = tea+jam+rye"),
             text: "The client writes the union at n1 with the context [2, 0, 1]. That context covers the dots n0:2 and n2:1, so the write replaces both siblings. All replicas converge on one value with the clock [2, 1, 1].",
         },
     ],

@@ -8,7 +8,7 @@ use quorum::QuorumSystem;
 use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
-use super::{Chapter, Script, all_hold, holds, says_at};
+use super::{Chapter, Script, all_states_end_with, state_contains, text_contains_at};
 use crate::error::TestbedError;
 use crate::rows;
 
@@ -23,34 +23,39 @@ pub(super) const SCRIPT: Script = Script {
     chapters: &[
         Chapter {
             title: "n2 proposes 7",
-            when: |event| says_at(event, 2, "is preparing in ballot 1.n2"),
+            when: |event| text_contains_at(event, 2, "is preparing in ballot 1.n2"),
             text: "Phase 1: n2 sends prepare with ballot 1.n2, and no value yet. An acceptor responds with a promise to reject all lower ballots, and reports the last value that it accepted.",
         },
         Chapter {
             title: "n0 proposes 9",
-            when: |event| says_at(event, 0, "is preparing in ballot 2.n0"),
+            when: |event| text_contains_at(event, 0, "is preparing in ballot 2.n0"),
             text: "Another client asks n0 for a different value. n0 has already promised ballot 1.n2, so it prepares the higher ballot 2.n0. Two proposers are now active at once.",
         },
         Chapter {
             title: "n2 accepts its own value",
-            when: |event| says_at(event, 2, "is proposing") && holds(event, "accepted 7"),
+            when: |event| {
+                text_contains_at(event, 2, "is proposing") && state_contains(event, "accepted 7")
+            },
             text: "Phase 2: a majority has promised ballot 1.n2 and reported no value, so n2 is free to choose. It accepts 7 and sends accept to the others. One acceptor of three is not a majority: 7 is not chosen yet.",
         },
         Chapter {
             title: "The lower ballot is rejected",
             when: |event| {
-                says_at(event, 1, "7 in ballot 1.n2") && holds(event, "promised ballot 2.n0")
+                text_contains_at(event, 1, "7 in ballot 1.n2")
+                    && state_contains(event, "promised ballot 2.n0")
             },
             text: "The prepare of n0 reached n1 first, and n1 promised ballot 2.n0. It keeps that promise and rejects the accept of ballot 1.n2, as does n0. Ballot 1.n2 can no longer reach a majority.",
         },
         Chapter {
             title: "n0 must adopt 7",
-            when: |event| says_at(event, 0, "is proposing") && holds(event, "accepted 7"),
+            when: |event| {
+                text_contains_at(event, 0, "is proposing") && state_contains(event, "accepted 7")
+            },
             text: "The promise of n2 completes a majority for n0, and reports that n2 accepted 7. n0 has not heard from n1, so it cannot rule out that n2 and n1 chose 7. It must propose 7 instead of its own 9. This rule makes Paxos safe.",
         },
         Chapter {
             title: "7 is chosen",
-            when: |event| all_hold(event, "decided 7"),
+            when: |event| all_states_end_with(event, "decided 7"),
             text: "A majority accepted 7 in ballot 2.n0, and n0 told the others. Both clients get the response 7. Any later ballot will find 7 in its majority of promises, so the decision can never change.",
         },
     ],

@@ -1,9 +1,9 @@
 //! Raft scenarios. Section numbers refer to Ongaro and Ousterhout, "In Search of an Understandable
 //! Consensus Algorithm" (extended version, 2014).
 
-use super::raft_driver::Act::{Change, CutOff, Elected, Heal, Propose, Wait};
+use super::raft_driver::Action::{Change, CutOff, Elected, Heal, Propose, Wait};
 use super::raft_driver::run;
-use super::{Chapter, Script, all_hold, holds, says};
+use super::{Chapter, Script, all_states_end_with, state_contains, text_contains};
 
 const NOTATION: &str = "In messages, 3@2 is the log entry with index 3 and term 2. Section numbers refer to the Raft paper.";
 
@@ -18,32 +18,32 @@ pub(super) const ELECTION: Script = Script {
     chapters: &[
         Chapter {
             title: "An election timeout expires",
-            when: |event| says(event, "is a pre-candidate"),
+            when: |event| text_contains(event, "is a pre-candidate"),
             text: "All nodes start as followers, each with a random election timeout. The timeout of {1} expires first. It begins with a pre-vote: it asks whether it could win, without changing its term, so that a disconnected node cannot disrupt a working leader.",
         },
         Chapter {
             title: "The candidate requests votes",
-            when: |event| says(event, "is a candidate in term 1"),
+            when: |event| text_contains(event, "is a candidate in term 1"),
             text: "A majority would vote for {1}, so it starts term 1, votes for itself and requests votes. A node grants one vote per term, and only to a candidate whose log is at least as up to date as its own (section 5.4.1).",
         },
         Chapter {
             title: "A majority elects the leader",
-            when: |event| says(event, "is the leader"),
+            when: |event| text_contains(event, "is the leader"),
             text: "With two of three votes, {3} becomes leader without waiting for the third. Any two majorities share a node, so term 1 cannot have a second leader. Its first log entry records the cluster's configuration.",
         },
         Chapter {
             title: "The leader appends commands",
-            when: |event| says(event, "r2: propose"),
+            when: |event| text_contains(event, "r2: propose"),
             text: "A client proposes the commands r1 and r2. {3} appends them to its log and will send them to the followers. The entries are dashed because they are uncommitted: they could still be lost, so the client gets no response yet.",
         },
         Chapter {
             title: "A majority commits them",
-            when: |event| says(event, "r2: committed"),
+            when: |event| text_contains(event, "r2: committed"),
             text: "A follower has written the entries to disk and acknowledged them. With the leader's copy, that is a majority. {3} advances its commit index to 3 and responds to the client. The followers do not know this yet.",
         },
         Chapter {
             title: "The followers learn the commit index",
-            when: |event| all_hold(event, "commit 3  log 1 1 1"),
+            when: |event| all_states_end_with(event, "commit 3  log 1 1 1"),
             text: "Every heartbeat carries the leader's commit index, and resets the follower's election timeout. All three nodes can now apply the same commands in the same order.",
         },
     ],
@@ -64,12 +64,12 @@ pub(super) const SPLIT_VOTE: Script = Script {
     chapters: &[
         Chapter {
             title: "The first candidate",
-            when: |event| says(event, "is a candidate in term 1"),
+            when: |event| text_contains(event, "is a candidate in term 1"),
             text: "Two election timeouts expired almost together. {1} passes its pre-vote first, starts term 1 and votes for itself. In a cluster of four, it needs three votes.",
         },
         Chapter {
             title: "A second candidate in the same term",
-            when: |event| says(event, "is a candidate in term 1"),
+            when: |event| text_contains(event, "is a candidate in term 1"),
             text: "Before the request of {1} arrives, {2} also starts term 1 and votes for itself. A pre-vote is not binding, so both candidates passed it.",
         },
         Chapter {
@@ -79,17 +79,17 @@ pub(super) const SPLIT_VOTE: Script = Script {
         },
         Chapter {
             title: "No candidate has a majority",
-            when: |event| says(event, "term 1: no"),
+            when: |event| text_contains(event, "term 1: no"),
             text: "All four votes of term 1 are cast, so every further request is rejected. Each candidate has two votes. The term has no leader, and the cluster cannot accept commands: a split vote costs availability, but not safety.",
         },
         Chapter {
             title: "Random timeouts break the tie",
-            when: |event| says(event, "is a candidate in term 2"),
+            when: |event| text_contains(event, "is a candidate in term 2"),
             text: "Every node has drawn a new random timeout (section 5.2). This time that of {5} expires well before the others. It starts term 2, in which every node has a new vote.",
         },
         Chapter {
             title: "Term 2 has a leader",
-            when: |event| says(event, "is the leader in term 2"),
+            when: |event| text_contains(event, "is the leader in term 2"),
             text: "{6} has three of four votes. The candidates of term 1 become followers when they see the higher term. No log will ever contain an entry of term 1.",
         },
     ],
@@ -110,7 +110,7 @@ pub(super) const PARTITION: Script = Script {
     chapters: &[
         Chapter {
             title: "Normal operation",
-            when: |event| says(event, "r1: committed"),
+            when: |event| text_contains(event, "r1: committed"),
             text: "{1} leads term 1. It commits the command r1 as soon as three of the five nodes have stored it.",
         },
         Chapter {
@@ -120,7 +120,7 @@ pub(super) const PARTITION: Script = Script {
         },
         Chapter {
             title: "The minority cannot commit",
-            when: |event| event.sender().is_some() && holds(event, "log 1 1 1"),
+            when: |event| event.sender().is_some() && state_contains(event, "log 1 1 1"),
             text: "{1} accepts the command r2 and replicates it to {3}. Two of five copies are not a majority, so the entry stays uncommitted and the client gets no response.",
         },
         Chapter {
@@ -130,12 +130,12 @@ pub(super) const PARTITION: Script = Script {
         },
         Chapter {
             title: "The majority commits",
-            when: |event| says(event, "r3: committed"),
+            when: |event| text_contains(event, "r3: committed"),
             text: "{4} commits a no-op and the command r3 on three nodes. The logs now conflict at index 3: the minority has an entry of term 1 there, and the majority one of term 2.",
         },
         Chapter {
             title: "The partition heals",
-            when: |event| all_hold(event, "commit 4  log 1 1 2 2"),
+            when: |event| all_states_end_with(event, "commit 4  log 1 1 2 2"),
             text: "{1} and {3} see term 2 and replace their conflicting entry with the leader's entries (section 5.3). r2 is lost, but it was never acknowledged. Every committed entry has survived.",
         },
     ],
@@ -156,22 +156,22 @@ pub(super) const LOST_LEADER: Script = Script {
     chapters: &[
         Chapter {
             title: "All logs agree",
-            when: |event| all_hold(event, "commit 2  log 1 1"),
+            when: |event| all_states_end_with(event, "commit 2  log 1 1"),
             text: "{2} leads term 1. Every node has committed two entries: the cluster's configuration and the command r1.",
         },
         Chapter {
             title: "The isolated leader appends entries",
-            when: |event| says(event, "r3: propose"),
+            when: |event| text_contains(event, "r3: propose"),
             text: "{2} is cut off and does not know it. It appends the commands r2 and r3, but its messages are lost. Without a second copy, its commit index stays at 2 and the client gets no response.",
         },
         Chapter {
             title: "The others elect a new leader",
-            when: |event| says(event, "is the leader in term 2"),
+            when: |event| text_contains(event, "is the leader in term 2"),
             text: "{3} misses the heartbeats and wins term 2 with two of three votes. It has every committed entry, as each new leader must (section 5.4.1), but not r2 and r3. It appends a no-op at index 3.",
         },
         Chapter {
             title: "The new leader commits other entries",
-            when: |event| says(event, "r4: committed"),
+            when: |event| text_contains(event, "r4: committed"),
             text: "{3} commits the no-op and the command r4. Indexes 3 and 4 now hold entries of term 1 on {2} and of term 2 on the majority. The log of {2} is as long as the others, but its last term is older, so it can never win an election.",
         },
         Chapter {
@@ -181,7 +181,7 @@ pub(super) const LOST_LEADER: Script = Script {
         },
         Chapter {
             title: "The conflicting entries are replaced",
-            when: |event| all_hold(event, "commit 4  log 1 1 2 2"),
+            when: |event| all_states_end_with(event, "commit 4  log 1 1 2 2"),
             text: "The logs match up to index 2 and conflict at index 3. {2} deletes its entries from there on and takes those of {3} (section 5.3). It then tells the client that r2 and r3 were not executed.",
         },
     ],
@@ -202,32 +202,32 @@ pub(super) const MEMBERS: Script = Script {
     chapters: &[
         Chapter {
             title: "Three voters and a new node",
-            when: |event| says(event, "r2: committed") && event.node() != Some(0),
+            when: |event| text_contains(event, "r2: committed") && event.node() != Some(0),
             text: "n0, n1 and n2 are the voters, and {1} is their leader. n3 is to replace n0. It is running with an empty log, but is not a member yet.",
         },
         Chapter {
             title: "The new node becomes a learner",
-            when: |event| says(event, "r3: change"),
+            when: |event| text_contains(event, "r3: change"),
             text: "A configuration is a log entry, and takes effect as soon as it is appended. This one adds n3 as a learner, which receives the log but does not count towards a majority. Its empty log therefore cannot delay commits.",
         },
         Chapter {
             title: "The learner catches up",
-            when: |event| event.node() == Some(3) && holds(event, "commit 4"),
+            when: |event| event.node() == Some(3) && state_contains(event, "commit 4"),
             text: "n3 rejected the first append because it lacked the preceding entry. The leader went back to the start of the log and sent everything. n3 is ready to vote.",
         },
         Chapter {
             title: "The joint configuration",
-            when: |event| says(event, "r4: change"),
+            when: |event| text_contains(event, "r4: change"),
             text: "If nodes switched directly, at different times, a majority of the old voters and a disjoint majority of the new voters could elect two leaders. So {1} first appends a joint configuration, which requires both majorities (section 6).",
         },
         Chapter {
             title: "Both majorities commit it",
-            when: |event| says(event, "has the members 0 1 2 and 1 2 3"),
+            when: |event| text_contains(event, "has the members 0 1 2 and 1 2 3"),
             text: "A majority of n0, n1, n2 and a majority of n1, n2, n3 have stored the joint entry. The old voters can no longer decide alone, so {1} appends the final configuration.",
         },
         Chapter {
             title: "The new voters decide alone",
-            when: |event| says(event, "r4: committed"),
+            when: |event| text_contains(event, "r4: committed"),
             text: "A majority of n1, n2 and n3 commits the final configuration. n0 receives no more entries and can be shut down. The cluster could accept commands throughout the change.",
         },
     ],

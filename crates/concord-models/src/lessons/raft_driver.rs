@@ -9,7 +9,7 @@ use simulator::{Workload, WorkloadContext};
 use transport::sorted::SortedMap;
 use transport::{NodeId, RequestId};
 
-use self::Act::{Change, CutOff, Elected, Heal, Propose, Wait};
+use self::Action::{Change, CutOff, Elected, Heal, Propose, Wait};
 use crate::error::TestbedError;
 use crate::rows;
 
@@ -18,7 +18,7 @@ const POLL: Duration = Duration::from_millis(2);
 
 /// An action of a script.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Act {
+pub(super) enum Action {
     /// Waits for the leader of a newer term.
     Elected,
     /// Proposes this many commands to the current leader.
@@ -38,7 +38,7 @@ pub(super) fn run(
     title: &str,
     seed: u64,
     (nodes, members): (u32, u32),
-    acts: &[Act],
+    actions: &[Action],
 ) -> Result<SpaceTime, TestbedError> {
     let config = |id: u32| {
         let config = match id < members {
@@ -48,7 +48,7 @@ pub(super) fn run(
         config.map(Config::members_change).map_err(TestbedError::new)
     };
     let configs: Vec<Config> = (0..nodes).map(config).collect::<Result<_, _>>()?;
-    let driver = Driver { acts: acts.iter().copied().collect(), ..Driver::default() };
+    let driver = Driver { actions: actions.iter().copied().collect(), ..Driver::default() };
     // Each command is the number of the request that proposed it.
     super::record(
         title,
@@ -64,7 +64,7 @@ pub(super) fn run(
 /// The workload that executes a script.
 #[derive(Debug, Default)]
 struct Driver {
-    acts: VecDeque<Act>,
+    actions: VecDeque<Action>,
     /// The leader of each term, as reported by the leader.
     leaders: SortedMap<u64, NodeId>,
     /// The terms whose leader the script has waited for.
@@ -87,9 +87,9 @@ impl Driver {
     }
 
     /// Returns whether the action is complete.
-    fn play(&mut self, act: Act, cx: Context<'_, '_>) -> bool {
+    fn execute(&mut self, action: Action, cx: Context<'_, '_>) -> bool {
         let leader = self.leader();
-        match act {
+        match action {
             Elected => {
                 if self.leaders.len() <= self.terms_seen {
                     return false;
@@ -105,8 +105,9 @@ impl Driver {
             CutOff(followers) => {
                 let nodes: Vec<NodeId> = cx.nodes().collect();
                 let others = nodes.iter().copied().filter(|&node| node != leader);
-                let with: Vec<NodeId> = others.take(followers).chain([leader]).collect();
-                let is_cut = |(a, b): &(NodeId, NodeId)| with.contains(a) != with.contains(b);
+                let minority: Vec<NodeId> = others.take(followers).chain([leader]).collect();
+                let is_cut =
+                    |(a, b): &(NodeId, NodeId)| minority.contains(a) != minority.contains(b);
                 let links = nodes.iter().flat_map(|&a| nodes.iter().map(move |&b| (a, b)));
                 cx.cut(links.filter(is_cut).collect::<Vec<_>>());
             }
@@ -133,6 +134,7 @@ impl Driver {
             // A rejected change is requested again.
             None | Some((_, Some(false))) => {}
         }
+
         let nodes = |ids: &[u32]| ids.iter().copied().map(NodeId).collect::<Vec<_>>();
         let members = Members::majority(nodes(voters));
         if let Ok(members) = members.and_then(|members| members.with_learners(nodes(learners))) {
@@ -151,17 +153,18 @@ impl Workload<Raft<u64>> for Driver {
 
     fn on_timer(&mut self, _: u64, cx: Context<'_, '_>) {
         let mut pause = POLL;
-        while let Some(act) = self.acts.front().copied() {
-            if !self.play(act, cx) {
+        while let Some(action) = self.actions.front().copied() {
+            if !self.execute(action, cx) {
                 break;
             }
-            self.acts.pop_front();
-            if let Wait(ms) = act {
+            self.actions.pop_front();
+            if let Wait(ms) = action {
                 pause = Duration::from_millis(ms);
                 break;
             }
         }
-        if self.acts.is_empty() {
+
+        if self.actions.is_empty() {
             return cx.stop();
         }
         cx.set_timer(pause, 0);
@@ -173,13 +176,15 @@ impl Workload<Raft<u64>> for Driver {
                 self.leaders.insert(term.0, node);
             }
             Event::Proposed { id, outcome } => {
-                if let Some((_, result)) = self.change.as_mut().filter(|(asked, _)| *asked == id) {
+                if let Some((_, result)) =
+                    self.change.as_mut().filter(|(pending, _)| *pending == id)
+                {
                     *result = Some(matches!(outcome, Outcome::Committed { .. }));
                 }
             }
             Event::Refused { request, .. } => {
                 if let Some((_, result)) =
-                    self.change.as_mut().filter(|(asked, _)| *asked == request.id())
+                    self.change.as_mut().filter(|(pending, _)| *pending == request.id())
                 {
                     *result = Some(false);
                 }
@@ -189,6 +194,6 @@ impl Workload<Raft<u64>> for Driver {
     }
 
     fn is_done(&self) -> bool {
-        self.acts.is_empty()
+        self.actions.is_empty()
     }
 }

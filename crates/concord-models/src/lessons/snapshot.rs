@@ -12,15 +12,15 @@ use snapshot::{
 };
 use transport::{NodeId, Process, RequestId};
 
-use super::{Chapter, Script, says, says_at};
+use super::{Chapter, Script, text_contains, text_contains_at};
 use crate::error::TestbedError;
 
-/// A bank with vector clocks and a journal as evidence, on links made FIFO.
+/// A bank on FIFO channels, instrumented with vector clocks and a message journal.
 type Node = Fifo<Snapshotting<Journaled<Traced<Bank>>, Paged<Clocked<Cloned>>>>;
 
 const NODES: usize = 3;
 const BALANCE: u64 = 100;
-/// The colour of everything after a node has recorded its state.
+/// The round label, and so the colour, of a node that has recorded its state.
 const ROUND: &str = "snapshot 1";
 
 pub(super) const SCRIPT: Script = Script {
@@ -34,33 +34,34 @@ pub(super) const SCRIPT: Script = Script {
     chapters: &[
         Chapter {
             title: "Money is in transit",
-            when: |event| says_at(event, 1, "r1: sent"),
+            when: |event| text_contains_at(event, 1, "r1: sent"),
             text: "n1 sends 30 to n0. The balances add up to 270 at this instant, because the rest is in the channel. Even a simultaneous reading of all nodes would miss it: a snapshot needs the state of the channels too.",
         },
         Chapter {
             title: "n0 records and sends markers",
-            when: |event| says_at(event, 0, "is recording"),
+            when: |event| text_contains_at(event, 0, "is recording"),
             text: "n0 starts the snapshot. It records its balance of 100, and sends a marker on each outgoing channel before any other message. From now on it records the messages that arrive on each incoming channel.",
         },
         Chapter {
             title: "The transfer is channel state",
-            when: |event| says_at(event, 0, "transfer  30"),
+            when: |event| text_contains_at(event, 0, "transfer  30"),
             text: "The 30 arrive after n0 recorded its state and before a marker from n1. So they were in transit at the cut. n0 adds them to its live balance as usual, and records them as the state of the channel from n1.",
         },
         Chapter {
             title: "A first marker makes n1 record",
-            when: |event| says_at(event, 1, "marker") && event.sender() == Some(0),
+            when: |event| text_contains_at(event, 1, "marker") && event.sender() == Some(0),
             text: "On its first marker, a node records its state and sends markers itself. n1 records 70. The channel that delivered this marker is recorded as empty: it is FIFO, so everything that n0 sent before recording has arrived.",
         },
         Chapter {
             title: "A later marker closes a channel",
-            when: |event| says_at(event, 0, "marker") && event.sender() == Some(1),
+            when: |event| text_contains_at(event, 0, "marker") && event.sender() == Some(1),
             text: "The marker of n1 reaches n0, which stops recording that channel. Its state is the one transfer of 30. A node is finished when it has received a marker on every incoming channel, and then reports to n0.",
         },
         Chapter {
             title: "The snapshot adds up to 300",
             when: |event| {
-                says(event, "answers r2") && event.states().any(|it| it.rest == "balance 120")
+                text_contains(event, "answers r2")
+                    && event.states().any(|it| it.rest == "balance 120")
             },
             text: "The recorded balances are 100, 70 and 100, with 30 in transit. No message is received before the dashed cut and sent after it, so the cut is consistent. The banks never stopped: n0 sent 20 to n2 after its marker, and the snapshot includes neither end of that transfer.",
         },
@@ -74,15 +75,18 @@ fn run(title: &str, seed: u64) -> Result<SpaceTime, TestbedError> {
         FifoConfig::new(id, members(), SnapshotConfig::new(id, members(), bank))
     };
     let configs: Vec<_> = members().map(config).collect();
+
     let mut recorded: [Recorded; NODES] = Default::default();
     let inspect = move |id: NodeId, node: &Node, state: &mut NodeState| {
         let recorded = recorded.get_mut(id.0 as usize);
         recorded.map(|recorded| recorded.observe(node, state)).into_iter().collect()
     };
     let mut diagram = super::record(title, seed, &configs, Banks, Box::new(inspect))?;
+
     let has_recorded = |event: &Event<'_>| event.state().is_some_and(|state| state.round == ROUND);
     let cut = |node| diagram.find(None, &|event| event.node() == Some(node) && has_recorded(event));
     diagram.cut((0..NODES).filter_map(cut).collect());
+
     // The handshakes and acknowledgements of the FIFO layer are not part of the algorithm.
     diagram.hide_messages("hello");
     diagram.hide_messages("received");
@@ -110,6 +114,7 @@ impl Recorded {
             let received = journaled.journal().last();
             self.messages.extend(received.map(|entry| (entry.peer, entry.message.message)));
         }
+
         let mut cells = vec![Cell::new(balance.to_string()).caption("balance")];
         let Some(recorded) = self.balance else {
             return Row::new("", cells);
@@ -117,6 +122,7 @@ impl Recorded {
         let is_recording = snapshots.recordings_len() > 0;
         state.role = if is_recording { "recording" } else { "finished" }.to_owned();
         (state.rank, state.round) = (if is_recording { 2 } else { 0 }, ROUND.to_owned());
+
         cells.push(Cell::new(recorded.to_string()).caption("recorded").round(ROUND));
         for (sender, amount) in &self.messages {
             let cell = Cell::new(amount.to_string()).caption(format!("from {sender}"));

@@ -34,10 +34,10 @@ use describe::Describer;
 /// The largest cluster that is run. Each further node doubles the number of splits.
 const NODES_MAX: u32 = 7;
 
-/// The number of seeds tried to elect the wanted leader.
+/// The maximum number of seeds tried to elect a given leader.
 const SEEDS_MAX: u64 = 64;
 
-/// Runs the partition experiments on a candidate's state machine. The error says why none was run.
+/// Runs the partition experiments on a candidate's state machine, or returns why it cannot.
 pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
     let protocol = experiment.protocol;
     let nodes = protocol.nodes();
@@ -46,33 +46,34 @@ pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
             "partitions come from the model alone, not confirmed by runs: machines are run with at most {NODES_MAX} nodes"
         ));
     }
+
     let case = Case {
-        words: Describer(experiment.names),
+        describer: Describer(experiment.names),
         zones: experiment.zones,
         shapes: experiment.shapes,
         settings: Settings::default(),
     };
     match protocol {
         Protocol::Quorum(quorums) => {
-            let subject = any(PartialSubject::on_quorums(quorums.clone(), nodes).map_err(error_text)?);
+            let subject =
+                any(PartialSubject::with_quorums(quorums.clone(), nodes).map_err(error_text)?);
             case.examine("the partial store", &subject)
         }
         Protocol::Register(quorums) => {
-            let subject = any(StrongSubject::on(quorums.clone(), nodes).map_err(error_text)?);
+            let subject =
+                any(StrongSubject::with_quorums(quorums.clone(), nodes).map_err(error_text)?);
             case.examine("the strong store", &subject)
         }
         Protocol::Leader(leadership) => {
             let quorums = leadership.quorums().clone();
-            let subject = any(RaftSubject::on(quorums, nodes).map_err(error_text)?);
-            let seed = seed_of(&subject, leadership.leader());
-            let settings = Settings {
-                seed: seed.unwrap_or(case.settings.seed),
-                ..case.settings
-            };
+            let subject = any(RaftSubject::with_quorums(quorums, nodes).map_err(error_text)?);
+            let seed = seed_electing(&subject, leadership.leader());
+            let settings = Settings { seed: seed.unwrap_or(case.settings.seed), ..case.settings };
             Case { settings, ..case }.examine("the key-value store on Raft", &subject)
         }
         Protocol::Partial { read, write, .. } => {
-            let subject = any(PartialSubject::on(nodes, *read, *write).map_err(error_text)?);
+            let subject =
+                any(PartialSubject::with_sizes(nodes, *read, *write).map_err(error_text)?);
             case.examine("the partial store", &subject)
         }
         Protocol::Local { .. } => {
@@ -83,10 +84,11 @@ pub fn gather(experiment: &Experiment<'_>) -> Result<Evidence, String> {
             let subject = any(SampleStore::write_all(nodes).map_err(error_text)?);
             case.examine("a model process", &subject)
         }
-        Protocol::Lease { .. } | Protocol::Chain(_) => Err(
-            "partitions come from the model alone, not confirmed by runs: there is no state machine of this kind here"
-                .to_owned(),
-        ),
+        Protocol::Lease { .. } | Protocol::Chain(_) => {
+            Err("partitions come from the model alone, not confirmed by runs: \
+             there is no state machine of this kind here"
+                .to_owned())
+        }
     }
 }
 
@@ -95,7 +97,7 @@ fn error_text(error: impl std::fmt::Display) -> String {
 }
 
 /// A seed that elects this node.
-fn seed_of(subject: &AnySubject, leader: NodeId) -> Option<u64> {
+fn seed_electing(subject: &AnySubject, leader: NodeId) -> Option<u64> {
     (1..=SEEDS_MAX).find(|&seed| {
         let settings = Settings { seed, ..Settings::default() };
         let laboratory = Laboratory::steady(subject, &settings);
@@ -109,7 +111,7 @@ fn seed_of(subject: &AnySubject, leader: NodeId) -> Option<u64> {
 
 /// The input of a state machine's run.
 struct Case<'a> {
-    words: Describer<'a>,
+    describer: Describer<'a>,
     zones: &'a [u32],
     shapes: &'a [Shape],
     settings: Settings,
@@ -125,7 +127,7 @@ impl Case<'_> {
             cells.extend(measured.cells.iter().map(|cell| Seen {
                 shape: shape.clone(),
                 cell: *cell,
-                text: self.words.cell(subject, &measured, cell),
+                text: self.describer.cell(subject, &measured, cell),
             }));
         }
         Ok(Evidence { machine, claims: self.claims(subject, machine, &derivation), cells })
@@ -150,28 +152,30 @@ impl Case<'_> {
             if claim.partition.choice() == PartitionChoice::NoSplit {
                 return None;
             }
-            let word = |choice: ElseChoice| match choice {
+
+            let label = |choice: ElseChoice| match choice {
                 ElseChoice::Between(_) => "EL to EC".to_owned(),
                 known => known.to_string(),
             };
-            let otherwise = word(claim.otherwise.choice());
-            let of_most_hurt = word(across.greatest.choice());
+            let otherwise = label(claim.otherwise.choice());
+            let worst_case = label(across.greatest.choice());
             let (broken, unanswered) = (&claim.partition.broken, &claim.partition.unanswered);
-            let given =
+            let sacrificed =
                 [(broken.is_some(), "linearizability"), (unanswered.is_some(), "availability")];
-            let given = given.into_iter().filter(|(is_given, _)| *is_given);
+            let sacrificed = sacrificed.into_iter().filter(|(is_sacrificed, _)| *is_sacrificed);
+
             Some(Claim {
                 operation: subject.operation_name(claim.operation).to_owned(),
                 in_partition: claim.partition.choice().to_string(),
-                else_of_most_hurt: (of_most_hurt != otherwise).then_some(of_most_hurt),
+                else_of_most_hurt: (worst_case != otherwise).then_some(worst_case),
                 otherwise,
                 delay_sensitivity: across.median.value(),
                 delay_sensitivity_max: across.greatest.value(),
-                gives_up: given.map(|(_, word)| word.to_owned()).collect(),
+                gives_up: sacrificed.map(|(_, label)| label.to_owned()).collect(),
                 delay_order: claim.otherwise.order().map(|order| order.to_string()),
                 machine: machine.to_owned(),
-                witness: self.words.partition(subject, claim),
-                else_witness: self.words.otherwise(subject, claim),
+                witness: self.describer.partition(subject, claim),
+                else_witness: self.describer.otherwise(subject, claim),
                 is_confirmed: claim.is_confirmed(),
             })
         });

@@ -3,7 +3,7 @@
 //! | candidate of three nodes | state machine | compared |
 //! |---|---|---|
 //! | `register` | the strong store, on its quorums | every cell of the partition matrix, and the consistency model that it claims |
-//! | `quorum` | the partial store, on its quorums | the same; for counts also latency, with delays that both can express |
+//! | `quorum` | the partial store, on its quorums | the same; for threshold quorums also latency, with delay distributions that both support |
 //! | `partial` | the partial store, with its R and W | the same, and staleness |
 //! | `leader` | the key-value store on Raft, on its quorums | the same cells; with majorities, the duration of a leader change |
 //!
@@ -35,23 +35,25 @@ const CHANGES: u64 = 1_000;
 
 /// Simulates a candidate's state machine, and compares it with the model.
 pub fn simulate(plan: &Plan, candidate: &Candidate) -> Result<Simulated, TestbedError> {
-    let skipped = |why: String| {
-        let skipped = Some(why);
+    let skipped = |reason: String| {
+        let skipped = Some(reason);
         Ok(Simulated { skipped, ..Simulated::default() })
     };
+
     if candidate.nodes.len() != NODES {
         let count = candidate.nodes.len();
         return skipped(format!("it has {count} nodes, and only {NODES} are run"));
     }
-    let is_run = match candidate.kind {
+    let has_state_machine = match candidate.kind {
         Kind::Quorum | Kind::Register | Kind::Leader => true,
         Kind::Partial => candidate.counts.is_some(),
         _ => false,
     };
-    if !is_run {
+    if !has_state_machine {
         let kind = candidate.kind.name();
         return skipped(format!("there is no state machine of the kind {kind}"));
     }
+
     let protocol = plan.protocol(candidate)?;
     let mut simulated =
         Simulated { partitions: cells::compare(&protocol, SEED)?, ..Simulated::default() };
@@ -64,7 +66,7 @@ pub fn simulate(plan: &Plan, candidate: &Candidate) -> Result<Simulated, Testbed
         }
         (Protocol::Leader(leadership), _) => {
             let majority = QuorumSystem::majority((0..3).map(NodeId)).map_err(TestbedError::new)?;
-            if is_same(leadership.quorums(), &majority) {
+            if has_same_quorums(leadership.quorums(), &majority) {
                 simulated.leader_change = Some(outage::compare(CHANGES)?);
             }
         }
@@ -74,7 +76,7 @@ pub fn simulate(plan: &Plan, candidate: &Candidate) -> Result<Simulated, Testbed
 }
 
 /// Whether the same sets of three nodes are quorums.
-fn is_same(one: &QuorumSystem<NodeId>, other: &QuorumSystem<NodeId>) -> bool {
+fn has_same_quorums(one: &QuorumSystem<NodeId>, other: &QuorumSystem<NodeId>) -> bool {
     (0..1_u32 << NODES).all(|set| {
         let has = |node: &NodeId| set >> node.0 & 1 == 1;
         one.is_read_quorum(has) == other.is_read_quorum(has)

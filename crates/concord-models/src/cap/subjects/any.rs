@@ -21,7 +21,7 @@ where
 }
 
 /// A node of any protocol.
-pub(crate) struct AnyNode(Box<dyn Machine>);
+pub(crate) struct AnyNode(Box<dyn DynNode>);
 
 impl AnyNode {
     /// The process inside, if it is a `P`.
@@ -32,7 +32,7 @@ impl AnyNode {
 
 impl Clone for AnyNode {
     fn clone(&self) -> Self {
-        self.0.copy()
+        self.0.dyn_clone()
     }
 }
 
@@ -44,11 +44,11 @@ impl Process for AnyNode {
     type Record = ();
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        self.0.take(input, cx);
+        self.0.dyn_step(input, cx);
     }
 
     fn deadline(&self) -> Option<Time> {
-        self.0.wakes_at()
+        self.0.dyn_deadline()
     }
 }
 
@@ -95,22 +95,22 @@ impl<P> Node for P where
 {
 }
 
-/// A [`Node`], wrapped.
-trait Machine: Any + Send + Sync {
-    fn copy(&self) -> AnyNode;
+/// The object-safe form of [`Node`].
+trait DynNode: Any + Send + Sync {
+    fn dyn_clone(&self) -> AnyNode;
 
-    /// An input of another protocol does nothing.
-    fn take(&mut self, input: Input<AnyNode>, cx: &mut Context<'_, AnyNode>);
+    /// Handles an input. Inputs of other protocols are ignored.
+    fn dyn_step(&mut self, input: Input<AnyNode>, cx: &mut Context<'_, AnyNode>);
 
-    fn wakes_at(&self) -> Option<Time>;
+    fn dyn_deadline(&self) -> Option<Time>;
 }
 
-impl<P: Node> Machine for P {
-    fn copy(&self) -> AnyNode {
+impl<P: Node> DynNode for P {
+    fn dyn_clone(&self) -> AnyNode {
         AnyNode(Box::new(self.clone()))
     }
 
-    fn take(&mut self, input: Input<AnyNode>, cx: &mut Context<'_, AnyNode>) {
+    fn dyn_step(&mut self, input: Input<AnyNode>, cx: &mut Context<'_, AnyNode>) {
         let input = match input {
             Input::Start => Some(Input::Start),
             Input::Message { from, message } => {
@@ -121,6 +121,7 @@ impl<P: Node> Machine for P {
             Input::Wake => Some(Input::Wake),
         };
         let Some(input) = input else { return };
+
         let mut effects: Effects<P> = Effects::new();
         cx.nested(&mut effects, |cx| self.step(input, cx));
         for effect in effects.drain() {
@@ -128,7 +129,7 @@ impl<P: Node> Machine for P {
         }
     }
 
-    fn wakes_at(&self) -> Option<Time> {
+    fn dyn_deadline(&self) -> Option<Time> {
         self.deadline()
     }
 }
@@ -166,14 +167,14 @@ impl<S: Subject<Process: Node, Model: AsAnyObject>> Subject for Wrapped<S> {
     }
 
     fn hear(&self, event: &Payload) -> Option<(RequestId, Heard<AnyOutput>)> {
-        let (id, heard) = self.0.hear(event.get()?)?;
-        let heard = match heard {
+        let (id, response) = self.0.hear(event.get()?)?;
+        let response = match response {
             Heard::Answered(output) => Heard::Answered(S::Model::output(output)),
             Heard::Prepared => Heard::Prepared,
             Heard::Refused(reason) => Heard::Refused(reason),
             Heard::Unknown(reason) => Heard::Unknown(reason),
         };
-        Some((id, heard))
+        Some((id, response))
     }
 
     fn operation_name(&self, operation: Operation) -> &'static str {

@@ -11,7 +11,7 @@ use snapshot::{
 };
 use transport::{NodeId, RequestId};
 
-use super::common::{PATIENCE, built, members};
+use super::common::{QUORUM_TIMEOUT, build_nodes, members};
 use crate::error::TestbedError;
 
 type Node = Snapshotting<Bank>;
@@ -26,52 +26,52 @@ impl BankSnapshots {
     pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
         let node = |id| {
             let mut config = SnapshotConfig::new(id, members(nodes), ());
-            config.timeout_ns = PATIENCE.as_nanos() as u64;
+            config.timeout_ns = QUORUM_TIMEOUT.as_nanos() as u64;
             Node::new(Bank::new(BALANCE), &config).map_err(|error: SnapshotError| error.to_string())
         };
-        Ok(Self(built(nodes, node)?))
+        Ok(Self(build_nodes(nodes, node)?))
     }
 }
 
-/// How much money has left its account, by transfers of one coin.
+/// Sequential model of the bank: counts the coins sent, at one coin per transfer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Coins;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(crate) enum Asked {
+pub(crate) enum BankInput {
     Transfer,
     Snapshot,
 }
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum BankAnswer {
+pub(crate) enum BankOutput {
     Sent,
     /// The content of a snapshot.
     Cut {
-        /// The coins missing from accounts, taken together.
+        /// The total by which accounts are below their initial balance.
         sent: u64,
-        /// Whether accounts and channels together hold what there is.
+        /// Whether the coins in accounts and in transit add up to the initial total.
         is_conserved: bool,
     },
 }
 
 impl Model for Coins {
     type State = u64;
-    type Input = Asked;
-    type Output = BankAnswer;
+    type Input = BankInput;
+    type Output = BankOutput;
     type Key = ();
 
-    fn key(&self, _: &Asked) {}
+    fn key(&self, _: &BankInput) {}
 
     fn initial(&self, (): &()) -> u64 {
         0
     }
 
-    fn step(&self, state: &u64, input: &Asked, output: Option<&BankAnswer>) -> Option<u64> {
+    fn step(&self, state: &u64, input: &BankInput, output: Option<&BankOutput>) -> Option<u64> {
         match (input, output) {
-            (Asked::Transfer, None | Some(BankAnswer::Sent)) => state.checked_add(1),
-            (Asked::Snapshot, None) => Some(*state),
-            (Asked::Snapshot, Some(BankAnswer::Cut { sent, is_conserved })) => {
+            (BankInput::Transfer, None | Some(BankOutput::Sent)) => state.checked_add(1),
+            (BankInput::Snapshot, None) => Some(*state),
+            (BankInput::Snapshot, Some(BankOutput::Cut { sent, is_conserved })) => {
                 (*is_conserved && sent == state).then_some(*state)
             }
             _ => None,
@@ -80,16 +80,16 @@ impl Model for Coins {
 }
 
 impl BankSnapshots {
-    fn told(&self, snapshot: &GlobalSnapshot<Bank, u64>) -> BankAnswer {
+    fn summarize(&self, snapshot: &GlobalSnapshot<Bank, u64>) -> BankOutput {
         let balances = snapshot.states.values().map(Bank::balance);
         let held: u64 = balances.clone().sum();
-        let moving: u64 = snapshot.messages().map(|(_, _, coins)| coins).sum();
-        let there_is = self.0.len() as u64 * BALANCE;
+        let in_transit: u64 = snapshot.messages().map(|(_, _, coins)| coins).sum();
+        let total = self.0.len() as u64 * BALANCE;
         let sent = balances.map(|balance| BALANCE.saturating_sub(balance)).sum();
-        BankAnswer::Cut {
+        BankOutput::Cut {
             sent,
             // A lone account transfers to an external one, which is not counted.
-            is_conserved: self.0.len() == 1 || held + moving == there_is,
+            is_conserved: self.0.len() == 1 || held + in_transit == total,
         }
     }
 }
@@ -110,10 +110,10 @@ impl Subject for BankSnapshots {
         Coins
     }
 
-    fn input(&self, operation: Operation) -> Asked {
+    fn input(&self, operation: Operation) -> BankInput {
         match operation {
-            Operation::Update => Asked::Transfer,
-            Operation::Prepare | Operation::Observe => Asked::Snapshot,
+            Operation::Update => BankInput::Transfer,
+            Operation::Prepare | Operation::Observe => BankInput::Snapshot,
         }
     }
 
@@ -129,15 +129,17 @@ impl Subject for BankSnapshots {
         }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<BankAnswer>)> {
+    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<BankOutput>)> {
         Some(match event {
             SnapshotEvent::Process(BankEvent::Sent { id }) => {
-                (*id, Heard::Answered(BankAnswer::Sent))
+                (*id, Heard::Answered(BankOutput::Sent))
             }
             SnapshotEvent::Process(BankEvent::Refused { id, balance }) => {
                 (*id, Heard::Refused(format!("the account holds {balance}")))
             }
-            SnapshotEvent::Taken { id, snapshot } => (*id, Heard::Answered(self.told(snapshot))),
+            SnapshotEvent::Taken { id, snapshot } => {
+                (*id, Heard::Answered(self.summarize(snapshot)))
+            }
             SnapshotEvent::Aborted { id, reason, .. } => (*id, Heard::Refused(reason.to_string())),
         })
     }

@@ -9,11 +9,11 @@ use transport::NodeId;
 
 use crate::error::TestbedError;
 
-/// The timeout of quorum operations. It is shorter than that of the clients, so that they learn the
-/// reason.
-pub(super) const PATIENCE: Duration = Duration::from_secs(2);
+/// The timeout of quorum operations. It is shorter than the client timeout, so that clients receive
+/// the reason for a failure.
+pub(super) const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The one key, or account, that everything is about.
+/// The key that all operations use.
 pub(super) const KEY: &str = "x";
 
 pub(super) fn members(nodes: u32) -> impl Iterator<Item = NodeId> {
@@ -32,14 +32,14 @@ pub(super) fn register_input(operation: Operation) -> RegisterInput {
     }
 }
 
-/// Whether the side has a quorum of either kind.
+/// Whether the side contains both a read quorum and a write quorum.
 pub(super) fn has_quorums(quorums: &QuorumSystem<NodeId>, side: Side) -> bool {
     quorums.is_read_quorum(|&node| side.contains(node))
         && quorums.is_write_quorum(|&node| side.contains(node))
 }
 
-/// Every node as it is before it starts.
-pub(super) fn built<P, E: std::fmt::Display>(
+/// Builds every node in its initial state.
+pub(super) fn build_nodes<P, E: std::fmt::Display>(
     nodes: u32,
     node: impl Fn(NodeId) -> Result<P, E>,
 ) -> Result<Vec<P>, TestbedError> {

@@ -8,7 +8,7 @@ use consistency::eventual::{
 use consistency::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Ends, NodeId, Recover, RequestId};
 
-use super::common::{KEY, built, members, register_input};
+use super::common::{KEY, build_nodes, members, register_input};
 use crate::error::TestbedError;
 
 pub(crate) struct EventualSubject(Vec<EventualStore>);
@@ -19,7 +19,7 @@ impl EventualSubject {
             let config = Config::new(id, members(nodes))?;
             Ok(EventualStore::recover(&config, Vec::new())?)
         };
-        Ok(Self(built(nodes, node)?))
+        Ok(Self(build_nodes(nodes, node)?))
     }
 }
 
@@ -54,7 +54,7 @@ impl Subject for EventualSubject {
     }
 
     fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
-        let heard = match event {
+        let response = match event {
             Event::Done { reply: Reply::Found { item }, .. } => {
                 Heard::Answered(RegisterOutput::Value(value_of(&item.versions)))
             }
@@ -62,7 +62,7 @@ impl Subject for EventualSubject {
             Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
             Event::LimitsDiffer { .. } | Event::DiskLost { .. } => return None,
         };
-        Some((event.ends()?, heard))
+        Some((event.ends()?, response))
     }
 
     /// Every node responds without contacting others.

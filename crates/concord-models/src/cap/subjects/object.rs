@@ -28,16 +28,16 @@ pub(crate) enum AnyState {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) enum AnyInput {
     Object(ObjectInput),
-    Proposal(paxos::Asked),
-    Coins(bank::Asked),
+    Proposal(paxos::PaxosInput),
+    Coins(bank::BankInput),
 }
 
-/// It prints as the output inside.
+/// An output of any model. `Debug` prints only the inner value.
 #[derive(Clone)]
 pub(crate) enum AnyOutput {
     Object(ObjectOutput),
     Decision(Option<u64>),
-    Coins(bank::BankAnswer),
+    Coins(bank::BankOutput),
 }
 
 impl Debug for AnyOutput {
@@ -108,8 +108,8 @@ impl Model for AnyObject {
 }
 
 impl AnyObject {
-    /// An output as histories write it; `None` where they have no form for it.
-    pub(crate) fn written(
+    /// Converts an output to history notation, or returns `None` if its model has no notation.
+    pub(crate) fn to_notation(
         &self,
         input: &AnyInput,
         output: &AnyOutput,
@@ -123,7 +123,7 @@ impl AnyObject {
     }
 }
 
-/// A model that is one of [`AnyObject`]'s.
+/// A model that converts to an [`AnyObject`].
 pub(crate) trait AsAnyObject: Model {
     fn object(self) -> AnyObject;
     fn input(input: Self::Input) -> AnyInput;
@@ -149,7 +149,7 @@ impl AsAnyObject for FirstProposal {
         AnyObject::Proposal(self)
     }
 
-    fn input(input: paxos::Asked) -> AnyInput {
+    fn input(input: paxos::PaxosInput) -> AnyInput {
         AnyInput::Proposal(input)
     }
 
@@ -163,11 +163,11 @@ impl AsAnyObject for Coins {
         AnyObject::Coins(self)
     }
 
-    fn input(input: bank::Asked) -> AnyInput {
+    fn input(input: bank::BankInput) -> AnyInput {
         AnyInput::Coins(input)
     }
 
-    fn output(output: bank::BankAnswer) -> AnyOutput {
+    fn output(output: bank::BankOutput) -> AnyOutput {
         AnyOutput::Coins(output)
     }
 }

@@ -6,7 +6,7 @@ use consistency::Model;
 use paxos_core::{Config, Event, Paxos, Request};
 use transport::{Ends, NodeId, Recover, RequestId};
 
-use super::common::{PATIENCE, built, majority};
+use super::common::{QUORUM_TIMEOUT, build_nodes, majority};
 use crate::error::TestbedError;
 
 pub(crate) struct PaxosSubject(Vec<Paxos<u64>>);
@@ -15,31 +15,31 @@ impl PaxosSubject {
     pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
         let quorums = majority(nodes)?;
         let node = |id| -> Result<Paxos<u64>, Box<dyn std::error::Error>> {
-            let config = Config::new(id, quorums.clone())?.patience(PATIENCE);
+            let config = Config::new(id, quorums.clone())?.patience(QUORUM_TIMEOUT);
             Ok(Paxos::recover(&config, Vec::new())?)
         };
-        Ok(Self(built(nodes, node)?))
+        Ok(Self(build_nodes(nodes, node)?))
     }
 }
 
-/// A consensus object: the first proposal is the decision, for ever.
+/// Sequential model of consensus: the first proposal is decided, and never changes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FirstProposal;
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(crate) enum Asked {
+pub(crate) enum PaxosInput {
     Propose(u64),
     Learn,
 }
 
 impl Model for FirstProposal {
     type State = Option<u64>;
-    type Input = Asked;
-    /// The decision; `None`: there is none yet.
+    type Input = PaxosInput;
+    /// The decided value, if any.
     type Output = Option<u64>;
     type Key = ();
 
-    fn key(&self, _: &Asked) {}
+    fn key(&self, _: &PaxosInput) {}
 
     fn initial(&self, (): &()) -> Option<u64> {
         None
@@ -48,14 +48,14 @@ impl Model for FirstProposal {
     fn step(
         &self,
         state: &Option<u64>,
-        input: &Asked,
+        input: &PaxosInput,
         output: Option<&Option<u64>>,
     ) -> Option<Option<u64>> {
         let next = match input {
-            Asked::Propose(value) => state.or(Some(*value)),
-            Asked::Learn => *state,
+            PaxosInput::Propose(value) => state.or(Some(*value)),
+            PaxosInput::Learn => *state,
         };
-        output.is_none_or(|heard| *heard == next).then_some(next)
+        output.is_none_or(|response| *response == next).then_some(next)
     }
 }
 
@@ -75,10 +75,10 @@ impl Subject for PaxosSubject {
         FirstProposal
     }
 
-    fn input(&self, operation: Operation) -> Asked {
+    fn input(&self, operation: Operation) -> PaxosInput {
         match operation {
-            Operation::Update => Asked::Propose(1),
-            Operation::Prepare | Operation::Observe => Asked::Learn,
+            Operation::Update => PaxosInput::Propose(1),
+            Operation::Prepare | Operation::Observe => PaxosInput::Learn,
         }
     }
 
@@ -91,14 +91,14 @@ impl Subject for PaxosSubject {
     }
 
     fn hear(&self, event: &Event<u64>) -> Option<(RequestId, Heard<Option<u64>>)> {
-        let heard = match event {
+        let response = match event {
             Event::Learned { .. } | Event::RecordsLost { .. } => return None,
             Event::Decided { value, .. } => Heard::Answered(Some(*value)),
             Event::Undecided { .. } => Heard::Answered(None),
             Event::Unknown { .. } => Heard::Unknown("proposed, with an unknown outcome".to_owned()),
             Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
         };
-        Some((event.ends()?, heard))
+        Some((event.ends()?, response))
     }
 
     fn operation_name(&self, operation: Operation) -> &'static str {
@@ -115,13 +115,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_proposal_is_the_decision_for_ever() {
+    fn model_keeps_first_proposal() {
         let model = FirstProposal;
-        let decided = model.step(&None, &Asked::Propose(1), Some(&Some(1)));
+        let decided = model.step(&None, &PaxosInput::Propose(1), Some(&Some(1)));
         assert_eq!(decided, Some(Some(1)));
-        assert_eq!(model.step(&Some(1), &Asked::Propose(2), Some(&Some(1))), Some(Some(1)));
-        assert_eq!(model.step(&Some(1), &Asked::Propose(2), Some(&Some(2))), None);
-        assert_eq!(model.step(&Some(1), &Asked::Learn, Some(&None)), None);
-        assert_eq!(model.step(&None, &Asked::Learn, None), Some(None));
+        assert_eq!(model.step(&Some(1), &PaxosInput::Propose(2), Some(&Some(1))), Some(Some(1)));
+        assert_eq!(model.step(&Some(1), &PaxosInput::Propose(2), Some(&Some(2))), None);
+        assert_eq!(model.step(&Some(1), &PaxosInput::Learn, Some(&None)), None);
+        assert_eq!(model.step(&None, &PaxosInput::Learn, None), Some(None));
     }
 }

@@ -9,7 +9,7 @@ use quorum::QuorumSystem;
 use raft_core::Role;
 use transport::{Ends, NodeId, Recover, RequestId};
 
-use super::common::{KEY, built, has_quorums, majority, members, register_input};
+use super::common::{KEY, build_nodes, has_quorums, majority, members, register_input};
 use crate::error::TestbedError;
 
 pub(crate) struct RaftSubject {
@@ -19,16 +19,19 @@ pub(crate) struct RaftSubject {
 
 impl RaftSubject {
     pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
-        Self::on(majority(nodes)?, nodes)
+        Self::with_quorums(majority(nodes)?, nodes)
     }
 
-    /// On these quorums of the nodes 0 to `nodes` - 1: read quorums elect, write quorums commit.
-    pub(crate) fn on(quorums: QuorumSystem<NodeId>, nodes: u32) -> Result<Self, TestbedError> {
+    /// Creates a cluster of the nodes `0..nodes`. Read quorums elect, and write quorums commit.
+    pub(crate) fn with_quorums(
+        quorums: QuorumSystem<NodeId>,
+        nodes: u32,
+    ) -> Result<Self, TestbedError> {
         let node = |id| -> Result<Kv, Box<dyn std::error::Error>> {
             let raft = raft_core::Config::new(id, members(nodes))?.quorums(quorums.clone())?;
             Ok(Kv::recover(&kv::Config::new(raft), Vec::new())?)
         };
-        let stores = built(nodes, node)?;
+        let stores = build_nodes(nodes, node)?;
         Ok(Self { stores, quorums })
     }
 }
@@ -62,7 +65,7 @@ impl Subject for RaftSubject {
         let ask = match (ask.operation, session) {
             (Operation::Update, Some(session)) => kv::Ask::Execute {
                 session,
-                // A retry, at whatever node, repeats the number.
+                // Retries reuse the sequence number, even at another node.
                 sequence: 1,
                 operation: kv::Operation::Put { key: KEY.into(), value: "1".into() },
             },
@@ -73,7 +76,7 @@ impl Subject for RaftSubject {
     }
 
     fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
-        let heard = match event {
+        let response = match event {
             Event::Leader { .. } | Event::Members { .. } => return None,
             Event::Done { reply, .. } => match reply {
                 Reply::Opened { .. } => Heard::Prepared,
@@ -88,7 +91,7 @@ impl Subject for RaftSubject {
             Event::Lost { .. } => Heard::Refused("overwritten by a newer term".to_owned()),
             Event::Unknown { .. } => Heard::Unknown("deposed before it was committed".to_owned()),
         };
-        Some((event.ends()?, heard))
+        Some((event.ends()?, response))
     }
 
     fn serves(&self, side: Side) -> bool {
@@ -99,7 +102,7 @@ impl Subject for RaftSubject {
         true
     }
 
-    /// All nodes know the same leader, and have committed all entries.
+    /// Whether all nodes agree on the leader, and have committed all entries.
     fn is_steady(&self, nodes: &[&Kv]) -> bool {
         let leads = |node: &&&Kv| node.raft().role() == Role::Leader;
         let mut leaders = nodes.iter().filter(leads);

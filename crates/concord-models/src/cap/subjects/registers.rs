@@ -9,7 +9,9 @@ use consistency::{partial, strong};
 use quorum::QuorumSystem;
 use transport::{Ends, NodeId, Process, Recover, RequestId};
 
-use super::common::{KEY, PATIENCE, built, has_quorums, majority, members, register_input};
+use super::common::{
+    KEY, QUORUM_TIMEOUT, build_nodes, has_quorums, majority, members, register_input,
+};
 use crate::error::TestbedError;
 
 pub(crate) type StrongSubject = RegisterSubject<strong::Store>;
@@ -17,65 +19,72 @@ pub(crate) type PartialSubject = RegisterSubject<partial::Store>;
 
 pub(crate) struct RegisterSubject<S> {
     stores: Vec<S>,
-    /// The value written before the cut.
-    first: Option<&'static str>,
+    /// The value written before the partition.
+    initial_value: Option<&'static str>,
     /// Whether a side has enough nodes for both operations.
     serves: Box<dyn Fn(Side) -> bool + Send + Sync>,
 }
 
 impl StrongSubject {
     pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
-        Self::on(majority(nodes)?, nodes)
+        Self::with_quorums(majority(nodes)?, nodes)
     }
 
-    /// On these quorums of the nodes 0 to `nodes` - 1.
-    pub(crate) fn on(quorums: QuorumSystem<NodeId>, nodes: u32) -> Result<Self, TestbedError> {
+    /// Creates a store with these quorums over the nodes `0..nodes`.
+    pub(crate) fn with_quorums(
+        quorums: QuorumSystem<NodeId>,
+        nodes: u32,
+    ) -> Result<Self, TestbedError> {
         let node = |id| -> Result<strong::Store, Box<dyn std::error::Error>> {
-            let config = strong::Config::new(id, quorums.clone())?.patience(PATIENCE)?;
+            let config = strong::Config::new(id, quorums.clone())?.patience(QUORUM_TIMEOUT)?;
             Ok(strong::Store::recover(&config, Vec::new())?)
         };
         Ok(Self {
-            stores: built(nodes, node)?,
-            // A key that nobody has ever written is read without a write quorum, which says nothing of
-            // other keys.
-            first: Some("0"),
+            stores: build_nodes(nodes, node)?,
+            // Write an initial value. Reads of a never-written key need no write quorum, so they
+            // are not representative.
+            initial_value: Some("0"),
             serves: Box::new(move |side| has_quorums(&quorums, side)),
         })
     }
 }
 
 impl PartialSubject {
-    /// Reads from one, writes to a majority.
+    /// Creates a store that reads from one node and writes to a majority.
     pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
-        Self::on(nodes, 1, nodes / 2 + 1)
+        Self::with_sizes(nodes, 1, nodes / 2 + 1)
     }
 
-    /// With read quorums of `read` nodes and write quorums of `write` nodes.
-    pub(crate) fn on(nodes: u32, read: u32, write: u32) -> Result<Self, TestbedError> {
+    /// Creates a store with read quorums of `read` nodes and write quorums of `write` nodes.
+    pub(crate) fn with_sizes(nodes: u32, read: u32, write: u32) -> Result<Self, TestbedError> {
         let config = |id| partial::Config::new(id, members(nodes), read as usize, write as usize);
-        Self::of(nodes, config, move |side| side.len() >= read.max(write))
+        Self::with_config(nodes, config, move |side| side.len() >= read.max(write))
     }
 
-    /// With these quorums over the nodes `0..nodes`.
-    pub(crate) fn on_quorums(
+    /// Creates a store with these quorums over the nodes `0..nodes`.
+    pub(crate) fn with_quorums(
         quorums: QuorumSystem<NodeId>,
         nodes: u32,
     ) -> Result<Self, TestbedError> {
-        let of = quorums.clone();
-        let config = move |id| partial::Config::on(id, of.clone());
-        Self::of(nodes, config, move |side| has_quorums(&quorums, side))
+        let system = quorums.clone();
+        let config = move |id| partial::Config::on(id, system.clone());
+        Self::with_config(nodes, config, move |side| has_quorums(&quorums, side))
     }
 
-    fn of(
+    fn with_config(
         nodes: u32,
         config: impl Fn(NodeId) -> Result<partial::Config, ConfigError>,
         serves: impl Fn(Side) -> bool + Send + Sync + 'static,
     ) -> Result<Self, TestbedError> {
         let node = |id| -> Result<partial::Store, Box<dyn std::error::Error>> {
-            let config = config(id)?.patience(PATIENCE)?;
+            let config = config(id)?.patience(QUORUM_TIMEOUT)?;
             Ok(partial::Store::recover(&config, Vec::new())?)
         };
-        Ok(Self { stores: built(nodes, node)?, first: None, serves: Box::new(serves) })
+        Ok(Self {
+            stores: build_nodes(nodes, node)?,
+            initial_value: None,
+            serves: Box::new(serves),
+        })
     }
 }
 
@@ -95,7 +104,7 @@ where
     }
 
     fn model(&self) -> Register {
-        Register::new(self.first.map_or(Value::Nil, Value::from))
+        Register::new(self.initial_value.map_or(Value::Nil, Value::from))
     }
 
     fn input(&self, operation: Operation) -> RegisterInput {
@@ -105,7 +114,7 @@ where
     fn request(&self, ask: &Ask<'_, Event>) -> Request {
         let (id, key) = (ask.id, KEY.into());
         let value = match ask.operation {
-            Operation::Prepare => self.first,
+            Operation::Prepare => self.initial_value,
             Operation::Update => Some("1"),
             Operation::Observe => None,
         };
@@ -116,7 +125,7 @@ where
     }
 
     fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
-        let heard = match event {
+        let response = match event {
             Event::Read { version, .. } => {
                 let value = version.value.as_deref();
                 let value = value.map_or(Value::Nil, Value::from_bytes);
@@ -127,11 +136,11 @@ where
             Event::Unknown { .. } => Heard::Unknown("too few replicas stored it".to_owned()),
             Event::DiskLost { .. } => return None,
         };
-        Some((event.ends()?, heard))
+        Some((event.ends()?, response))
     }
 
     fn needs_preparation(&self) -> bool {
-        self.first.is_some()
+        self.initial_value.is_some()
     }
 
     fn serves(&self, side: Side) -> bool {

@@ -6,32 +6,34 @@ use planner::Names;
 
 use crate::cap::subjects::{AnyObject, AnyOutput, AnySubject};
 
-/// Sentences with the names of a candidate's nodes.
+/// Formats witnesses, using the names of a candidate's nodes.
 #[derive(Clone, Copy)]
 pub(super) struct Describer<'a>(pub(super) Names<'a>);
 
 impl Describer<'_> {
     /// The property that an operation gives up in a partition, with the evidence.
     pub(super) fn partition(self, subject: &AnySubject, claim: &Claim<AnyObject>) -> String {
-        let (answered, asked) = claim.partition.answered_within(u64::MAX);
+        let (answered, total) = claim.partition.answered_within(u64::MAX);
         let mut parts = Vec::new();
         if let Some(InvariantViolation { update_side, splice }) = &claim.partition.broken {
             let other = update_side.complement(subject.nodes());
             parts.push(format!(
                 "split {update_side} | {other}: {}; then {}; no order explains both",
-                told_answer(subject, &splice.update),
-                told_answer(subject, &splice.observe),
+                format_response(subject, &splice.update),
+                format_response(subject, &splice.observe),
             ));
         }
-        if let Some(silence) = &claim.partition.unanswered {
-            let silence = named(subject, silence.operation, silence);
-            parts.push(format!("{answered} of {asked} clients answered: {silence}"));
+
+        if let Some(failure) = &claim.partition.unanswered {
+            let failure = format_operation(subject, failure.operation, failure);
+            parts.push(format!("{answered} of {total} clients answered: {failure}"));
         } else {
-            parts.push(format!("all {asked} clients answered"));
+            parts.push(format!("all {total} clients answered"));
         }
         if claim.partition.broken.is_none() && claim.partition.unanswered.is_none() {
             parts.push("never wrongly: the other operation pays".to_owned());
         }
+
         let doubts = claim.doubts.iter();
         parts.extend(doubts.map(|doubt| format!("not confirmed: {doubt}")));
         self.0.renamed(&parts.join("; "))
@@ -46,15 +48,15 @@ impl Describer<'_> {
         let text = match claim.otherwise.early.as_ref()? {
             Early::Lagging(splice) => format!(
                 "{}; then {}",
-                told_answer(subject, &splice.update),
-                told_answer(subject, &splice.observe),
+                format_response(subject, &splice.update),
+                format_response(subject, &splice.observe),
             ),
             Early::Inversion(inversion) => format!(
                 "while a {} at {} is under way: {}; then {}",
                 subject.operation_name(Operation::Update),
                 inversion.update_at,
-                told_answer(subject, &inversion.seen),
-                told_answer(subject, &inversion.missed),
+                format_response(subject, &inversion.seen),
+                format_response(subject, &inversion.missed),
             ),
         };
         Some(self.0.renamed(&text))
@@ -79,26 +81,28 @@ impl Describer<'_> {
             } else {
                 format!("{fastest} to {slowest}")
             };
-            // A leader answers only its own client, and that is no outage.
-            let asking = if answered < cell.side.len() as usize {
+            // Clients do not follow redirects, so this must not be mistaken for an outage.
+            let caveat = if answered < cell.side.len() as usize {
                 " (clients here ask only their own node)"
             } else {
                 ""
             };
             parts.push(format!(
-                "{answered} of {} clients answered, after {range}{asking}",
+                "{answered} of {} clients answered, after {range}{caveat}",
                 cell.side.len()
             ));
         }
+
         let is_complete = !matches!(
             cell.availability,
             Availability::None | Availability::Partly(_) | Availability::LeaderBound(_)
         );
-        if let Some(silence) = trials.find_map(|trial| trial.result.as_ref().err())
+        if let Some(failure) = trials.find_map(|trial| trial.result.as_ref().err())
             && !is_complete
         {
-            parts.push(named(subject, silence.operation, silence));
+            parts.push(format_operation(subject, failure.operation, failure));
         }
+
         let at = |pair: &cap_model::Pair<AnyObject>| match cell.operation {
             Operation::Update => pair.update_at,
             Operation::Prepare | Operation::Observe => pair.observe_at,
@@ -110,8 +114,8 @@ impl Describer<'_> {
         if let Some(splice) = worst.and_then(|pair| pair.evidence.as_ref()) {
             parts.push(format!(
                 "{}; then {}; no order explains both",
-                told_answer(subject, &splice.update),
-                told_answer(subject, &splice.observe),
+                format_response(subject, &splice.update),
+                format_response(subject, &splice.observe),
             ));
         }
         self.0.renamed(&parts.join("; "))
@@ -119,7 +123,11 @@ impl Describer<'_> {
 }
 
 /// The text of an operation, with the protocol's name for it.
-fn named(subject: &AnySubject, operation: Operation, text: &impl std::fmt::Display) -> String {
+fn format_operation(
+    subject: &AnySubject,
+    operation: Operation,
+    text: &impl std::fmt::Display,
+) -> String {
     let text = text.to_string();
     match text.strip_prefix(&operation.to_string()) {
         Some(rest) => format!("{}{rest}", subject.operation_name(operation)),
@@ -127,14 +135,14 @@ fn named(subject: &AnySubject, operation: Operation, text: &impl std::fmt::Displ
     }
 }
 
-/// An answer, as the checkers write it: `ok null`.
-fn told_answer(subject: &AnySubject, answer: &Answered<AnyOutput>) -> String {
-    let text = named(subject, answer.operation, answer);
-    let input = subject.input(answer.operation);
-    let debug = format!("{:?}", answer.output);
-    let written = subject.model().written(&input, &answer.output);
+/// Formats a response in the checkers' notation, such as `ok null`.
+fn format_response(subject: &AnySubject, response: &Answered<AnyOutput>) -> String {
+    let text = format_operation(subject, response.operation, response);
+    let input = subject.input(response.operation);
+    let debug = format!("{:?}", response.output);
+    let written = subject.model().to_notation(&input, &response.output);
     match (text.strip_suffix(&debug), written) {
-        (Some(told), Some((kind, value))) => format!("{told}{} {value}", kind.name()),
+        (Some(prefix), Some((kind, value))) => format!("{prefix}{} {value}", kind.name()),
         _ => text,
     }
 }
@@ -149,8 +157,8 @@ mod tests {
     use crate::cap::subjects::any;
 
     #[test]
-    fn answers_are_in_the_notation_of_the_checkers() {
-        let answer = |operation, output| Answered {
+    fn responses_use_checker_notation() {
+        let response = |operation, output| Answered {
             operation,
             client: NodeId(0),
             node: NodeId(1),
@@ -160,10 +168,13 @@ mod tests {
             requests: 1,
         };
         let store = any(SampleStore::local(2).expect("two nodes"));
-        let read =
-            told_answer(&store, &answer(Operation::Observe, RegisterOutput::Value(Value::Nil)));
+
+        let read = format_response(
+            &store,
+            &response(Operation::Observe, RegisterOutput::Value(Value::Nil)),
+        );
         assert!(read.ends_with("answered by n1 at 0.000 ms: ok null"), "{read}");
-        let write = told_answer(&store, &answer(Operation::Update, RegisterOutput::Done));
+        let write = format_response(&store, &response(Operation::Update, RegisterOutput::Done));
         assert!(write.contains(": ok ") && !write.contains("Done"), "{write}");
     }
 }

@@ -1,4 +1,4 @@
-//! Tests that each state machine has the classes of its paper, and matches the partition matrix.
+//! Tests that each state machine has its published PACELC class, and matches the partition matrix.
 
 use cap_model::partition::{Leadership, Row, rows};
 use cap_model::{Availability, Operation, Side, link_states};
@@ -11,11 +11,11 @@ use super::*;
 
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
-fn gathered(protocol: &Protocol, shapes: &[Shape]) -> Evidence {
+fn gather_evidence(protocol: &Protocol, shapes: &[Shape]) -> Evidence {
     let names = NAMES.map(str::to_owned);
     let zones: Vec<u32> = (0..protocol.nodes()).collect();
     let experiment = Experiment { protocol, names: Names(&names), zones: &zones, shapes };
-    gather(&experiment).expect("a machine")
+    gather(&experiment).expect("the protocol has a state machine")
 }
 
 fn majority(nodes: u32) -> QuorumSystem<NodeId> {
@@ -23,15 +23,15 @@ fn majority(nodes: u32) -> QuorumSystem<NodeId> {
 }
 
 fn flexible(read: usize, write: usize) -> QuorumSystem<NodeId> {
-    QuorumSystem::flexible((0..3).map(NodeId), read, write).expect("they meet")
+    QuorumSystem::flexible((0..3).map(NodeId), read, write).expect("quorums intersect")
 }
 
-fn led(quorums: QuorumSystem<NodeId>, leader: u32) -> Protocol {
+fn leader_based(quorums: QuorumSystem<NodeId>, leader: u32) -> Protocol {
     Protocol::Leader(Leadership::new(quorums, NodeId(leader)).expect("a member"))
 }
 
 fn partial(read: u32, write: u32) -> Protocol {
-    Protocol::partial(3, read, write).expect("counts of three")
+    Protocol::partial(3, read, write).expect("quorum sizes are at most 3")
 }
 
 fn machines() -> [(Protocol, [&'static str; 2]); 12] {
@@ -46,8 +46,8 @@ fn machines() -> [(Protocol, [&'static str; 2]); 12] {
         // Even a read from one node writes its result back to all.
         (Protocol::Register(flexible(1, 3)), ["write PC/EC", "read PC/EC"]),
         (Protocol::Register(flexible(3, 1)), ["write PC/EC", "read PC/EC"]),
-        (led(majority(3), 0), ["write PC/EC", "read PC/EC"]),
-        (led(flexible(3, 2), 2), ["write PC/EC", "read PC/EC"]),
+        (leader_based(majority(3), 0), ["write PC/EC", "read PC/EC"]),
+        (leader_based(flexible(3, 2), 2), ["write PC/EC", "read PC/EC"]),
         // Dynamo and its successors.
         (local, ["write PA/EL", "read PA/EL"]),
         (partial(1, 1), ["write PA/EL", "read PA/EL"]),
@@ -60,11 +60,11 @@ fn machines() -> [(Protocol, [&'static str; 2]); 12] {
 fn attested(evidence: &Evidence, shape: &Shape, row: &Row) -> Attested {
     let names = NAMES.map(str::to_owned);
     let attested = evidence.attest(shape, row, Names(&names));
-    attested.expect("it was measured")
+    attested.expect("the shape was measured")
 }
 
 /// The outcome of the first candidate of a file.
-fn planned(text: &str) -> Outcome {
+fn evaluate_plan(text: &str) -> Outcome {
     let mut plan = Plan::read("plan.toml", text).expect("a plan");
     plan.is_pictured = true;
     let outcome = plan.evaluate(&plan.candidates()[0], Some(&gather));
@@ -72,44 +72,47 @@ fn planned(text: &str) -> Outcome {
     outcome
 }
 
-/// The availability by the kind of shape and the number of nodes, without names.
-fn left(told: &Outcome) -> Vec<String> {
+/// The availability by partition kind and side size, independent of node names.
+fn availability_summary(outcome: &Outcome) -> Vec<String> {
     let row = |row: &PartitionRow| {
         let word = row.availability.split(' ').next().unwrap_or_default();
         let outage = row.outage_ms.map(|outage| outage.p50);
         let size = row.side.len();
         format!("{} {} {size} {word} {:?} {outage:?}", row.kind, row.operation, row.model)
     };
-    let mut left: Vec<String> = told.partitions.iter().map(row).collect();
-    left.sort();
-    left
+    let mut summary: Vec<String> = outcome.partitions.iter().map(row).collect();
+    summary.sort();
+    summary
 }
 
 #[test]
-fn the_same_grid_is_left_with_the_same_whatever_its_nodes_are_called() {
+fn grid_availability_is_independent_of_node_names() {
     let grid = |rows: &str| {
         let nodes = "abcdefghi".chars().map(|name| format!("{name} = {{}}\n"));
         let shapes = "[partitions]\nshapes = ['split', 'one-way', 'bridge']\n";
-        planned(&format!(
+        evaluate_plan(&format!(
             "[nodes]\n{}{shapes}[[candidate]]\nname = 'x'\nconstruction = 'grid'\nrows = {rows}\n",
             nodes.collect::<String>()
         ))
     };
+
     let by_row = grid("[['a', 'b', 'c'], ['d', 'e', 'f'], ['g', 'h', 'i']]");
     let by_column = grid("[['a', 'd', 'g'], ['b', 'e', 'h'], ['c', 'f', 'i']]");
-    assert_eq!(left(&by_row), left(&by_column));
-    // Where not all are tried, their number is told.
-    let is_told = |note: &String| note.ends_with("only some are shown: 18 of 510 one-way splits");
-    assert!(by_row.notes.iter().any(is_told), "{:?}", by_row.notes);
+    assert_eq!(availability_summary(&by_row), availability_summary(&by_column));
+
+    // A note reports that only some of the partitions were evaluated.
+    let reports_sampling =
+        |note: &String| note.ends_with("only some are shown: 18 of 510 one-way splits");
+    assert!(by_row.notes.iter().any(reports_sampling), "{:?}", by_row.notes);
 }
 
 #[test]
-fn a_claim_says_whose_clients_it_is_about() {
-    let told = planned(
+fn claim_reports_median_and_worst_client() {
+    let outcome = evaluate_plan(
         "[nodes]\na = { zone = 'x' }\nb = { zone = 'x' }\nc = { zone = 'y' }\n\
          [[candidate]]\nname = 'x'\nr = 2\nw = 2\n",
     );
-    for claim in &told.claims {
+    for claim in &outcome.claims {
         assert_eq!((claim.delay_sensitivity, claim.delay_sensitivity_max), (0.0, 2.0));
         assert_eq!(claim.otherwise, "EL");
         assert_eq!(claim.else_of_most_hurt.as_deref(), Some("EC"));
@@ -117,68 +120,73 @@ fn a_claim_says_whose_clients_it_is_about() {
 }
 
 #[test]
-fn a_leader_that_answers_its_own_client_alone_is_not_taken_for_an_outage() {
+fn leader_only_responses_are_not_an_outage() {
     let whole = Shape::whole(5).expect("five nodes");
-    let evidence = gathered(&led(majority(5), 0), std::slice::from_ref(&whole));
+    let evidence = gather_evidence(&leader_based(majority(5), 0), std::slice::from_ref(&whole));
     for seen in &evidence.cells {
-        let begins =
+        let prefix =
             "1 of 5 clients answered, after 2 delays (clients here ask only their own node); ";
-        assert!(seen.text.starts_with(begins), "{}", seen.text);
+        assert!(seen.text.starts_with(prefix), "{}", seen.text);
     }
 }
 
+/// A deposed leader may still complete one write. Any other unpredicted response is a mismatch.
 #[test]
-fn a_deposed_leader_may_answer_one_write_and_nobody_else_may_answer() {
-    let protocol = led(majority(5), 2);
+fn star_partition_allows_response_from_deposed_leader() {
+    let protocol = leader_based(majority(5), 2);
     let star = Shape::star(5, NodeId(0)).expect("five nodes");
-    let evidence = gathered(&protocol, std::slice::from_ref(&star));
+    let evidence = gather_evidence(&protocol, std::slice::from_ref(&star));
     for mut row in rows(&protocol, &star).expect("five nodes") {
         let seen = attested(&evidence, &star, &row);
         assert!(seen.is_agreed, "{row:?}: {seen:?}");
+
         row.availability = Availability::None;
         let disputed = attested(&evidence, &star, &row);
         assert!(!disputed.is_agreed);
-        let begins = "the key-value store on Raft does otherwise, only {a";
-        assert!(disputed.witness.starts_with(begins), "{disputed:?}");
+        let prefix = "the key-value store on Raft does otherwise, only {a";
+        assert!(disputed.witness.starts_with(prefix), "{disputed:?}");
     }
 }
 
 #[test]
-fn a_model_that_is_not_kept_is_disputed() {
+fn violated_consistency_model_is_disputed() {
     let shape = Shape::split(3, Side::of([NodeId(0)]).expect("a node")).expect("a side");
-    let evidence = gathered(&partial(1, 2), std::slice::from_ref(&shape));
+    let evidence = gather_evidence(&partial(1, 2), std::slice::from_ref(&shape));
     let mut row = rows(&partial(1, 2), &shape).expect("three nodes").remove(2);
     assert_eq!(row.operation, Operation::Observe);
     assert!(attested(&evidence, &shape, &row).is_agreed);
+
     row.model = Some(Model::Linearizable);
     let disputed = attested(&evidence, &shape, &row);
     assert!(!disputed.is_agreed && disputed.witness.contains("stale instead of linearizable"));
 }
 
 #[test]
-fn what_has_no_machine_has_no_witness_and_says_so() {
+fn unsimulated_candidate_reports_missing_witness() {
     let nodes = "[nodes]\na = {}\nb = {}\nc = {}\nd = {}\ne = {}\nf = {}\ng = {}\nh = {}\n";
-    for (candidate, why) in [
+    for (candidate, reason) in [
         ("protocol = 'chain'\norder = ['b', 'a']", "no state machine of this kind"),
         ("protocol = 'lease'\nreads = 'choose(2, a, b, c)'", "no state machine of this kind"),
         ("reads = 'choose(5, a, b, c, d, e, f, g, h)'", "at most 7 nodes"),
     ] {
-        let told = planned(&format!("{nodes}[[candidate]]\nname = 'x'\n{candidate}\n"));
-        assert!(!told.partitions.is_empty() && told.claims.is_empty());
-        assert!(told.partitions.iter().all(|row| row.witness.is_none()));
-        let is_said = |note: &String| note.contains("not confirmed by runs") && note.contains(why);
-        assert!(told.notes.iter().any(is_said), "{:?}", told.notes);
+        let outcome = evaluate_plan(&format!("{nodes}[[candidate]]\nname = 'x'\n{candidate}\n"));
+        assert!(!outcome.partitions.is_empty() && outcome.claims.is_empty());
+        assert!(outcome.partitions.iter().all(|row| row.witness.is_none()));
+        let has_reason =
+            |note: &String| note.contains("not confirmed by runs") && note.contains(reason);
+        assert!(outcome.notes.iter().any(has_reason), "{:?}", outcome.notes);
     }
 }
 
 #[test]
-fn witnesses_have_the_names_and_the_zones_of_the_file() {
-    let told = planned(
+fn witnesses_use_plan_node_names_and_zones() {
+    let outcome = evaluate_plan(
         "[nodes]\nparis = { zone = 'eu' }\nrome = { zone = 'eu' }\nlima = { zone = 'sa' }\n\
          [[candidate]]\nname = 'x'\nprotocol = 'partial'\nn = 3\nr = 2\nw = 2\n",
     );
-    assert!(told.notes.is_empty(), "{:?}", told.notes);
-    let [write, read] = &told.claims[..] else { panic!("two operations") };
+    assert!(outcome.notes.is_empty(), "{:?}", outcome.notes);
+
+    let [write, read] = &outcome.claims[..] else { panic!("two operations") };
     for claim in [write, read] {
         assert_eq!((claim.in_partition.as_str(), claim.otherwise.as_str()), ("PC", "EL"));
         assert_eq!(claim.delay_order.as_deref(), Some("O(d_zone)"));
@@ -186,30 +194,31 @@ fn witnesses_have_the_names_and_the_zones_of_the_file() {
         assert!(claim.witness.contains("6 of 9 clients answered"), "{}", claim.witness);
         assert!(claim.witness.contains("by the client of paris"), "{}", claim.witness);
     }
-    let alone = told.partitions.iter().find(|row| row.side == ["lima"]);
-    let alone = alone.expect("the split between the zones");
-    let witness = alone.witness.as_deref().expect("measured");
+
+    let isolated = outcome.partitions.iter().find(|row| row.side == ["lima"]);
+    let isolated = isolated.expect("the split between the zones");
+    let witness = isolated.witness.as_deref().expect("measured");
     assert!(witness.starts_with("write by the client of lima within {lima}"), "{witness}");
-    assert_eq!(told.link_states.expect("few nodes").states, 64);
+    assert_eq!(outcome.link_states.expect("few nodes").states, 64);
 }
 
 #[test]
-fn each_machine_has_the_claims_that_its_paper_gives_it() {
+fn pacelc_classes_match_literature() {
     for (protocol, expected) in machines() {
-        let claims = gathered(&protocol, &[]).claims;
-        let words = claims.iter().map(|claim| {
+        let claims = gather_evidence(&protocol, &[]).claims;
+        let classes = claims.iter().map(|claim| {
             assert!(claim.is_confirmed, "{protocol:?}: {claim:?}");
             format!("{} {}/{}", claim.operation, claim.in_partition, claim.otherwise)
         });
-        assert_eq!(words.collect::<Vec<_>>(), expected, "{protocol:?}");
+        assert_eq!(classes.collect::<Vec<_>>(), expected, "{protocol:?}");
     }
 }
 
 #[test]
-fn every_row_of_three_nodes_is_what_its_machine_does() {
+fn partition_matrix_matches_state_machines() {
     let shapes: Vec<Shape> = link_states(3).expect("three nodes").collect();
     for (protocol, _) in machines() {
-        let evidence = gathered(&protocol, &shapes);
+        let evidence = gather_evidence(&protocol, &shapes);
         for shape in &shapes {
             for row in rows(&protocol, shape).expect("three nodes") {
                 let attested = attested(&evidence, shape, &row);

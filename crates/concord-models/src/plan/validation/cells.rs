@@ -53,8 +53,8 @@ impl Cells {
     }
 }
 
-/// Runs the state machine of this protocol in every state of the links; `None` if there is none, or more than
-/// four nodes.
+/// Runs the protocol's state machine in every link state. Returns `None` if the protocol has no
+/// state machine, or more than four nodes.
 pub(super) fn compare(protocol: &Protocol, seed: u64) -> Result<Option<Cells>, TestbedError> {
     let nodes = protocol.nodes();
     if nodes > 4 || protocol.replicas().len() != nodes {
@@ -80,12 +80,13 @@ pub(super) fn compare(protocol: &Protocol, seed: u64) -> Result<Option<Cells>, T
     })
 }
 
-/// The protocol with the leader that the run elected before the cut.
+/// The protocol with the leader that was elected before the partition.
 fn led_by(
     quorums: &QuorumSystem<NodeId>,
     leader: Option<NodeId>,
 ) -> Result<Protocol, TestbedError> {
-    let leader = leader.ok_or_else(|| TestbedError::new("nobody led before the cut"))?;
+    let leader =
+        leader.ok_or_else(|| TestbedError::new("no leader was elected before the partition"))?;
     let leadership = Leadership::new(quorums.clone(), leader).map_err(TestbedError::new)?;
     Ok(Protocol::Leader(leadership))
 }
@@ -101,18 +102,19 @@ fn every_state<S: Probe>(
         let settings = Settings { chaos_ns: CHAOS_NS, ..Settings::new(nodes) };
         let mut clients = Clients::new(system, &shape);
         let tape = Tape::seeded_stream(seed, state as u64).unrecorded();
-        let ended = simulator::run(&settings, system.configs(), &mut clients, &mut (), tape);
-        let ended = ended.map_err(TestbedError::new)?;
-        if let Some(violation) = ended.violation {
+        let outcome = simulator::run(&settings, system.configs(), &mut clients, &mut (), tape);
+        let outcome = outcome.map_err(TestbedError::new)?;
+        if let Some(violation) = outcome.violation {
             let links = links(&shape);
             return Err(TestbedError::new(format!("{links}: {violation:?}")));
         }
+
         let protocol = model(clients.leader)?;
         let rows = rows(&protocol, &shape).map_err(TestbedError::new)?;
-        for (operation, seen) in
+        for (operation, observed) in
             [(Operation::Update, &clients.wrote), (Operation::Observe, &clients.read)]
         {
-            cells.count(&shape, &rows, operation, seen);
+            cells.count(&shape, &rows, operation, observed);
         }
         cells.states += 1;
         cells.check(&shape, &rows, &clients.finish())?;
@@ -126,27 +128,29 @@ impl Cells {
         shape: &Shape,
         rows: &[Row],
         operation: Operation,
-        seen: &BTreeSet<NodeId>,
+        observed: &BTreeSet<NodeId>,
     ) {
         let rows = rows.iter().filter(|row| row.operation == operation);
         let (mut expected, mut leaders) = (BTreeSet::new(), Side::EMPTY);
         for row in rows {
             leaders = row.leaders;
-            expected.extend(answering(row).nodes());
+            expected.extend(responding_nodes(row).nodes());
         }
-        // One of them, whichever.
-        let is_led = leaders.len() > 1 && seen.len() == 1;
-        if is_led && seen.iter().all(|&node| leaders.contains(node)) {
-            expected.clone_from(seen);
+
+        // If several nodes could lead, accept any one of them.
+        let is_leader_ambiguous = leaders.len() > 1 && observed.len() == 1;
+        if is_leader_ambiguous && observed.iter().all(|&node| leaders.contains(node)) {
+            expected.clone_from(observed);
         }
-        let wrong = expected.symmetric_difference(seen).count();
+
+        let wrong = expected.symmetric_difference(observed).count();
         self.cells += u64::from(shape.nodes());
-        self.answered += seen.len() as u64;
+        self.answered += observed.len() as u64;
         self.differing += wrong as u64;
         if wrong > 0 {
             let links = links(shape);
             let text = format!(
-                "{links}: {operation:?} answered at {seen:?}, by the model at {expected:?}"
+                "{links}: {operation:?} answered at {observed:?}, by the model at {expected:?}"
             );
             self.differences.push(text);
         }
@@ -163,19 +167,21 @@ impl Cells {
         let verdict = model.check_linearizable(history, &limits, &mut || true);
         let is_linearizable = matches!(verdict, Verdict::Holds(_));
         self.linearizable += u64::from(is_linearizable);
+
         let claims: Vec<Option<Consistency>> = rows
             .iter()
             .filter(|row| row.availability != Availability::None)
             .map(|row| row.model)
             .collect();
-        // The model that all rows claim: the run is one history.
+        // The run is a single history, so check it only if all rows claim the same model.
         let Some(&Some(claim)) = claims.first() else {
             return Ok(());
         };
         if claims.iter().any(|other| *other != Some(claim)) {
             return Ok(());
         }
-        let is_kept = match claim {
+
+        let holds = match claim {
             Consistency::Linearizable => is_linearizable,
             weaker => {
                 let history = model.reads_and_writes(history).map_err(TestbedError::new)?;
@@ -183,15 +189,15 @@ impl Cells {
             }
         };
         self.checked += 1;
-        if !is_kept {
+        if !holds {
             self.broken.push(format!("{}: not {claim}", links(shape)));
         }
         Ok(())
     }
 }
 
-/// The nodes on the side of a row that answer.
-fn answering(row: &Row) -> Side {
+/// The nodes on a row's side that are predicted to respond.
+fn responding_nodes(row: &Row) -> Side {
     match row.availability {
         Availability::None => Side::EMPTY,
         Availability::LeaderBound(node) => Side::of([node]).unwrap_or(Side::EMPTY),
@@ -217,18 +223,19 @@ mod tests {
         let nodes = || (0..3).map(NodeId);
         let majority = QuorumSystem::majority(nodes()).unwrap();
         let rowa = QuorumSystem::flexible(nodes(), 1, 3).unwrap();
-        let led = |quorums| Protocol::Leader(Leadership::new(quorums, NodeId(0)).unwrap());
+        let leader_based = |quorums| Protocol::Leader(Leadership::new(quorums, NodeId(0)).unwrap());
         let rows = [vec![NodeId(0), NodeId(1)], vec![NodeId(2)]];
         let mut protocols = vec![
             Protocol::Quorum(majority.clone()),
             Protocol::Quorum(QuorumSystem::grid(rows).unwrap()),
             Protocol::Register(majority.clone()),
             Protocol::Register(rowa),
-            led(majority),
+            leader_based(majority),
         ];
         for (read, write) in [(1, 1), (1, 2), (2, 1), (2, 2)] {
             protocols.push(Protocol::partial(3, read, write).unwrap());
         }
+
         for protocol in protocols {
             let cells = compare(&protocol, seed).unwrap().unwrap();
             println!(
@@ -244,30 +251,31 @@ mod tests {
             );
             assert_eq!((cells.states, cells.cells), (64, 384));
             assert!(cells.is_met(), "{protocol:?}: {cells:?}");
-            let is_always = matches!(protocol, Protocol::Partial { read: 1, write: 1, .. });
-            assert!(cells.answered > 0 && (cells.answered < 384) != is_always);
+            let is_always_available =
+                matches!(protocol, Protocol::Partial { read: 1, write: 1, .. });
+            assert!(cells.answered > 0 && (cells.answered < 384) != is_always_available);
         }
     }
 
     #[test]
-    fn every_cell_of_three_nodes_is_what_the_model_says() {
+    fn simulated_cells_match_model() {
         check_all(1);
     }
 
-    /// The check can fail: quorums of one against the model of majorities.
+    /// Negative control: single-node quorums must not match the model of majorities.
     #[test]
-    fn a_store_that_is_not_the_models_is_noticed() {
+    fn mismatched_store_is_detected() {
         let system = partial(3, 1, 1).unwrap();
         let model = QuorumSystem::majority((0..3).map(NodeId)).unwrap();
         let cells = every_state(&system, 1, |_| Ok(Protocol::Register(model.clone()))).unwrap();
         assert!(!cells.is_met() && !cells.broken.is_empty(), "{cells:?}");
-        // Majorities answer 168 cells; 10 states answer all, of either operation.
+        // Majorities complete 168 cells. In 10 link states, both operations complete everywhere.
         assert_eq!((cells.differing, cells.differences.len()), (384 - 168, 108));
     }
 
     #[test]
     #[ignore = "twenty seeds of every cell"]
-    fn every_cell_of_three_nodes_is_what_the_model_says_whoever_leads() {
+    fn simulated_cells_match_model_for_any_leader() {
         (2..22).for_each(check_all);
     }
 }

@@ -24,13 +24,13 @@ use consistency::{
 use simulator::{Violation, Workload, WorkloadContext};
 use transport::{NodeId, Process, RequestId};
 
-use super::probe::{Heard, Probe};
+use super::probe::{Probe, Response};
 
 const KEY: &str = "x";
 const PREPARE: (u64, Duration) = (0, Duration::from_secs(1));
 const FIRST: (u64, Duration) = (5, Duration::from_millis(1_500));
 const CUT: (u64, Duration) = (1, Duration::from_secs(2));
-const ASK: (u64, Duration) = (2, Duration::from_secs(6));
+const START: (u64, Duration) = (2, Duration::from_secs(6));
 const TICK: (u64, Duration) = (3, Duration::from_millis(100));
 const FINAL: (u64, Duration) = (4, Duration::from_secs(2));
 /// More than twice the timeout of the stores.
@@ -43,17 +43,18 @@ type Cx<'a, S> = WorkloadContext<'a, <S as Probe>::Process>;
 pub(super) struct Clients<'a, S: Probe> {
     system: &'a S,
     shape: &'a Shape,
-    /// One for each node, and the first writer.
+    /// One client per node, plus the client that writes the initial value.
     clients: Vec<Client<S::Prepared>>,
     recorder: Recorder<ObjectInput, ObjectOutput>,
     /// The client of each request.
-    asked: BTreeMap<RequestId, usize>,
+    owners: BTreeMap<RequestId, usize>,
     request_next: u64,
     process_next: u64,
-    /// The node that answered when the clients prepared.
+    /// The node that responded to the clients' preparation requests.
     pub(super) leader: Option<NodeId>,
-    /// The nodes that answered in this state of the links.
+    /// The nodes that completed a write in this link state.
     pub(super) wrote: BTreeSet<NodeId>,
+    /// The nodes that completed a read in this link state.
     pub(super) read: BTreeSet<NodeId>,
     is_final: bool,
     is_done: bool,
@@ -64,9 +65,9 @@ struct Client<T> {
     process: ProcessId,
     prepared: Option<T>,
     step: Step,
-    /// The operation under way, and when it began.
-    open: Option<(OperationId, u64)>,
-    /// The request that is out.
+    /// The pending operation, and its start time.
+    pending: Option<(OperationId, u64)>,
+    /// The request in flight.
     request: Option<RequestId>,
 }
 
@@ -76,7 +77,7 @@ enum Step {
     FirstWrite,
     Write,
     Read,
-    Rest,
+    Idle,
     LastRead,
     Done,
 }
@@ -88,7 +89,7 @@ impl<'a, S: Probe> Clients<'a, S> {
             process: ProcessId(u64::from(node)),
             prepared: None,
             step: Step::Wait,
-            open: None,
+            pending: None,
             request: None,
         };
         Self {
@@ -96,7 +97,7 @@ impl<'a, S: Probe> Clients<'a, S> {
             shape,
             clients: (0..=shape.nodes()).map(client).collect(),
             recorder: Recorder::new(),
-            asked: BTreeMap::new(),
+            owners: BTreeMap::new(),
             request_next: 0,
             process_next: u64::from(shape.nodes()) + 1,
             leader: None,
@@ -111,17 +112,17 @@ impl<'a, S: Probe> Clients<'a, S> {
         self.recorder.finish()
     }
 
-    fn name(&mut self, client: usize) -> RequestId {
+    fn next_request_id(&mut self, client: usize) -> RequestId {
         let id = RequestId(self.request_next);
         self.request_next += 1;
-        self.asked.insert(id, client);
+        self.owners.insert(id, client);
         id
     }
 
     fn prepare(&mut self, cx: &mut Cx<'_, S>) {
         for client in 0..self.clients.len() {
             for node in cx.nodes() {
-                let id = self.name(client);
+                let id = self.next_request_id(client);
                 if let Some(request) = self.system.prepare(id) {
                     cx.request(node, request);
                 }
@@ -139,21 +140,22 @@ impl<'a, S: Probe> Clients<'a, S> {
     }
 
     /// Sends or retries the client's current request, or gives up after the timeout.
-    fn go_on(&mut self, client: usize, cx: &mut Cx<'_, S>) {
+    fn advance(&mut self, client: usize, cx: &mut Cx<'_, S>) {
         let now_ns = cx.now().as_nanos();
         let state = &self.clients[client];
         let input = match state.step {
-            Step::FirstWrite | Step::Write => KvInput::put(KEY, written(client).as_str()),
+            Step::FirstWrite | Step::Write => KvInput::put(KEY, value_of(client).as_str()),
             Step::Read | Step::LastRead => KvInput::get(KEY),
-            Step::Wait | Step::Rest | Step::Done => return,
+            Step::Wait | Step::Idle | Step::Done => return,
         };
-        if let Some((operation, began_ns)) = state.open {
+
+        if let Some((operation, began_ns)) = state.pending {
             if now_ns.saturating_sub(began_ns) >= GIVE_UP_NS {
                 let ended = self.recorder.info(operation, now_ns);
-                debug_assert!(ended.is_ok(), "it is open");
+                debug_assert!(ended.is_ok(), "the operation is pending");
                 self.clients[client].process = ProcessId(self.process_next);
                 self.process_next += 1;
-                return self.end(client, cx);
+                return self.finish_step(client, cx);
             }
             if state.request.is_some() {
                 return;
@@ -161,13 +163,14 @@ impl<'a, S: Probe> Clients<'a, S> {
         } else {
             let input = ObjectInput::Kv(input);
             let invoked = self.recorder.invoke(state.process, input, now_ns);
-            self.clients[client].open = invoked.ok().map(|operation| (operation, now_ns));
+            self.clients[client].pending = invoked.ok().map(|operation| (operation, now_ns));
         }
-        let id = self.name(client);
+
+        let id = self.next_request_id(client);
         let state = &mut self.clients[client];
         let request = match state.step {
             Step::FirstWrite | Step::Write => {
-                self.system.write(id, &written(client), state.prepared.as_ref())
+                self.system.write(id, &value_of(client), state.prepared.as_ref())
             }
             _ => Some(self.system.read(id)),
         };
@@ -177,27 +180,28 @@ impl<'a, S: Probe> Clients<'a, S> {
         }
     }
 
-    /// The client's step is over.
-    fn end(&mut self, client: usize, cx: &mut Cx<'_, S>) {
+    /// Moves the client to its next step, and heals the links once all clients are idle.
+    fn finish_step(&mut self, client: usize, cx: &mut Cx<'_, S>) {
         let state = &mut self.clients[client];
-        (state.open, state.request) = (None, None);
+        (state.pending, state.request) = (None, None);
         state.step = match state.step {
             Step::Write => Step::Read,
-            Step::Read => Step::Rest,
+            Step::Read => Step::Idle,
             Step::LastRead | Step::FirstWrite => Step::Done,
             step => step,
         };
-        self.go_on(client, cx);
+        self.advance(client, cx);
+
         let each = || self.clients.iter().take(self.shape.nodes() as usize);
         let all = |step| each().all(|client| client.step == step);
-        if all(Step::Rest) {
+        if all(Step::Idle) {
             cx.heal();
             cx.set_timer(FINAL.1, FINAL.0);
         }
         self.is_done |= all(Step::Done);
     }
 
-    fn answered(&mut self, client: usize, output: KvOutput, cx: &mut Cx<'_, S>) {
+    fn complete(&mut self, client: usize, output: KvOutput, cx: &mut Cx<'_, S>) {
         let state = &self.clients[client];
         let node = state.node;
         match state.step {
@@ -209,70 +213,72 @@ impl<'a, S: Probe> Clients<'a, S> {
             }
             _ => {}
         }
-        if let Some((operation, _)) = state.open {
+
+        if let Some((operation, _)) = state.pending {
             let output = ObjectOutput::Kv(output);
             let ended = self.recorder.ok(operation, output, cx.now().as_nanos());
-            debug_assert!(ended.is_ok(), "it is open");
+            debug_assert!(ended.is_ok(), "the operation is pending");
         }
-        self.end(client, cx);
+        self.finish_step(client, cx);
     }
 }
 
 impl<S: Probe> Workload<S::Process> for Clients<'_, S> {
     fn start(&mut self, cx: &mut Cx<'_, S>) {
-        for (timer, after) in [PREPARE, FIRST, CUT, ASK] {
+        for (timer, after) in [PREPARE, FIRST, CUT, START] {
             cx.set_timer(after, timer);
         }
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_, S>) {
-        let everybody = 0..self.shape.nodes() as usize;
+        let node_clients = 0..self.shape.nodes() as usize;
         match timer {
             0 => self.prepare(cx),
             1 => self.cut(cx),
             5 => {
-                let first = everybody.end;
+                let first = node_clients.end;
                 let node = self.leader.unwrap_or(NodeId(0));
                 (self.clients[first].node, self.clients[first].step) = (node, Step::FirstWrite);
-                self.go_on(first, cx);
+                self.advance(first, cx);
             }
             2 | 4 => {
                 self.is_final = timer == FINAL.0;
                 let step = if self.is_final { Step::LastRead } else { Step::Write };
                 self.clients.iter_mut().for_each(|client| client.step = step);
-                everybody.for_each(|client| self.go_on(client, cx));
+                node_clients.for_each(|client| self.advance(client, cx));
                 if !self.is_final {
                     cx.set_timer(TICK.1, TICK.0);
                 }
             }
             _ => {
-                everybody.for_each(|client| self.go_on(client, cx));
+                node_clients.for_each(|client| self.advance(client, cx));
                 cx.set_timer(TICK.1, TICK.0);
             }
         }
     }
 
     fn on_event(&mut self, node: NodeId, event: EventOf<S>, cx: &mut Cx<'_, S>) {
-        let Some((id, heard)) = self.system.hear(&event) else {
+        let Some((id, response)) = self.system.decode(&event) else {
             return;
         };
-        let Some(client) = self.asked.remove(&id) else {
+        let Some(client) = self.owners.remove(&id) else {
             let detail = format!("{node} answers {id} twice");
             return cx.violate(Violation::new("answers", detail));
         };
+
         let is_current = self.clients[client].request == Some(id);
-        match heard {
-            Heard::Prepared(prepared) => {
+        match response {
+            Response::Prepared(prepared) => {
                 self.leader = Some(node);
                 self.clients[client].prepared = Some(prepared);
             }
-            // Given up long ago.
+            // The client has already given up on this request.
             _ if !is_current => {}
-            Heard::Written => self.answered(client, KvOutput::Done, cx),
-            Heard::Read(value) => self.answered(client, KvOutput::Value(value), cx),
-            Heard::Refused => self.clients[client].request = None,
+            Response::Written => self.complete(client, KvOutput::Done, cx),
+            Response::Read(value) => self.complete(client, KvOutput::Value(value), cx),
+            Response::Refused => self.clients[client].request = None,
             // The outcome is unknown. A retry could execute the operation twice.
-            Heard::Unknown => {}
+            Response::Unknown => {}
         }
     }
 
@@ -282,6 +288,6 @@ impl<S: Probe> Workload<S::Process> for Clients<'_, S> {
 }
 
 /// The value that a node's client writes.
-fn written(client: usize) -> String {
+fn value_of(client: usize) -> String {
     format!("of client {client}")
 }

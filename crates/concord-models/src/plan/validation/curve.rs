@@ -5,10 +5,10 @@
 //! - *The store* has three replicas. A client of the first writes a new key. At each of several
 //!   ages after the write completes, a client of the second reads it. Each trial has its own key
 //!   and starts when the cluster is idle, so trials are independent.
-//! - *The model* is the WARS sampler with the same network. A coordinator is a replica too, so the
-//!   four delays of its own link contain only its disk. A version leaves the coordinator once it is
-//!   durable there. So every other W is a network delay plus one fsync, and so is every A. A read
-//!   waits for no disk.
+//! - *The model* is the WARS sampler (write, acknowledgement, read and response delays) with the
+//!   same network. A coordinator is also a replica, so its local delays consist only of disk time.
+//!   It sends a version once that is durable locally. So each remote W and A is a network delay
+//!   plus one fsync. Reads do not wait for the disk.
 //!
 //! The model lacks one effect: a read that finds a version before it is durable waits for the rest
 //! of that fsync. If fsync takes no time, the two differ only by sampling error.
@@ -29,12 +29,12 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 
 use crate::error::TestbedError;
 
-/// Replicas.
+/// The number of replicas.
 const NODES: u32 = 3;
 const WRITER: NodeId = NodeId(0);
 const READER: NodeId = NodeId(1);
 /// The pause after a trial, in which all remaining messages arrive.
-const REST: Duration = Duration::from_secs(2);
+const TRIAL_GAP: Duration = Duration::from_secs(2);
 
 /// A comparison of the model with the simulated store.
 #[derive(Clone, Debug)]
@@ -46,7 +46,7 @@ pub(super) struct Experiment {
     /// The duration of an fsync.
     pub(super) sync_ns: u64,
     pub(super) asks: Asks,
-    /// How long after the write's end reads begin.
+    /// The delays between the completion of the write and the start of each read.
     pub(super) ages_ns: Vec<u64>,
     pub(super) trials: u64,
     /// The number of samples of the model.
@@ -88,12 +88,12 @@ impl Difference {
     pub fn is_met(&self) -> bool {
         let bound = 0.01 + 2.0 / (self.trials as f64).sqrt();
         let latencies = [self.read_latency_rmse, self.write_latency_rmse];
-        let is_quick = latencies.iter().flatten().all(|&rmse| rmse <= 2.0 * bound);
-        self.curve_rmse <= bound && is_quick
+        let latencies_match = latencies.iter().flatten().all(|&rmse| rmse <= 2.0 * bound);
+        self.curve_rmse <= bound && latencies_match
     }
 }
 
-/// Experiments whose delays the model and the simulator both can express.
+/// Experiments with delay distributions that both the model and the simulator support.
 pub(super) fn experiments(trials: u64, samples: u64) -> Vec<Experiment> {
     let ms = |tenths: u64| tenths * 100_000;
     let ages = |unit: u64| [0, 1, 2, 5, 10, 20, 50].map(|age| age * unit);
@@ -126,8 +126,8 @@ pub(super) fn experiments(trials: u64, samples: u64) -> Vec<Experiment> {
     ]
 }
 
-/// LinkedIn on solid-state disks (Bailis and others 2012, table 3); the exponential rate of 1.66 per ms as its
-/// mean, and the tail cut at a second, beyond which 10^-36 of it lies.
+/// LinkedIn's latencies on SSDs (Bailis et al. 2012, table 3). The exponential rate of 1.66 per ms
+/// is given as its mean. The tail is truncated at one second, which drops a probability of 10^-36.
 const LNKD_SSD: Delay = Delay::Mixture {
     exponential_ppm: 87_800,
     mean_ns: 602_410,
@@ -152,6 +152,7 @@ pub(super) fn compare(
     };
     let sampler = Sampler::new(&network).map_err(TestbedError::new)?;
     let samples = sampler.run(&plan, &pairs).map_err(TestbedError::new)?;
+
     let differences = pairs.iter().map(|&pair| {
         let measured = measure(experiment, pair)?;
         difference(experiment, pair, &samples, &measured).map_err(TestbedError::new)
@@ -171,10 +172,12 @@ fn difference(
         let model = samples.consistent_at(quorums, age_ms)?.value;
         curve.push((age_ms, model, fresh as f64 / experiment.trials as f64));
     }
-    let squares = curve.iter().map(|(_, model, seen)| (model - seen).powi(2));
+
+    let squares = curve.iter().map(|(_, model, observed)| (model - observed).powi(2));
     let curve_rmse = (squares.sum::<f64>() / curve.len() as f64).sqrt();
-    let read = |share| Ok(samples.read_latency_ms(quorums, share)?.value);
-    let write = |share| Ok(samples.write_latency_ms(quorums, share)?.value);
+
+    let read = |quantile| Ok(samples.read_latency_ms(quorums, quantile)?.value);
+    let write = |quantile| Ok(samples.write_latency_ms(quorums, quantile)?.value);
     Ok(Difference {
         delays: experiment.name,
         r: quorums.read(),
@@ -187,18 +190,19 @@ fn difference(
     })
 }
 
-/// `None` if the model's percentiles are all the same, up to what rounding to nanoseconds may do.
+/// The relative RMSE of the latency percentiles. `None` if the model's percentiles are all equal,
+/// apart from rounding to nanoseconds.
 fn latency_rmse(
     sorted_ns: &[u64],
     model_ms: impl Fn(f64) -> Result<f64, StalenessError>,
 ) -> Result<Option<f64>, StalenessError> {
     let (mut squares, mut low, mut high) = (0.0, f64::INFINITY, 0.0_f64);
     for percent in 1..=99 {
-        let share = f64::from(percent) / 100.0;
-        let model = model_ms(share)?;
-        let rank = (share * sorted_ns.len() as f64).ceil() as usize;
-        let seen = sorted_ns.get(rank.saturating_sub(1)).copied();
-        squares += (model - seen.unwrap_or(0) as f64 / 1e6).powi(2);
+        let quantile = f64::from(percent) / 100.0;
+        let model = model_ms(quantile)?;
+        let rank = (quantile * sorted_ns.len() as f64).ceil() as usize;
+        let observed = sorted_ns.get(rank.saturating_sub(1)).copied();
+        squares += (model - observed.unwrap_or(0) as f64 / 1e6).powi(2);
         low = low.min(model);
         high = high.max(model);
     }
@@ -210,9 +214,9 @@ fn latency_rmse(
 fn network(experiment: &Experiment) -> Result<Network, StalenessError> {
     let sync_ms = experiment.sync_ns as f64 / 1e6;
     let net = distribution(experiment.delay)?;
-    let nothing = Distribution::constant(0.0)?;
+    let zero = Distribution::constant(0.0)?;
     let sync = Distribution::constant(sync_ms)?;
-    let own = Wars { ack: sync, ..Wars::all(nothing) };
+    let own = Wars { ack: sync, ..Wars::all(zero) };
     let other = Wars {
         write: net.clone().plus(sync_ms)?,
         ack: net.clone().plus(sync_ms)?,
@@ -238,10 +242,10 @@ fn distribution(delay: Delay) -> Result<Distribution, StalenessError> {
         }
         Delay::LongTail { min_ns, .. } => Distribution::pareto(ms(min_ns), 2.0),
         Delay::Mixture { exponential_ppm, mean_ns, min_ns, exponent, .. } => {
-            let share = f64::from(exponential_ppm) / 1e6;
+            let weight = f64::from(exponential_ppm) / 1e6;
             let tail = Distribution::pareto(ms(min_ns), f64::from(exponent))?;
             let exponential = Distribution::exponential(1.0 / ms(mean_ns))?;
-            Distribution::mixture(&[(share, exponential), (1.0 - share, tail)])
+            Distribution::mixture(&[(weight, exponential), (1.0 - weight, tail)])
         }
     }
 }
@@ -250,7 +254,7 @@ fn distribution(delay: Delay) -> Result<Distribution, StalenessError> {
 struct Measured {
     /// For each age, how many reads saw their write.
     fresh: Vec<u64>,
-    /// Ascending.
+    /// Latencies, in ascending order.
     reads_ns: Vec<u64>,
     writes_ns: Vec<u64>,
 }
@@ -262,7 +266,8 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
         Asks::All => partial::Asks::All,
         Asks::Quorum => partial::Asks::Quorum,
     };
-    // Nothing is ever sent again, and no checkpoint comes between.
+
+    // Disable retransmissions and checkpoints.
     let never = Duration::from_secs(86_400);
     let config = |id| -> Result<Config, partial::ConfigError> {
         let config = Config::new(id, nodes.clone(), read, write)?;
@@ -272,6 +277,7 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
         Ok(config.checkpoint_bytes_min(u64::MAX))
     };
     let configs: Result<Vec<Config>, _> = nodes.clone().map(config).collect();
+
     let settings = Settings {
         links: Links::Reordering,
         delay: experiment.delay,
@@ -280,6 +286,7 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
         events_max: u64::MAX,
         ..Settings::new(NODES)
     };
+
     let mut trials = Trials::new(experiment);
     let configs = configs.map_err(TestbedError::new)?;
     let tape = Tape::seeded(experiment.seed).unrecorded();
@@ -287,20 +294,21 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
     if let Some(violation) = outcome.map_err(TestbedError::new)?.violation {
         return Err(TestbedError::new(format!("the store failed: {violation:?}")));
     }
+
     let mut measured = trials.measured;
     measured.reads_ns.sort_unstable();
     measured.writes_ns.sort_unstable();
     Ok(measured)
 }
 
-/// The clients: one trial after the other.
+/// The workload, which runs the trials in sequence.
 ///
-/// A request's name, and a timer's, is the trial and the place of the age; the write comes after the last.
+/// The request and timer ID of a read is the index of its age. The write has the next index.
 struct Trials {
     ages_ns: Vec<u64>,
     trials: u64,
     trial: u64,
-    /// When each read of the trial began; the write's is the last.
+    /// The start time of each request of the current trial, by ID.
     began_ns: Vec<u64>,
     waiting: usize,
     measured: Measured,
@@ -327,11 +335,11 @@ impl Trials {
         self.trial.to_le_bytes().as_slice().into()
     }
 
-    /// The write, or the read of an age.
-    fn ask(&mut self, place: usize, cx: &mut WorkloadContext<'_, Store>) {
-        let (id, key) = (RequestId(place as u64), self.key());
-        self.began_ns[place] = cx.now().as_nanos();
-        if place == self.ages_ns.len() {
+    /// Sends the request with this ID.
+    fn send_request(&mut self, index: usize, cx: &mut WorkloadContext<'_, Store>) {
+        let (id, key) = (RequestId(index as u64), self.key());
+        self.began_ns[index] = cx.now().as_nanos();
+        if index == self.ages_ns.len() {
             let value = Some(key.clone());
             cx.request(WRITER, Request::Write { id, key, value });
         } else {
@@ -342,32 +350,32 @@ impl Trials {
 
 impl Workload<Store> for Trials {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Store>) {
-        cx.set_timer(REST, self.ages_ns.len() as u64);
+        cx.set_timer(TRIAL_GAP, self.ages_ns.len() as u64);
     }
 
-    fn on_timer(&mut self, place: u64, cx: &mut WorkloadContext<'_, Store>) {
-        self.ask(place as usize, cx);
+    fn on_timer(&mut self, index: u64, cx: &mut WorkloadContext<'_, Store>) {
+        self.send_request(index as usize, cx);
     }
 
     fn on_event(&mut self, _: NodeId, event: Event, cx: &mut WorkloadContext<'_, Store>) {
-        let place = event.ends().map_or(0, |id| id.0 as usize);
-        let took_ns = cx.now().as_nanos() - self.began_ns[place];
+        let index = event.ends().map_or(0, |id| id.0 as usize);
+        let latency_ns = cx.now().as_nanos() - self.began_ns[index];
         match event {
             Event::Written { .. } => {
-                self.measured.writes_ns.push(took_ns);
+                self.measured.writes_ns.push(latency_ns);
                 self.waiting = self.ages_ns.len();
                 for (age, &age_ns) in self.ages_ns.iter().enumerate() {
                     cx.set_timer(Duration::from_nanos(age_ns), age as u64);
                 }
             }
             Event::Read { version, .. } => {
-                self.measured.reads_ns.push(took_ns);
-                self.measured.fresh[place] += u64::from(version.value.is_some());
+                self.measured.reads_ns.push(latency_ns);
+                self.measured.fresh[index] += u64::from(version.value.is_some());
                 self.waiting -= 1;
                 if self.waiting == 0 {
                     self.trial += 1;
                     if !self.is_done() {
-                        cx.set_timer(REST, self.ages_ns.len() as u64);
+                        cx.set_timer(TRIAL_GAP, self.ages_ns.len() as u64);
                     }
                 }
             }
@@ -412,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stores_curve_and_latencies_are_the_models() {
+    fn staleness_and_latency_match_model() {
         let mut few = experiments(700, 40_000);
         few.remove(1);
         check(&few, 0.03, 0.04);
@@ -420,18 +428,19 @@ mod tests {
 
     #[test]
     #[ignore = "ten thousand writes each"]
-    fn the_stores_curve_and_latencies_are_the_models_closely() {
+    fn staleness_and_latency_match_model_closely() {
         check(&experiments(10_000, 1_000_000), 0.01, 0.016);
     }
 
-    /// A model of another network is not met: the check can fail.
+    /// Negative control: the store runs on a slower network than the model.
     #[test]
-    fn a_store_that_is_slower_than_its_model_is_noticed() {
+    fn slower_store_is_detected() {
         let mut experiment = experiments(200, 20_000).remove(0);
         let pair = Quorums::new(NODES, 1, 1).unwrap();
         let sampler = Sampler::new(&network(&experiment).unwrap()).unwrap();
         let plan = Plan { trials: experiment.samples, ..Plan::default() };
         let samples = sampler.run(&plan, &[pair]).unwrap();
+
         experiment.delay = Delay::Uniform { min_ns: 500_000, max_ns: 3_000_000 };
         let measured = measure(&experiment, pair).unwrap();
         let difference = difference(&experiment, pair, &samples, &measured).unwrap();

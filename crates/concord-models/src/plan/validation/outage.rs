@@ -1,8 +1,9 @@
 //! Validation of the model's distribution of failover time against simulated Raft.
 //!
-//! Three nodes run Raft. All messages take equally long, and disks take no time. At a random moment the leader loses
-//! all its links. The outage ends when another node has committed an entry of its own term. (A write that this node
-//! receives at its election waits two delays more, because the first entry is sent alone.)
+//! Three nodes run Raft, with a constant message delay and no disk latency. At a random time the
+//! leader is isolated. The outage ends when another node has committed an entry of its own term. (A
+//! write that this node receives at its election takes two more message delays, because the first
+//! entry is sent alone.)
 //!
 //! The distributions are compared by their Kolmogorov–Smirnov distance, less the model's own
 //! uncertainty.
@@ -18,7 +19,7 @@ use serde::Serialize;
 use simulator::{Cluster, Delay, Observer, Settings, Tape, Violation, Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 
-use super::probe::{Heard, Probe, Raft, raft};
+use super::probe::{Probe, Raft, Response, raft};
 use crate::error::TestbedError;
 
 /// The timers of the state machine, and the delay of every link.
@@ -67,24 +68,27 @@ pub(super) fn compare(runs: u64) -> Result<Change, TestbedError> {
         LeaderTiming::new(ELECTION_MS, HEARTBEAT_MS, delay_ms).map_err(TestbedError::new)?;
     let succession = Succession { candidates: 2, ..Succession::default() };
     let model = LeaderChange::new(&timing, &succession).map_err(TestbedError::new)?;
+
     let quorums = QuorumSystem::majority((0..3).map(NodeId)).map_err(TestbedError::new)?;
     let system = raft(&quorums)?;
-    let mut seen: Vec<f64> = Vec::new();
+    let mut observed: Vec<f64> = Vec::new();
     for seed in 0..runs {
-        seen.push(lose_the_leader(&system, seed)? as f64 / 1e6);
+        observed.push(measure_failover(&system, seed)? as f64 / 1e6);
     }
-    seen.sort_by(f64::total_cmp);
-    let count = seen.len() as f64;
+    observed.sort_by(f64::total_cmp);
+
+    let count = observed.len() as f64;
     let mut distance = 0.0_f64;
-    for (rank, &ms) in seen.iter().enumerate() {
+    for (rank, &ms) in observed.iter().enumerate() {
         let [low, high] = model.over_by(ms);
         let (before, after) = (rank as f64 / count, (rank + 1) as f64 / count);
         distance = distance.max(low - after).max(before - high);
-        // Right before this one the model may be over already.
+        // Also compare the distributions just before this sample.
         distance = distance.max(low - before - 1.0 / count).max(after - high - 1.0 / count);
     }
-    let rank = |share: f64| ((share * count).ceil() as usize).saturating_sub(1);
-    let at = |share| seen.get(rank(share)).copied().unwrap_or(f64::NAN);
+
+    let rank = |quantile: f64| ((quantile * count).ceil() as usize).saturating_sub(1);
+    let at = |quantile| observed.get(rank(quantile)).copied().unwrap_or(f64::NAN);
     let outage = model.outage().map_err(TestbedError::new)?;
     Ok(Change {
         runs,
@@ -94,33 +98,34 @@ pub(super) fn compare(runs: u64) -> Result<Change, TestbedError> {
     })
 }
 
-fn lose_the_leader(system: &Raft, seed: u64) -> Result<u64, TestbedError> {
+fn measure_failover(system: &Raft, seed: u64) -> Result<u64, TestbedError> {
     let settings = Settings {
         delay: Delay::Constant { ns: DELAY_NS },
         sync: Delay::ZERO,
         chaos_ns: 60_000_000_000,
         ..Settings::new(3)
     };
-    let mut lost = Lost { system, session: None, leader: None, cut_ns: None };
+    let mut workload = Failover { system, session: None, leader: None, cut_ns: None };
     let tape = Tape::seeded(seed).unrecorded();
     let mut commits = Commits::default();
-    let ended = simulator::run(&settings, system.configs(), &mut lost, &mut commits, tape);
-    let ended = ended.map_err(TestbedError::new)?;
-    let over_ns = commits.first_ns.last_entry().map(|last| *last.get());
-    let outage_ns = over_ns.zip(lost.cut_ns);
+    let outcome = simulator::run(&settings, system.configs(), &mut workload, &mut commits, tape);
+    let outcome = outcome.map_err(TestbedError::new)?;
+
+    let recovered_ns = commits.first_ns.last_entry().map(|last| *last.get());
+    let outage_ns = recovered_ns.zip(workload.cut_ns);
     outage_ns
-        .and_then(|(over_ns, cut_ns)| over_ns.checked_sub(cut_ns))
-        .ok_or_else(|| TestbedError::new(format!("nobody was elected: {:?}", ended.violation)))
+        .and_then(|(recovered_ns, cut_ns)| recovered_ns.checked_sub(cut_ns))
+        .ok_or_else(|| TestbedError::new(format!("no leader was elected: {:?}", outcome.violation)))
 }
 
-struct Lost<'a> {
+struct Failover<'a> {
     system: &'a Raft,
     session: Option<kv::SessionId>,
     leader: Option<NodeId>,
     cut_ns: Option<u64>,
 }
 
-/// When a leader of each term first had committed an entry of it.
+/// For each term, the time at which its leader first committed an entry of that term.
 #[derive(Default)]
 struct Commits {
     first_ns: BTreeMap<Term, u64>,
@@ -143,11 +148,11 @@ impl Observer<Kv> for Commits {
 const PREPARE: RequestId = RequestId(0);
 const WRITE: RequestId = RequestId(10);
 
-impl Workload<Kv> for Lost<'_> {
+impl Workload<Kv> for Failover<'_> {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Kv>) {
         cx.set_timer(Duration::from_secs(1), 0);
-        let into_the_interval = cx.choose((HEARTBEAT_MS * 1e6) as u64);
-        let cut = Duration::from_secs(2) + Duration::from_nanos(into_the_interval);
+        let offset_ns = cx.choose((HEARTBEAT_MS * 1e6) as u64);
+        let cut = Duration::from_secs(2) + Duration::from_nanos(offset_ns);
         cx.set_timer(cut, 1);
     }
 
@@ -160,6 +165,7 @@ impl Workload<Kv> for Lost<'_> {
             }
             return;
         }
+
         let Some(leader) = self.leader else {
             return cx.stop();
         };
@@ -180,11 +186,12 @@ impl Workload<Kv> for Lost<'_> {
             }
             _ => {}
         }
-        match self.system.hear(&event) {
-            Some((_, Heard::Prepared(session))) => {
+
+        match self.system.decode(&event) {
+            Some((_, Response::Prepared(session))) => {
                 (self.session, self.leader) = (Some(session), Some(node));
             }
-            Some((WRITE, Heard::Written)) => {
+            Some((WRITE, Response::Written)) => {
                 cx.stop();
             }
             _ => {}
@@ -204,18 +211,18 @@ mod tests {
         let change = compare(runs).unwrap();
         println!("{change:?} {}", change.chance());
         assert!(change.is_met(), "{change:?}");
-        let [seen, model] = [change.seen_ms, change.model_ms].map(|[median, _]| median);
-        assert!((seen / model - 1.0).abs() < 0.1, "{change:?}");
+        let [observed, model] = [change.seen_ms, change.model_ms].map(|[median, _]| median);
+        assert!((observed / model - 1.0).abs() < 0.1, "{change:?}");
     }
 
     #[test]
-    fn a_leader_change_takes_as_long_as_the_model_says() {
+    fn failover_time_matches_model() {
         check(150);
     }
 
     #[test]
     #[ignore = "five thousand leader changes"]
-    fn a_leader_change_takes_as_long_as_the_model_says_closely() {
+    fn failover_time_matches_model_closely() {
         check(5_000);
     }
 }

@@ -14,9 +14,9 @@ use transport::{Bytes, Ends, NodeId, Process, Recover, RequestId};
 use crate::error::TestbedError;
 
 /// The timeout of a quorum store, so that clients learn why an operation failed.
-const PATIENCE: Duration = Duration::from_secs(1);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The one key.
+/// The key that all operations use.
 const KEY: &str = "x";
 
 /// A system of nodes numbered from zero.
@@ -25,13 +25,13 @@ pub(super) trait Probe {
     /// The state that a client needs before it can write.
     type Prepared: Clone;
 
-    /// Of each node, in order.
+    /// The configuration of each node, in order.
     fn configs(&self) -> &[<Self::Process as Recover>::Config];
 
     /// The request that a client sends to any node before it can write; `None` if it needs none.
     fn prepare(&self, id: RequestId) -> Option<<Self::Process as Process>::Request>;
 
-    /// The first write of a client, or the same again; `None` if it is not prepared.
+    /// A client's only write, or a retry of it. `None` if the client is not prepared.
     fn write(
         &self,
         id: RequestId,
@@ -42,20 +42,20 @@ pub(super) trait Probe {
     fn read(&self, id: RequestId) -> <Self::Process as Process>::Request;
 
     /// The request that an event completes, and its result.
-    fn hear(
+    fn decode(
         &self,
         event: &<Self::Process as Process>::Event,
-    ) -> Option<(RequestId, Heard<Self::Prepared>)>;
+    ) -> Option<(RequestId, Response<Self::Prepared>)>;
 }
 
-/// An answer.
-pub(super) enum Heard<T> {
+/// The result of a request.
+pub(super) enum Response<T> {
     Prepared(T),
     Written,
     Read(Value),
-    /// It had no effect.
+    /// The request had no effect.
     Refused,
-    /// It may take effect.
+    /// The request may take effect.
     Unknown,
 }
 
@@ -66,13 +66,13 @@ pub(super) struct Registers<P: Recover>(Vec<P::Config>);
 pub(super) fn strong(
     quorums: &QuorumSystem<NodeId>,
 ) -> Result<Registers<strong::Store>, TestbedError> {
-    let config = |&id| strong::Config::new(id, quorums.clone())?.patience(PATIENCE);
+    let config = |&id| strong::Config::new(id, quorums.clone())?.patience(QUORUM_TIMEOUT);
     let configs = quorums.members().map(config);
     let configs = configs.collect::<Result<_, strong::ConfigError>>();
     configs.map(Registers).map_err(TestbedError::new)
 }
 
-/// The partial store, with these numbers of answers.
+/// The partial store, with these quorum sizes.
 pub(super) fn partial(
     nodes: u32,
     read: u32,
@@ -80,7 +80,7 @@ pub(super) fn partial(
 ) -> Result<Registers<partial::Store>, TestbedError> {
     let members = (0..nodes).map(NodeId);
     let config = |id| partial::Config::new(id, members.clone(), read as usize, write as usize);
-    of_partial(members.clone(), config)
+    build_partial(members.clone(), config)
 }
 
 /// The partial store on these quorums.
@@ -88,14 +88,14 @@ pub(super) fn partial_on(
     quorums: &QuorumSystem<NodeId>,
 ) -> Result<Registers<partial::Store>, TestbedError> {
     let members = quorums.members().copied();
-    of_partial(members, |id| partial::Config::on(id, quorums.clone()))
+    build_partial(members, |id| partial::Config::on(id, quorums.clone()))
 }
 
-fn of_partial(
+fn build_partial(
     members: impl Iterator<Item = NodeId>,
     config: impl Fn(NodeId) -> Result<partial::Config, partial::ConfigError>,
 ) -> Result<Registers<partial::Store>, TestbedError> {
-    let configs = members.map(|id| config(id)?.patience(PATIENCE));
+    let configs = members.map(|id| config(id)?.patience(QUORUM_TIMEOUT));
     let configs = configs.collect::<Result<_, _>>();
     configs.map(Registers).map_err(TestbedError::new)
 }
@@ -125,15 +125,15 @@ where
         Request::Read { id, key }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<()>)> {
-        let heard = match event {
-            Event::Read { version, .. } => Heard::Read(value(version.value.as_ref())),
-            Event::Written { .. } => Heard::Written,
-            Event::Refused { .. } => Heard::Refused,
-            Event::Unknown { .. } => Heard::Unknown,
+    fn decode(&self, event: &Event) -> Option<(RequestId, Response<()>)> {
+        let response = match event {
+            Event::Read { version, .. } => Response::Read(value(version.value.as_ref())),
+            Event::Written { .. } => Response::Written,
+            Event::Refused { .. } => Response::Refused,
+            Event::Unknown { .. } => Response::Unknown,
             Event::DiskLost { .. } => return None,
         };
-        Some((event.ends()?, heard))
+        Some((event.ends()?, response))
     }
 }
 
@@ -171,7 +171,7 @@ impl Probe for Raft {
     ) -> Option<kv::Request> {
         let ask = Ask::Execute {
             session: *prepared?,
-            // The only write of the client; a retry repeats the number.
+            // Each client writes once, and retries reuse the sequence number.
             sequence: 1,
             operation: kv::Operation::Put { key: KEY.into(), value: value.into() },
         };
@@ -183,20 +183,20 @@ impl Probe for Raft {
         kv::Request { id, ask }
     }
 
-    fn hear(&self, event: &kv::Event) -> Option<(RequestId, Heard<SessionId>)> {
-        let heard = match event {
+    fn decode(&self, event: &kv::Event) -> Option<(RequestId, Response<SessionId>)> {
+        let response = match event {
             kv::Event::Leader { .. } | kv::Event::Members { .. } => return None,
             kv::Event::Done { reply, .. } => match reply {
-                Reply::Opened { session } => Heard::Prepared(*session),
-                Reply::Value { value: found } => Heard::Read(value(found.as_ref())),
-                _ => Heard::Written,
+                Reply::Opened { session } => Response::Prepared(*session),
+                Reply::Value { value: found } => Response::Read(value(found.as_ref())),
+                _ => Response::Written,
             },
             kv::Event::Rejected { .. } | kv::Event::Refused { .. } | kv::Event::Lost { .. } => {
-                Heard::Refused
+                Response::Refused
             }
-            kv::Event::Unknown { .. } => Heard::Unknown,
+            kv::Event::Unknown { .. } => Response::Unknown,
         };
-        Some((event.ends()?, heard))
+        Some((event.ends()?, response))
     }
 }
 
