@@ -1,7 +1,8 @@
-//! Runs short sequences of an operator's actions on the node of `concord serve`.
+//! Runs short sequences of operator actions against simulated `concord serve` nodes.
 //!
-//! The argument selects them, as in `running:2`: see the README of `simulator-lifecycle`. Without
-//! one it runs a few. It exits with 1 if a sequence fails, and with 2 for a wrong argument.
+//! The argument selects the sequences, as in `running:2`: see the README of `simulator-lifecycle`.
+//! The default is a small sample. The exit code is 1 if a sequence fails, and 2 for an invalid
+//! argument.
 
 use std::process::ExitCode;
 

@@ -1,9 +1,10 @@
-//! Every protocol recovers from its records in the order in which they were written, whether or not
-//! old ones were deleted.
+//! Tests that every protocol recovers from its records in log order, whether or not obsolete
+//! records were deleted.
 //!
 //! Three nodes append to their logs, and crash repeatedly. After each crash, they restart once with
-//! the checkpoint first, as our environments pass the records, and then in log order with no, some or
-//! all obsolete records deleted. Given the same requests, each restart must emit the same events.
+//! the checkpoint first, which is how Concord's environments pass the records. They then restart in
+//! log order, with none, some or all of the obsolete records deleted. Given the same requests, each
+//! restart must emit the same events.
 
 use std::fmt::Debug;
 use std::mem;

@@ -10,14 +10,14 @@ use serde::{Deserialize, Serialize};
 use simulator::{Choices, Outcome, Tape, Violation, shrink};
 
 use super::seed::Scenario;
-use super::simplify::{Failure, breaks, simplify};
+use super::simplify::{Failure, simplify, violates};
 use crate::error::TestbedError;
 
 /// The version of the file format.
 const FORMAT: u32 = 2;
 /// The maximum number of runs spent on shrinking.
 const SHRINK_RUNS_MAX: usize = 400;
-/// The steps after which shrinking starts no further run. Each step checks every invariant, so it
+/// The step budget for shrinking, checked before each run. Each step checks every invariant, so it
 /// costs many times as much as in a campaign.
 const SHRINK_EVENTS_MAX: u64 = 2_000_000;
 
@@ -26,7 +26,7 @@ const SHRINK_EVENTS_MAX: u64 = 2_000_000;
 #[serde(deny_unknown_fields)]
 pub struct Artefact {
     format: u32,
-    /// The version of Concord that wrote it: another one may run differently.
+    /// The version of Concord that wrote the file. Other versions may replay it differently.
     version: String,
     /// The seed in which the campaign found the violation.
     pub seed: u64,
@@ -36,9 +36,9 @@ pub struct Artefact {
     pub violation: Violation,
     /// The trace hash, in hexadecimal.
     pub hash: String,
-    /// The run as the campaign found it.
+    /// The size of the original run.
     found: Size,
-    /// The simpler run of this file.
+    /// The size of the minimized run.
     shown: Size,
     /// The operations that violate the consistency model, if any.
     pub operations: Vec<String>,
@@ -47,7 +47,7 @@ pub struct Artefact {
     /// The state of each node at the violation.
     #[serde(default)]
     pub states: Vec<String>,
-    /// Every choice of the run, as `simulator::Choices` writes them.
+    /// Every random choice of the run.
     choices: Choices,
 }
 
@@ -65,9 +65,9 @@ struct Size {
     clients: u32,
     operations: u64,
     faults: usize,
-    /// Steps of processes.
+    /// The number of process steps.
     events: u64,
-    /// Choices that were not benign.
+    /// The number of nonzero choices. Zero is the benign choice.
     choices: usize,
 }
 
@@ -83,7 +83,7 @@ impl Size {
             choices: outcome.choices.nonzero(),
         };
 
-        // A life cycle has hosts and a client of its own.
+        // A life-cycle run has its own hosts and a single client.
         let Some(plan) = &setup.life_cycle else {
             return size;
         };
@@ -114,11 +114,12 @@ impl Artefact {
         let found = Failure { scenario: scenario.clone(), setup: setup.clone(), seed };
         let mut simple = simplify(found, &violation.rule)?;
 
-        // With every check after every step, the run ends at the cause. That may be another rule.
+        // Checking everything after each step stops the run at the root cause, which may violate a
+        // different rule.
         simple.setup.is_thorough = true;
-        let whole = simple.run(Tape::seeded(simple.seed))?;
-        let violation = whole.outcome.violation.as_ref().unwrap_or(violation);
-        let choices = shrink_choices(&simple, &whole.outcome.choices, violation);
+        let thorough = simple.run(Tape::seeded(simple.seed))?;
+        let violation = thorough.outcome.violation.as_ref().unwrap_or(violation);
+        let choices = shrink_choices(&simple, &thorough.outcome.choices, violation);
 
         let drawn = Setup { drawn: Some(Drawn::text(0)), ..simple.setup.clone() };
         let last = simple.scenario.run(&drawn, Tape::replay(choices.clone()))?;
@@ -143,30 +144,32 @@ impl Artefact {
 
     /// Reads and validates a replay file.
     pub fn read(file: &Path) -> Result<Self, TestbedError> {
-        let place = file.display();
-        let text = std::fs::read(file).map_err(|error| TestbedError::at(&place, error))?;
-        let foreign = |error: serde_json::Error| {
+        let path = file.display();
+        let text = std::fs::read(file).map_err(|error| TestbedError::at(&path, error))?;
+        let parse_error = |error: serde_json::Error| {
             let message = format!("not a file that `concord sim` wrote: {error}");
             TestbedError::at(file.display(), message)
         };
+
         // The version is read first, because another format has other fields.
-        let Format { format } = serde_json::from_slice(&text).map_err(foreign)?;
+        let Format { format } = serde_json::from_slice(&text).map_err(parse_error)?;
         if format != FORMAT {
             let message = format!("is of format {format}; this version reads format {FORMAT}");
-            return Err(TestbedError::at(place, message));
+            return Err(TestbedError::at(path, message));
         }
-        let artefact: Self = serde_json::from_slice(&text).map_err(foreign)?;
-        // The ranges of the command line: no other run could have been written.
+        let artefact: Self = serde_json::from_slice(&text).map_err(parse_error)?;
+
+        // Apply the same ranges as the command line, which every valid file satisfies.
         let case = &artefact.case;
-        let is_sound = (1..=64).contains(&case.nodes)
+        let is_valid = (1..=64).contains(&case.nodes)
             && (1..=1_000).contains(&case.clients)
             && (1..=1_000_000).contains(&case.operations)
             && u64::from_str_radix(&artefact.hash, 16).is_ok_and(|_| artefact.hash.len() == 16);
-        if is_sound {
+        if is_valid {
             Ok(artefact)
         } else {
             let message = "nodes, clients, operations or hash are out of range";
-            Err(TestbedError::at(place, message))
+            Err(TestbedError::at(path, message))
         }
     }
 
@@ -182,7 +185,6 @@ impl Artefact {
             .map_err(|error| TestbedError::at(file.display(), error))
     }
 
-    /// Runs it again.
     fn replay(&self, drawn: Drawn) -> Result<SeedRun, TestbedError> {
         let mut setup = self.case.setup(self.seed)?;
         setup.drawn = Some(drawn);
@@ -198,15 +200,15 @@ impl Artefact {
 /// Replaces as many choices as possible by the benign one, while the run still fails.
 fn shrink_choices(failure: &Failure, choices: &Choices, violation: &Violation) -> Choices {
     // Without randomness, all election timeouts are equal, and even a correct protocol stalls. So a
-    // stall must keep its symptom, and is not shrunk if the lack of choices explains that.
+    // stall must keep its symptom, and is not shrunk if it also occurs with all-zero choices.
     let is_stall = violation.rule.starts_with("progress");
     let symptom = |violation: &Violation| violation.detail.replace(char::is_numeric, "");
-    let is_alike = |outcome: &Outcome| {
-        breaks(outcome, &violation.rule)
+    let is_same_failure = |outcome: &Outcome| {
+        violates(outcome, &violation.rule)
             && (!is_stall || outcome.violation.as_ref().map(symptom) == Some(symptom(violation)))
     };
     let benign = Tape::replay(Choices::default());
-    if is_stall && failure.run(benign).is_ok_and(|run| is_alike(&run.outcome)) {
+    if is_stall && failure.run(benign).is_ok_and(|run| is_same_failure(&run.outcome)) {
         return choices.clone();
     }
 
@@ -218,7 +220,7 @@ fn shrink_choices(failure: &Failure, choices: &Choices, violation: &Violation) -
         }
         let outcome = failure.run(tape).ok()?.outcome;
         events += outcome.events;
-        is_alike(&outcome).then_some(outcome)
+        is_same_failure(&outcome).then_some(outcome)
     });
     small.map_or_else(|| choices.clone(), |small| small.choices)
 }
@@ -256,7 +258,7 @@ mod tests {
     use crate::sim::systems::planted::forbid_commits_above;
 
     #[test]
-    fn a_thorough_run_ends_at_the_step_that_breaks_durability() {
+    fn thorough_run_stops_at_first_durability_violation() {
         let scenario = Scenario {
             protocol: Protocol::Strong,
             nodes: 3,
@@ -268,19 +270,19 @@ mod tests {
             fixed: None,
         };
         let run = |seed, is_thorough| {
-            let setup = Setup { is_thorough, ..scenario.setup(seed).expect("a setup") };
-            scenario.run(&setup, Tape::seeded(seed)).expect("a run").outcome
+            let setup = Setup { is_thorough, ..scenario.setup(seed).expect("valid setup") };
+            scenario.run(&setup, Tape::seeded(seed)).expect("the scenario runs").outcome
         };
 
-        // Without a crash the disks catch up, so the periodic check finds it late or never.
-        let seed = (0..20).find(|&seed| breaks(&run(seed, true), "acknowledged-is-durable"));
+        // Without a crash the disks catch up, so the periodic check finds the bug late or never.
+        let seed = (0..20).find(|&seed| violates(&run(seed, true), "acknowledged-is-durable"));
         let seed = seed.expect("a response precedes its fsync");
         assert!(run(seed, true).events < run(seed, false).events);
     }
 
-    /// One test for all: to make a run simple takes most of the time.
+    /// Covers the whole pipeline in one test, because minimization dominates the running time.
     #[test]
-    fn a_failing_seed_is_made_simple_written_down_and_replayed_to_the_same_hash() {
+    fn minimized_failure_replays_to_same_hash() {
         forbid_commits_above(6);
         let scenario = Scenario {
             protocol: Protocol::Raft,
@@ -292,10 +294,12 @@ mod tests {
             weaken: None,
             fixed: None,
         };
-        let artefact = Artefact::of_seed(&scenario, 3).expect("a case that can run");
+
+        let artefact = Artefact::of_seed(&scenario, 3).expect("the scenario runs");
         let mut artefact = artefact.expect("more than 6 commits");
         assert_eq!(artefact.violation.rule, "planted");
         assert!(artefact.case.fixed.as_ref().is_some_and(|setup| setup.is_thorough));
+
         // Fewer choices make a run simpler, although it may take more steps.
         let (found, shown) = (&artefact.found, &artefact.shown);
         assert!(shown.choices < found.choices / 2, "{found:?}, {shown:?}");
@@ -306,16 +310,17 @@ mod tests {
         assert!(artefact.states.iter().all(|state| state.contains("members")));
 
         let file = std::env::temp_dir().join(format!("concord-test-{}.json", std::process::id()));
-        artefact.write(&file).expect("a file for the test");
-        let read = Artefact::read(&file).expect("what was just written");
-        std::fs::remove_file(&file).expect("the file of the test");
-        let again = replay_of(&read, Drawn::text(0)).expect("a run");
+        artefact.write(&file).expect("write the replay file");
+        let read = Artefact::read(&file).expect("read the replay file");
+        std::fs::remove_file(&file).expect("remove the replay file");
+        let again = replay_of(&read, Drawn::text(0)).expect("the replay runs");
         assert!(again.is_same);
         assert_eq!(again.run.outcome.violation.as_ref(), Some(&artefact.violation));
 
-        // Another run than the recorded one is noticed.
-        let is_same =
-            |artefact: &Artefact| replay_of(artefact, Drawn::text(0)).expect("a run").is_same;
+        // A different hash or violation is detected.
+        let is_same = |artefact: &Artefact| {
+            replay_of(artefact, Drawn::text(0)).expect("the replay runs").is_same
+        };
         assert!(is_same(&artefact));
         let hash = std::mem::replace(&mut artefact.hash, "0123456789abcdef".to_owned());
         assert!(!is_same(&artefact));
@@ -324,7 +329,8 @@ mod tests {
         assert!(!is_same(&artefact));
         artefact.violation.rule = rule;
         assert!(is_same(&artefact));
-        // The code has changed since: the planted rule is gone.
+
+        // Simulate a code change that fixes the bug.
         forbid_commits_above(u64::MAX);
         assert!(!is_same(&artefact));
     }

@@ -1,4 +1,5 @@
-//! The life cycle of a cluster of `concord serve`, which a share of the seeds of `redis` simulates.
+//! Life-cycle simulation of a `concord serve` cluster, which some seeds of the `redis` campaign
+//! run.
 //!
 //! The crate `simulator-lifecycle` has the hosts, the operator and the invariants. This module
 //! installs the server's node on those hosts.
@@ -29,7 +30,7 @@ pub(super) fn run(
     tape: Tape,
 ) -> Result<SeedRun, TestbedError> {
     let limits = serde_json::to_value(plan).map_err(TestbedError::new)?;
-    // These options concern a process, and here the simulator steps hosts.
+    // These options apply to a protocol process, but here the simulator steps whole hosts.
     let environment = EnvironmentPlan::default();
     let setup = Setup {
         limits,
@@ -42,11 +43,11 @@ pub(super) fn run(
     (Entry::of::<LifeCycle>().run)(&Case { nodes: plan.hosts(), ..*case }, &setup, tape)
 }
 
-/// Runs a selection of the short sequences of an operator's actions on the server's node.
+/// Runs the selected sequences of operator actions against the server's node.
 ///
 /// # Errors
 ///
-/// The text selects no sequence.
+/// Returns an error if `selection` matches no sequence.
 pub fn enumerate(selection: &str) -> Result<Enumeration, BadSelection> {
     Enumeration::run(selection, "cargo run -p concord-testbed --example sequences --", &install)
 }
@@ -58,7 +59,7 @@ fn install(plan: Plan) -> Simulation {
 
 struct LifeCycle;
 
-/// A plan, and the hosts of the one run that it is read for.
+/// A plan, and the lazily created hosts of a single run.
 #[derive(Deserialize, Serialize)]
 #[serde(transparent)]
 struct Run {
@@ -126,7 +127,7 @@ mod tests {
     use concord_harness::case::{Drawn, Setup};
 
     #[test]
-    fn a_life_cycle_replays_from_its_stored_setup_and_choices() {
+    fn life_cycle_replays_from_stored_setup() {
         let json = r#"{"protocol":"redis","nodes":3,"clients":3,"operations":50,"faults":"swarm"}"#;
         let scenario: Scenario = serde_json::from_str(json).unwrap();
         let setup = scenario.setup(2).unwrap();
@@ -140,7 +141,7 @@ mod tests {
         assert_eq!(again.outcome.hash, first.outcome.hash);
         assert!(again.diagram.unwrap().outline().contains("is committed, with the members"));
 
-        // A list of faults means those alone.
+        // An explicit fault list disables life-cycle runs.
         let listed = Scenario { faults: Faults::Listed("crash".to_owned()), ..scenario };
         assert_eq!(listed.setup(2).unwrap().life_cycle, None);
     }

@@ -18,7 +18,7 @@ const ENVIRONMENT_STREAM: u64 = 3;
 /// The random stream of a seed from which its life cycle is drawn.
 const LIFE_CYCLE_STREAM: u64 = 101;
 
-/// One in so many seeds of the protocols on Raft runs the real write-ahead log.
+/// One in this many seeds of the Raft-based protocols runs the real write-ahead log.
 const SEEDS_PER_STORED_LOG: u64 = 8;
 const STORED_LOG_STREAM: u64 = 102;
 
@@ -36,7 +36,7 @@ pub struct Scenario {
     pub operations: u64,
     /// The faults to inject.
     pub faults: Faults,
-    /// Whether some steps take long.
+    /// Whether slow steps are injected.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub slow_steps: bool,
     /// The name of a bug that is injected into every node.
@@ -53,6 +53,7 @@ impl Scenario {
         if let Some(fixed) = &self.fixed {
             return Ok((**fixed).clone());
         }
+
         let system = self.protocol.entry();
         let chaos_ns = nanos(system.chaos);
         let possible = self.possible_faults();
@@ -67,14 +68,16 @@ impl Scenario {
                 (FaultPlan::uniform(&mut choices, set, chaos_ns), set)
             }
         };
+
         let limits = (system.limits)(&mut Tape::seeded_stream(seed, 2), &self.faults)
             .map_err(TestbedError::new)?;
-        // Some steps exceed the limit.
+        // Some slow steps deliberately exceed the step limit.
         let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
         let mut choices = Tape::seeded_stream(seed, ENVIRONMENT_STREAM);
         let environment = EnvironmentPlan::swarm(&mut choices, enabled, chaos_ns);
         let life_cycle = (self.has_life_cycles() && Plan::is_due(seed))
             .then(|| Plan::draw(&mut Tape::seeded_stream(seed, LIFE_CYCLE_STREAM)));
+
         Ok(Setup {
             life_cycle,
             plan,
@@ -116,8 +119,8 @@ impl Scenario {
         self.protocol == Protocol::Redis && self.faults == Faults::Swarm && self.nodes >= 3
     }
 
-    /// The faults that can happen to this protocol, on a cluster of this size: a lone node has no
-    /// links and no other node that has copies, and two nodes have no third one that joins them.
+    /// The faults that apply to this protocol and cluster size. A single node has no links and no
+    /// peer to restore its disk from, and a partial partition needs three nodes.
     fn possible_faults(&self) -> FaultSet {
         let mut possible = (self.protocol.entry().faults)();
         if self.nodes < 3 {
@@ -125,7 +128,7 @@ impl Scenario {
         }
         if self.nodes < 2 {
             possible.remove(Fault::LostDisk);
-            OF_LINKS.iter().for_each(|&fault| possible.remove(fault));
+            LINK_FAULTS.iter().for_each(|&fault| possible.remove(fault));
         }
         possible
     }
@@ -140,5 +143,5 @@ impl Scenario {
     }
 }
 
-const OF_LINKS: [Fault; 6] =
+const LINK_FAULTS: [Fault; 6] =
     [Fault::Loss, Fault::Duplicate, Fault::Reorder, Fault::Delay, Fault::Partition, Fault::OneWay];

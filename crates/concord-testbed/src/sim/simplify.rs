@@ -12,12 +12,12 @@ use crate::error::TestbedError;
 const SEEDS_PER_CASE: u64 = 40;
 /// Seeds of the simplest scenario among which the shortest failure is selected.
 const SEEDS_COMPARED: u64 = 120;
-/// Runs in all.
+/// The total budget of runs.
 const RUNS_MAX: u64 = 2_000;
-/// Steps of processes in all these runs: ten to thirty seconds of work.
+/// The total budget of process steps: ten to thirty seconds of work.
 const EVENTS_MAX: u64 = 10_000_000;
 
-/// A scenario, its setup and a seed that break a rule together.
+/// A scenario, setup and seed that reproduce a violation.
 #[derive(Clone)]
 pub(crate) struct Failure {
     pub(crate) scenario: Scenario,
@@ -26,20 +26,20 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// Runs it with the choices of `tape`.
+    /// Runs the scenario with the choices of `tape`.
     pub(crate) fn run(&self, tape: Tape) -> Result<SeedRun, TestbedError> {
         self.scenario.run(&self.setup, tape)
     }
 }
 
-/// Whether the run broke this rule.
-pub(crate) fn breaks(outcome: &Outcome, rule: &str) -> bool {
+/// Whether the run violated `rule`.
+pub(crate) fn violates(outcome: &Outcome, rule: &str) -> bool {
     let violation = outcome.violation.as_ref();
     violation.is_some_and(|violation| violation.rule == rule)
 }
 
-/// The simplest failure found. Removes one fault, node, client or operation after the other, and keeps the simpler
-/// scenario if one of a few seeds still breaks `rule`.
+/// Minimizes a failure greedily. Removes faults, nodes, operations and clients in turn, and keeps
+/// each simpler scenario if one of a few seeds still violates `rule`.
 pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedError> {
     let mut search = Search { best: failure, rule, runs: 0, events: 0 };
     for fault in search.best.setup.plan.enabled().iter() {
@@ -48,10 +48,12 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
         let scenario = search.best.scenario.clone();
         search.attempt(scenario, setup)?;
     }
+
     if search.best.setup.life_cycle.is_some() {
         search.remove_actions()?;
         return Ok(search.best);
     }
+
     for turn_off in EnvironmentPlan::SIMPLIFICATIONS {
         let mut setup = search.best.setup.clone();
         turn_off(&mut setup.environment);
@@ -59,6 +61,7 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
             search.attempt(search.best.scenario.clone(), setup)?;
         }
     }
+
     for nodes in [2, 3, 4] {
         let scenario = search.best.scenario.clone();
         if nodes < scenario.nodes {
@@ -69,6 +72,7 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
             }
         }
     }
+
     search.halve(|scenario| {
         scenario.operations /= 2;
         scenario.operations > 0
@@ -77,6 +81,7 @@ pub(crate) fn simplify(failure: Failure, rule: &str) -> Result<Failure, TestbedE
         scenario.clients /= 2;
         scenario.clients > 0
     })?;
+
     search.take_shortest_seed()?;
     Ok(search.best)
 }
@@ -89,7 +94,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Removes the kinds of actions that a life cycle does not need. Its plan sets its size.
+    /// Removes the kinds of operator actions that a life-cycle failure does not need. Its plan
+    /// fixes the other sizes.
     fn remove_actions(&mut self) -> Result<(), TestbedError> {
         let mut kept = 0;
         while let Some(plan) =
@@ -101,7 +107,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Makes the scenario smaller with `halved` for as long as that leaves something and still fails.
+    /// Applies `halved` repeatedly, until it returns `false` or the scenario no longer fails.
     fn halve(&mut self, halved: impl Fn(&mut Scenario) -> bool) -> Result<(), TestbedError> {
         loop {
             let mut scenario = self.best.scenario.clone();
@@ -112,7 +118,7 @@ impl Search<'_> {
         }
     }
 
-    /// Keeps the scenario if some seed from the present one on still breaks the rule.
+    /// Adopts the scenario if the current seed, or one of the next few, still violates the rule.
     fn attempt(&mut self, scenario: Scenario, setup: Setup) -> Result<bool, TestbedError> {
         let mut candidate = Failure { scenario, setup, seed: self.best.seed };
         for _ in 0..SEEDS_PER_CASE {
@@ -140,7 +146,8 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Runs a candidate. Returns `None` if it keeps the rule, or if the budget is used up.
+    /// Runs a candidate. Returns `None` if it does not violate the rule, or the budget is
+    /// exhausted.
     fn events_until_violation(&mut self, candidate: &Failure) -> Result<Option<u64>, TestbedError> {
         if self.runs >= RUNS_MAX || self.events >= EVENTS_MAX {
             return Ok(None);
@@ -149,6 +156,6 @@ impl Search<'_> {
         let outcome = candidate.run(Tape::seeded(candidate.seed).unrecorded())?.outcome;
         self.runs += 1;
         self.events = self.events.saturating_add(outcome.events);
-        Ok(breaks(&outcome, self.rule).then_some(outcome.events))
+        Ok(violates(&outcome, self.rule).then_some(outcome.events))
     }
 }

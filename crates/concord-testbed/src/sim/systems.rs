@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_protocol_finds_its_own_entry() {
+    fn entries_match_protocol_order() {
         for protocol in Protocol::ALL {
             assert_eq!(serde_json::json!(protocol), protocol.name());
         }

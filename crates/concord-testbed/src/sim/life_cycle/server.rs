@@ -7,8 +7,8 @@ use redis_machine::{Calls, Command, Endpoint, Event, Node, NodeConfig, Request};
 use simulator_lifecycle::{Application, Launch, Operation, Outcome};
 use transport::{NodeId, Process, RequestId};
 
-/// The ID of the requests whose replies nobody awaits.
-const UNANSWERED: RequestId = RequestId(1 << 40);
+/// The ID of requests whose replies are ignored.
+const FIRE_AND_FORGET: RequestId = RequestId(1 << 40);
 
 pub(super) struct Server {
     pub(super) snapshot_entries: u64,
@@ -35,7 +35,8 @@ impl Application for Server {
     }
 
     fn request(&self, id: RequestId, operation: &Operation) -> Option<Request> {
-        let order = |name, node: &NodeId| Calls::new([&[name, &node.0.to_string()[..]][..]]);
+        let member_command =
+            |name, node: &NodeId| Calls::new([&[name, &node.0.to_string()[..]][..]]);
         let calls = match operation {
             Operation::Write => Calls::new([&["INCR", "writes"][..]]),
             Operation::Read => Calls::new([&["GET", "writes"][..]]),
@@ -43,9 +44,9 @@ impl Application for Server {
                 let own = Endpoint::parse(NodeId(0), address)?;
                 Calls::new([&["MEET", own.client(), own.peer()][..]])
             }
-            Operation::Add(node, _) => order("LEARN", node),
-            Operation::Promote(node, _) => order("VOTE", node),
-            Operation::Remove(node) => order("FORGET", node),
+            Operation::Add(node, _) => member_command("LEARN", node),
+            Operation::Promote(node, _) => member_command("VOTE", node),
+            Operation::Remove(node) => member_command("FORGET", node),
             Operation::HandOver => return Some(Request::handover(id)),
         };
         Some(Request { id, calls, is_read: *operation == Operation::Read })
@@ -55,7 +56,7 @@ impl Application for Server {
         let own = Endpoint::parse(node.raft().config().id(), address)?;
         // Every simulated address has a host name, and so belongs in the log.
         let calls = node.address_entry(&own, true)?;
-        Some(Request { id: UNANSWERED, calls, is_read: false })
+        Some(Request { id: FIRE_AND_FORGET, calls, is_read: false })
     }
 
     fn outcome(event: Event) -> Result<Option<(RequestId, Outcome)>, String> {

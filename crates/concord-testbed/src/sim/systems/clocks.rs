@@ -29,7 +29,7 @@ use crate::error::TestbedError;
 /// Nodes that exchange timestamps and broadcasts.
 pub(crate) struct Clocks;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {

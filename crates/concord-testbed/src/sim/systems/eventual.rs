@@ -24,8 +24,8 @@ use serde::{Deserialize, Serialize};
 use simulator::{Fault, Outcome};
 use transport::{Choose, NodeId};
 
-use self::clients::{Questions, SIBLINGS, SURVIVOR};
-use self::history::Checked;
+use self::clients::{SIBLINGS, SURVIVOR, StoreClients};
+use self::history::CheckResult;
 use self::invariants::Invariants;
 use self::keys::KEYS;
 use crate::error::TestbedError;
@@ -34,7 +34,7 @@ use crate::sim::rows;
 /// The eventually consistent key-value store.
 pub(crate) struct Eventual;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -45,7 +45,7 @@ pub(crate) struct Limits {
     page_bytes_max: usize,
     requests_max: usize,
     checkpoint_changes: usize,
-    /// Zero: deleted keys are kept. Absent in older files.
+    /// Zero disables the purging of tombstones. Absent in older replay files.
     #[serde(default)]
     purge_interval_ms: u64,
 }
@@ -62,9 +62,9 @@ impl Limits {
 
     /// The bound on the log of a store with these limits.
     ///
-    /// A log has one complete checkpoint, the changes that make the next one due, and that one with
-    /// fewer changes than keys between its pages. Either count of changes is passed by at most one
-    /// step, which changes each key once.
+    /// A log holds one complete checkpoint, the changes that trigger the next checkpoint, and that
+    /// next checkpoint, whose pages are interleaved with fewer changes than there are keys. Each
+    /// count of changes can be exceeded by at most one step, which changes each key once.
     pub(super) fn log_bound(&self, case: &Case) -> LogBound {
         let keys = KEYS.len();
         // A page for each key, the cluster version, and the closing record.
@@ -77,7 +77,7 @@ impl Limits {
 impl System for Eventual {
     type Process = EventualStore;
     type Limits = Limits;
-    type Clients = LoadedClients<Questions>;
+    type Clients = LoadedClients<StoreClients>;
     type Invariants = Invariants;
 
     const ABOUT: About = About {
@@ -119,8 +119,10 @@ impl System for Eventual {
             .and_then(|config| config.requests_max(limits.requests_max))
             .and_then(|config| config.checkpoint_changes(limits.checkpoint_changes))
             .map_err(TestbedError::new)?
-            // The clients send deletes with any context, and each must spare what it has not seen.
+            // Clients send deletes with any context, and a delete must keep the values that its
+            // context does not cover.
             .allow_empty_deletes(true);
+
         match limits.purge_interval_ms {
             0 => Ok(config),
             millis => {
@@ -132,9 +134,9 @@ impl System for Eventual {
 
     /// Clients and observer share one invariant checker.
     fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
-        let ledger: Rc<RefCell<InvariantChecker>> = Rc::default();
-        let questions = Questions::new(Rc::clone(&ledger));
-        (limits.clients(case, questions), Invariants::new(ledger, limits.log_bound(case)))
+        let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
+        let workload = StoreClients::new(Rc::clone(&checker));
+        (limits.clients(case, workload), Invariants::new(checker, limits.log_bound(case)))
     }
 
     fn rows(store: &EventualStore) -> Vec<Row> {
@@ -148,36 +150,39 @@ impl System for Eventual {
     }
 
     fn verdict(mut outcome: Outcome, clients: Self::Clients, invariants: Invariants) -> SeedRun {
-        let (tally, questions) = clients.inner.finish();
+        let (tally, workload) = clients.inner.finish();
+
         // A paused or busy node, or one with a stalled disk, may respond late.
-        let stood_still = invariants.has_slow_step
+        let was_stalled = invariants.has_slow_step
             || [Fault::Pause, Fault::SlowDisk].iter().any(|&fault| outcome.faults.get(fault) > 0);
-        if outcome.violation.is_none() && !stood_still {
-            outcome.violation = questions.late_answer();
+        if outcome.violation.is_none() && !was_stalled {
+            outcome.violation = workload.check_latency();
         }
+
         if outcome.violation.is_none() {
-            match questions.checked() {
-                Checked::Holds => {}
-                Checked::Violated(violation) => outcome.violation = Some(violation),
-                Checked::Unknown(reason) => {
+            match workload.check_history() {
+                CheckResult::Holds => {}
+                CheckResult::Violated(violation) => outcome.violation = Some(violation),
+                CheckResult::Unknown(reason) => {
                     outcome.unknown.get_or_insert(reason);
                 }
             }
         }
+
         let evidence = match &outcome.violation {
-            Some(violation) => questions.evidence(&violation.detail),
+            Some(violation) => workload.evidence(&violation.detail),
             None => Vec::new(),
         };
-        let mut situations = questions.situations.clone();
+        let mut situations = workload.situations.clone();
         situations.add("deleted key dropped", invariants.keys_dropped());
-        situations.add("value at its limit", questions.full_values);
+        situations.add("value at its limit", workload.full_values);
         SeedRun {
             outcome,
             tally,
             situations,
             evidence,
             history: None,
-            given_up: questions.stale_read().map(|stale| stale.evidence),
+            given_up: workload.stale_read().map(|stale| stale.evidence),
             diagram: None,
         }
     }

@@ -26,9 +26,9 @@ use transport::{Choose, NodeId, Process};
 use self::journal::{Journal, JournalConfig, Node, Report};
 use crate::error::TestbedError;
 
-/// The number of groups on each node. A value belongs to the group of its remainder.
+/// The number of groups on each node. A value belongs to group `value % GROUPS`.
 const GROUPS: u64 = 4;
-/// The size for which `Groups` counts a record.
+/// The size that `Groups` assumes for a record.
 const RECORD_BYTES: usize = 32;
 
 type Cx<'a> = WorkloadContext<'a, Node>;
@@ -36,7 +36,7 @@ type Cx<'a> = WorkloadContext<'a, Node>;
 /// Process groups with a shared log.
 pub(crate) struct ProcessGroups;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -87,7 +87,7 @@ impl System for ProcessGroups {
     fn players(case: &Case, limits: &Limits) -> (Clients, LogBound) {
         let bound = LogBound { limits: *limits, unsynced_max: vec![0; case.nodes as usize] };
         let pause_ns = Case { clients: 1, ..*case }.pause_ns(Self::CHAOS);
-        (Clients { left: case.operations, pause_ns, ..Clients::default() }, bound)
+        (Clients { remaining: case.operations, pause_ns, ..Clients::default() }, bound)
     }
 
     fn verdict(outcome: Outcome, clients: Clients, _: LogBound) -> SeedRun {
@@ -99,7 +99,7 @@ impl System for ProcessGroups {
 /// The bound on the shared log that `transport/src/groups/log.rs` derives, in records.
 pub(crate) struct LogBound {
     limits: Limits,
-    /// The most records of each node that have waited for an fsync.
+    /// For each node, the peak number of records waiting for an fsync.
     unsynced_max: Vec<usize>,
 }
 
@@ -135,12 +135,12 @@ impl Observer<Node> for LogBound {
 #[derive(Default)]
 pub(crate) struct Clients {
     /// The operations that have yet to begin.
-    left: u64,
+    remaining: u64,
     /// The mean time between two operations.
     pause_ns: u64,
     commands: Commands,
     journals: BTreeMap<(NodeId, GroupId), Vec<u64>>,
-    /// The values that their first node has reported.
+    /// The values that their origin node has reported.
     reported: BTreeSet<u64>,
     closed: BTreeSet<(NodeId, GroupId)>,
     tally: Tally,
@@ -187,13 +187,14 @@ impl Workload<Node> for Clients {
         if self.is_done {
             return;
         }
+
         let pause = Duration::from_nanos(self.pause_ns.saturating_mul(2).max(1));
         let pause = pause.saturating_sub(Duration::from_nanos(cx.choose(self.pause_ns * 2)));
         cx.set_timer(pause, 0);
-        let Some(left) = self.left.checked_sub(1) else {
+        let Some(remaining) = self.remaining.checked_sub(1) else {
             return;
         };
-        self.left = left;
+        self.remaining = remaining;
 
         // The favoured groups are busy, so that compaction has to move the records of idle ones.
         let Drawn { kind, key: node } = self.commands.draw(GROUPS, cx.nodes().count() as u64, cx);
@@ -203,7 +204,7 @@ impl Workload<Node> for Clients {
             48 => {
                 Request::Open { group, config: JournalConfig { peer: node, checkpoint_values: 1 } }
             }
-            _ => Request::Ask { group, request: left * GROUPS + group.0 },
+            _ => Request::Ask { group, request: remaining * GROUPS + group.0 },
         };
         self.tally.failed += u64::from(!cx.request(node, request));
     }

@@ -1,9 +1,9 @@
 //! Simulated system for single-decree Paxos.
 
 mod clients;
-mod conduct;
 mod invariants;
 mod poller;
+mod step_checks;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -24,18 +24,18 @@ use transport::{Choose, NodeId};
 
 use self::clients::Proposals;
 use self::invariants::Invariants;
-use self::poller::Asked;
+use self::poller::PollingClients;
 use crate::error::TestbedError;
 use crate::sim::rows;
 
-/// One decision.
+/// Single-decree Paxos.
 pub(crate) struct Paxos;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
-    /// Which quorums count, of those that a cluster of the size has.
+    /// The kind of quorum system.
     quorums: Quorums,
     backoff_min_ms: u64,
     backoff_max_ms: u64,
@@ -49,7 +49,7 @@ pub(crate) struct Limits {
 impl System for Paxos {
     type Process = Node<u64>;
     type Limits = Limits;
-    type Clients = Asked;
+    type Clients = PollingClients;
     type Invariants = Invariants;
 
     const ABOUT: About = About {
@@ -63,7 +63,7 @@ impl System for Paxos {
     };
 
     const CHAOS: Duration = Duration::from_secs(2);
-    const SITUATIONS: &[&str] = conduct::SITUATIONS;
+    const SITUATIONS: &[&str] = step_checks::SITUATIONS;
 
     fn faults() -> FaultSet {
         faults_and_lost_disks()
@@ -118,24 +118,24 @@ impl System for Paxos {
     }
 
     /// Nodes may accept and decide only the values that clients have proposed.
-    fn players(case: &Case, _: &Limits) -> (Asked, Invariants) {
-        let ledger: Rc<RefCell<InvariantChecker<u64>>> = Rc::default();
-        let proposals = Proposals::new(case, Self::CHAOS, Rc::clone(&ledger));
+    fn players(case: &Case, _: &Limits) -> (PollingClients, Invariants) {
+        let checker: Rc<RefCell<InvariantChecker<u64>>> = Rc::default();
+        let proposals = Proposals::new(case, Self::CHAOS, Rc::clone(&checker));
         let clients = Clients::new(case, Self::CHAOS, proposals);
-        let asked = Asked::new(clients, Rc::clone(&ledger));
-        (asked, Invariants::new(ledger))
+        let workload = PollingClients::new(clients, Rc::clone(&checker));
+        (workload, Invariants::new(checker))
     }
 
     fn rows(node: &Node<u64>) -> Vec<Row> {
         rows::paxos(node)
     }
 
-    fn verdict(outcome: Outcome, asked: Asked, invariants: Invariants) -> SeedRun {
-        let (clients, questions) = asked.finish();
+    fn verdict(outcome: Outcome, workload: PollingClients, invariants: Invariants) -> SeedRun {
+        let (clients, queries) = workload.finish();
         let (tally, proposals) = clients.finish();
-        let mut situations = Situations::of("question in a loop", questions);
+        let mut situations = Situations::of("question in a loop", queries);
         situations.add("return refused", proposals.disks.returns_refused);
-        situations.merge(&invariants.conduct.situations);
+        situations.merge(&invariants.step_checks.situations);
         SeedRun { situations, ..proposals.history.check(outcome, tally) }
     }
 }

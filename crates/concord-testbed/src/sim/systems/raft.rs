@@ -47,7 +47,7 @@ pub(crate) use self::invariants::planted;
 /// A key-value store on Raft.
 pub(crate) struct Raft;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -71,19 +71,19 @@ pub(crate) struct Limits {
     /// Whether followers serve reads. In older replay files they do if there are leases.
     #[serde(default)]
     has_follower_reads: Option<bool>,
-    /// How rarely the client that looks for wrong reads sends an optional one. Zero: there is none.
+    /// The stale-read detector sends an optional read once per this many events. Zero disables it.
     #[serde(default)]
     events_per_read: u64,
     /// The bound on the drift of the clocks, if leaders serve reads by lease.
     #[serde(default)]
     lease_drift_per_mille: Option<u32>,
-    /// The log that a transfer may retain, if the nodes have databases and external snapshots.
+    /// The log bytes that a snapshot transfer may retain. Set if the nodes use external snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     transfer_log_bytes_max: Option<usize>,
     /// Whether the load after the faults lasts for several snapshots.
     #[serde(default)]
     has_sustained_load: bool,
-    /// The time at which a quorum is lost for good, if any.
+    /// The time at which a quorum is permanently lost, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     quorum_loss_ms: Option<u64>,
 }
@@ -93,7 +93,7 @@ const fn ordinary_snapshots() -> u64 {
     65_536
 }
 
-/// Clocks of a campaign run at most a tenth too fast or too slow.
+/// Simulated clocks run at most 10% fast or slow.
 const DRIFT_PER_MILLE: u32 = 100;
 
 impl System for Raft {
@@ -138,6 +138,7 @@ impl System for Raft {
             has_sustained_load: false,
             quorum_loss_ms: None,
         };
+
         if limits.snapshot_entries < ordinary_snapshots() && pick(choices, [false, true, false]) {
             limits.transfer_log_bytes_max = Some(pick(choices, [1 << 20, 2_000, 0]));
         }
@@ -147,7 +148,7 @@ impl System for Raft {
     }
 
     fn draw_own_faults(limits: &mut Limits, choices: &mut impl Choose) {
-        // Survivors follow the rescued node only if membership changes are enabled.
+        // Survivors follow the force-recovered node only if membership changes are enabled.
         if limits.is_operated && !limits.has_fixed_members && choices.choose(6) == 5 {
             limits.quorum_loss_ms = Some(1_000 + choices.choose(2_500));
         }
@@ -165,6 +166,7 @@ impl System for Raft {
             .map_err(TestbedError::new)?
             .fate_patience(Duration::from_millis(limits.fate_patience_ms))
             .kept_bytes_max(if limits.snapshot_entries < 10 { 0 } else { 1_000 });
+
         let mut raft = raft;
         if limits.is_operated && !limits.has_fixed_members {
             raft = raft.members_change();
@@ -178,6 +180,7 @@ impl System for Raft {
         if let Some(bytes_max) = limits.transfer_log_bytes_max {
             raft = raft.transfer_log_bytes_max(bytes_max).transfer_patience(Duration::ZERO);
         }
+
         let kv = kv::Config::new(raft)
             .sessions_max(limits.sessions_max)
             .and_then(|config| config.snapshot_entries(limits.snapshot_entries))

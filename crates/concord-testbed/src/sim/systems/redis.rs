@@ -2,15 +2,15 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `features` | what a seed turns on, and the configuration of its nodes |
+//! | `features` | the features that a seed enables, and the configuration of its nodes |
 //! | `commands` | random commands from the command table, scripts and transactions |
 //! | `clients`, `timers`, `operator` | the phases of a run, its requests, and membership changes and upgrades |
 //! | `load` | the requests between the faults and the repairs |
-//! | `meetings` | the keys on which a feature is active, which clients favour |
-//! | `connections`, `dialogue` | clients that send RESP through the server's connection code |
+//! | `interactions` | key selection that makes two features act on the same key |
+//! | `connections`, `traffic` | clients that send RESP through the server's connection code |
 //! | `session`, `replies` | the specification of such a connection |
 //! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
-//! | `entry`, `keys` | an applied entry and the keys around it, for the rules that do not trust that machine |
+//! | `entry`, `keys` | an applied entry and the keys before and after it, for rules that are independent of that machine |
 //! | `effects`, `deadlines`, `watches`, `wakeups` | those rules |
 //! | `replicas` | Raft's invariants; replicas, snapshots and their digests against the model |
 //! | `messages` | the published messages that the nodes report |
@@ -23,15 +23,14 @@ mod connections;
 mod contest;
 mod coverage;
 mod deadlines;
-mod dialogue;
 mod effects;
 mod entry;
 mod expired_reads;
 mod features;
+mod interactions;
 mod keys;
 mod leases;
 mod load;
-mod meetings;
 mod messages;
 mod model;
 mod operator;
@@ -39,6 +38,7 @@ mod replicas;
 mod replies;
 mod session;
 mod timers;
+mod traffic;
 mod wakeups;
 mod watches;
 

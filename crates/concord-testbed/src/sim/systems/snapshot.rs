@@ -23,10 +23,10 @@ use self::node::{BALANCE, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX, d
 use self::restore::{Plan, Restore};
 use crate::error::TestbedError;
 
-/// One in so many seeds restores a snapshot.
+/// One in this many seeds restores a snapshot.
 const SEEDS_PER_RESTORE: u64 = 4;
 
-/// The campaign of both systems.
+/// The campaign, which runs either [`Snapshot`] or [`Restore`] for each seed.
 pub(super) const ENTRY: Entry = Entry { run, ..Entry::of::<Snapshot>() };
 
 fn run(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
@@ -40,7 +40,7 @@ fn run(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> 
 /// Chandy-Lamport snapshots of banks, over links that are made FIFO.
 pub(crate) struct Snapshot;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -49,14 +49,14 @@ pub(crate) struct Limits {
     recordings_max: usize,
     channel_messages_max: usize,
     timeout_ms: u64,
-    #[serde(default = "roomy")]
+    #[serde(default = "default_unacknowledged_max")]
     unacknowledged_max: usize,
     /// If present, the seed runs this restore in place of the banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     restore: Option<Plan>,
 }
 
-const fn roomy() -> usize {
+const fn default_unacknowledged_max() -> usize {
     UNACKNOWLEDGED_MAX
 }
 
@@ -101,7 +101,7 @@ impl System for Snapshot {
         }
     }
 
-    /// A restore stands for the loss of all nodes, and adds crashes of its own.
+    /// A restore models the loss of all nodes, and injects its own crashes.
     fn draw_own_faults(limits: &mut Limits, choices: &mut impl Choose) {
         let restores = choices.choose(SEEDS_PER_RESTORE) == SEEDS_PER_RESTORE - 1;
         limits.restore = restores.then(|| Restore::limits(choices));
@@ -143,13 +143,13 @@ impl System for Snapshot {
         let mut evidence = Vec::new();
         if outcome.violation.is_none() && outcome.unknown.is_none() {
             let cuts = clients.cuts();
-            let broken =
+            let violation =
                 cuts.iter().find_map(|cut| Some((cut, invariants.channels(cut, clients.lossy())?)));
-            if let Some((cut, broken)) = broken {
+            if let Some((cut, violation)) = violation {
                 evidence.push(format!("{} has {:?}", cut.id, cut.channels));
                 outcome.violation = Some(Violation::new(
-                    broken.rule(),
-                    format!("{}: {broken}; {}", cut.id, describe(cut)),
+                    violation.rule(),
+                    format!("{}: {violation}; {}", cut.id, describe(cut)),
                 ));
             } else {
                 outcome.violation = invariants.markers(&clients);

@@ -28,7 +28,7 @@ use crate::error::TestbedError;
 /// Registers on quorums.
 pub(crate) struct Strong;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -38,7 +38,7 @@ pub(crate) struct Limits {
     checkpoint_bytes_min: u64,
     always_write_back: bool,
     quorums: Quorums,
-    /// Zero: deleted keys are kept. Absent in older files.
+    /// Zero disables the purging of tombstones. Absent in older replay files.
     #[serde(default)]
     purge_interval_ms: u64,
 }
@@ -46,9 +46,10 @@ pub(crate) struct Limits {
 impl Limits {
     /// The longest log without a crash.
     ///
-    /// The state fits one page, so a checkpoint of at most three records ends the step in which the
-    /// later records outweigh both the state and `checkpoint_bytes_min`. A step writes a version for
-    /// each pending operation or copied key, and at most two other records.
+    /// The state fits in one page, so a checkpoint has at most three records. It is written at the
+    /// end of the step in which the newer records exceed both the size of the state and
+    /// `checkpoint_bytes_min`. A step writes a version for each pending operation or copied key,
+    /// and at most two other records.
     fn records_max(&self) -> usize {
         const RECORD_BYTES_MIN: usize = 32;
         let state_bytes = KEYS.len() * (RECORD_BYTES_MIN + KEYS[0].len() + VALUE_BYTES_MAX);
@@ -106,6 +107,7 @@ impl System for Strong {
         let config = config
             .checkpoint_bytes_min(limits.checkpoint_bytes_min)
             .always_write_back(limits.always_write_back);
+
         match limits.purge_interval_ms {
             0 => Ok(config),
             millis => {
@@ -117,15 +119,15 @@ impl System for Strong {
 
     /// The disks must hold every acknowledged write.
     fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
-        let ledger: Rc<RefCell<InvariantChecker>> = Rc::default();
-        let registers = Registers::new(case, Rc::clone(&ledger));
+        let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
+        let registers = Registers::new(case, Rc::clone(&checker));
         let clients = Clients::new(case, Self::CHAOS, registers);
         let expectations = Expectations {
             has_room: limits.keys_max >= KEYS.len(),
             has_purges: limits.purge_interval_ms > 0,
         };
         let log_bound = LogBound::new(case.nodes, limits.records_max());
-        (LoadedClients::new(clients, expectations), Invariants::new(ledger, log_bound))
+        (LoadedClients::new(clients, expectations), Invariants::new(checker, log_bound))
     }
 
     fn verdict(outcome: Outcome, clients: Self::Clients, invariants: Invariants) -> SeedRun {

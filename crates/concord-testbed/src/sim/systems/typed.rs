@@ -35,9 +35,10 @@ use super::eventual::keys::{self, KEYS};
 use super::eventual::{Eventual, Limits};
 use crate::error::TestbedError;
 
-/// The campaign `eventual` covers the replication that all of these share.
+/// Few seeds suffice, because the `eventual` campaign covers the shared replication layer.
 const SEEDS: u64 = 300;
-/// Replicas become equal after the last write: more than ten times the longest exchange interval.
+/// The time for replicas to converge after the last write: over ten times the longest exchange
+/// interval.
 const SETTLING: Duration = Duration::from_secs(4);
 
 /// The configuration of the eventual store, with room for a CRDT and a token in each value.
@@ -45,7 +46,7 @@ fn store(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<eventual::Conf
     Eventual::config(limits, id, nodes)?.value_bytes_max(1 << 16).map_err(TestbedError::new)
 }
 
-/// Only the drawn limits may reject a request in the underlying store.
+/// Checks that a rejection is due to one of the underlying store's configured limits.
 fn check_refusal(refusal: Refusal) -> Result<(), Violation> {
     use eventual::Refusal::{Overloaded, TooManyKeys};
     match refusal {
@@ -121,8 +122,9 @@ where
     fn at_end(&mut self, cluster: &Cluster<'_, CrdtStore<T>>) -> Result<(), Violation> {
         let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
         converged(replicas().map(CrdtStore::store))
-            .map_err(|broken| violations::of_rule(broken.rule(), &broken))
+            .map_err(|error| violations::of_rule(error.rule(), &error))
             .map_err(|violation| keys::with_states(violation, replicas(), state))?;
+
         let Some(replica) = replicas().next() else {
             return Ok(());
         };

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use transport::{NodeId, Time};
 
 use super::member::{Config, Cx, Event, Message, Record};
-use super::timestamps::raise;
+use super::timestamps::merge_max;
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(60);
 /// The number of broadcasts that one status causes to be resent.
@@ -62,7 +62,7 @@ pub(super) struct Broadcaster {
     stability: Stability<usize>,
     /// The delivered broadcasts that a peer may still need, in causal order.
     kept: Vec<Item>,
-    /// The ID of its outgoing streams, which is new after each restart.
+    /// The ID of this node's outgoing streams, which changes at each restart.
     stream: u64,
     senders: Vec<DeltaSender>,
     /// The ID and the decoder of each peer's stream.
@@ -79,7 +79,7 @@ impl Broadcaster {
     ) -> Result<Self, ClockError> {
         let mut delivered = vec![0; config.slots];
         for counts in kept.iter().map(|item| &item.past).chain(transfers) {
-            raise(&mut delivered, counts);
+            merge_max(&mut delivered, counts);
         }
         let clock = VectorClock::from_counters(&delivered)?;
         Ok(Self {
@@ -119,8 +119,8 @@ impl Broadcaster {
 
     pub(super) fn on_item(&mut self, item: Item, cx: &mut Cx<'_>) -> Result<(), ClockError> {
         let stamp = VectorClock::from_counters(&item.stamp)?;
-        match self.buffer.receive(item.origin, stamp, item).map_err(|refused| refused.error) {
-            // It will be resent. Sometimes the node also makes room.
+        match self.buffer.receive(item.origin, stamp, item).map_err(|rejected| rejected.error) {
+            // The broadcast will be resent. Sometimes also evict the oldest buffered one.
             Err(ClockError::BufferFull { .. }) => {
                 let oldest = self.buffer.held().next().and_then(|(message, _)| message.dot());
                 if let Some(dot) = oldest.filter(|_| cx.choose(2) == 1) {
@@ -139,7 +139,7 @@ impl Broadcaster {
         cx: &mut Cx<'_>,
     ) -> Result<(), ClockError> {
         self.buffer.advance(&VectorClock::from_counters(&counts)?)?;
-        raise(&mut self.delivered, &counts);
+        merge_max(&mut self.delivered, &counts);
         cx.persist(Record::Transferred(counts));
         cx.emit(Event::Advanced(self.delivered.clone()));
         self.deliver_ready(cx);
@@ -152,7 +152,7 @@ impl Broadcaster {
         }
         self.status_due = cx.now() + STATUS_INTERVAL;
 
-        // Its own turn keeps its own report current.
+        // The rotation includes this node, which keeps its own stability report current.
         self.next_peer = (self.next_peer + 1) % self.config.slots;
         let peer = self.next_peer;
         let mut frame = Vec::new();
@@ -216,7 +216,7 @@ impl Broadcaster {
         }
     }
 
-    /// Helps a peer that has delivered only `counts`.
+    /// Sends the missing broadcasts, or a state transfer, to a peer that has delivered `counts`.
     fn repair(&self, peer: NodeId, counts: &[u64], cx: &mut Cx<'_>) {
         let mut missing = self.kept.iter().filter(|it| it.number() > counts[it.origin]).peekable();
         if missing.peek().is_some() && self.config.limits.has_transfers && cx.choose(4) == 3 {

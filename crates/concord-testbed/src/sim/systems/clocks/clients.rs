@@ -31,20 +31,20 @@ type Cx<'a> = WorkloadContext<'a, Member>;
 pub(crate) struct Clients {
     limits: Limits,
     /// The operations that have yet to begin.
-    left: u64,
+    remaining: u64,
     /// The mean time between two operations.
     pause_ns: u64,
     commands: Commands,
-    nodes: Vec<Seen>,
+    nodes: Vec<NodeReports>,
     pub(super) tally: Tally,
     pub(super) situations: Situations,
 }
 
 /// The reports of one node.
 #[derive(Clone, Default)]
-struct Seen {
+struct NodeReports {
     latest: Option<Box<Timestamps>>,
-    /// The causal past of each event, by its number. A crash may have swallowed some reports.
+    /// The causal past of each event, by its number. Some reports may have been lost in a crash.
     pasts: BTreeMap<u64, Vec<u64>>,
     hybrid: HlcStamp,
     delivered: Vec<u64>,
@@ -54,26 +54,26 @@ impl Clients {
     pub(super) fn new(case: &Case, chaos: Duration, limits: Limits) -> Self {
         let zeros = vec![0; case.nodes as usize];
         let pasts = BTreeMap::from([(0, zeros.clone())]);
-        let seen = Seen { pasts, delivered: zeros, ..Seen::default() };
+        let reports = NodeReports { pasts, delivered: zeros, ..NodeReports::default() };
         Self {
             limits,
-            left: case.operations,
+            remaining: case.operations,
             pause_ns: Case { clients: 1, ..*case }.pause_ns(chaos),
             commands: Commands::default(),
-            nodes: vec![seen; case.nodes as usize],
+            nodes: vec![reports; case.nodes as usize],
             tally: Tally::default(),
             situations: Situations::default(),
         }
     }
 
     fn check(&mut self, node: NodeId, event: Event) -> Result<(), Violation> {
-        let seen = &mut self.nodes[node.0 as usize];
+        let reports = &mut self.nodes[node.0 as usize];
         match event {
             Event::Stamped(timestamps) => self.check_timestamps(timestamps),
             Event::Hybrid(reading) => self.check_hybrid(node, reading),
-            Event::Delivered(item) => seen.check_delivery(node, &item),
+            Event::Delivered(item) => reports.check_delivery(node, &item),
             Event::Advanced(counts) => {
-                seen.delivered = counts;
+                reports.delivered = counts;
                 Ok(())
             }
             Event::Stable(stable) => {
@@ -96,7 +96,7 @@ impl Clients {
 
     fn check_timestamps(&mut self, new: Box<Timestamps>) -> Result<(), Violation> {
         let name = |it: &Timestamps| format!("the event of n{} at {:?}", it.slot, it.past);
-        for old in self.nodes.iter().filter_map(|seen| seen.latest.as_deref()) {
+        for old in self.nodes.iter().filter_map(|reports| reports.latest.as_deref()) {
             if let Some(clock) = old.wrong_clock(&new).or_else(|| new.wrong_clock(old)) {
                 let detail =
                     format!("{clock} misjudges the order of {} and {}", name(old), name(&new));
@@ -110,7 +110,7 @@ impl Clients {
         self.nodes[new.slot].pasts.insert(new.past[new.slot], new.past.clone());
         let known = self.nodes.iter().zip(&new.past);
         let pasts: Option<Vec<&[u64]>> =
-            known.map(|(seen, number)| seen.pasts.get(number).map(Vec::as_slice)).collect();
+            known.map(|(reports, number)| reports.pasts.get(number).map(Vec::as_slice)).collect();
         if pasts.is_some_and(|pasts| !new.has_right_matrix(&pasts)) {
             let detail =
                 format!("MatrixClock misjudges what the others had seen before {}", name(&new));
@@ -128,17 +128,19 @@ impl Clients {
         // The successor of a timestamp may carry into the next millisecond.
         let next_ms = |stamp: HlcStamp| HlcStamp::from_u64(stamp.as_u64() + 1).physical_ms();
         let is_within_bound = |stamp: &HlcStamp| next_ms(*stamp) <= bound_ms;
-        let due = received.filter(is_within_bound);
+        let acceptable = received.filter(is_within_bound);
         let is_rejecting = self.limits.ahead_max_ms.is_some() && !self.limits.clamps;
         let last = &mut self.nodes[node.0 as usize].hybrid;
-        self.situations.add("timestamp too far ahead", (due != received).into());
+        self.situations.add("timestamp too far ahead", (acceptable != received).into());
 
         let mistake = match issued {
-            None if due.is_some() || !is_rejecting => "rejects a timestamp that it must accept",
+            None if acceptable.is_some() || !is_rejecting => {
+                "rejects a timestamp that it must accept"
+            }
             None => return Ok(()),
             Some(issued) if issued <= *last => "does not exceed its previous timestamp",
             Some(issued) if issued.physical_ms() < wall_ms => "falls behind its wall clock",
-            Some(issued) if Some(issued) <= due => "does not exceed a received timestamp",
+            Some(issued) if Some(issued) <= acceptable => "does not exceed a received timestamp",
             Some(issued) if is_rejecting && Some(issued) <= received => {
                 "neither rejects nor exceeds a received timestamp"
             }
@@ -154,7 +156,7 @@ impl Clients {
     }
 }
 
-impl Seen {
+impl NodeReports {
     fn check_delivery(&mut self, node: NodeId, item: &Item) -> Result<(), Violation> {
         let before = self.delivered.clone();
         self.delivered[item.origin] += 1;
@@ -175,10 +177,10 @@ impl Workload<Member> for Clients {
     }
 
     fn on_timer(&mut self, _: u64, cx: &mut Cx<'_>) {
-        if cx.is_healed() || self.left == 0 {
+        if cx.is_healed() || self.remaining == 0 {
             return;
         }
-        self.left -= 1;
+        self.remaining -= 1;
 
         let Drawn { kind, key: node } = self.commands.draw(4, self.nodes.len() as u64, cx);
         let request = match kind {

@@ -1,7 +1,7 @@
 //! The process of the `clocks` campaign. It stamps its events, and takes part in a broadcast.
 //!
-//! Its timestamps are durable before anyone sees them. The hybrid clock is the exception: as its
-//! documentation prescribes, only a reserved upper bound is durable.
+//! Its timestamps are durable before they are sent or reported. The hybrid clock is the exception:
+//! as its documentation prescribes, only a reserved upper bound is durable.
 
 use clocks::wire::Wire;
 use clocks::{ClockError, Hlc, HlcStamp};
@@ -25,7 +25,7 @@ pub(crate) struct Member {
     limits: Limits,
     timestamps: Timestamps,
     hybrid: Hlc,
-    /// The hybrid bound in the log, until the start has restored the clock from it.
+    /// The recovered upper bound of the hybrid clock. `Input::Start` restores the clock from it.
     reserved: Option<HlcStamp>,
     broadcaster: Broadcaster,
 }
@@ -65,7 +65,7 @@ pub(crate) enum Event {
     Advanced(Vec<u64>),
     /// The broadcasts that it has discarded, because every node has delivered them.
     Stable(Vec<u64>),
-    /// A call has failed that must succeed.
+    /// A clock operation failed unexpectedly.
     Failed(String),
 }
 

@@ -87,9 +87,9 @@ impl Timestamps {
     /// Records the receive event of a message with these timestamps.
     pub(super) fn receive(&mut self, sent: &Self) -> Result<(), ClockError> {
         let (slot, actor) = (self.slot, self.slot as u32);
-        raise(&mut self.past, &sent.past);
-        raise(&mut self.written, &sent.written);
-        raise(&mut self.overwritten, &sent.overwritten);
+        merge_max(&mut self.past, &sent.past);
+        merge_max(&mut self.written, &sent.written);
+        merge_max(&mut self.overwritten, &sent.overwritten);
         self.past[slot] += 1;
 
         self.lamport.receive(sent.lamport.time())?;
@@ -168,7 +168,7 @@ impl Timestamps {
         actual.collect::<BTreeSet<_>>() == expected.collect()
     }
 
-    /// Whether the matrix is right, given the past of the latest known event of each node.
+    /// Whether the matrix is correct, given the past of the latest known event of each node.
     pub(super) fn has_right_matrix(&self, pasts: &[&[u64]]) -> bool {
         let seen_by_all = |slot: usize| pasts.iter().map(|past| past[slot]).min().unwrap_or(0);
         let cut: Vec<u64> = (0..pasts.len()).map(seen_by_all).collect();
@@ -177,8 +177,8 @@ impl Timestamps {
     }
 }
 
-/// Raises each count to at least the other's.
-pub(super) fn raise(counts: &mut [u64], others: &[u64]) {
+/// Sets `counts` to the element-wise maximum of both slices.
+pub(super) fn merge_max(counts: &mut [u64], others: &[u64]) {
     for (count, other) in counts.iter_mut().zip(others) {
         *count = (*count).max(*other);
     }

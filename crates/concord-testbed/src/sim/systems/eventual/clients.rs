@@ -6,8 +6,8 @@
 //! behind. Clients never retry, because the store guarantees a local response.
 //!
 //! Each response must match its request (see `replies`). A node's view of a key must never regress,
-//! even after a crash, except for purged tombstones. [`Questions::late_answer`] checks the slowest
-//! response after the run.
+//! even after a crash, except for purged tombstones. [`StoreClients::check_latency`] checks the
+//! slowest response after the run.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -25,7 +25,7 @@ use simulator::{Violation, WorkloadContext};
 use transport::sorted::SortedMap;
 use transport::{Bytes, NodeId, RequestId, Time};
 
-use super::history::{Checked, Log};
+use super::history::{CheckResult, Log};
 use super::keys;
 use super::replies::{check_refusal, check_reply};
 use super::stale_read::StaleRead;
@@ -36,107 +36,110 @@ pub(super) const SURVIVOR: &str = "put survives a delete";
 const KEYS: u64 = keys::KEYS.len() as u64;
 /// The response time limit without pauses or slow disks: the current fsync and the next one, of at
 /// most 2 ms each.
-const ANSWER_MAX: Duration = Duration::from_micros(4_100);
+const LATENCY_MAX: Duration = Duration::from_micros(4_100);
 /// How many lines of evidence a violation shows.
 const EVIDENCE_MAX: usize = 40;
 
-/// The requests of all clients, and the versions that the nodes showed.
-pub(crate) struct Questions {
-    ledger: Rc<RefCell<InvariantChecker>>,
-    /// For each key every context that a node has shown, oldest first.
+/// The requests of all clients, and the versions that the nodes returned.
+pub(crate) struct StoreClients {
+    checker: Rc<RefCell<InvariantChecker>>,
+    /// For each key, every context that a node has returned, oldest first.
     contexts: Vec<Vec<CausalContext>>,
-    /// The last context that each node showed of each key.
-    shown: SortedMap<(NodeId, Bytes), VectorClock>,
+    /// The last context that each node returned for each key.
+    returned: SortedMap<(NodeId, Bytes), VectorClock>,
     commands: Commands,
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
     pub(super) situations: Situations,
-    /// Requests and their answers. Only a violation puts them into words.
-    log: Vec<Asked>,
-    /// The same for the checkers.
-    seen: Log,
-    /// The longest time that an answer took, and its place in the log.
+    /// All requests and responses. They are formatted only for a violation.
+    log: Vec<Exchange>,
+    /// The same operations, in the form that the consistency checkers need.
+    history: Log,
+    /// The highest latency, and the index of its request in `log`.
     slowest: Option<(Duration, usize)>,
 }
 
-struct Asked {
+struct Exchange {
     key: u64,
     node: NodeId,
     request: Request,
     at: Time,
-    /// `None` when the node crashed before.
-    answer: Option<(Duration, Event)>,
+    /// The latency and the response, or `None` if the node crashed first.
+    response: Option<(Duration, Event)>,
 }
 
-impl fmt::Display for Asked {
+impl fmt::Display for Exchange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, request, .. } = self;
-        let Some((took, event)) = &self.answer else {
+        let Some((latency, event)) = &self.response else {
             return write!(f, "{node} was asked {request:?} and crashed");
         };
         let ms = self.at.as_nanos() / 1_000_000;
-        write!(f, "at {ms} ms {node} was asked {request:?} and answered after {took:?}: {event:?}")
+        write!(
+            f,
+            "at {ms} ms {node} was asked {request:?} and answered after {latency:?}: {event:?}"
+        )
     }
 }
 
-/// A request under way.
-pub(crate) struct Open {
+/// A request in flight.
+pub(crate) struct Pending {
     key: u64,
     request: Request,
     node: NodeId,
-    asked_at: Time,
-    /// Its place in the histories.
-    place: usize,
+    sent_at: Time,
+    /// Its index in the history.
+    index: usize,
 }
 
-impl Questions {
-    pub(super) fn new(ledger: Rc<RefCell<InvariantChecker>>) -> Self {
+impl StoreClients {
+    pub(super) fn new(checker: Rc<RefCell<InvariantChecker>>) -> Self {
         Self {
-            ledger,
+            checker,
             contexts: (0..KEYS).map(|_| Vec::new()).collect(),
-            shown: SortedMap::new(),
+            returned: SortedMap::new(),
             commands: Commands::default(),
             next_value: 0,
             full_values: 0,
             situations: Situations::default(),
             log: Vec::new(),
-            seen: Log::default(),
+            history: Log::default(),
             slowest: None,
         }
     }
 
     /// Checks by latency that the store responds locally: within two fsyncs, even in a partition.
     /// Applies only to a run without pauses, slow steps or slow disks.
-    pub(super) fn late_answer(&self) -> Option<Violation> {
-        let (took, place) = self.slowest?;
-        let request = self.log.get(place)?;
-        (took > ANSWER_MAX).then(|| {
+    pub(super) fn check_latency(&self) -> Option<Violation> {
+        let (latency, index) = self.slowest?;
+        let request = self.log.get(index)?;
+        (latency > LATENCY_MAX).then(|| {
             let detail =
-                format!("an answer took {took:?}, with no pause and no slow disk: {request}");
+                format!("a response took {latency:?}, with no pause and no slow disk: {request}");
             Violation::new("availability", detail)
         })
     }
 
-    /// The verdict of the checkers on the answers, key by key.
-    pub(super) fn checked(&self) -> Checked {
-        self.seen.check(KEYS)
+    /// Checks the history of each key.
+    pub(super) fn check_history(&self) -> CheckResult {
+        self.history.check(KEYS)
     }
 
     /// The operations which show that the store is not linearizable, if this run has any.
     pub(super) fn stale_read(&self) -> Option<StaleRead> {
-        self.seen.stale_read()
+        self.history.stale_read()
     }
 
-    /// The requests and answers about the keys that `detail` names.
+    /// The requests and responses for the keys that `detail` mentions.
     pub(super) fn evidence(&self, detail: &str) -> Vec<String> {
-        let is_named = |asked: &&Asked| detail.contains(&format!("k{}", asked.key));
-        let asked: Vec<&Asked> = self.log.iter().filter(is_named).collect();
-        let from = asked.len().saturating_sub(EVIDENCE_MAX);
-        asked[from..].iter().map(ToString::to_string).collect()
+        let is_named = |exchange: &&Exchange| detail.contains(&format!("k{}", exchange.key));
+        let exchanges: Vec<&Exchange> = self.log.iter().filter(is_named).collect();
+        let from = exchanges.len().saturating_sub(EVIDENCE_MAX);
+        exchanges[from..].iter().map(ToString::to_string).collect()
     }
 
-    fn open(&mut self, kind: Kind, number: u64, context: CausalContext) -> Open {
+    fn new_operation(&mut self, kind: Kind, number: u64, context: CausalContext) -> Pending {
         let key = Bytes::from(keys::KEYS[number as usize]);
         let id = RequestId::default();
         let request = match kind {
@@ -150,7 +153,7 @@ impl Questions {
             }
             Kind::Delete => Request::Delete { id, key, context },
         };
-        Open { key: number, request, node: NodeId::default(), asked_at: Time::ZERO, place: 0 }
+        Pending { key: number, request, node: NodeId::default(), sent_at: Time::ZERO, index: 0 }
     }
 
     fn count_conflicts(&mut self, request: &Request, siblings: usize) {
@@ -163,12 +166,12 @@ impl Questions {
         }
     }
 
-    /// The newest context that a node has shown of the key, an older one, or none.
+    /// Picks the newest context that a node has returned for the key, an older one, or none.
     fn draw_context(&self, key: u64, cx: &mut WorkloadContext<'_, EventualStore>) -> CausalContext {
-        // A client mixes up its keys.
+        // Occasionally use the context of a random key, as a buggy client would.
         let key = if cx.choose(32) == 31 { cx.choose(KEYS) } else { key };
-        let place = usize::try_from(key).unwrap_or(0);
-        let known = self.contexts.get(place).map_or(&[][..], Vec::as_slice);
+        let index = usize::try_from(key).unwrap_or(0);
+        let known = self.contexts.get(index).map_or(&[][..], Vec::as_slice);
         let age = match cx.choose(8) {
             0..=4 => 0,
             5 | 6 => cx.choose(known.len() as u64),
@@ -178,44 +181,46 @@ impl Questions {
         known.iter().rev().nth(age).cloned().unwrap_or_default()
     }
 
-    /// A node never shows less than it has shown before.
-    fn check_shown(&mut self, open: &Open, versions: &Versions) -> Result<(), Violation> {
-        let place = (open.node, open.request.key().clone());
+    /// Checks that a node's context for a key never regresses.
+    fn check_monotonic(&mut self, pending: &Pending, versions: &Versions) -> Result<(), Violation> {
+        let node_key = (pending.node, pending.request.key().clone());
         let now = versions.context().clone();
-        let Some(before) = self.shown.insert(place, now.clone()) else {
+        let Some(before) = self.returned.insert(node_key, now.clone()) else {
             return Ok(());
         };
-        let ledger = self.ledger.borrow();
-        let purged = ledger.purged(open.request.key());
-        let is_explained = |(slot, shown): (usize, u64)| {
-            shown <= now.get(slot).max(purged.map_or(0, |purged| purged.get(slot)))
+
+        let checker = self.checker.borrow();
+        let purged = checker.purged(pending.request.key());
+        let is_explained = |(slot, returned): (usize, u64)| {
+            returned <= now.get(slot).max(purged.map_or(0, |purged| purged.get(slot)))
         };
         if before.iter().all(is_explained) {
             return Ok(());
         }
-        let (node, key) = (open.node, open.request.key());
+
+        let (node, key) = (pending.node, pending.request.key());
         let detail = format!("{node} showed {now} of {key:?} after it had shown {before}");
         Err(Violation::new("shown-stays", detail))
     }
 
-    fn note(&mut self, open: &Open, answer: Option<(Duration, Event)>) {
-        let took = answer.as_ref().map(|(took, _)| *took);
-        if took > self.slowest.map(|(most, _)| most) {
-            self.slowest = took.map(|took| (took, self.log.len()));
+    fn record(&mut self, pending: &Pending, response: Option<(Duration, Event)>) {
+        let latency = response.as_ref().map(|(latency, _)| *latency);
+        if latency > self.slowest.map(|(highest, _)| highest) {
+            self.slowest = latency.map(|latency| (latency, self.log.len()));
         }
-        self.log.push(Asked {
-            key: open.key,
-            node: open.node,
-            request: open.request.clone(),
-            at: open.asked_at,
-            answer,
+        self.log.push(Exchange {
+            key: pending.key,
+            node: pending.node,
+            request: pending.request.clone(),
+            at: pending.sent_at,
+            response,
         });
     }
 }
 
-impl Dialogue for Questions {
+impl Dialogue for StoreClients {
     type Process = EventualStore;
-    type Operation = Open;
+    type Operation = Pending;
 
     const TIMEOUT: Option<Duration> = None;
     /// The time for the replicas to become equal. After a slow response, an exchange can occupy a
@@ -231,43 +236,43 @@ impl Dialogue for Questions {
         _: usize,
         _: u64,
         cx: &mut WorkloadContext<'_, EventualStore>,
-    ) -> Result<Open, Violation> {
+    ) -> Result<Pending, Violation> {
         let Drawn { kind, key } = self.commands.draw(10, KEYS, cx);
         let (kind, context) = match kind {
             0..=3 => (Kind::Read, CausalContext::default()),
             4..=7 => (Kind::Write, self.draw_context(key, cx)),
             _ => (Kind::Delete, self.draw_context(key, cx)),
         };
-        Ok(self.open(kind, key, context))
+        Ok(self.new_operation(kind, key, context))
     }
 
-    fn request(&mut self, _: usize, name: RequestId, open: &mut Open) -> Request {
+    fn request(&mut self, _: usize, request_id: RequestId, pending: &mut Pending) -> Request {
         let (Request::Get { id, .. } | Request::Put { id, .. } | Request::Delete { id, .. }) =
-            &mut open.request;
-        *id = name;
-        open.request.clone()
+            &mut pending.request;
+        *id = request_id;
+        pending.request.clone()
     }
 
-    fn asked(&mut self, node: NodeId, open: &mut Open, now: Time) {
-        (open.node, open.asked_at) = (node, now);
-        self.ledger.borrow_mut().asked(&open.request);
-        open.place = self.seen.asked(open.key, node, &open.request, now.as_nanos());
+    fn asked(&mut self, node: NodeId, pending: &mut Pending, now: Time) {
+        (pending.node, pending.sent_at) = (node, now);
+        self.checker.borrow_mut().asked(&pending.request);
+        pending.index = self.history.invoke(pending.key, node, &pending.request, now.as_nanos());
     }
 
     fn answer(
         &mut self,
         _: usize,
-        open: &mut Open,
+        pending: &mut Pending,
         event: Event,
         now: Time,
     ) -> Result<Answer, Violation> {
-        self.note(open, Some((now.since(open.asked_at), event.clone())));
-        self.ledger.borrow_mut().answered(&open.request, &event);
+        self.record(pending, Some((now.since(pending.sent_at), event.clone())));
+        self.checker.borrow_mut().answered(&pending.request, &event);
         let reply = match event {
             Event::Done { reply, .. } => reply,
             Event::Refused { refusal, .. } => {
-                self.seen.refused(open.place, now.as_nanos());
-                check_refusal(&open.request, &refusal)?;
+                self.history.rejected(pending.index, now.as_nanos());
+                check_refusal(&pending.request, &refusal)?;
                 return Ok(Answer::Hopeless);
             }
             Event::LimitsDiffer { .. } | Event::DiskLost { .. } => {
@@ -275,33 +280,36 @@ impl Dialogue for Questions {
                 return Err(Violation::new("answers", detail));
             }
         };
-        self.seen.done(open.place, &reply, now.as_nanos());
-        if self.ledger.borrow().purged(open.request.key()).is_some() {
-            self.seen.purged(open.place);
+
+        self.history.done(pending.index, &reply, now.as_nanos());
+        if self.checker.borrow().purged(pending.request.key()).is_some() {
+            self.history.purged(pending.index);
         }
-        check_reply(&open.request, &reply)?;
-        self.check_shown(open, reply.versions())?;
-        self.count_conflicts(&open.request, reply.versions().siblings().len());
-        let place = usize::try_from(open.key).unwrap_or(0);
-        if let Some(contexts) = self.contexts.get_mut(place) {
+
+        check_reply(&pending.request, &reply)?;
+        self.check_monotonic(pending, reply.versions())?;
+        self.count_conflicts(&pending.request, reply.versions().siblings().len());
+
+        let index = usize::try_from(pending.key).unwrap_or(0);
+        if let Some(contexts) = self.contexts.get_mut(index) {
             contexts.push(reply.context());
         }
         Ok(Answer::Done)
     }
 
-    fn repetition(_: &Open) -> Repetition {
+    fn repetition(_: &Pending) -> Repetition {
         Repetition::Never
     }
 
     fn give_up(
         &mut self,
         _: usize,
-        open: Open,
+        pending: Pending,
         is_in_doubt: bool,
         _: Time,
     ) -> Result<(), Violation> {
         if is_in_doubt {
-            self.note(&open, None);
+            self.record(&pending, None);
         }
         Ok(())
     }
@@ -316,7 +324,7 @@ impl Dialogue for Questions {
     }
 }
 
-impl Load for Questions {
+impl Load for StoreClients {
     const KINDS: &[Kind] = &[Kind::Read, Kind::Write, Kind::Delete];
 
     fn begin_load(
@@ -324,9 +332,9 @@ impl Load for Questions {
         _: usize,
         kind: Kind,
         _: &mut WorkloadContext<'_, EventualStore>,
-    ) -> Result<Open, Violation> {
+    ) -> Result<Pending, Violation> {
         let newest = self.contexts[LOADED_KEY as usize].last().cloned();
-        Ok(self.open(kind, LOADED_KEY, newest.unwrap_or_default()))
+        Ok(self.new_operation(kind, LOADED_KEY, newest.unwrap_or_default()))
     }
 
     fn lag(cx: &WorkloadContext<'_, EventualStore>) -> Option<String> {

@@ -6,7 +6,7 @@
 //!
 //! | model | operations | reason |
 //! |---|---|---|
-//! | causal | puts, and gets that returned one value or "never written" | versions of a key replicate together, so a node that has a write has all that its writer had |
+//! | causal | puts, and gets that returned one value or "never written" | versions of a key replicate together, so a node that has a write also has its causal past |
 //! | causal convergence | the same, until the first delete | a put replaces only earlier writes, so the order of writes explains every get |
 //!
 //! Omitting the other operations only weakens the check. These models cannot express a get with
@@ -28,9 +28,9 @@ use transport::NodeId;
 
 use super::stale_read::{Response, StaleRead};
 
-type Line = Operation<ObjectInput, ObjectOutput>;
+type RegisterOp = Operation<ObjectInput, ObjectOutput>;
 
-/// Everything that was asked, in order.
+/// All requests, in order of invocation.
 #[derive(Debug, Default)]
 pub(super) struct Log {
     entries: Vec<Entry>,
@@ -42,78 +42,85 @@ struct Entry {
     key: u64,
     node: NodeId,
     call: Moment,
-    asked: Asked,
-    answer: Answer,
+    kind: Call,
+    outcome: Outcome,
     /// A purge had dropped the key, so an absent key may have been written before.
     is_purged: bool,
 }
 
 #[derive(Debug)]
-enum Asked {
+enum Call {
     Get,
     Put(Value),
     Delete,
 }
 
 #[derive(Debug)]
-enum Answer {
-    /// No answer came.
-    Open,
-    Refused {
+enum Outcome {
+    /// No response has arrived.
+    Pending,
+    Rejected {
         at: Moment,
     },
     Done {
         at: Moment,
-        /// The name of the write.
+        /// The dot that identifies the write.
         dot: Option<Dot<usize>>,
         versions: Versions,
     },
 }
 
 impl Log {
-    /// Adds an operation, and returns its place.
-    pub(super) fn asked(
+    /// Records an invocation, and returns its index.
+    pub(super) fn invoke(
         &mut self,
         key: u64,
         node: NodeId,
         request: &Request,
         time_ns: u64,
     ) -> usize {
-        let asked = match request {
-            Request::Get { .. } => Asked::Get,
-            Request::Put { value, .. } => Asked::Put(Value::from_bytes(value)),
-            Request::Delete { .. } => Asked::Delete,
+        let kind = match request {
+            Request::Get { .. } => Call::Get,
+            Request::Put { value, .. } => Call::Put(Value::from_bytes(value)),
+            Request::Delete { .. } => Call::Delete,
         };
         let call = self.moment(time_ns);
-        self.entries.push(Entry { key, node, call, asked, answer: Answer::Open, is_purged: false });
+        self.entries.push(Entry {
+            key,
+            node,
+            call,
+            kind,
+            outcome: Outcome::Pending,
+            is_purged: false,
+        });
         self.entries.len() - 1
     }
 
-    pub(super) fn refused(&mut self, place: usize, time_ns: u64) {
+    pub(super) fn rejected(&mut self, index: usize, time_ns: u64) {
         let at = self.moment(time_ns);
-        self.answer(place, Answer::Refused { at });
+        self.complete(index, Outcome::Rejected { at });
     }
 
-    pub(super) fn done(&mut self, place: usize, reply: &Reply, time_ns: u64) {
+    pub(super) fn done(&mut self, index: usize, reply: &Reply, time_ns: u64) {
         let at = self.moment(time_ns);
         let dot = match reply {
             Reply::Written { dot, .. } => Some(*dot),
             Reply::Found { .. } | Reply::Deleted { .. } => None,
         };
         let versions = reply.versions().clone();
-        self.answer(place, Answer::Done { at, dot, versions });
+        self.complete(index, Outcome::Done { at, dot, versions });
     }
 
-    /// A purge had dropped the key before the answer.
-    pub(super) fn purged(&mut self, place: usize) {
-        if let Some(entry) = self.entries.get_mut(place) {
+    /// Records that the key was purged before the response.
+    pub(super) fn purged(&mut self, index: usize) {
+        if let Some(entry) = self.entries.get_mut(index) {
             entry.is_purged = true;
         }
     }
 
-    fn answer(&mut self, place: usize, answer: Answer) {
-        if let Some(entry) = self.entries.get_mut(place) {
-            entry.answer = answer;
+    fn complete(&mut self, index: usize, result: Outcome) {
+        if let Some(entry) = self.entries.get_mut(index) {
+            entry.outcome = result;
         }
     }
 
@@ -127,63 +134,68 @@ impl Log {
         self.entries.iter().filter(move |entry| entry.key == key)
     }
 
-    /// Checks the answers about each of the first `keys` keys.
-    pub(super) fn check(&self, keys: u64) -> Checked {
+    /// Checks the history of each of the first `keys` keys.
+    pub(super) fn check(&self, keys: u64) -> CheckResult {
         for key in 0..keys {
-            let lines: Vec<Line> = self.of_key(key).filter_map(|it| it.line(key)).collect();
-            let first_delete = self.of_key(key).find(|it| matches!(it.asked, Asked::Delete));
+            let ops: Vec<RegisterOp> =
+                self.of_key(key).filter_map(|it| it.to_operation(key)).collect();
+            let first_delete = self.of_key(key).find(|it| matches!(it.kind, Call::Delete));
             let until = first_delete.map_or(u64::MAX, |it| it.call.position);
-            let undeleted: Vec<Line> =
-                lines.iter().filter(|line| is_before(line, until)).cloned().collect();
-            let questions =
-                [(Consistency::Causal, lines), (Consistency::CausalConvergence, undeleted)];
-            for (level, lines) in questions {
-                match check_key(key, level, &lines) {
-                    Checked::Holds => {}
+            let undeleted: Vec<RegisterOp> =
+                ops.iter().filter(|op| is_before(op, until)).cloned().collect();
+
+            let checks = [(Consistency::Causal, ops), (Consistency::CausalConvergence, undeleted)];
+            for (level, ops) in checks {
+                match check_key(key, level, &ops) {
+                    CheckResult::Holds => {}
                     other => return other,
                 }
             }
         }
-        Checked::Holds
+        CheckResult::Holds
     }
 
-    /// The first get that was asked after a put had returned, at a node that had not heard of it, and for which the
-    /// checker finds no order: the operations that show it, in words.
+    /// Finds the first get that missed a put which had completed before it started, and that the
+    /// checker confirms is not linearizable.
     pub(super) fn stale_read(&self) -> Option<StaleRead> {
         let stale = |get: &&Entry| {
-            get.shown().is_some() && self.of_key(get.key).any(|put| put.was_missed_by(get))
+            get.returned_value().is_some() && self.of_key(get.key).any(|put| put.was_missed_by(get))
         };
         self.entries
             .iter()
-            .filter(|entry| matches!(entry.asked, Asked::Get))
+            .filter(|entry| matches!(entry.kind, Call::Get))
             .filter(stale)
             .find_map(|get| self.refute(get))
     }
 
-    /// All writes of its key, and this get: is there an order?
+    /// Returns a counterexample if this get and the writes to its key are not linearizable.
     fn refute(&self, get: &Entry) -> Option<StaleRead> {
-        let is_told = |entry: &&Entry| !matches!(entry.asked, Asked::Get) || entry.call == get.call;
-        let told: Vec<&Entry> = self.of_key(get.key).filter(is_told).collect();
-        if told
+        let is_relevant =
+            |entry: &&Entry| !matches!(entry.kind, Call::Get) || entry.call == get.call;
+        let relevant: Vec<&Entry> = self.of_key(get.key).filter(is_relevant).collect();
+        if relevant
             .iter()
-            .any(|it| matches!(it.asked, Asked::Delete) && it.call.position < get.call.position)
+            .any(|it| matches!(it.kind, Call::Delete) && it.call.position < get.call.position)
         {
             return None;
         }
-        let lines: Vec<Line> = told.iter().filter_map(|it| it.line(get.key)).collect();
+
+        let ops: Vec<RegisterOp> =
+            relevant.iter().filter_map(|it| it.to_operation(get.key)).collect();
         let model = register();
-        let verdict = model.check_linearizable(&lines, &Limits::default(), &mut || true);
+        let verdict = model.check_linearizable(&ops, &Limits::default(), &mut || true);
         let Verdict::Violated(violation) = verdict else {
             return None;
         };
-        let shown = violation.operations.iter();
-        let shown = shown.filter_map(|&OperationId(place)| lines.get(place));
-        let shown: Vec<&Line> = shown.collect();
+
+        let witness = violation.operations.iter();
+        let witness = witness.filter_map(|&OperationId(index)| ops.get(index));
+        let witness: Vec<&RegisterOp> = witness.collect();
         // Prefer a missed put that the evidence names.
-        let missed = told.iter().filter(|put| put.was_missed_by(get));
-        let put = missed.max_by_key(|put| shown.iter().any(|line| line.call == put.call))?;
+        let missed = relevant.iter().filter(|put| put.was_missed_by(get));
+        let put = missed.max_by_key(|put| witness.iter().any(|op| op.call == put.call))?;
         Some(StaleRead {
-            evidence: shown.iter().map(|line| in_words(&model, line)).collect(),
+            evidence: witness.iter().map(|op| format_operation(&model, op)).collect(),
             key: get.key,
             write: put.response()?,
             read: get.response()?,
@@ -193,33 +205,34 @@ impl Log {
 
 /// The verdict of the checkers.
 #[derive(Debug, PartialEq)]
-pub(super) enum Checked {
+pub(super) enum CheckResult {
     Holds,
     Violated(Violation),
     Unknown(String),
 }
 
 /// Checks one key against one model, and verifies the certificate.
-fn check_key(key: u64, level: Consistency, lines: &[Line]) -> Checked {
-    let unknown = |why: String| Checked::Unknown(format!("k{key}, {level}: {why}"));
+fn check_key(key: u64, level: Consistency, ops: &[RegisterOp]) -> CheckResult {
+    let unknown = |reason: String| CheckResult::Unknown(format!("k{key}, {level}: {reason}"));
     let model = register();
-    // The models speak of each session's order and of no time: one operation after the other.
-    let in_turn: Vec<Line> = (0..).zip(lines).map(in_turn).collect();
-    let history = match model.reads_and_writes(&in_turn) {
+    // Causal models depend only on session order, not on real time, so remove all overlap.
+    let sequential: Vec<RegisterOp> = (0..).zip(ops).map(sequential).collect();
+    let history = match model.reads_and_writes(&sequential) {
         Ok(history) => history,
         Err(error) => return unknown(error.to_string()),
     };
+
     match causal::check(&history, level, &Limits::default(), &mut || true) {
         Judgement::Holds(certificate) => match causal::verify(&history, level, &certificate) {
-            Ok(()) => Checked::Holds,
+            Ok(()) => CheckResult::Holds,
             Err(error) => unknown(error.to_string()),
         },
         Judgement::Violated(anomaly) => {
             let operations = anomaly.operations.iter();
-            let operations = operations.filter_map(|&OperationId(place)| lines.get(place));
-            let told: Vec<String> = operations.map(|line| in_words(&model, line)).collect();
-            let detail = format!("k{key}, {}: {}", anomaly.rule.name, told.join("; "));
-            Checked::Violated(Violation::new(level.name(), detail))
+            let operations = operations.filter_map(|&OperationId(index)| ops.get(index));
+            let evidence: Vec<String> = operations.map(|op| format_operation(&model, op)).collect();
+            let detail = format!("k{key}, {}: {}", anomaly.rule.name, evidence.join("; "));
+            CheckResult::Violated(Violation::new(level.name(), detail))
         }
         Judgement::Unknown(reason) => unknown(reason.to_string()),
         Judgement::NotCheckable(reason) => unknown(reason.to_string()),
@@ -227,17 +240,17 @@ fn check_key(key: u64, level: Consistency, lines: &[Line]) -> Checked {
 }
 
 impl Entry {
-    /// As an operation on a register. `None` if a register has no such operation.
-    fn line(&self, key: u64) -> Option<Line> {
-        let (input, output) = match &self.asked {
-            Asked::Put(value) => (RegisterInput::write(value.clone()), RegisterOutput::Done),
-            Asked::Get => (RegisterInput::read(), RegisterOutput::Value(self.shown()?)),
-            Asked::Delete => return None,
+    /// Converts the entry to a register operation, or returns `None` if there is no equivalent.
+    fn to_operation(&self, key: u64) -> Option<RegisterOp> {
+        let (input, output) = match &self.kind {
+            Call::Put(value) => (RegisterInput::write(value.clone()), RegisterOutput::Done),
+            Call::Get => (RegisterInput::read(), RegisterOutput::Value(self.returned_value()?)),
+            Call::Delete => return None,
         };
-        let completion = match &self.answer {
-            Answer::Open => Completion::Info { at: None },
-            Answer::Refused { at } => Completion::Fail { at: *at },
-            Answer::Done { at, .. } => {
+        let completion = match &self.outcome {
+            Outcome::Pending => Completion::Info { at: None },
+            Outcome::Rejected { at } => Completion::Fail { at: *at },
+            Outcome::Done { at, .. } => {
                 Completion::Ok { at: *at, output: ObjectOutput::Register(output) }
             }
         };
@@ -249,9 +262,9 @@ impl Entry {
         })
     }
 
-    /// The one value that was shown, or that nothing was ever written.
-    fn shown(&self) -> Option<Value> {
-        let Answer::Done { versions, .. } = &self.answer else {
+    /// The only value returned, or nil if the key was never written. Otherwise `None`.
+    fn returned_value(&self) -> Option<Value> {
+        let Outcome::Done { versions, .. } = &self.outcome else {
             return None;
         };
         let mut values = versions.values();
@@ -264,7 +277,7 @@ impl Entry {
 
     /// The response to a successful put or get.
     fn response(&self) -> Option<Response> {
-        let Answer::Done { at, dot, versions } = &self.answer else {
+        let Outcome::Done { at, dot, versions } = &self.outcome else {
             return None;
         };
         let value = match dot {
@@ -275,12 +288,12 @@ impl Entry {
         Some(Response { node: self.node, at_ns: at.time_ns?, value })
     }
 
-    /// Whether this put had returned when `get` was asked, and the node that showed it did not know of it.
+    /// Whether this put completed before `get` started, but the result of `get` does not cover it.
     fn was_missed_by(&self, get: &Self) -> bool {
-        let Answer::Done { at, dot: Some(dot), .. } = &self.answer else {
+        let Outcome::Done { at, dot: Some(dot), .. } = &self.outcome else {
             return false;
         };
-        let Answer::Done { versions, .. } = &get.answer else {
+        let Outcome::Done { versions, .. } = &get.outcome else {
             return false;
         };
         at.position < get.call.position && !versions.has_seen(*dot)
@@ -291,29 +304,29 @@ fn register() -> Object {
     Object::Register(Register::new(Value::Nil))
 }
 
-/// Whether a get had returned by then, or a put was asked.
-fn is_before(line: &Line, position: u64) -> bool {
-    let moment = match line.completion {
+/// Whether a get had returned, or a put had started, before `position`.
+fn is_before(op: &RegisterOp, position: u64) -> bool {
+    let moment = match op.completion {
         Completion::Ok { output: ObjectOutput::Register(RegisterOutput::Value(_)), at } => at,
-        _ => line.call,
+        _ => op.call,
     };
     moment.position < position
 }
 
-/// The same operation at its own two moments, so that none overlaps another.
-fn in_turn((place, line): (u64, &Line)) -> Line {
-    let mut line = line.clone();
+/// Renumbers the call and return of an operation so that it overlaps no other.
+fn sequential((index, op): (u64, &RegisterOp)) -> RegisterOp {
+    let mut op = op.clone();
     let moment = |position| Moment { position, time_ns: None };
-    line.call = moment(2 * place);
-    if let Completion::Ok { at, .. } | Completion::Fail { at } = &mut line.completion {
-        *at = moment(2 * place + 1);
+    op.call = moment(2 * index);
+    if let Completion::Ok { at, .. } | Completion::Fail { at } = &mut op.completion {
+        *at = moment(2 * index + 1);
     }
-    line
+    op
 }
 
-fn in_words(model: &Object, line: &Line) -> String {
-    let at_ms = line.call.time_ns.unwrap_or(0) / 1_000_000;
-    format!("at {at_ms} ms {}", describe(model, line))
+fn format_operation(model: &Object, op: &RegisterOp) -> String {
+    let at_ms = op.call.time_ns.unwrap_or(0) / 1_000_000;
+    format!("at {at_ms} ms {}", describe(model, op))
 }
 
 #[cfg(test)]
@@ -328,29 +341,29 @@ mod tests {
     struct Nodes {
         log: Log,
         held: [Versions; 2],
-        asked: u64,
+        requests: u64,
     }
 
     impl Nodes {
         fn new() -> Self {
             let unwritten = Versions::new(2).expect("two slots");
-            Self { log: Log::default(), held: [unwritten.clone(), unwritten], asked: 0 }
+            Self { log: Log::default(), held: [unwritten.clone(), unwritten], requests: 0 }
         }
 
-        fn ask(&mut self, node: usize, request: impl FnOnce(RequestId) -> Request) -> usize {
-            self.asked += 1;
-            let request = request(RequestId(self.asked));
-            self.log.asked(0, NodeId(node as u32), &request, 0)
+        fn submit(&mut self, node: usize, request: impl FnOnce(RequestId) -> Request) -> usize {
+            self.requests += 1;
+            let request = request(RequestId(self.requests));
+            self.log.invoke(0, NodeId(node as u32), &request, 0)
         }
 
         fn item(&self, node: usize) -> KeyVersions {
             KeyVersions { key: "k0".into(), versions: self.held[node].clone() }
         }
 
-        /// Replaces everything that the node knows.
+        /// Writes a value that replaces all versions at the node.
         fn put(&mut self, node: usize, value: &str) {
             let item = self.item(node);
-            let place = self.ask(node, |id| Request::Put {
+            let index = self.submit(node, |id| Request::Put {
                 id,
                 key: "k0".into(),
                 value: value.into(),
@@ -360,18 +373,18 @@ mod tests {
             let dot = self.held[node].put(node, &context, value.into());
             let dot = dot.expect("a free dot");
             let item = self.item(node);
-            self.log.done(place, &Reply::Written { dot, item }, 0);
+            self.log.done(index, &Reply::Written { dot, item }, 0);
         }
 
         fn get(&mut self, node: usize) {
-            let place = self.ask(node, |id| Request::Get { id, key: "k0".into() });
+            let index = self.submit(node, |id| Request::Get { id, key: "k0".into() });
             let item = self.item(node);
-            self.log.done(place, &Reply::Found { item }, 0);
+            self.log.done(index, &Reply::Found { item }, 0);
         }
 
         fn delete(&mut self, node: usize) {
             let item = self.item(node);
-            let place = self.ask(node, |id| Request::Delete {
+            let index = self.submit(node, |id| Request::Delete {
                 id,
                 key: "k0".into(),
                 context: item.context(),
@@ -380,73 +393,75 @@ mod tests {
             let deleted = self.held[node].delete(&context);
             deleted.expect("a context of this key");
             let item = self.item(node);
-            self.log.done(place, &Reply::Deleted { item }, 0);
+            self.log.done(index, &Reply::Deleted { item }, 0);
         }
 
-        fn spread(&mut self, source: usize, target: usize) {
+        fn replicate(&mut self, source: usize, target: usize) {
             let theirs = self.held[source].clone();
-            self.held[target].merge(&theirs).expect("as many slots");
+            self.held[target].merge(&theirs).expect("equal clock widths");
         }
 
-        fn rule(&self) -> Option<String> {
+        fn violated_rule(&self) -> Option<String> {
             match self.log.check(1) {
-                Checked::Holds => None,
-                Checked::Violated(violation) => Some(violation.rule),
-                Checked::Unknown(reason) => panic!("{reason}"),
+                CheckResult::Holds => None,
+                CheckResult::Violated(violation) => Some(violation.rule),
+                CheckResult::Unknown(reason) => panic!("{reason}"),
             }
         }
     }
 
     #[test]
-    fn a_get_that_has_not_heard_of_a_put_is_causal_and_not_linearizable() {
+    fn stale_read_is_causal_but_not_linearizable() {
         let mut nodes = Nodes::new();
         nodes.put(0, "v1");
         nodes.get(1);
-        assert_eq!(nodes.rule(), None);
-        let shown = nodes.log.stale_read().expect("a witness").evidence;
-        assert_eq!(shown.len(), 2, "{shown:?}");
-        // A node that has heard of the put gives no stale read.
+        assert_eq!(nodes.violated_rule(), None);
+        let evidence = nodes.log.stale_read().expect("a witness").evidence;
+        assert_eq!(evidence.len(), 2, "{evidence:?}");
+
+        // After replication, the read is not stale.
         let mut nodes = Nodes::new();
         nodes.put(0, "v1");
-        nodes.spread(0, 1);
+        nodes.replicate(0, 1);
         nodes.get(1);
         assert!(nodes.log.stale_read().is_none());
     }
 
     #[test]
-    fn a_node_that_forgets_what_it_showed_is_not_causal() {
+    fn lost_write_violates_causal() {
         let mut nodes = Nodes::new();
         nodes.put(0, "v1");
         nodes.put(0, "v2");
         nodes.held[0] = Versions::new(2).expect("two slots");
         nodes.get(0);
-        assert_eq!(nodes.rule().as_deref(), Some("causal"));
+        assert_eq!(nodes.violated_rule().as_deref(), Some("causal"));
     }
 
     #[test]
-    fn a_node_that_shows_a_write_and_not_what_its_writer_knew_is_not_causal() {
+    fn read_of_overwritten_value_violates_causal() {
         let mut nodes = Nodes::new();
         nodes.put(0, "v1");
         let old = nodes.held[0].clone();
         nodes.put(0, "v2");
-        nodes.spread(0, 1);
+        nodes.replicate(0, 1);
         nodes.get(1);
         nodes.held[1] = old;
         nodes.get(1);
-        assert_eq!(nodes.rule().as_deref(), Some("causal"));
+        assert_eq!(nodes.violated_rule().as_deref(), Some("causal"));
     }
 
     #[test]
-    fn nodes_that_choose_among_concurrent_writes_each_for_itself_do_not_converge() {
+    fn divergent_write_order_violates_convergence() {
         let mut nodes = Nodes::new();
         nodes.put(0, "v1");
         nodes.put(1, "v2");
-        // Each takes the other's write for the newer one.
+        // Each node treats the other's write as the newer one.
         let [first, second] = nodes.held.clone();
         nodes.held = [second, first];
         nodes.get(0);
         nodes.get(1);
-        assert_eq!(nodes.rule().as_deref(), Some("causal-convergence"));
+        assert_eq!(nodes.violated_rule().as_deref(), Some("causal-convergence"));
+
         // After a delete the order of the two puts is no longer checked.
         let mut nodes = Nodes::new();
         nodes.delete(0);
@@ -456,6 +471,6 @@ mod tests {
         nodes.held = [second, first];
         nodes.get(0);
         nodes.get(1);
-        assert_eq!(nodes.rule(), None);
+        assert_eq!(nodes.violated_rule(), None);
     }
 }

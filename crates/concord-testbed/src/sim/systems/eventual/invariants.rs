@@ -2,8 +2,8 @@
 //!
 //! | invariant | checked |
 //! |---|---|
-//! | monotone clock, one value a dot, no resurrection, nothing dropped, replaced stays gone, a bounded log | after every step |
-//! | some disk holds every version acknowledged or shown; each node recovers its disk | at every crash and restart, every 512 steps, and at the end |
+//! | clocks are monotonic, each dot has one value, no value is lost, deleted and replaced values never reappear, the log is bounded | after every step |
+//! | some disk holds every acknowledged or returned version; each node can recover from its disk | at every crash and restart, every 512 steps, and at the end |
 //! | equal replicas | at the end |
 
 use std::cell::RefCell;
@@ -20,7 +20,7 @@ use super::keys::{state, with_states};
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
-    ledger: Rc<RefCell<InvariantChecker>>,
+    checker: Rc<RefCell<InvariantChecker>>,
     disk_checks: DiskChecks<EventualStore>,
     log_bound: LogBound,
     /// Whether a node has finished a slow step, during which its clients had to wait.
@@ -28,23 +28,23 @@ pub(crate) struct Invariants {
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
-        Self { ledger, disk_checks: DiskChecks::new(), log_bound, has_slow_step: false }
+    pub(crate) const fn new(checker: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
+        Self { checker, disk_checks: DiskChecks::new(), log_bound, has_slow_step: false }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
-        self.ledger.borrow().keys_dropped()
+        self.checker.borrow().keys_dropped()
     }
 
     /// If every node crashed now, the disks would still hold every acknowledged version.
     fn check_disks(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
-        let mut ledger = self.ledger.borrow_mut();
-        ledger.acknowledged_is_durable(recovered).map_err(|error| broken(&error, recovered))
+        let mut checker = self.checker.borrow_mut();
+        checker.acknowledged_is_durable(recovered).map_err(|error| to_violation(&error, recovered))
     }
 }
 
-fn broken<'a>(
+fn to_violation<'a>(
     error: &InvariantViolation,
     replicas: impl IntoIterator<Item = &'a EventualStore>,
 ) -> Violation {
@@ -59,12 +59,16 @@ impl Observer<EventualStore> for Invariants {
     ) -> Result<(), Violation> {
         if let Some(store) = cluster.process(node) {
             let replicas = cluster.nodes().filter_map(|node| cluster.process(node));
-            self.ledger.borrow_mut().observe(store).map_err(|error| broken(&error, replicas))?;
+            self.checker
+                .borrow_mut()
+                .observe(store)
+                .map_err(|error| to_violation(&error, replicas))?;
             if store.messages_refused() > 0 {
                 let detail = format!("{node} rejected a message that a member had sent");
                 return Err(Violation::new("members-agree", detail));
             }
         }
+
         self.log_bound.check(node, cluster)?;
         self.has_slow_step |= !cluster.busy_time(node).is_zero();
         if self.disk_checks.is_due(cluster) {
@@ -78,7 +82,7 @@ impl Observer<EventualStore> for Invariants {
         node: NodeId,
         cluster: &Cluster<'_, EventualStore>,
     ) -> Result<(), Violation> {
-        self.ledger.borrow_mut().forget(node);
+        self.checker.borrow_mut().forget(node);
         self.log_bound.crashed(node, cluster)?;
         self.check_disks(cluster)
     }
@@ -86,6 +90,6 @@ impl Observer<EventualStore> for Invariants {
     fn at_end(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         self.check_disks(cluster)?;
         let replicas = || cluster.nodes().filter_map(|node| cluster.process(node));
-        converged(replicas()).map_err(|error| broken(&error, replicas()))
+        converged(replicas()).map_err(|error| to_violation(&error, replicas()))
     }
 }

@@ -1,4 +1,4 @@
-//! The keys of the store campaigns, and what each replica holds of them.
+//! The keys of the store campaigns, and descriptions of their state at each replica.
 
 use concord_harness::clients::LOADED_KEY;
 use consistency::eventual::{EventualStore, Versions};
@@ -7,7 +7,7 @@ use simulator::Violation;
 /// Few keys, so that clients conflict; one more than the small limits allow.
 pub(crate) const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 
-/// The keys that the continuing load leaves alone.
+/// The keys that the continuing load does not use.
 pub(crate) fn unloaded() -> impl Iterator<Item = &'static str> {
     KEYS.into_iter().filter(|key| *key != KEYS[LOADED_KEY as usize])
 }
@@ -26,7 +26,8 @@ pub(crate) fn with_states<'a, P: 'a>(
     violation
 }
 
-/// Describes two replicas that differ in a key without load. A tombstone equals a purged key.
+/// Describes two replicas that differ in one of the [`unloaded`] keys. A tombstone counts as equal
+/// to a purged key.
 pub(crate) fn difference<'a, P: 'a>(
     mut replicas: impl Iterator<Item = &'a P>,
     store: impl Fn(&'a P) -> &'a EventualStore,

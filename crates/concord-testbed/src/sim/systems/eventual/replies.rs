@@ -4,14 +4,14 @@ use clocks::VectorClock;
 use consistency::eventual::{Refusal, Reply, Request};
 use simulator::Violation;
 
-/// A request must be rejected for its context exactly if that belongs to another key.
-fn check_context(request: &Request, is_done: bool) -> Result<(), Violation> {
+/// Checks that a request's context is rejected if and only if it belongs to another key.
+fn check_context(request: &Request, is_accepted: bool) -> Result<(), Violation> {
     let is_own = request.context().is_none_or(|context| context.is_of(request.key()));
-    if is_done == is_own {
+    if is_accepted == is_own {
         return Ok(());
     }
-    let told = if is_done { "accepted" } else { "rejected" };
-    let detail = format!("the context of a request was {told}: {request:?}");
+    let outcome = if is_accepted { "accepted" } else { "rejected" };
+    let detail = format!("the context of a request was {outcome}: {request:?}");
     Err(Violation::new("contexts-of-their-key", detail))
 }
 
@@ -30,8 +30,8 @@ pub(super) fn check_refusal(request: &Request, refusal: &Refusal) -> Result<(), 
     }
 }
 
-/// A reply fits its request. An acknowledged write is in it, unless it was replaced meanwhile, and no value that a
-/// put or delete has seen.
+/// Checks a reply against its request. It must contain the written value, if any, and no other
+/// value that the context of a put or delete covers.
 pub(super) fn check_reply(request: &Request, reply: &Reply) -> Result<(), Violation> {
     check_context(request, true)?;
     let wrong = |what: &str| {
@@ -45,26 +45,27 @@ pub(super) fn check_reply(request: &Request, reply: &Reply) -> Result<(), Violat
             .iter()
             .all(|sibling| Some(sibling.dot) == spared || !context.contains(sibling.dot))
     };
+
     match (request, reply) {
         (Request::Get { .. }, Reply::Found { .. }) => Ok(()),
         (Request::Put { value, context, .. }, Reply::Written { dot, .. }) => {
             let context = context.clock();
             let written = versions.sibling(*dot).map(|sibling| &sibling.value);
             if written != Some(value) {
-                return wrong("a write does not show itself");
+                return wrong("the reply lacks the written value");
             }
             if !replaces_all(context, Some(*dot)) {
-                return wrong("a write left what it replaces");
+                return wrong("a write kept a value that it should replace");
             }
             Ok(())
         }
         (Request::Delete { context, .. }, Reply::Deleted { .. }) => {
             let context = context.clock();
             if !replaces_all(context, None) {
-                return wrong("a delete left what it removes");
+                return wrong("a delete kept a value that it should remove");
             }
             Ok(())
         }
-        _ => wrong("an answer to something else"),
+        _ => wrong("the reply does not match the request"),
     }
 }

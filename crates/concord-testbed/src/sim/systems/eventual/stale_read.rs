@@ -1,4 +1,4 @@
-//! The stale read of a run of the eventual store, and the chapters that lead to it in the report.
+//! A stale read in a run of the eventual store, and the report chapters that explain it.
 
 use consistency::space_time::{Event, SpaceTime};
 use transport::NodeId;
@@ -24,7 +24,7 @@ pub(super) struct Response {
 
 impl Response {
     /// Whether the event is a response of this node at this time that contains this value.
-    fn is(&self, event: &Event<'_>) -> bool {
+    fn matches_event(&self, event: &Event<'_>) -> bool {
         event.at_ns() == self.at_ns
             && event.node() == Some(self.node.0 as usize)
             && event.text().starts_with("answers")
@@ -37,8 +37,9 @@ impl StaleRead {
     pub(super) fn annotate(&self, diagram: &mut SpaceTime) {
         let Self { evidence, key, write, read } = self;
         diagram.about(format!("Not linearizable, by design: {}.", evidence.join("; ")));
+
         let (writer, reader) = (write.node, read.node);
-        if let Some(event) = diagram.find(None, &|event| write.is(event)) {
+        if let Some(event) = diagram.find(None, &|event| write.matches_event(event)) {
             let text = format!(
                 "{writer} has stored k{key} = {} and responds to its client. It does not wait for \
                  the other replicas.",
@@ -46,8 +47,9 @@ impl StaleRead {
             );
             diagram.chapter(event, "The write is acknowledged", text);
         }
-        let Some(event) =
-            diagram.find(None, &|event| read.is(event) && !event.text().contains(", now "))
+
+        let Some(event) = diagram
+            .find(None, &|event| read.matches_event(event) && !event.text().contains(", now "))
         else {
             let from_ms = write.at_ns / 1_000_000;
             return diagram.about(format!(
@@ -55,6 +57,7 @@ impl StaleRead {
                 from_ms.max((read.at_ns / 1_000_000).saturating_sub(100))
             ));
         };
+
         let text = format!(
             "{:.1} ms after {writer} acknowledged k{key} = {}, a read of k{key} at {reader} returns \
              {}. The write had not reached {reader} when it served the read. \

@@ -1,4 +1,5 @@
-//! The processes of the `groups` campaign: a durable list of values, and a node with several.
+//! The processes of the `groups` campaign: a journal (a durable list of values), and a node that
+//! hosts several journals.
 //!
 //! A journal uses everything that `Groups` multiplexes: records, checkpoints that keep an older
 //! record, a timer, and messages that wait for its records.

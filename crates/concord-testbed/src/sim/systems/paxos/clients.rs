@@ -21,20 +21,20 @@ use simulator::{Cluster, Violation, WorkloadContext};
 use transport::sorted::SortedSet;
 use transport::{NodeId, RequestId, Time};
 
-/// The greatest value that any client proposes; further operations only ask.
+/// The greatest value that any client proposes. Later operations are all queries.
 const VALUES_MAX: u64 = 1_000;
-/// How far apart the first operations of all clients fall.
+/// The time window in which all clients start their first operation.
 const BURST_NS: u64 = 20_000_000;
 /// The name of the one register in the history.
 const KEY: &str = "decision";
 
 type Cx<'a> = WorkloadContext<'a, Paxos<u64>>;
 
-/// The proposals and questions of all clients.
+/// The proposals and queries of all clients.
 pub(crate) struct Proposals {
     pub(super) history: KvHistory,
-    /// The values proposed, for the check of validity.
-    ledger: Rc<RefCell<InvariantChecker<u64>>>,
+    /// Records the proposed values, for the validity check.
+    checker: Rc<RefCell<InvariantChecker<u64>>>,
     chaos_ns: u64,
     next_value: u64,
     /// The nodes that have learned the decision since their last restart.
@@ -43,10 +43,10 @@ pub(crate) struct Proposals {
     pub(super) disks: LostDisks,
 }
 
-/// An operation under way.
-pub(crate) struct Busy {
+/// An operation in progress.
+pub(crate) struct Pending {
     id: OperationId,
-    /// The value proposed; `None` asks for the decision.
+    /// The proposed value, or `None` for a query.
     value: Option<u64>,
 }
 
@@ -54,11 +54,11 @@ impl Proposals {
     pub(super) fn new(
         case: &Case,
         chaos: Duration,
-        ledger: Rc<RefCell<InvariantChecker<u64>>>,
+        checker: Rc<RefCell<InvariantChecker<u64>>>,
     ) -> Self {
         Self {
             history: KvHistory::new(case),
-            ledger,
+            checker,
             chaos_ns: nanos(chaos),
             next_value: 0,
             learned: SortedSet::new(),
@@ -70,7 +70,7 @@ impl Proposals {
 
 impl Dialogue for Proposals {
     type Process = Paxos<u64>;
-    type Operation = Busy;
+    type Operation = Pending;
 
     /// The run ends as soon as every node knows the decision.
     const SETTLING: Option<Duration> = None;
@@ -79,26 +79,27 @@ impl Dialogue for Proposals {
         1
     }
 
-    fn begin(&mut self, client: usize, _: u64, cx: &mut Cx<'_>) -> Result<Busy, Violation> {
-        // In the end one client proposes, so that there is a decision.
+    fn begin(&mut self, client: usize, _: u64, cx: &mut Cx<'_>) -> Result<Pending, Violation> {
+        // After the faults, client 0 always proposes, so that there is a decision.
         let proposes = cx.choose(4) < 3 || (cx.is_healed() && client == 0);
         let value = (proposes && self.next_value < VALUES_MAX).then(|| {
             self.next_value += 1;
             self.next_value
         });
+
         let name = Value::from(KEY);
         let input = match value {
-            Some(value) => KvInput::cas(name, Value::Nil, written(value)),
+            Some(value) => KvInput::cas(name, Value::Nil, to_value(value)),
             None => KvInput::get(name),
         };
         let id = self.history.begin(client, input, cx.now())?;
-        Ok(Busy { id, value })
+        Ok(Pending { id, value })
     }
 
-    fn request(&mut self, _: usize, id: RequestId, busy: &mut Busy) -> Request<u64> {
-        match busy.value {
+    fn request(&mut self, _: usize, id: RequestId, pending: &mut Pending) -> Request<u64> {
+        match pending.value {
             Some(value) => {
-                self.ledger.borrow_mut().propose(value);
+                self.checker.borrow_mut().propose(value);
                 Request::Propose { id, value }
             }
             None => Request::Learn { id },
@@ -108,37 +109,38 @@ impl Dialogue for Proposals {
     fn answer(
         &mut self,
         client: usize,
-        busy: &mut Busy,
+        pending: &mut Pending,
         event: Event<u64>,
         now: Time,
     ) -> Result<Answer, Violation> {
-        let output = match (&event, busy.value) {
+        let output = match (&event, pending.value) {
             (Event::Unknown { .. }, _) => return Ok(Answer::Unknown),
             (Event::Refused { .. }, _) => return Ok(Answer::Refused(None)),
             (Event::Decided { value, is_own, .. }, Some(own)) if *is_own == (*value == own) => {
                 if *is_own {
                     KvOutput::Done
                 } else {
-                    KvOutput::Found(written(*value))
+                    KvOutput::Found(to_value(*value))
                 }
             }
             (Event::Decided { value, is_own, .. }, None) if !*is_own => {
-                KvOutput::Value(written(*value))
+                KvOutput::Value(to_value(*value))
             }
             (Event::Undecided { .. }, None) => KvOutput::Value(Value::Nil),
             _ => {
-                let request = busy.value.map_or("query".into(), |own| format!("proposal of {own}"));
+                let request =
+                    pending.value.map_or("query".into(), |own| format!("proposal of {own}"));
                 let detail = format!("client {client} received {event:?} for its {request}");
                 return Err(Violation::new("answers", detail));
             }
         };
-        self.history.done(busy.id, output, now)?;
+        self.history.done(pending.id, output, now)?;
         Ok(Answer::Done)
     }
 
-    /// A second attempt proposes the same value, and a question has no effect.
-    fn repetition(busy: &Busy) -> Repetition {
-        match busy.value {
+    /// A retry proposes the same value, and a query has no effect.
+    fn repetition(pending: &Pending) -> Repetition {
+        match pending.value {
             Some(_) => Repetition::Idempotent,
             None => Repetition::Harmless,
         }
@@ -147,11 +149,11 @@ impl Dialogue for Proposals {
     fn give_up(
         &mut self,
         client: usize,
-        busy: Busy,
+        pending: Pending,
         is_in_doubt: bool,
         now: Time,
     ) -> Result<(), Violation> {
-        self.history.give_up(client, busy.id, is_in_doubt, now)
+        self.history.give_up(client, pending.id, is_in_doubt, now)
     }
 
     fn heard(&mut self, node: NodeId, event: &Event<u64>) -> Result<(), Violation> {
@@ -173,12 +175,12 @@ impl Dialogue for Proposals {
 
     fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, Paxos<u64>>) -> Option<Config> {
         let config = cluster.config(node)?.clone().replaces_lost_disk(true);
-        let is_returning = |paxos: &Paxos<u64>| paxos.phase() == Phase::Rejoining;
-        let can_lose = self.disks.can_lose(node, &config, cluster, is_returning);
+        let is_rejoining = |paxos: &Paxos<u64>| paxos.phase() == Phase::Rejoining;
+        let can_lose = self.disks.can_lose(node, &config, cluster, is_rejoining);
         can_lose.then_some(config)
     }
 
-    /// Gives up more often than other clients: operations are many, and the decision is one.
+    /// Gives up more often than the default, because many operations share a single decision.
     fn back_off(&self, node: &mut NodeId, _: Option<NodeId>, cx: &mut Cx<'_>) -> Option<Duration> {
         let gives_up = !cx.is_healed() && cx.choose(6) == 5;
         let pause = backoff(cx);
@@ -199,6 +201,6 @@ impl Dialogue for Proposals {
     }
 }
 
-fn written(value: u64) -> Value {
+fn to_value(value: u64) -> Value {
     Value::from(i64::try_from(value).unwrap_or(i64::MAX))
 }

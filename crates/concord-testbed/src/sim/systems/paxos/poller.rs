@@ -17,62 +17,62 @@ use transport::{Ends, NodeId, RequestId};
 
 use super::clients::Proposals;
 
-/// The timer of the asker and the first of its requests: other clients name theirs below.
-const TURN: u64 = 1 << 63;
-/// The pause after an answer. A lone node answers at once.
+/// The poller's timer ID, and the base of its request IDs. Other clients use lower IDs.
+const POLLER_ID: u64 = 1 << 63;
+/// The pause after a response, needed because a single node responds immediately.
 const PAUSE: Duration = Duration::from_micros(100);
 
 type Cx<'a> = WorkloadContext<'a, Paxos<u64>>;
 
-/// The clients, and the polling client.
-pub(crate) struct Asked {
+/// The regular clients, plus the polling client.
+pub(crate) struct PollingClients {
     clients: Clients<Proposals>,
-    /// The first decision that any node knows.
-    ledger: Rc<RefCell<InvariantChecker<u64>>>,
-    answers: Answers,
+    /// Provides the first decision that any node has learned.
+    checker: Rc<RefCell<InvariantChecker<u64>>>,
+    pending: Answers,
     has_begun: bool,
-    /// The decision that preceded the open question.
+    /// The decision, if any, at the time when the pending query was sent.
     decided: Option<u64>,
-    questions: u64,
+    queries: u64,
 }
 
-impl Asked {
+impl PollingClients {
     pub(super) fn new(
         clients: Clients<Proposals>,
-        ledger: Rc<RefCell<InvariantChecker<u64>>>,
+        checker: Rc<RefCell<InvariantChecker<u64>>>,
     ) -> Self {
         Self {
             clients,
-            ledger,
-            answers: Answers::default(),
+            checker,
+            pending: Answers::default(),
             has_begun: false,
             decided: None,
-            questions: 0,
+            queries: 0,
         }
     }
 
-    /// The other clients, and the number of questions.
+    /// Returns the regular clients, and the number of queries.
     pub(super) fn finish(self) -> (Clients<Proposals>, u64) {
-        (self.clients, self.questions)
+        (self.clients, self.queries)
     }
 
-    fn ask(&mut self, cx: &mut Cx<'_>) {
-        let (id, node) = (RequestId(TURN + self.questions + 1), any_node(cx));
+    fn send_query(&mut self, cx: &mut Cx<'_>) {
+        let (id, node) = (RequestId(POLLER_ID + self.queries + 1), any_node(cx));
         if !cx.request(node, Request::Learn { id }) {
-            return cx.set_timer(PAUSE, TURN);
+            return cx.set_timer(PAUSE, POLLER_ID);
         }
-        self.questions += 1;
-        self.decided = self.ledger.borrow().decided().copied();
-        self.answers.asked(id, node);
+        self.queries += 1;
+        self.decided = self.checker.borrow().decided().copied();
+        self.pending.asked(id, node);
     }
 
-    fn answered(
+    fn on_response(
         &mut self,
         node: NodeId,
         event: &Event<u64>,
         cx: &mut Cx<'_>,
     ) -> Result<(), Violation> {
-        self.answers.heard(node, event.ends(), event)?;
+        self.pending.heard(node, event.ends(), event)?;
         match (event, self.decided) {
             (Event::Decided { .. }, _) => return Ok(()),
             (Event::Undecided { .. }, Some(value)) => {
@@ -81,47 +81,47 @@ impl Asked {
             }
             (Event::Undecided { .. } | Event::Refused { .. }, _) => {}
             _ => {
-                let detail = format!("{node} answered {event:?} to a question");
+                let detail = format!("{node} returned {event:?} for a query");
                 return Err(Violation::new("answers", detail));
             }
         }
-        cx.set_timer(PAUSE, TURN);
+        cx.set_timer(PAUSE, POLLER_ID);
         Ok(())
     }
 }
 
-impl Workload<Paxos<u64>> for Asked {
+impl Workload<Paxos<u64>> for PollingClients {
     fn start(&mut self, cx: &mut Cx<'_>) {
         self.clients.start(cx);
     }
 
     fn on_event(&mut self, node: NodeId, event: Event<u64>, cx: &mut Cx<'_>) {
-        if event.ends().is_none_or(|id| id.0 < TURN) {
+        if event.ends().is_none_or(|id| id.0 < POLLER_ID) {
             return self.clients.on_event(node, event, cx);
         }
-        if let Err(violation) = self.answered(node, &event, cx) {
+        if let Err(violation) = self.on_response(node, &event, cx) {
             cx.violate(violation);
         }
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) {
-        if timer == TURN {
-            return self.ask(cx);
+        if timer == POLLER_ID {
+            return self.send_query(cx);
         }
         self.clients.on_timer(timer, cx);
         if !self.has_begun && timer != SETTLED {
             self.has_begun = true;
             if cx.choose(2) == 1 {
-                self.ask(cx);
+                self.send_query(cx);
             }
         }
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut Cx<'_>) {
-        let was_asked = self.answers.none_open().is_err();
-        self.answers.crashed(node);
-        if was_asked && self.answers.none_open().is_ok() {
-            cx.set_timer(PAUSE, TURN);
+        let was_pending = self.pending.none_open().is_err();
+        self.pending.crashed(node);
+        if was_pending && self.pending.none_open().is_ok() {
+            cx.set_timer(PAUSE, POLLER_ID);
         }
         self.clients.on_crash(node, cx);
     }
@@ -135,6 +135,6 @@ impl Workload<Paxos<u64>> for Asked {
     }
 
     fn is_done(&self) -> bool {
-        self.clients.is_done() && self.answers.none_open().is_ok()
+        self.clients.is_done() && self.pending.none_open().is_ok()
     }
 }

@@ -41,12 +41,12 @@ struct Session {
     seen: [Option<Bytes>; KEYS],
 }
 
-/// An operation under way.
-pub(crate) struct Busy {
+/// An operation in progress.
+pub(crate) struct Pending {
     id: OperationId,
     key: usize,
     call: Call,
-    /// Whether this attempt asks for a session first.
+    /// Whether the current attempt is a request to open a session.
     is_opening: bool,
 }
 
@@ -76,7 +76,7 @@ impl Sessions {
     fn call(&mut self, client: usize, key: usize, kind: u64) -> Call {
         let name = name_of(key);
         self.next_value += 1;
-        // Every value is written once, so that a read tells which write it saw.
+        // Values are unique, so that a read identifies the write that it saw.
         let value = Bytes::from(format!("{} ", self.next_value).as_str());
         Call::Change(match kind {
             0..=3 => return Call::Get,
@@ -91,18 +91,18 @@ impl Sessions {
         })
     }
 
-    /// The store has executed the operation.
+    /// Handles a successful reply.
     fn done(
         &mut self,
         client: usize,
-        busy: &Busy,
+        pending: &Pending,
         reply: Reply,
         now: Time,
     ) -> Result<Answer, Violation> {
         let session = self.session(client);
         let text = |bytes: &Option<Bytes>| bytes.as_deref().map_or(Value::Nil, Value::from_bytes);
-        let (output, seen) = match (reply, &busy.call) {
-            (Reply::Opened { session: id }, _) if busy.is_opening => {
+        let (output, seen) = match (reply, &pending.call) {
+            (Reply::Opened { session: id }, _) if pending.is_opening => {
                 (session.id, session.sequence) = (Some(id), 0);
                 return Ok(Answer::Next);
             }
@@ -117,22 +117,23 @@ impl Sessions {
                 (KvOutput::Deleted(existed), None)
             }
             (reply, _) => {
-                let detail = format!("client {client} was answered {reply:?} to something else");
+                let detail = format!("client {client} received the mismatched reply {reply:?}");
                 return Err(Violation::new("answers", detail));
             }
         };
-        session.seen[busy.key] = seen;
-        session.sequence += u64::from(matches!(busy.call, Call::Change(_)));
-        self.history.done(busy.id, output, now)?;
+
+        session.seen[pending.key] = seen;
+        session.sequence += u64::from(matches!(pending.call, Call::Change(_)));
+        self.history.done(pending.id, output, now)?;
         Ok(Answer::Done)
     }
 }
 
 impl Dialogue for Sessions {
     type Process = KvNode;
-    type Operation = Busy;
+    type Operation = Pending;
 
-    /// Followers hear of the last commit before the stores are compared.
+    /// Lets followers learn the last commit index before the stores are compared.
     const SETTLING: Option<Duration> = Some(Duration::from_secs(1));
 
     fn operations_after_heal(client: usize) -> u64 {
@@ -144,15 +145,15 @@ impl Dialogue for Sessions {
         client: usize,
         left: u64,
         cx: &mut WorkloadContext<'_, KvNode>,
-    ) -> Result<Busy, Violation> {
-        // In the end the first client reads every key, so that no lost write goes unseen.
+    ) -> Result<Pending, Violation> {
+        // After the faults, the first client reads every key, to detect any lost write.
         let (key, call) = if cx.is_healed() && client == 0 {
             (left as usize % KEYS, Call::Get)
         } else {
             let Drawn { kind, key } = self.commands.draw(10, KEYS as u64, cx);
             (key as usize, self.call(client, key as usize, kind))
         };
-        Ok(Busy {
+        Ok(Pending {
             id: self.history.begin(client, input_of(key, &call), cx.now())?,
             key,
             call,
@@ -160,7 +161,8 @@ impl Dialogue for Sessions {
         })
     }
 
-    /// The last node usually leads. Some operations go to another node that believes that it does.
+    /// The last node used is usually the leader. Some operations go to any node in the leader role,
+    /// which may be deposed.
     fn first_node(&self, last: NodeId, cx: &mut WorkloadContext<'_, KvNode>) -> NodeId {
         match cx.choose(8) {
             0..=4 => last,
@@ -169,46 +171,48 @@ impl Dialogue for Sessions {
         }
     }
 
-    fn request(&mut self, client: usize, id: RequestId, busy: &mut Busy) -> Request {
+    fn request(&mut self, client: usize, id: RequestId, pending: &mut Pending) -> Request {
         let session = self.session(client);
-        busy.is_opening = false;
-        let ask = match (&busy.call, session.id) {
-            (Call::Get, _) => Ask::Get { key: name_of(busy.key) },
+        pending.is_opening = false;
+        let ask = match (&pending.call, session.id) {
+            (Call::Get, _) => Ask::Get { key: name_of(pending.key) },
             (Call::Change(operation), Some(id)) => Ask::Execute {
                 session: id,
                 sequence: session.sequence + 1,
                 operation: operation.clone(),
             },
             (Call::Change(_), None) => {
-                busy.is_opening = true;
+                pending.is_opening = true;
                 Ask::Open
             }
         };
+
         if let Ask::Execute { session, sequence, .. } = ask {
-            self.proposals.sent(id, (session, sequence), busy.id);
+            self.proposals.sent(id, (session, sequence), pending.id);
         }
         Request { id, ask }
     }
 
     fn heard(&mut self, _: NodeId, event: &Event) -> Result<(), Violation> {
-        self.proposals.heard(event);
+        self.proposals.on_event(event);
         Ok(())
     }
 
     fn answer(
         &mut self,
         client: usize,
-        busy: &mut Busy,
+        pending: &mut Pending,
         event: Event,
         now: Time,
     ) -> Result<Answer, Violation> {
         match event {
-            Event::Done { reply, .. } => self.done(client, busy, reply, now),
+            Event::Done { reply, .. } => self.done(client, pending, reply, now),
             Event::Rejected { rejection: Rejection::SessionClosed, .. } => {
                 self.session(client).id = None;
                 Ok(Answer::Hopeless)
             }
-            // A client that numbers its operations and waits for each answer gives no cause for more.
+            // No other rejection is valid for a client that sends its operations one at a time, in
+            // sequence.
             Event::Rejected { rejection, .. } => {
                 let detail = format!("an operation of client {client} was rejected: {rejection}");
                 Err(Violation::new("sessions", detail))
@@ -222,21 +226,21 @@ impl Dialogue for Sessions {
     }
 
     /// A session opened twice does no harm.
-    fn repetition(busy: &Busy) -> Repetition {
-        if busy.is_opening { Repetition::Harmless } else { Repetition::Idempotent }
+    fn repetition(pending: &Pending) -> Repetition {
+        if pending.is_opening { Repetition::Harmless } else { Repetition::Idempotent }
     }
 
     fn give_up(
         &mut self,
         client: usize,
-        busy: Busy,
+        pending: Pending,
         is_in_doubt: bool,
         now: Time,
     ) -> Result<(), Violation> {
         if is_in_doubt {
             self.session(client).id = None;
         }
-        self.history.give_up(client, busy.id, is_in_doubt, now)
+        self.history.give_up(client, pending.id, is_in_doubt, now)
     }
 }
 

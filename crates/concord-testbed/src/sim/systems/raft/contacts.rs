@@ -1,8 +1,8 @@
-//! The times at which followers have heard from leaders, on which reads and leases rely.
+//! The time of each follower's last contact with each leader, on which reads and leases rely.
 //!
-//! A follower that hears from its leader has not elected another one yet. With leases, it also
-//! promises not to vote for an election timeout (dissertation §6.4.1), except in a transfer. The
-//! rule `lease-promise` checks that it keeps this promise, also across a restart.
+//! A follower that accepts a message from its leader has not elected another leader yet. With
+//! leases, it also promises not to vote for one election timeout (dissertation §6.4.1), except in a
+//! leadership transfer. The rule `lease-promise` checks this, including across restarts.
 
 use std::time::Duration;
 
@@ -15,15 +15,15 @@ use transport::{NodeId, Time};
 
 use super::KvNode;
 
-/// The shortest promise in true time: the election timeout of 150 ms, on a clock that is a tenth
-/// too fast. A lease must not be longer.
-const PROMISE: Duration = Duration::from_nanos(150_000_000 * 10 / 11);
+/// The shortest no-vote period in real time: the election timeout of 150 ms, on a clock that runs
+/// 10% fast. A lease must not be longer.
+const NO_VOTE_PERIOD: Duration = Duration::from_nanos(150_000_000 * 10 / 11);
 
 pub(super) struct Contacts {
     has_leases: bool,
-    /// By follower and leader.
+    /// Keyed by (follower, leader).
     latest: SortedMap<(NodeId, NodeId), Contact>,
-    /// The follower and the leader of each contact that may still wait for the end of a pause or a
+    /// The (follower, leader) pairs whose latest message may still be queued behind a pause or a
     /// slow step.
     queued: Vec<(NodeId, NodeId)>,
     /// The latest time at which each node has certainly made a promise.
@@ -83,7 +83,8 @@ impl Contacts {
                 }
             }
             Message::Vote { .. } if self.has_leases && is_idle => {
-                let is_bound = self.promises.get(&to).is_some_and(|&at| now.since(at) < PROMISE);
+                let is_bound =
+                    self.promises.get(&to).is_some_and(|&at| now.since(at) < NO_VOTE_PERIOD);
                 let has_granted = raft.term() == term && raft.vote() == Some(from);
                 self.forbidden = (is_bound && !has_granted).then_some((to, from, term));
             }
@@ -120,19 +121,19 @@ impl Contacts {
         if self.has_leases { lease_before(sent) } else { sent }
     }
 
-    /// Whether a write quorum of `members` has heard from this leader in its term, at `since` or
-    /// later.
+    /// Whether a write quorum of `members` has received a message of the leader's current term, at
+    /// or after `since`.
     pub(super) fn confirm(&self, leader: &Raft<Command>, members: &Members, since: Time) -> bool {
         let node = leader.config().id();
-        let has_heard = |peer: &NodeId| {
+        let has_contact = |peer: &NodeId| {
             let contact = self.latest.get(&(*peer, node));
             *peer == node || contact.is_some_and(|it| it.term == leader.term() && it.at >= since)
         };
-        halves(members).all(|voters| voters.is_write_quorum(has_heard))
+        halves(members).all(|voters| voters.is_write_quorum(has_contact))
     }
 }
 
 /// The start of the longest lease that is still valid at `time`.
 pub(super) fn lease_before(time: Time) -> Time {
-    Time::from_nanos(time.as_nanos().saturating_sub(PROMISE.as_nanos() as u64))
+    Time::from_nanos(time.as_nanos().saturating_sub(NO_VOTE_PERIOD.as_nanos() as u64))
 }

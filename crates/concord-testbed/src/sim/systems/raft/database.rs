@@ -1,10 +1,10 @@
 //! The key-value store in a simulated database, on Raft with external snapshots.
 //!
-//! The database is as inconvenient as Raft's contract allows:
+//! The database is as adversarial as Raft's contract allows:
 //!
-//! - It becomes durable independently of the log, so a crash can leave it behind or ahead of that.
-//! - A worker executes Raft's tasks after a delay, and reports them after another. Messages and
-//!   crashes fall in between.
+//! - It becomes durable independently of the log, so a crash can leave it behind or ahead.
+//! - A worker executes Raft's tasks after a delay, and reports them after another delay. Messages
+//!   and crashes can occur in between.
 //! - Before a start it may be deleted or rolled back. If Raft rejects that, the operator undoes it.
 //! - Each view starts at a random command, and has parts of random sizes.
 
@@ -23,13 +23,13 @@ use super::node::KvNode;
 
 /// The longest delay of the worker. Transfers must fit into the second in which a run settles.
 const DELAY_NS: u64 = 1_000_000;
-/// The same around an installation, which may outlast an election timeout.
+/// The longest delay before and after an installation, which may outlast an election timeout.
 const INSTALLATION_NS: u64 = 150_000_000;
 
-/// Three in so many fsyncs of the database plan a rollback.
+/// Three out of this many database fsyncs schedule a rollback.
 const ROLLBACK_PERIOD: u64 = 32;
 
-/// The machine after the entry at `position`.
+/// The state machine after the entry at `position`.
 #[derive(Clone)]
 pub(super) struct State {
     pub(super) position: Position,
@@ -64,7 +64,7 @@ pub(crate) struct Database {
     /// The result of the task that the worker executed last.
     report: Option<SnapshotReport<Command>>,
     worker_due: Option<Time>,
-    open: Vec<Request>,
+    pending: Vec<Request>,
     /// The number of installations since the start.
     pub(super) installed: u64,
 }
@@ -99,7 +99,7 @@ impl Database {
             tasks: VecDeque::new(),
             report: None,
             worker_due: None,
-            open: Vec::new(),
+            pending: Vec::new(),
             installed: 0,
         })
     }
@@ -107,14 +107,15 @@ impl Database {
     pub(super) fn step(&mut self, input: Input<KvNode>, cx: &mut Cx<'_>) {
         let input = match input {
             Input::Start => {
-                // `open` changes nothing, because the invariants call it too.
+                // Persist the rollback here: `open` must have no side effects, because the
+                // invariant checks call it too.
                 if self.disk.rollback.take().is_some() {
                     self.sync();
                 }
                 Input::Start
             }
             Input::Message { from, message } => Input::Message { from, message },
-            Input::Request(request) => Input::Request(self.plan(request)),
+            Input::Request(request) => Input::Request(self.translate_request(request)),
             Input::Durable(token) => Input::Durable(token),
             Input::Wake if self.worker_due.is_some_and(|due| due <= cx.now()) => {
                 self.work(cx);
@@ -122,6 +123,7 @@ impl Database {
             }
             Input::Wake => Input::Wake,
         };
+
         self.step_raft(input, cx);
         self.compact(cx);
         self.schedule(cx);
@@ -131,9 +133,9 @@ impl Database {
         self.raft.deadline().into_iter().chain(self.worker_due).min()
     }
 
-    fn plan(&mut self, request: Request) -> raft_core::Request<Command> {
+    fn translate_request(&mut self, request: Request) -> raft_core::Request<Command> {
         let Request { id, ask } = request.clone();
-        self.open.push(request);
+        self.pending.push(request);
         let command = match ask {
             Ask::Get { .. } => return raft_core::Request::Read { id },
             Ask::Change { members } => return raft_core::Request::Change { id, members },
@@ -148,10 +150,10 @@ impl Database {
 
     fn step_raft(&mut self, input: Input<Raft<Command>>, cx: &mut Cx<'_>) {
         cx.nested(&mut self.effects, |cx| self.raft.step(input, cx));
-        self.carry_out(cx);
+        self.handle_effects(cx);
     }
 
-    fn carry_out(&mut self, cx: &mut Cx<'_>) {
+    fn handle_effects(&mut self, cx: &mut Cx<'_>) {
         let (mut effects, mut results) = (mem::take(&mut self.effects), Vec::new());
         for effect in effects.drain() {
             match effect {
@@ -165,7 +167,7 @@ impl Database {
                     }
                 }
                 Effect::Emit { event, after } => {
-                    if let Some(event) = self.translate(event, &results) {
+                    if let Some(event) = self.translate_event(event, &results) {
                         cx.emit_after(event, after);
                     }
                 }
@@ -181,8 +183,8 @@ impl Database {
         self.effects = effects;
     }
 
-    /// The clients' event for one of Raft. `results` are those of this step's commands.
-    fn translate(
+    /// Converts a Raft event to a client event. `results` are the results of this step's commands.
+    fn translate_event(
         &mut self,
         event: raft_core::Event<Command>,
         results: &[(Index, Applied)],
@@ -196,7 +198,8 @@ impl Database {
             }
             _ => transport::Ends::ends(&event)?,
         };
-        let request = self.open.swap_remove(self.open.iter().position(|it| it.id == id)?);
+
+        let request = self.pending.swap_remove(self.pending.iter().position(|it| it.id == id)?);
         let reply = match (event, &request.ask) {
             (raft_core::Event::Refused { leader, refusal, .. }, _) => {
                 return Some(Event::Refused { request, leader, refusal: Refusal::Raft(refusal) });
@@ -214,6 +217,7 @@ impl Database {
             }
             _ => Some(Ok(Reply::HandedOver)),
         };
+
         Some(match reply {
             Some(Ok(reply)) => Event::Done { id, reply },
             Some(Err(rejection)) => Event::Rejected { id, rejection },
@@ -252,6 +256,7 @@ impl Database {
         while let Some(task) = self.raft.next_snapshot_task(cx.now()) {
             self.tasks.push_back(task);
         }
+
         let delay_ns = match (&self.report, self.tasks.front()) {
             (None, None) => return,
             _ if self.worker_due.is_some() => return,
@@ -267,7 +272,7 @@ impl Database {
         self.worker_due = None;
         if let Some(report) = self.report.take() {
             cx.nested(&mut self.effects, |cx| self.raft.report_snapshot(report, cx));
-            self.carry_out(cx);
+            self.handle_effects(cx);
         } else if let Some(task) = self.tasks.pop_front() {
             self.report = self.execute(task, cx);
         }
@@ -289,6 +294,7 @@ impl Database {
                     rotated.append(&mut commands);
                     self.views.push((view, self.state.position, rotated));
                 }
+
                 let (_, position, unread) = self.views.iter_mut().find(|it| it.0 == view)?;
                 let count = (cx.choose(5) as usize + 1).min(unread.len());
                 let commands = unread.split_off(unread.len() - count);

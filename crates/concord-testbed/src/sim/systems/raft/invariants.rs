@@ -2,8 +2,8 @@
 //!
 //! | invariant | checked |
 //! |---|---|
-//! | election safety, leader completeness, state-machine safety, equal members and snapshots, monotone state | after every step |
-//! | log matching | whenever a log grows, and of all pairs at the end |
+//! | election safety, leader completeness, state-machine safety, equal members and snapshots, monotonic state | after every step |
+//! | log matching | whenever a log grows, and for all pairs at the end |
 //! | the rules of `raft_checks` about disks, acknowledgements and quorums | see there |
 //! | a voter honours a lease: see `contacts` | after every step |
 //! | a database holds the state of its position | after its start, and after an installation |
@@ -30,7 +30,7 @@ use super::{KvConfig, KvNode};
 
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
 pub(crate) struct Invariants {
-    ledger: InvariantChecker<Command>,
+    checker: InvariantChecker<Command>,
     /// Where each node's log ended when it was last compared.
     ends: SortedMap<NodeId, Position>,
     /// How many snapshots each node has taken and loaded since its last restart.
@@ -40,9 +40,9 @@ pub(crate) struct Invariants {
     checks: RaftChecks<KvNode, Command>,
     /// The number of entries after which a node takes a snapshot.
     snapshot_entries: u64,
-    /// The reader consults them too.
+    /// Shared with the stale-read detector.
     contacts: Rc<RefCell<Contacts>>,
-    /// Whether every member has caught up under load. `None` once the logs were checked then.
+    /// Whether every member has caught up under load. `None` after the resulting log check.
     is_caught_up: Option<Rc<Cell<bool>>>,
     quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
     /// The state machine before the first entry, once the run has ended.
@@ -57,7 +57,7 @@ impl Invariants {
         quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
     ) -> Self {
         Self {
-            ledger: InvariantChecker::new(),
+            checker: InvariantChecker::new(),
             ends: SortedMap::new(),
             snapshots: SortedMap::new(),
             transfers: Transfers::default(),
@@ -77,7 +77,7 @@ impl Invariants {
 
     /// Every entry that a node has committed.
     pub(super) const fn committed(&self) -> &Log<Command> {
-        self.ledger.committed()
+        self.checker.committed()
     }
 
     /// The checks that apply after a forced recovery, if there has been one.
@@ -85,8 +85,8 @@ impl Invariants {
         self.quorum_loss.as_deref().filter(|it| it.borrow().phase == Phase::Recovered)
     }
 
-    /// The most entries between two snapshots. One is due only after as many entries as the state
-    /// has items.
+    /// The maximum number of entries between two snapshots. A snapshot is not due until there are
+    /// as many new entries as the state has items.
     fn snapshot_interval(&self, cluster: &Cluster<'_, KvNode>) -> u64 {
         let machines =
             cluster.nodes().filter_map(|node| cluster.process(node)).map(KvNode::machine);
@@ -106,7 +106,7 @@ impl Invariants {
         }
     }
 
-    /// A log that has grown agrees with every log that agrees with its end.
+    /// Checks log matching against all other nodes whenever the last entry of a log changes.
     fn check_growth(
         &mut self,
         node: NodeId,
@@ -118,10 +118,12 @@ impl Invariants {
         if before == Some(end) {
             return Ok(());
         }
+
         if before.is_some() && kv.raft().leader().is_none() {
             // Without a leader, a log grows only by catch-up from a peer.
             self.situations.add("loan", 1);
         }
+
         for other in cluster.nodes().filter(|&other| other != node) {
             if let Some(other) = cluster.process(other) {
                 last_batch_matches(kv.raft().log(), other.raft().log()).map_err(broken)?;
@@ -141,21 +143,21 @@ impl Observer<KvNode> for Invariants {
         }
 
         if let Some(kv) = cluster.process(node) {
-            self.ledger.observe(kv.raft()).map_err(broken)?;
+            self.checker.observe(kv.raft()).map_err(broken)?;
             self.check_growth(node, kv, cluster)?;
             self.contacts.borrow_mut().after_step(kv.raft(), cluster.now())?;
             match kv {
                 KvNode::InMemory(kv, _) => self.count_snapshots(node, kv),
                 KvNode::OnDisk(database) => {
                     let empty = || cluster.config(node).map(KvConfig::empty);
-                    let committed = self.ledger.committed();
+                    let committed = self.checker.committed();
                     self.transfers.observe(database, committed, &empty, &mut self.situations)?;
                 }
             }
             #[cfg(test)]
             planted::check(kv)?;
         }
-        self.checks.after_step(node, &self.ledger, cluster)
+        self.checks.after_step(node, &self.checker, cluster)
     }
 
     fn on_message(
@@ -181,15 +183,15 @@ impl Observer<KvNode> for Invariants {
             return Ok(());
         }
         if let Some(quorum_loss) = &self.quorum_loss {
-            quorum_loss.borrow_mut().after_crash(node, self.ledger.committed(), cluster)?;
+            quorum_loss.borrow_mut().after_crash(node, self.checker.committed(), cluster)?;
         }
 
-        self.ledger.forget(node);
+        self.checker.forget(node);
         self.snapshots.remove(&node);
         self.ends.remove(&node);
         self.contacts.borrow_mut().crashed(node);
         self.transfers.crashed(node, &mut self.situations);
-        self.checks.after_crash(node, &self.ledger, cluster)
+        self.checks.after_crash(node, &self.checker, cluster)
     }
 
     fn at_end(&mut self, cluster: &Cluster<'_, KvNode>) -> Result<(), Violation> {
@@ -197,7 +199,7 @@ impl Observer<KvNode> for Invariants {
         if let Some(recovered) = self.recovered() {
             return recovered.borrow().at_end(cluster);
         }
-        self.checks.at_end(self.snapshot_interval(cluster), &self.ledger, cluster)?;
+        self.checks.at_end(self.snapshot_interval(cluster), &self.checker, cluster)?;
 
         let nodes: Vec<&KvNode> =
             cluster.nodes().filter_map(|node| cluster.process(node)).collect();

@@ -9,7 +9,7 @@
 //! | `Write` | yes | a write completes |
 //! | `CatchUp` | yes | every member has applied that write, and responded to a read |
 //! | `Sustain` | yes | in some seeds, enough writes for several snapshots; then the logs must be bounded |
-//! | `Idle` | no | every member responds to a single read, which no other request helps along |
+//! | `Idle` | no | every member responds to a single read, with no other traffic |
 //! | `Transfer` | yes | the leadership moves, if the seed has transfers and a second voter |
 //!
 //! With follower reads, every member must serve a read, learners too. Otherwise a follower must
@@ -28,13 +28,13 @@ use transport::{Ends, NodeId, RequestId, Time};
 use super::workload::{Cx, newest_leader};
 use super::{KvNode, Limits};
 
-/// The key of its requests, which the other clients do not use.
+/// The key that the load uses. No other client uses it.
 pub(super) const KEY: &str = "load";
 
 /// Less than half of the heartbeat interval.
 const TICK: Duration = Duration::from_millis(12);
-/// The pause between writes if a snapshot transfer may retain little log. The guide promises that
-/// a transfer ends only if the writes do not outrun it.
+/// The pause between writes if a snapshot transfer may retain only a short log. A transfer is
+/// guaranteed to finish only if the writes do not outrun it.
 const SLOW_WRITES: Duration = Duration::from_millis(100);
 /// The time after which a write is retried. A removed leader cannot learn its outcome.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(400);
@@ -70,8 +70,8 @@ struct Pending {
 }
 
 pub(super) struct Load {
-    /// Its timer, and the ID below its first request.
-    ticket: u64,
+    /// The timer ID, and the base of the request IDs.
+    base_id: u64,
     requests: u64,
     write_pause: Duration,
     stall_max: Duration,
@@ -81,7 +81,7 @@ pub(super) struct Load {
     stage: Stage,
     /// The time of the latest progress.
     progressed: Time,
-    /// The fewest entries that the members have lacked in this stage, in total.
+    /// The lowest total lag of the members in this stage, in entries.
     lag_min: u64,
     /// The members that have responded to a read in this stage.
     responsive: BTreeSet<NodeId>,
@@ -96,8 +96,8 @@ impl Load {
     pub(super) fn new(case: &Case, limits: &Limits) -> Self {
         let may_outrun = limits.transfer_log_bytes_max.is_some_and(|bytes| bytes < 1 << 20);
         Self {
-            // The reader has the number after those of the clients.
-            ticket: u64::from(case.clients + 1) << 40,
+            // Client number `case.clients` belongs to the reader.
+            base_id: u64::from(case.clients + 1) << 40,
             requests: 0,
             write_pause: if may_outrun { SLOW_WRITES } else { Duration::ZERO },
             stall_max: STALL_MAX * case.clients.div_ceil(25),
@@ -117,7 +117,7 @@ impl Load {
     /// Starts the load. Its goals apply once the faults have ended.
     pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
         self.progressed = cx.now();
-        cx.set_timer(Duration::ZERO, self.ticket);
+        cx.set_timer(Duration::ZERO, self.base_id);
     }
 
     /// Whether every member has caught up, so that all logs must be bounded.
@@ -135,7 +135,7 @@ impl Load {
 
     /// Handles any event. Returns `true` if it is the response to one of its requests.
     pub(super) fn on_event(&mut self, node: NodeId, event: &Event, cx: &Cx<'_>) -> bool {
-        let Some(id) = event.ends().filter(|id| id.0 >> 40 == self.ticket >> 40) else {
+        let Some(id) = event.ends().filter(|id| id.0 >> 40 == self.base_id >> 40) else {
             return false;
         };
         let position = self.pending.iter().position(|pending| pending.id == id);
@@ -161,10 +161,10 @@ impl Load {
         true
     }
 
-    /// Handles any timer. Returns `true` if it is its own.
+    /// Handles a timer. Returns `true` if the timer belongs to the load.
     pub(super) fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) -> bool {
-        if timer != self.ticket || self.is_done() {
-            return timer == self.ticket;
+        if timer != self.base_id || self.is_done() {
+            return timer == self.base_id;
         }
 
         if !cx.is_healed() {
@@ -177,7 +177,7 @@ impl Load {
         }
 
         self.send_requests(cx);
-        cx.set_timer(TICK, self.ticket);
+        cx.set_timer(TICK, self.base_id);
         true
     }
 
@@ -301,7 +301,7 @@ impl Load {
         };
 
         self.requests += 1;
-        let id = RequestId(self.ticket + self.requests);
+        let id = RequestId(self.base_id + self.requests);
         if cx.request(node, Request { id, ask }) {
             self.pending.push(Pending { id, node, kind });
         }

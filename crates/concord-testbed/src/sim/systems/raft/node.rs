@@ -16,7 +16,7 @@ use transport::{
 use super::database::{Database, Disk, State};
 
 pub(crate) enum KvNode {
-    /// The crate `kv` as it ships, and its outbox.
+    /// The unmodified `kv` store, and its effect buffer.
     InMemory(Box<Kv>, Effects<Kv>),
     /// Its state machine on Raft with external snapshots.
     OnDisk(Box<Database>),
@@ -40,7 +40,7 @@ impl KvConfig {
         Self { kv, disk: Some(Disk { durable, rollback: Rc::default(), empty, snapshot_entries }) }
     }
 
-    /// The machine before the first entry.
+    /// The state machine before the first entry.
     pub(super) fn empty(&self) -> Machine {
         Machine::new(&self.kv)
     }

@@ -24,19 +24,19 @@ use transport::{Ends, NodeId, RequestId};
 
 use super::workload::{Cx, any_leader, newest_leader};
 
-/// The timer of its regular turns, and the ID below its first request. Those of clients are lower.
-const TURN: u64 = 1 << 63;
+/// The timer ID of regular actions, and the base of the request IDs. Clients use lower IDs.
+const REGULAR: u64 = 1 << 63;
 /// The timer of an additional action.
-const REACTION: u64 = TURN + 1;
+const REACTION: u64 = REGULAR + 1;
 /// The timer of the final check of the membership.
-const REUNITED: u64 = TURN + 2;
+const FINAL_CHECK: u64 = REGULAR + 2;
 /// The timer of the next step of the repair.
-const REPAIR: u64 = TURN + 3;
+const REPAIR: u64 = REGULAR + 3;
 
 /// The longest delay of an additional action: a few round trips.
 const REACTION_NS: u64 = 8_000_000;
-/// How long a change may take before the next one, after the last fault.
-const PATIENCE: Duration = Duration::from_millis(400);
+/// The interval between two steps of the repair.
+const REPAIR_INTERVAL: Duration = Duration::from_millis(400);
 /// How long the run continues after the last change.
 const SETTLING: Duration = Duration::from_secs(1);
 
@@ -67,7 +67,7 @@ const ACTIONS: [Action; 6] = [
 pub(super) const ACTION_COUNT: usize = ACTIONS.len();
 const TRANSFER_COUNT: usize = 2;
 
-/// The part of a node in a membership.
+/// The role of a node in a membership.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Status {
     Voter,
@@ -97,11 +97,11 @@ impl Status {
 
 pub(super) struct Operator {
     plan: OperatorPlan,
-    /// How many of the actions it may take.
+    /// The length of the prefix of `ACTIONS` that is allowed.
     actions: usize,
-    answers: Answers,
+    pending: Answers,
     requests: u64,
-    /// The newest members known to be committed.
+    /// The newest membership known to be committed.
     members: (Index, Members),
     /// For each running node: its detector of removals, and the members that it has last reported.
     removals: SortedMap<NodeId, (Removals, Vec<NodeId>)>,
@@ -110,12 +110,12 @@ pub(super) struct Operator {
 }
 
 impl Operator {
-    /// `members` are the initial ones.
+    /// Creates an operator for a cluster with these initial members.
     pub(super) fn new(plan: OperatorPlan, members: Members, has_fixed_members: bool) -> Self {
         Self {
             plan,
             actions: if has_fixed_members { TRANSFER_COUNT } else { ACTION_COUNT },
-            answers: Answers::default(),
+            pending: Answers::default(),
             requests: 0,
             members: (Index(0), members),
             removals: SortedMap::new(),
@@ -124,13 +124,13 @@ impl Operator {
         }
     }
 
-    /// Schedules its next regular turn.
-    pub(super) fn rest(&self, cx: &mut Cx<'_>) {
+    /// Schedules the next regular action.
+    pub(super) fn schedule_next(&self, cx: &mut Cx<'_>) {
         let pause = self.plan.pause(cx);
-        cx.set_timer(pause, TURN);
+        cx.set_timer(pause, REGULAR);
     }
 
-    /// Sometimes schedules an additional action, to overlap with what has just begun.
+    /// Sometimes schedules an additional action, to overlap with the event that just occurred.
     pub(super) fn react(&self, cx: &mut Cx<'_>) {
         if !cx.is_healed() && cx.choose(3) == 2 {
             // Half of the reactions precede the first response of a peer.
@@ -157,8 +157,8 @@ impl Operator {
             _ => {}
         }
 
-        let ended = event.ends().filter(|id| id.0 > TURN);
-        if let Err(violation) = self.answers.heard(node, ended, event) {
+        let ended = event.ends().filter(|id| id.0 > REGULAR);
+        if let Err(violation) = self.pending.heard(node, ended, event) {
             cx.violate(violation);
         }
         ended.is_some()
@@ -167,26 +167,29 @@ impl Operator {
     /// Handles any timer. Returns `true` if the clients must not see it.
     pub(super) fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) -> bool {
         match timer {
-            TURN | REACTION if cx.is_healed() => {}
-            TURN => {
+            REGULAR | REACTION if cx.is_healed() => {}
+            REGULAR => {
                 self.act(cx);
-                self.rest(cx);
+                self.schedule_next(cx);
             }
             REACTION => self.act(cx),
-            REPAIR => self.reunite(cx),
+            REPAIR => self.repair(cx),
             // A change that was requested during the faults may commit late. Only a leader
             // without uncommitted entries rules that out.
-            REUNITED if self.next_step(cx).is_some() || !has_committed_all(cx) => self.reunite(cx),
-            REUNITED => self.is_settled = true,
-            // A node that is no member cannot learn how its requests ended.
-            SETTLED if !self.is_settled => cx.set_timer(PATIENCE, SETTLED),
+            FINAL_CHECK if self.next_step(cx).is_some() || !has_committed_all(cx) => {
+                self.repair(cx)
+            }
+            FINAL_CHECK => self.is_settled = true,
+            // Postpone the clients' final check: a non-member cannot learn the outcome of its
+            // requests.
+            SETTLED if !self.is_settled => cx.set_timer(REPAIR_INTERVAL, SETTLED),
             _ => return false,
         }
         true
     }
 
     pub(super) fn on_crash(&mut self, node: NodeId) {
-        self.answers.crashed(node);
+        self.pending.crashed(node);
         self.removals.remove(&node);
     }
 
@@ -222,15 +225,15 @@ impl Operator {
             change => self.draw_change(change, leader, cx),
         };
         if let Some(ask) = ask {
-            self.ask(leader, ask, cx);
+            self.send(leader, ask, cx);
             self.react(cx);
         }
     }
 
-    /// Draws a change of the membership that `leader` has. `None` if no voter would remain.
+    /// Draws a change to the current membership of `leader`. `None` if no voter would remain.
     fn draw_change(&self, action: Action, leader: NodeId, cx: &mut Cx<'_>) -> Option<Ask> {
-        let present = cx.process(leader)?.raft().members()?;
-        let mut statuses: Vec<Status> = cx.nodes().map(|node| Status::of(node, present)).collect();
+        let current = cx.process(leader)?.raft().members()?;
+        let mut statuses: Vec<Status> = cx.nodes().map(|node| Status::of(node, current)).collect();
 
         let demoted = |cx: &mut Cx<'_>| [Status::Learner, Status::Absent][cx.choose(2) as usize];
         match action {
@@ -251,29 +254,29 @@ impl Operator {
         change_to(&statuses)
     }
 
-    fn ask(&mut self, node: NodeId, ask: Ask, cx: &mut Cx<'_>) {
+    fn send(&mut self, node: NodeId, ask: Ask, cx: &mut Cx<'_>) {
         self.requests += 1;
-        let id = RequestId(TURN + self.requests);
+        let id = RequestId(REGULAR + self.requests);
         if cx.request(node, Request { id, ask }) {
-            self.answers.asked(id, node);
+            self.pending.asked(id, node);
         }
     }
 
     /// Takes the next step of the repair.
-    pub(super) fn reunite(&mut self, cx: &mut Cx<'_>) {
+    pub(super) fn repair(&mut self, cx: &mut Cx<'_>) {
         let Some(ask) = self.next_step(cx) else {
-            return cx.set_timer(SETTLING, REUNITED);
+            return cx.set_timer(SETTLING, FINAL_CHECK);
         };
-        self.ask(any_leader(cx), ask, cx);
-        cx.set_timer(PATIENCE, REPAIR);
+        self.send(any_leader(cx), ask, cx);
+        cx.set_timer(REPAIR_INTERVAL, REPAIR);
     }
 
-    /// The next change on the way to a cluster of all nodes; `None` if it is one.
+    /// The next change towards making every node a voter, or `None` if all are voters.
     fn next_step(&self, cx: &Cx<'_>) -> Option<Ask> {
-        let (_, present) = &self.members;
-        let statuses = cx.nodes().map(|node| Status::of(node, present));
+        let (_, current) = &self.members;
+        let statuses = cx.nodes().map(|node| Status::of(node, current));
         let statuses: Vec<Status> = statuses.collect();
-        if statuses.iter().all(|&status| status == Status::Voter) && !present.is_joint() {
+        if statuses.iter().all(|&status| status == Status::Voter) && !current.is_joint() {
             return None;
         }
         change_to(&statuses.into_iter().map(Status::promoted).collect::<Vec<_>>())
@@ -303,7 +306,7 @@ mod tests {
 
     const NODES: [NodeId; 2] = [NodeId(0), NodeId(1)];
 
-    /// Leaves the removal of the follower uncommitted for longer than the operator settles.
+    /// Leaves the removal of the follower uncommitted for longer than the settling period.
     struct LateRemoval(Operator);
 
     impl Workload<KvNode> for LateRemoval {
@@ -316,8 +319,8 @@ mod tests {
                 let leader = any_leader(cx);
                 let members = Members::majority([leader]).unwrap().into();
                 cx.restart(NodeId(1 - leader.0), 3 * SETTLING);
-                self.0.ask(leader, Ask::Change { members }, cx);
-                self.0.reunite(cx);
+                self.0.send(leader, Ask::Change { members }, cx);
+                self.0.repair(cx);
             }
         }
 

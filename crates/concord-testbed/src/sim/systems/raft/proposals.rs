@@ -1,8 +1,8 @@
 //! The clients' writes in the log: their order, and the rule `lost-is-not-committed`.
 //!
-//! A write that a node calls lost or rejects must never commit.
-//! The history rarely shows such a mistake, because a client retries in its session, and ignores an
-//! answer that comes after its timeout. So this rule counts the copies of each write in the log.
+//! A write that a node rejects or reports as lost must never commit. The history rarely reveals
+//! such a bug, because a client retries in its session, and ignores a response that arrives after
+//! its timeout. So this rule counts the copies of each write in the log.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ type Write = (SessionId, u64);
 pub(super) struct Proposals {
     /// The attempts to write that may have entered the log.
     attempts: BTreeMap<RequestId, Write>,
-    /// The operation behind each write. A failed one leaves its number to the next.
+    /// The history operation of each write. The sequence number of a failed write is reused.
     operations: BTreeMap<Write, OperationId>,
 }
 
@@ -31,7 +31,7 @@ impl Proposals {
         self.operations.insert(write, operation);
     }
 
-    pub(super) fn heard(&mut self, event: &Event) {
+    pub(super) fn on_event(&mut self, event: &Event) {
         match event {
             Event::Lost { id } => self.attempts.remove(id),
             Event::Refused { request, .. } => self.attempts.remove(&request.id),

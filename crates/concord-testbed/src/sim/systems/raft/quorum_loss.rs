@@ -1,15 +1,15 @@
-//! Quorum loss, and an operator who follows the guide to forced recovery.
+//! Simulated quorum loss, followed by the documented forced recovery procedure.
 //!
 //! | phase | ends when | action |
 //! |---|---|---|
-//! | `Running` | the seed's time has come | all nodes stop, and so do the clients of the history |
-//! | `Stopped` | no message is in flight | a quorum is lost for good; one survivor is rescued, and the others restart |
+//! | `Running` | a randomly chosen time is reached | all nodes and the regular clients stop |
+//! | `Stopped` | no message is in flight | a quorum is permanently lost; one survivor is force-recovered, and the others restart |
 //! | `Recovered` | | the remaining faults and the load continue on the survivors |
 //!
 //! A forced recovery may lose committed entries, so Raft's invariants do not span it. From then on,
 //! the rule `forced-recovery` requires that:
 //!
-//! - the plan calls only committed entries certain, and keeps the log that it reports;
+//! - the recovery plan marks only committed entries as certain, and keeps the log that it reports;
 //! - every node commits that log, and then the same entries as the others;
 //! - every state machine is the result of exactly those entries.
 
@@ -29,7 +29,7 @@ use transport::{NodeId, Stored};
 use super::KvNode;
 use super::workload::Cx;
 
-/// Its timer, between those of the clients and of the operator.
+/// The timer ID, which lies between those of the clients and those of the operator.
 pub(super) const TIMER: u64 = 1 << 62;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -67,7 +67,7 @@ impl StoppedNode {
         self.raft.config().id()
     }
 
-    /// `None` if its database is ahead of its log.
+    /// Plans a forced recovery of this node. `None` if its database is ahead of its log.
     fn plan(&self, members: &Members) -> Option<Rescue<Command>> {
         Rescue::plan(self.raft.config(), self.records.clone(), members.clone()).ok()
     }
@@ -108,7 +108,7 @@ impl QuorumLoss {
 
         let chosen = survivors.iter().copied().max_by_key(|node| node.raft.log().last());
         let chosen = chosen.ok_or_else(|| violation("no node can be rescued"))?;
-        let plan = |members| chosen.plan(members).expect("the members do not decide a rejection");
+        let plan = |members| chosen.plan(members).expect("planning succeeds for any membership");
         let draft = plan(&everyone);
         survivors.retain(|node| node.plan(&everyone).is_some_and(|other| draft.admits(&other)));
 
@@ -118,7 +118,7 @@ impl QuorumLoss {
         let members = Members::majority(voters).and_then(|it| it.with_learners(learners));
         let members = members.map_err(violation)?;
 
-        // A sole survivor may also discard entries. The plan must protect the certain ones.
+        // A sole survivor may also discard entries, but never those known to be committed.
         let mut rescue = plan(&members);
         let mut kept = chosen.raft.log().last().index;
         if survivors.len() == 1 && cx.choose(2) == 1 {
@@ -174,7 +174,7 @@ impl QuorumLoss {
         Ok(())
     }
 
-    /// Notes what an operator would find on the disk of a node before the recovery.
+    /// Records the state on the disk of a crashed node, for the recovery.
     pub(super) fn after_crash(
         &mut self,
         node: NodeId,

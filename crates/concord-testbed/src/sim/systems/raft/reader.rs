@@ -1,4 +1,4 @@
-//! A client that reads wherever a read would be wrong, and the rules for reads.
+//! Stale-read detector: a client that reads at the nodes most likely to serve stale data.
 //!
 //! A history shows a stale read only if its key was written just before. This client checks the
 //! conditions behind linearizable reads instead (dissertation §6.4):
@@ -6,9 +6,9 @@
 //! | rule | holds if |
 //! |---|---|
 //! | `stale-read` | a read is served from a state with every entry that was committed when it was sent |
-//! | `read-quorum` | a leader serves a read only if a write quorum has heard from it since the read was sent, or with leases shortly before |
+//! | `read-quorum` | a leader serves a read only if a write quorum has been in contact with it since the read was sent, or with leases shortly before |
 //!
-//! It looks at the nodes after each event, and every 4 ms. It always reads at a leader that lacks a
+//! It inspects the nodes after each event, and every 4 ms. It always reads at a leader that lacks a
 //! committed entry or has lost its quorum, and at a lagging follower of a deposed leader. It
 //! sometimes reads at other leaders and lagging followers.
 
@@ -27,24 +27,24 @@ use super::workload::Cx;
 
 const INTERVAL: Duration = Duration::from_millis(4);
 /// The number of reads of each urgency that may be pending at one node.
-const OPEN_MAX: usize = 2;
+const PENDING_MAX: usize = 2;
 
 pub(super) struct Reader {
-    /// Its timer, and the ID below its first request.
-    ticket: u64,
+    /// The timer ID, and the base of the request IDs.
+    base_id: u64,
     requests: u64,
-    /// An optional read follows one event in so many. Zero: this client is off.
+    /// An optional read is sent once per this many events. Zero disables this client.
     events_per_read: u64,
     /// The highest commit index that any node has had.
     committed: Index,
     contacts: Rc<RefCell<Contacts>>,
-    open: Vec<Read>,
+    pending: Vec<Read>,
 }
 
 /// How likely a read at some node is to reveal a bug.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Urgency {
-    /// The node must exchange messages before it may respond, and can.
+    /// The node must exchange messages before it responds, and is able to.
     Optional,
     /// A leader has lost its quorum, or is new.
     Unconfirmed,
@@ -67,32 +67,32 @@ impl Reader {
     /// Creates the client with this number, which follows those of the other clients.
     pub(super) fn new(number: u32, events_per_read: u64, contacts: Rc<RefCell<Contacts>>) -> Self {
         Self {
-            ticket: u64::from(number) << 40,
+            base_id: u64::from(number) << 40,
             requests: 0,
             events_per_read,
             committed: Index(0),
             contacts,
-            open: Vec::new(),
+            pending: Vec::new(),
         }
     }
 
-    /// Schedules its next look at the nodes.
-    pub(super) fn rest(&self, cx: &mut Cx<'_>) {
+    /// Schedules the next inspection of the nodes.
+    pub(super) fn schedule_next(&self, cx: &mut Cx<'_>) {
         if self.events_per_read > 0 && !cx.is_healed() {
-            cx.set_timer(INTERVAL, self.ticket);
+            cx.set_timer(INTERVAL, self.base_id);
         }
     }
 
     /// Handles any event. Returns `true` if it is the response to one of these reads.
     pub(super) fn on_event(&mut self, node: NodeId, event: &Event, cx: &mut Cx<'_>) -> bool {
         let ended = event.ends();
-        let Some(own) = self.open.iter().position(|it| Some(it.id) == ended && it.node == node)
+        let Some(own) = self.pending.iter().position(|it| Some(it.id) == ended && it.node == node)
         else {
             self.read(self.events_per_read, cx);
             return false;
         };
 
-        let read = self.open.swap_remove(own);
+        let read = self.pending.swap_remove(own);
         if let (Event::Done { .. }, Some(kv)) = (event, cx.process(node))
             && let Err(violation) = self.check(&read, kv.raft())
         {
@@ -103,15 +103,15 @@ impl Reader {
 
     /// Handles any timer. Returns `true` if it is this client's.
     pub(super) fn on_timer(&mut self, timer: u64, cx: &mut Cx<'_>) -> bool {
-        if timer == self.ticket {
+        if timer == self.base_id {
             self.read(0, cx);
-            self.rest(cx);
+            self.schedule_next(cx);
         }
-        timer == self.ticket
+        timer == self.base_id
     }
 
     pub(super) fn on_crash(&mut self, node: NodeId) {
-        self.open.retain(|read| read.node != node);
+        self.pending.retain(|read| read.node != node);
     }
 
     /// Checks a read that `raft` has just served.
@@ -185,8 +185,9 @@ impl Reader {
     }
 
     fn send(&mut self, node: NodeId, urgency: Urgency, cx: &mut Cx<'_>) {
-        let similar = self.open.iter().filter(|it| it.node == node && it.urgency == urgency);
-        let Some(raft) = cx.process(node).map(KvNode::raft).filter(|_| similar.count() < OPEN_MAX)
+        let similar = self.pending.iter().filter(|it| it.node == node && it.urgency == urgency);
+        let Some(raft) =
+            cx.process(node).map(KvNode::raft).filter(|_| similar.count() < PENDING_MAX)
         else {
             return;
         };
@@ -194,9 +195,9 @@ impl Reader {
         let leadership = members.map(|members| (raft.term(), members.clone()));
 
         self.requests += 1;
-        let id = RequestId(self.ticket + self.requests);
+        let id = RequestId(self.base_id + self.requests);
         let (sent, committed) = (cx.now(), self.committed);
-        self.open.push(Read { id, node, urgency, sent, committed, leadership });
+        self.pending.push(Read { id, node, urgency, sent, committed, leadership });
         cx.request(node, Request { id, ask: Ask::Get { key: "k0".into() } });
     }
 }

@@ -1,7 +1,7 @@
 //! The invariant and the coverage counters of external snapshots.
 //!
-//! After a start and after an installation, a database must equal a machine that has applied the
-//! committed log up to the database's position.
+//! After a start and after a snapshot installation, a database must equal a state machine that has
+//! applied the committed log up to the database's position.
 
 use concord_harness::situations::Situations;
 use kv::{Command, Machine};
@@ -41,6 +41,7 @@ impl Transfers {
             is_sending: !database.views.is_empty(),
             is_receiving: raft.is_receiving_snapshot(),
         };
+
         let mut count = |name, happened: bool| situations.add(name, happened.into());
         match self.slot(node).replace(now) {
             None => count("database ahead of log", state.position > raft.log().last()),
@@ -55,6 +56,7 @@ impl Transfers {
                 count("database installed without a leader", raft.leader().is_none());
             }
         }
+
         let Some(mut expected) = empty() else {
             return Ok(());
         };
@@ -75,11 +77,11 @@ impl Transfers {
     }
 
     fn slot(&mut self, node: NodeId) -> &mut Option<Seen> {
-        let place = node.0 as usize;
-        if place >= self.0.len() {
-            self.0.resize(place + 1, None);
+        let index = node.0 as usize;
+        if index >= self.0.len() {
+            self.0.resize(index + 1, None);
         }
-        &mut self.0[place]
+        &mut self.0[index]
     }
 }
 
@@ -91,7 +93,7 @@ mod tests {
     use crate::sim::{Faults, Protocol, Scenario};
 
     #[test]
-    fn databases_survive_crashes_and_leader_changes_during_transfers() {
+    fn snapshot_transfers_survive_crashes_and_elections() {
         let mut situations = Situations::default();
         for seed in 0..300 {
             let scenario = Scenario {
@@ -104,13 +106,16 @@ mod tests {
                 weaken: None,
                 fixed: None,
             };
-            let setup = scenario.setup(seed).expect("a setup");
+            let setup = scenario.setup(seed).expect("valid setup");
             if setup.limits.get("transfer_log_bytes_max").is_some() {
-                let run = scenario.run(&setup, Tape::seeded(seed).unrecorded()).expect("a run");
+                let run = scenario
+                    .run(&setup, Tape::seeded(seed).unrecorded())
+                    .expect("the scenario runs");
                 assert!(run.outcome.holds(), "seed {seed}: {:?}", run.outcome);
                 situations.merge(&run.situations);
             }
         }
+
         for situation in [
             "crash while streaming",
             "new term while streaming",

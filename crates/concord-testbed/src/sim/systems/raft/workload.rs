@@ -1,6 +1,6 @@
 //! The workload of the Raft campaign.
 //!
-//! | phase | active parties |
+//! | phase | active components |
 //! |---|---|
 //! | faults | clients, a reader that looks for stale reads, and an operator |
 //! | load | the load, and the clients with their last operations |
@@ -30,7 +30,7 @@ pub(super) type Cx<'a> = WorkloadContext<'a, KvNode>;
 /// The time in which followers learn of the last commit.
 const SETTLING: Duration = Duration::from_secs(1);
 
-/// Passes each event and timer to the party that it belongs to.
+/// Dispatches each event and timer to the component that owns it.
 pub(crate) struct RaftWorkload {
     pub(super) clients: Clients<Sessions>,
     pub(super) reader: Reader,
@@ -38,7 +38,7 @@ pub(crate) struct RaftWorkload {
     pub(super) load: Load,
     /// The time at which the load ended.
     pub(super) load_ended: Option<Time>,
-    /// Tells the invariants that every member has caught up under load.
+    /// Signals to the invariant checks that every member has caught up under load.
     pub(super) is_caught_up: Rc<Cell<bool>>,
     pub(super) quorum_loss: Rc<RefCell<QuorumLoss>>,
     pub(super) quorum_loss_after: Option<Duration>,
@@ -64,12 +64,12 @@ impl RaftWorkload {
         if self.load.is_done() && self.load_ended.is_none() && !self.has_lost_quorum() {
             self.load_ended = Some(cx.now());
             if let Some(operator) = &mut self.operator {
-                operator.reunite(cx);
+                operator.repair(cx);
             }
         }
     }
 
-    /// The time for which the nodes must still be left alone before their states are compared.
+    /// The remaining settling time before the nodes' states are compared.
     fn settling_left(&self, cx: &Cx<'_>) -> Duration {
         self.load_ended.map_or(SETTLING, |ended| SETTLING.saturating_sub(cx.now().since(ended)))
     }
@@ -78,9 +78,9 @@ impl RaftWorkload {
 impl Workload<KvNode> for RaftWorkload {
     fn start(&mut self, cx: &mut Cx<'_>) {
         self.clients.start(cx);
-        self.reader.rest(cx);
+        self.reader.schedule_next(cx);
         if let Some(operator) = &self.operator {
-            operator.rest(cx);
+            operator.schedule_next(cx);
         }
         if let Some(delay) = self.quorum_loss_after {
             cx.set_timer(delay, quorum_loss::TIMER);
@@ -88,11 +88,11 @@ impl Workload<KvNode> for RaftWorkload {
     }
 
     fn on_event(&mut self, node: NodeId, event: Event, cx: &mut Cx<'_>) {
-        let is_taken = self.load.on_event(node, &event, cx)
+        let is_handled = self.load.on_event(node, &event, cx)
             || self.has_lost_quorum()
             || self.reader.on_event(node, &event, cx)
             || self.operator.as_mut().is_some_and(|it| it.on_event(node, &event, cx));
-        if !is_taken {
+        if !is_handled {
             self.clients.on_event(node, event, cx);
         }
     }
@@ -108,10 +108,10 @@ impl Workload<KvNode> for RaftWorkload {
             return cx.set_timer(self.settling_left(cx), SETTLED);
         }
 
-        let is_taken = self.has_lost_quorum()
+        let is_handled = self.has_lost_quorum()
             || self.reader.on_timer(timer, cx)
             || self.operator.as_mut().is_some_and(|it| it.on_timer(timer, cx));
-        if !is_taken {
+        if !is_handled {
             self.clients.on_timer(timer, cx);
         }
     }

@@ -2,11 +2,11 @@
 //!
 //! | phase | clients | ends |
 //! |---|---|---|
-//! | faults | send bursts of requests to any nodes, except in the quiet period; blocked ones may leave | with the faults |
+//! | faults | send bursts of requests to any nodes, except in the quiet period; blocked clients may disconnect | with the faults |
 //! | load | read and write without a pause, while the operator changes nothing | when `ProgressCheck` has passed |
 //! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
-//! | calm | send a burst, and then nothing for a moment: no client may stay blocked beside its element | after [`CALM_ROUNDS`] |
-//! | contest | in some runs, compete for a lock behind slow steps | after [`BIDS`] |
+//! | calm | send a burst, and then nothing for a moment: no client may stay blocked while an element is available | after [`CALM_ROUNDS`] |
+//! | contest | in some runs, compete for a lock during slow steps | after [`BIDS`] |
 //! | end | write until every member has taken another snapshot and applied the whole log, and blocked clients are served | |
 
 use std::cell::RefCell;
@@ -34,26 +34,27 @@ use super::model::{Kind, Model, tag};
 use super::operator::{FIRST_ID, Operator};
 use super::session::Input;
 use super::timers::Timer;
-use super::{Redis, coverage, dialogue, replies};
+use super::{Redis, coverage, replies, traffic};
 
 const RECOVERY: Duration = Duration::from_secs(6);
 const CALM_ROUNDS: u32 = 10;
-/// How long a blocked client may lie beside its element in a healthy cluster.
+/// How long a client may stay blocked in a healthy cluster while an element is available.
 const WAKE_MAX: Duration = Duration::from_millis(600);
-/// How long a long load or the end may take.
+/// The time limit for a long load phase, and for the end phase.
 const END_MAX: Duration = Duration::from_secs(40);
 const BLOCKED_MAX: usize = 6;
 /// The longest interval between two polls.
 const POLL_US_MAX: u64 = 12_000;
-/// In the quiet period, which is long, even a fast operator waits up to so long between two actions.
+/// The range of the operator's random minimum pause during the long quiet period.
 const QUIET_ACTION_MS_MAX: u64 = 600;
-/// How long half of the requests go to a node that a triggered fault has struck.
+/// For this long after a triggered fault, half of the requests go to the affected node.
 const FOCUS: Duration = Duration::from_millis(400);
-/// Clients read a key from so long before its deadline, at intervals of at most half of that.
+/// Clients start polling a key this long before its deadline, at intervals of at most half this
+/// time.
 const EXPIRY_LEAD_MS: u64 = 6;
-/// How soon they look again, because another key may get an earlier deadline.
+/// The longest pause between deadline checks, because another key may get an earlier deadline.
 const EXPIRY_PAUSE_MS_MAX: u64 = 30;
-/// The most such reads of a run.
+/// The maximum number of reads near deadlines in a run.
 const EXPIRY_READS_MAX: u32 = 150;
 
 #[derive(Clone, Copy)]
@@ -71,7 +72,7 @@ enum Phase {
     Contest {
         bids_left: u32,
     },
-    /// Since when, and from which index on.
+    /// The time and the log index at which the phase began.
     End(Time, Index),
     Done,
 }
@@ -89,18 +90,18 @@ pub(crate) struct Clients {
     focus: Option<(NodeId, Time)>,
     expiry_reads_left: u32,
     phase: Phase,
-    /// Only during the load.
+    /// Present only during the load phase.
     progress: Option<ProgressCheck<Load>>,
     operations_left: u64,
     /// The `WATCH` requests whose transactions are not sent yet: the key, and its revision once that is known.
     watching: SortedMap<usize, (&'static str, Option<i64>)>,
-    /// The open request that sets the budget of scripts.
+    /// The pending request that sets the script step budget.
     setting: Option<usize>,
 }
 
 type Cx<'a> = WorkloadContext<'a, Node>;
 
-/// How a blocked client ends if it gets nothing.
+/// The behaviour of a blocked client that receives no element.
 #[derive(Clone, Copy, Eq, PartialEq)]
 enum Ending {
     Waits,
@@ -109,8 +110,8 @@ enum Ending {
 }
 
 fn blocking_time(cx: &mut Cx<'_>) -> (Duration, Ending) {
-    let most_us = *any(&[3_000, 30_000, 1_000_000], cx);
-    let time = Duration::from_micros(1 + cx.choose(most_us));
+    let max_us = *any(&[3_000, 30_000, 1_000_000], cx);
+    let time = Duration::from_micros(1 + cx.choose(max_us));
     (time, *any(&[Ending::Waits, Ending::TimesOut, Ending::Leaves, Ending::Waits], cx))
 }
 
@@ -135,8 +136,8 @@ impl Clients {
         }
     }
 
-    fn next(&self) -> usize {
-        self.model.borrow().asked.len()
+    fn next_request(&self) -> usize {
+        self.model.borrow().requests.len()
     }
 
     /// The node for the next request. After the faults only members get requests.
@@ -163,30 +164,32 @@ impl Clients {
         mut list: Vec<Call>,
         cx: &mut Cx<'_>,
     ) -> Option<usize> {
-        let (request, model) = (self.next(), &mut *self.model.borrow_mut());
+        let (request, model) = (self.next_request(), &mut *self.model.borrow_mut());
         let (id, now) = (RequestId(request as u64), cx.now());
         if !matches!(kind, Kind::Blocking(_)) {
             list.push(call(&["EXISTS", &tag(request)]));
         }
+
         let calls = calls(&list);
         let sent = match kind {
-            // The node's clock may run a tenth too fast.
+            // The node's clock may run 10% fast.
             Kind::Blocking(end) => {
                 let nanos = end.map(|end| (end.as_nanos() - now.as_nanos()) * 10 / 9);
                 Request::blocking(id, &calls, nanos.map(Duration::from_nanos))
             }
             _ => Request { id, calls: calls.clone(), is_read: kind == Kind::Read },
         };
+
         cx.request(node, sent).then(|| model.on_request(node, kind, calls, now))?;
         Some(request)
     }
 
-    /// Lets most requests name a key on which a feature is active, in the runs that do so.
+    /// Directs most requests at a key on which a feature is active, if the run enables this.
     fn favour_key(&mut self, cx: &mut Cx<'_>) {
         let model = self.model.borrow();
         let favours = self.features.meetings && cx.choose(3) > 0;
         self.generator.favoured =
-            if favours { model.meetings.draw(&model.keys, cx.now(), cx) } else { None };
+            if favours { model.interactions.draw(&model.keys, cx.now(), cx) } else { None };
     }
 
     fn send_any(&mut self, cx: &mut Cx<'_>) {
@@ -196,9 +199,10 @@ impl Clients {
             let machine = &model.machine;
             self.generator.wall_ms =
                 machine.time_ms().saturating_add_signed(machine.wall_ahead_ms());
-            let is_blocked = |it: &&usize| matches!(model.asked[**it].kind, Kind::Blocking(_));
-            (machine.rules().0, model.open.iter().filter(is_blocked).count())
+            let is_blocked = |it: &&usize| matches!(model.requests[**it].kind, Kind::Blocking(_));
+            (machine.rules().0, model.pending.iter().filter(is_blocked).count())
         };
+
         if version == 0 && self.model.borrow().machine.keys_len() == 0 {
             // The snapshot of an empty store would end the run.
             self.send(Kind::Write, vec![call(&["SET", "ballast", ""])], cx);
@@ -209,7 +213,7 @@ impl Clients {
         }
 
         let kind = match self.generator.favoured {
-            // Watches are short, so they need to be frequent to meet another feature.
+            // Watches are short, so they must be frequent to overlap with another feature.
             Some(_) if self.features.transactions && cx.choose(8) == 7 => 9,
             _ => cx.choose(if self.features.drains { 20 } else { 12 }),
         };
@@ -217,6 +221,7 @@ impl Clients {
         if self.features.connections && cx.choose(4) > 0 {
             return self.send_on_connection(kind, may_block, cx);
         }
+
         match kind {
             6 | 7 => drop(self.send(Kind::Read, vec![self.generator.read(cx)], cx)),
             8 if self.features.transactions => self.transact(&[], cx),
@@ -234,14 +239,14 @@ impl Clients {
         }
     }
 
-    /// The same kinds of requests as [`send_any`](Self::send_any) sends directly.
+    /// Sends the same kinds of requests as [`send_any`](Self::send_any), but through a connection.
     fn send_on_connection(&mut self, kind: u64, may_block: bool, cx: &mut Cx<'_>) {
         let node = self.target(cx);
         let Some(number) = node.and_then(|node| self.connections.get(node, cx)) else { return };
         let mut inputs = match kind {
-            7 | 8 if self.features.transactions => dialogue::transaction(&self.generator, cx),
+            7 | 8 if self.features.transactions => traffic::transaction(&self.generator, cx),
             9 if self.features.transactions => {
-                let keys = dialogue::watched_keys(&self.generator, cx);
+                let keys = traffic::watched_keys(&self.generator, cx);
                 let pause = self.watch_pause(&keys, cx);
                 self.connections.send(number, vec![Input::Watch(keys)], cx);
                 self.connections.reserve(number);
@@ -253,18 +258,18 @@ impl Clients {
                     Timer::Close(number).set(time, cx);
                 }
                 let timeout = (ending == Ending::TimesOut).then_some(time);
-                vec![dialogue::blocking(&self.generator, timeout, cx)]
+                vec![traffic::blocking(&self.generator, timeout, cx)]
             }
-            _ => dialogue::pipeline(&self.generator, cx),
+            _ => traffic::pipeline(&self.generator, cx),
         };
 
         match cx.choose(256) {
             0..=199 => {}
-            200..=231 => inputs.extend(dialogue::pipeline(&self.generator, cx)),
+            200..=231 => inputs.extend(traffic::pipeline(&self.generator, cx)),
             232..=239 => inputs.push(Input::Quit),
             240..=247 => inputs.push(Input::Malformed),
             248..=254 => Timer::Close(number).set(Duration::from_micros(cx.choose(2_000)), cx),
-            _ if self.connections.is_fast(number) => inputs = dialogue::long_pipeline(),
+            _ if self.connections.is_fast(number) => inputs = traffic::long_pipeline(),
             _ => {}
         }
         self.connections.send(number, inputs, cx);
@@ -282,21 +287,21 @@ impl Clients {
 
         let model = &mut *self.model.borrow_mut();
         model.situations.add(coverage::LONG_WATCH, (pause_ms >= 1_000).into());
-        model.meetings.on_watch(keys, cx.now() + pause);
+        model.interactions.on_watch(keys, cx.now() + pause);
         pause
     }
 
-    /// `watched`: a key and its revision, or nothing.
+    /// Sends a transaction. `watched` is either empty, or a key and its revision.
     fn transact(&self, watched: &[&str], cx: &mut Cx<'_>) {
         let len = 1 + cx.choose(4);
-        // The tag is its last command.
+        // The tag counts as the transaction's last command.
         let mut list = vec![call(&[&["EXEC", &(len + 1).to_string()], watched].concat())];
         list.extend((0..len).map(|_| self.generator.command(cx)));
         self.send(Kind::Write, list, cx);
     }
 
     fn block(&self, cx: &mut Cx<'_>) {
-        let command = self.generator.blocking(&tag(self.next()), cx);
+        let command = self.generator.blocking(&tag(self.next_request()), cx);
         let (time, ending) = blocking_time(cx);
         let kind = Kind::Blocking((ending == Ending::TimesOut).then(|| cx.now() + time));
         let request = self.send(kind, vec![command], cx);
@@ -307,12 +312,12 @@ impl Clients {
 
     fn leave(&self, request: usize, cx: &mut Cx<'_>) {
         let model = &mut *self.model.borrow_mut();
-        // Also after its reply: the client may not have read it.
-        cx.request(model.asked[request].node, Request::abandon(RequestId(request as u64)));
+        // Abandon the request even if it has a reply, which the client may not have read.
+        cx.request(model.requests[request].node, Request::abandon(RequestId(request as u64)));
         model.forget(request);
     }
 
-    /// Lets some clients send at almost the same time, and returns how many.
+    /// Schedules several requests at almost the same time, and returns their number.
     fn burst(&self, cx: &mut Cx<'_>) -> u64 {
         let count = 1 + cx.choose(self.case.clients.into());
         for _ in 0..count {
@@ -325,6 +330,7 @@ impl Clients {
     fn burst_under_faults(&mut self, cx: &mut Cx<'_>) {
         let count = self.burst(cx);
         self.operations_left = self.operations_left.saturating_sub(count);
+
         let chaos_ns = nanos(Redis::CHAOS);
         let pause_ns = cx.choose(2 * count * chaos_ns / self.case.operations + 1);
         let pause = self.skip_quiet_period(pause_ns, cx);
@@ -333,6 +339,7 @@ impl Clients {
             let lease_ms = (nanos(pause) / 1_000_000).to_string();
             self.send(Kind::Write, vec![call(&["SET", LOCKS[0], "0", "PX", &lease_ms])], cx);
         }
+
         if self.operations_left > 0 {
             Timer::Burst.set(pause, cx);
         }
@@ -345,7 +352,8 @@ impl Clients {
         Timer::Poll.set(self.skip_quiet_period(pause_ns, cx), cx);
     }
 
-    /// Reads the time that a key has left, and the key around its deadline, as a client does that waits for a lock.
+    /// Reads the TTL of the next key to expire, and polls it around its deadline, like a client
+    /// waiting for a lock.
     fn await_expiry(&mut self, cx: &mut Cx<'_>) {
         let next = {
             let model = self.model.borrow();
@@ -355,7 +363,7 @@ impl Clients {
                 Expiry::At(due_ms) => Some((due_ms - now_ms, key)),
                 Expiry::Absent | Expiry::Never => None,
             });
-            // A key that is long overdue waits for a leader.
+            // Skip keys that are long overdue: they cannot expire until there is a leader.
             left.filter(|&(left_ms, _)| left_ms > -10 * EXPIRY_LEAD_MS as i64).min()
         };
 
@@ -375,6 +383,7 @@ impl Clients {
             }
             None => 1_000 * EXPIRY_PAUSE_MS_MAX,
         };
+
         if self.expiry_reads_left > 0 {
             Timer::Expiry.set(self.skip_quiet_period(1_000 * pause_us, cx), cx);
         }
@@ -395,9 +404,9 @@ impl Clients {
 
     /// Sends the next requests of the load, and returns whether it is over.
     fn continue_load(&mut self, since: Time, cx: &mut Cx<'_>) -> Result<bool, Violation> {
-        let mut check = self.progress.take().expect("the load has its check");
+        let mut check = self.progress.take().expect("set during the load phase");
         for (node, load) in check.tick(&load::running(&self.features, cx), cx.now())? {
-            let (kind, list) = load.request(self.next(), cx.now());
+            let (kind, list) = load.request(self.next_request(), cx.now());
             if let Some(request) = self.send_to(node, kind, list, cx) {
                 check.on_request(RequestId(request as u64), node, load);
             }
@@ -474,7 +483,7 @@ impl Clients {
     }
 
     fn begin_contest(&mut self, cx: &mut Cx<'_>) -> bool {
-        // An evicted lock is free early.
+        // Eviction could release the lock early.
         if self.features.contest && !self.features.evicts() {
             self.contest = Contest::begin(&self.model.borrow(), cx.now());
         }
@@ -537,7 +546,7 @@ impl Clients {
                 self.connections.transfer(number, &mut self.model.borrow_mut(), cx)?;
             }
             Timer::Multi(number) => {
-                let inputs = dialogue::transaction(&self.generator, cx);
+                let inputs = traffic::transaction(&self.generator, cx);
                 self.connections.send(number, inputs, cx);
             }
             Timer::Close(number) => self.connections.leave(number, cx),
@@ -573,9 +582,10 @@ impl Clients {
         Ok(())
     }
 
-    /// The reason why the run cannot end yet. It writes while snapshots after `index` are missing.
+    /// Returns the reason why the run cannot end yet. Keeps writing until every member has a
+    /// snapshot after `index`.
     fn unfinished(&self, index: Index, cx: &mut Cx<'_>) -> Option<Violation> {
-        let progress = |what: String| Some(Violation::new("progress", what));
+        let progress = |detail: String| Some(Violation::new("progress", detail));
         let (without_snapshot, is_written) = {
             let model = self.model.borrow();
             if let Some(violation) = model.unanswered(Time::MAX) {
@@ -586,15 +596,17 @@ impl Clients {
                 |node: &NodeId| model.progress.get(node).is_none_or(|it| it.snapshot <= index);
             (members.copied().find(is_old), model.index > index)
         };
+
         if without_snapshot.is_some() || !is_written {
-            // A snapshot waits until the log has grown by as much as the last one.
+            // A snapshot is not due until the log has grown by the size of the previous snapshot.
             for _ in 0..6 {
                 self.send(Kind::Write, vec![call(&["DEL", &"x".repeat(500)])], cx);
             }
-            let what = without_snapshot.map(|node| format!("{node} takes no snapshot"));
-            let what = what.as_deref().unwrap_or("no write is committed");
-            return progress(format!("{what} after entry {index}"));
+            let detail = without_snapshot.map(|node| format!("{node} takes no snapshot"));
+            let detail = detail.as_deref().unwrap_or("no write is committed");
+            return progress(format!("{detail} after entry {index}"));
         }
+
         let model = self.model.borrow();
         let is_behind =
             |node: &&NodeId| model.progress.get(node).is_none_or(|it| it.applied < model.index);
@@ -641,8 +653,8 @@ impl Workload<Node> for Clients {
         self.connections.on_crash(node);
         self.progress.iter_mut().for_each(ProgressCheck::on_crash);
         let model = &mut *self.model.borrow_mut();
-        for &request in model.open.clone().iter() {
-            if model.asked[request].node == node {
+        for &request in model.pending.clone().iter() {
+            if model.requests[request].node == node {
                 model.forget(request);
             }
         }

@@ -1,7 +1,9 @@
-//! Random commands. Each entry of the command table is drawn, so a new command is covered as soon as it exists.
+//! Random command generator. It draws from the whole command table, so new commands are covered
+//! automatically.
 //!
-//! The table gives the number of arguments and the positions of the keys. The other arguments are small integers, which serve as members,
-//! scores, counts and indexes alike. [`SHAPES`] adds the keywords that chance would not find.
+//! The table gives the number of arguments and the positions of the keys. The other arguments are
+//! small integers, which serve as members, scores, counts and indexes alike. [`TEMPLATES`] adds the
+//! keywords that random arguments would never produce.
 
 use std::sync::LazyLock;
 
@@ -16,7 +18,7 @@ use super::keys::Key;
 /// A command with its arguments.
 pub(super) type Call = Vec<String>;
 
-/// The types of values: their two keys, and a command that fills one.
+/// For each value type: its two keys, and a command that populates a key.
 pub(super) const TYPES: [([&str; 2], &str); 7] = [
     (["text1", "text2"], "SET K V"),
     (["list1", "list2"], "RPUSH K N"),
@@ -28,8 +30,9 @@ pub(super) const TYPES: [([&str; 2], &str); 7] = [
 ];
 pub(super) const LOCKS: [&str; 2] = ["lock1", "lock2"];
 
-/// Calls in which `K` is a key, `N` a small integer, `V` a value, `T` milliseconds, `W` a Unix time, and `A|B` one of the two.
-const SHAPES: &[&str] = &[
+/// Command templates. `K` is a key, `N` a small integer, `V` a value, `T` milliseconds, `W` a Unix
+/// time, and `A|B` a random alternative.
+const TEMPLATES: &[&str] = &[
     "APPEND K V",
     "BITFIELD K SET|INCRBY u8|i5 N N",
     "BITOP AND|OR|XOR K K K",
@@ -92,7 +95,7 @@ const SHAPES: &[&str] = &[
     "ZUNIONSTORE K 2 K K",
 ];
 
-/// Commands that wait, and the type of their keys. `?` is the place of the timeout.
+/// Blocking commands, and the type of their keys. `?` stands for the timeout.
 const BLOCKING: [(&str, usize); 9] = [
     ("BLPOP K ?", 1),
     ("BLPOP K K ?", 1),
@@ -105,13 +108,13 @@ const BLOCKING: [(&str, usize); 9] = [
     ("XREADGROUP GROUP g N COUNT N BLOCK ? STREAMS K >", 3),
 ];
 
-/// Commands that bring a second feature to a favoured key, of any type.
+/// Commands that move or copy a key of any type, so that they interact with its active feature.
 const MOVES: [&str; 4] = ["RENAME K K", "RENAME K K", "RENAMENX K K", "COPY K K REPLACE"];
 
-/// The budget of a script. Scripts do up to a third more than that.
+/// The step budget of a script. Generated scripts exceed it by up to a third.
 pub(super) const SCRIPT_STEPS: u64 = 3_000;
 
-/// Calls a command, and then counts to its first argument.
+/// A script that calls a command, and then loops as often as its first argument says.
 pub(super) const SCRIPT: &str =
     "local r = redis.pcall(unpack(ARGV, 2)) for i = 1, ARGV[1] + 0 do end return r";
 const LIBRARY: &str = "#!lua name=lib\nredis.register_function('f', function(_, a) \
@@ -119,17 +122,18 @@ const LIBRARY: &str = "#!lua name=lib\nredis.register_function('f', function(_, 
 pub(super) const RELEASE: &str =
     "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end";
 
-/// A way to call a command, and a bit for each type of value that it takes.
+/// A command template, with a bit mask of the value types that it accepts.
 struct Form {
     spec: &'static CommandSpec,
-    shape: String,
+    template: String,
     types: u8,
 }
 
 impl Form {
-    /// Writes decide what happens next, and those that move values between keys interact with most features.
+    /// The relative frequency. Writes drive the state, and those that move values between keys
+    /// interact with the most features.
     fn weight(&self) -> usize {
-        let keys = self.shape.split(' ').filter(|word| *word == "K").count();
+        let keys = self.template.split(' ').filter(|word| *word == "K").count();
         match self.spec.access() {
             Access::Write if keys > 1 && self.types.count_ones() > 1 => 6,
             Access::Write => 2,
@@ -138,31 +142,35 @@ impl Form {
     }
 }
 
-/// All commands of the machine, but for those that run Lua.
+/// All commands of the state machine, except those that run Lua.
 static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| {
     let mut sample = Machine::newest();
     for (keys, fill) in TYPES {
         apply(&mut sample, &fixed(fill, keys[0]));
     }
+
     let is_lua =
         |name: &str| ["EVAL", "FCALL", "FUNCTION", "SCRIPT"].iter().any(|it| name.starts_with(it));
     let mut forms = Vec::new();
     for spec in commands().iter().filter(|it| it.access() != Access::Connection && !is_lua(it.name))
     {
-        let shapes = SHAPES.iter().filter(|shape| shape.split(' ').next() == Some(spec.name));
-        for shape in shapes.map(|&shape| shape.to_owned()).chain([plain_shape(spec)]) {
-            let takes = |(keys, _): &([&str; 2], &str)| {
-                !apply(&mut sample.clone(), &fixed(&shape, keys[0])).starts_with(b"-WRONGTYPE")
+        let templates =
+            TEMPLATES.iter().filter(|template| template.split(' ').next() == Some(spec.name));
+        for template in
+            templates.map(|&template| template.to_owned()).chain([minimal_template(spec)])
+        {
+            let accepts = |(keys, _): &([&str; 2], &str)| {
+                !apply(&mut sample.clone(), &fixed(&template, keys[0])).starts_with(b"-WRONGTYPE")
             };
-            let types = TYPES.iter().rev().fold(0, |bits, it| bits << 1 | u8::from(takes(it)));
-            forms.push(Form { spec, shape, types });
+            let types = TYPES.iter().rev().fold(0, |bits, it| bits << 1 | u8::from(accepts(it)));
+            forms.push(Form { spec, template, types });
         }
     }
     forms
 });
 
 /// The shortest call that the table allows.
-fn plain_shape(spec: &CommandSpec) -> String {
+fn minimal_template(spec: &CommandSpec) -> String {
     let len = spec.arity.unsigned_abs() as i8;
     let (first, last, step) = spec.keys;
     let last = if last < 0 { len + last } else { last };
@@ -171,14 +179,14 @@ fn plain_shape(spec: &CommandSpec) -> String {
     [spec.name].into_iter().chain(words).collect::<Vec<_>>().join(" ")
 }
 
-/// One call of a shape, without any choice.
-fn fixed(shape: &str, key: &str) -> Call {
+/// Instantiates a template deterministically.
+fn fixed(template: &str, key: &str) -> Call {
     let word = |word: &str| match word.split('|').next() {
         Some("K") => key.to_owned(),
         Some("N" | "V" | "T" | "W") => "1".to_owned(),
         word => word.unwrap_or_default().to_owned(),
     };
-    shape.split(' ').map(word).collect()
+    template.split(' ').map(word).collect()
 }
 
 fn apply(machine: &mut Machine, call: &Call) -> Vec<u8> {
@@ -205,11 +213,12 @@ pub(super) struct Generator {
     forms: Vec<&'static Form>,
     /// The mix of `forms` in commands that may write.
     mix: Mix,
-    /// The key that the commands of the next request name, if its type allows.
+    /// The key that the next request uses, if its type fits the command.
     pub(super) favoured: Option<Key>,
     /// The cluster's wall clock, for deadlines that are Unix times.
     pub(super) wall_ms: u64,
-    /// Whether [`SCRIPT_STEPS`] is in force. Under a larger budget a script that exceeds it takes too long for a campaign.
+    /// Whether [`SCRIPT_STEPS`] is in force. Exceeding a larger budget would take too long for a
+    /// campaign.
     pub(super) has_budget: bool,
 }
 
@@ -220,12 +229,15 @@ impl Generator {
         if types.is_empty() || features.blocking && !types.iter().any(|it| (1..=3).contains(it)) {
             types.push(1);
         }
+
         let is_used = |form: &&Form| {
-            let sets_deadline = ["EXPIRE", "SETEX", " PX"].iter().any(|it| form.shape.contains(it));
+            let sets_deadline =
+                ["EXPIRE", "SETEX", " PX"].iter().any(|it| form.template.contains(it));
             types.iter().any(|at| form.types >> at & 1 == 1) && (features.expiry || !sets_deadline)
         };
         let forms = FORMS.iter().filter(is_used);
         let forms = forms.flat_map(|form| std::iter::repeat_n(form, form.weight())).collect();
+
         let mix = Mix::default();
         Self {
             features: features.clone(),
@@ -238,26 +250,27 @@ impl Generator {
         }
     }
 
-    /// Selects the run's favoured commands, so that even a rare one meets a rare state in some runs.
+    /// Selects the run's favoured commands, so that some runs apply a rare command to a rare state.
     pub(super) fn favour(&mut self, choices: &mut impl Choose) {
         self.mix = Mix::favoured(choices, self.forms.len());
     }
 
-    /// The type of the favoured key, or else any of the run's.
+    /// The type of the favoured key, or else a random type of this run.
     fn kind(&self, choices: &mut impl Choose) -> usize {
         self.favoured.and_then(Key::kind).unwrap_or_else(|| *any(&self.types, choices))
     }
 
-    fn fill(&self, shape: &str, kind: usize, choices: &mut impl Choose) -> Call {
-        // A favoured key and its sibling alternate, so it is either the source or the target.
+    fn fill(&self, template: &str, kind: usize, choices: &mut impl Choose) -> Call {
+        // Alternate between the two keys of the type, so that the favoured key can be either the
+        // source or the target.
         let favoured = self.favoured.filter(|key| key.kind() == Some(kind));
         let mut favoured = favoured.map(|key| {
-            let keys_len = shape.split(' ').filter(|word| *word == "K").count();
+            let keys_len = template.split(' ').filter(|word| *word == "K").count();
             let first = key.0 + choices.choose(keys_len.max(1) as u64) as usize;
             TYPES[kind].0.iter().cycle().skip(first)
         });
 
-        let words = shape.split(' ').map(|word| {
+        let words = template.split(' ').map(|word| {
             let options: Vec<&str> = word.split('|').collect();
             match *any(&options, choices) {
                 "K" => {
@@ -265,9 +278,9 @@ impl Generator {
                     (*key.unwrap_or_else(|| any(&TYPES[kind].0, choices))).to_owned()
                 }
                 "V" if choices.choose(2) == 1 => {
-                    let most =
+                    let upper =
                         if self.features.large_values { COMMAND_BYTES_MAX + 200 } else { 1_500 };
-                    "v".repeat(most - choices.choose(500) as usize)
+                    "v".repeat(upper - choices.choose(500) as usize)
                 }
                 "N" | "V" => choices.choose(5).to_string(),
                 "T" => duration_ms(choices).to_string(),
@@ -281,7 +294,7 @@ impl Generator {
     /// A command that runs no Lua.
     pub(super) fn plain(&self, choices: &mut impl Choose) -> Call {
         let kind = self.kind(choices);
-        let shape = match choices.choose(if self.favoured.is_some() { 20 } else { 16 }) {
+        let template = match choices.choose(if self.favoured.is_some() { 20 } else { 16 }) {
             0..=3 => TYPES[kind].1,
             4 | 5 if self.features.expiry => *any(&["PEXPIRE K T", "PERSIST K"], choices),
             6 | 9 if self.features.messages => "PUBLISH N N",
@@ -296,14 +309,14 @@ impl Generator {
             _ => {
                 let form = self.forms[self.mix.draw(choices, self.forms.len())];
                 let own = self.types.iter().copied().filter(|at| form.types >> at & 1 == 1);
-                // Now and then the key has the wrong type.
+                // Occasionally use a key of the wrong type.
                 let is_wrong = choices.choose(16) == 15;
                 let keeps_type = is_wrong || form.types >> kind & 1 == 1;
                 let kind = if keeps_type { kind } else { *any(&own.collect::<Vec<_>>(), choices) };
-                return self.fill(&form.shape, kind, choices);
+                return self.fill(&form.template, kind, choices);
             }
         };
-        self.fill(shape, kind, choices)
+        self.fill(template, kind, choices)
     }
 
     /// A command that only reads.
@@ -312,11 +325,11 @@ impl Generator {
         let fits =
             |form: &&&Form| form.spec.access() == Access::Read && form.types >> kind & 1 == 1;
         let forms: Vec<_> = self.forms.iter().filter(fits).collect();
-        let shape = match choices.choose(2) {
+        let template = match choices.choose(2) {
             0 => "OBJECT REVISION K",
-            _ => &any(&forms, choices).shape,
+            _ => &any(&forms, choices).template,
         };
-        self.fill(shape, kind, choices)
+        self.fill(template, kind, choices)
     }
 
     /// Any command of a pipeline or a transaction.
@@ -344,6 +357,7 @@ impl Generator {
             14 => return call(&["SCRIPT", "LOAD", RELEASE]),
             _ => return call(&[*any(&["SCRIPT", "FUNCTION"], choices), "FLUSH"]),
         };
+
         // Close to the budget, a small difference in costs decides whether a script is rejected.
         let count = match choices.choose(3) {
             _ if !self.has_budget => 0,
@@ -353,15 +367,16 @@ impl Generator {
         [call(&head), vec![count.to_string()], self.plain(choices)].concat()
     }
 
-    /// A command that waits. The machine ignores its timeout, which therefore holds `tag`.
+    /// A blocking command. The state machine ignores the timeout argument, so that carries `tag`.
     pub(super) fn blocking(&self, tag: &str, choices: &mut impl Choose) -> Call {
-        let mut shapes: Vec<_> = BLOCKING.iter().filter(|it| self.types.contains(&it.1)).collect();
+        let mut templates: Vec<_> =
+            BLOCKING.iter().filter(|it| self.types.contains(&it.1)).collect();
         let favoured = self.favoured.and_then(Key::kind);
-        if shapes.iter().any(|(_, kind)| Some(*kind) == favoured) {
-            shapes.retain(|(_, kind)| Some(*kind) == favoured);
+        if templates.iter().any(|(_, kind)| Some(*kind) == favoured) {
+            templates.retain(|(_, kind)| Some(*kind) == favoured);
         }
-        let (shape, kind) = **any(&shapes, choices);
-        self.fill(&shape.replace('?', tag), kind, choices)
+        let (template, kind) = **any(&templates, choices);
+        self.fill(&template.replace('?', tag), kind, choices)
     }
 
     pub(super) fn key(&self, choices: &mut impl Choose) -> &'static str {
@@ -376,8 +391,8 @@ impl Generator {
 }
 
 fn duration_ms(choices: &mut impl Choose) -> u64 {
-    let most = *any(&[3_000, 300, 40_000], choices);
-    1 + choices.choose(most)
+    let upper = *any(&[3_000, 300, 40_000], choices);
+    1 + choices.choose(upper)
 }
 
 pub(super) fn any<'a, T>(options: &'a [T], choices: &mut impl Choose) -> &'a T {
@@ -393,18 +408,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_command_of_the_table_succeeds_at_times() {
+    fn generator_covers_every_command() {
         let generator = Generator::new(&Features { expiry: true, ..Features::default() });
-        let mut left: BTreeSet<&str> = FORMS.iter().map(|form| form.spec.name).collect();
-        assert!(left.len() > 150);
+        let mut uncovered: BTreeSet<&str> = FORMS.iter().map(|form| form.spec.name).collect();
+        assert!(uncovered.len() > 150);
+
         let (mut machine, mut choices) = (Machine::newest(), Seeded::new(1));
         for _ in 0..20_000 {
             let call = generator.plain(&mut choices);
             if !apply(&mut machine, &call).starts_with(b"-") {
-                left.remove(call[0].as_str());
+                uncovered.remove(call[0].as_str());
             }
         }
-        // No random argument is a valid payload.
-        assert_eq!(left, BTreeSet::from(["RESTORE"]), "these need an entry in `SHAPES`");
+
+        // Random arguments never form a valid `RESTORE` payload.
+        assert_eq!(uncovered, BTreeSet::from(["RESTORE"]), "these need an entry in `TEMPLATES`");
     }
 }

@@ -5,7 +5,7 @@
 //! connection's [`Session`], and adds the tag by which the model finds them in the log.
 //!
 //! A node postpones commands only after seconds of work, and is overloaded only by thousands of
-//! requests. So this module gives some of these responses in its place.
+//! requests. So this module fakes some of these responses.
 
 use std::time::Duration;
 
@@ -17,15 +17,15 @@ use transport::{Ends, NodeId, RequestId};
 use super::model::{Kind, Model, tag};
 use super::session::{Input, Session};
 use super::timers::Timer;
-use super::{coverage, dialogue, replies};
+use super::{coverage, replies, traffic};
 
 /// The IDs of connections begin here, above those of the other clients and the operator.
 const IDS_FROM: RequestId = RequestId(1 << 44);
 
-/// A request with more calls is rejected as by an overloaded node.
+/// A request with more calls gets a fake overload rejection.
 const CALLS_MAX: usize = 32;
 
-/// The windows of a client that reads at once, and of one that reads slowly.
+/// The receive windows of a fast reader and of a slow reader.
 const WIDE_BYTES: usize = 1 << 20;
 const NARROW_BYTES: usize = 48;
 
@@ -34,7 +34,7 @@ type Cx<'a> = WorkloadContext<'a, Node>;
 #[derive(Default)]
 pub(super) struct Connections {
     servers: SortedMap<NodeId, MemoryServer>,
-    /// The open connections, by a number that the run uses once.
+    /// The open connections, keyed by a number that is unique in the run.
     open: SortedMap<usize, Connection>,
     opened: usize,
 }
@@ -58,29 +58,30 @@ enum Usage {
     Reserved,
     /// Its client has sent a command after which the server must close it.
     Ending,
-    /// Its client closes its direction after the unsent bytes.
+    /// Its client half-closes it after sending the remaining bytes.
     Leaving,
 }
 
-/// A request that the node has.
+/// A request that is pending at the node.
 #[derive(Clone, Copy)]
 struct Submitted {
     /// Its number in the model.
     request: usize,
-    /// How many replies the node gives besides that of the tag, and how many calls were held back.
+    /// The number of replies from the node, excluding the tag's reply.
     replies: usize,
+    /// The number of calls that were held back.
     postponed: usize,
 }
 
 impl Connections {
-    /// Returns a connection to a node: mostly one that exists, which may still have open commands.
-    /// `None`: the node is down.
+    /// Returns a connection to a node, or `None` if the node is down. Prefers an existing
+    /// connection, which may still have pending commands.
     pub(super) fn get(&mut self, node: NodeId, cx: &mut Cx<'_>) -> Option<usize> {
         let is_usable = |it: &Connection| {
             it.node == node
                 && it.usage == Usage::Free
                 && it.session.blocking().is_none()
-                && it.session.open_len() < 6
+                && it.session.pending_len() < 6
         };
         let usable = self.open.iter().find(|(_, connection)| is_usable(connection));
         if let Some((&number, _)) = usable {
@@ -113,7 +114,7 @@ impl Connections {
         let ends = matches!(inputs.last(), Some(Input::Quit | Input::Malformed));
         connection.usage = if ends { Usage::Ending } else { Usage::Free };
         for input in inputs {
-            dialogue::encode(&input, &mut connection.unsent, cx);
+            traffic::encode(&input, &mut connection.unsent, cx);
             connection.session.on_input(input);
         }
         Timer::Transfer(number).set(Duration::ZERO, cx);
@@ -131,7 +132,7 @@ impl Connections {
         }
     }
 
-    /// Closes the client's direction. It still reads the replies, unless a command blocks.
+    /// Half-closes the connection. The client still reads the replies, unless a command blocks.
     pub(super) fn leave(&mut self, number: usize, cx: &mut Cx<'_>) {
         if let Some(connection) = self.open.get_mut(&number) {
             connection.usage = Usage::Leaving;
@@ -173,7 +174,7 @@ impl Connections {
         let is_addressed = |it: &Connection| it.node == node && Some(it.client.id()) == id;
         let found = self.open.iter_mut().find(|(_, connection)| is_addressed(connection));
         let Some((&number, connection)) = found else {
-            // Its client has left, and another may have its place in the server.
+            // The client has disconnected, and its slot in the server may have been reused.
             server.on_event(event);
             return Ok(());
         };
@@ -203,15 +204,16 @@ impl Connections {
         model: &mut Model,
         cx: &mut Cx<'_>,
     ) -> Result<(), Violation> {
-        let connection = self.open.get_mut(&number).expect("the caller has found it");
-        let server = self.servers.get_mut(&connection.node).expect("it ends with its connections");
+        let connection = self.open.get_mut(&number).expect("the connection is open");
+        let server =
+            self.servers.get_mut(&connection.node).expect("an open connection has a server");
         let has_ended = connection.serve(server, model, cx);
         self.settle(number, has_ended)
     }
 
-    /// Forgets a connection that has ended, or names it in its violation.
+    /// Removes a connection that has ended, or adds its number and node to a violation.
     fn settle(&mut self, number: usize, ended: Result<bool, Violation>) -> Result<(), Violation> {
-        let node = self.open.get(&number).expect("the caller has found it").node;
+        let node = self.open.get(&number).expect("the connection is open").node;
         let has_ended = ended.map_err(|Violation { rule, detail }| {
             Violation::new(&rule, format!("connection {number} to {node}: {detail}"))
         })?;
@@ -246,6 +248,7 @@ impl Connection {
         if !self.unsent.is_empty() && !is_closed {
             return Ok(false);
         }
+
         self.session.check_progress()?;
         if self.usage == Usage::Leaving && self.session.blocking().is_some() {
             return Err(Violation::new("pipeline", "a client that has left stays blocked"));
@@ -253,18 +256,20 @@ impl Connection {
         let must_close =
             matches!(self.usage, Usage::Ending | Usage::Leaving) && self.submitted.is_none();
         if is_closed != must_close {
-            let what = if is_closed { "closes too early" } else { "stays open after its end" };
-            return Err(Violation::new("pipeline", format!("it {what}")));
+            let problem = if is_closed { "closes too early" } else { "stays open after its end" };
+            return Err(Violation::new("pipeline", format!("it {problem}")));
         }
+
         if is_closed {
-            // After a malformed request the server waits for this.
+            // After a malformed request, the server waits for the client to close.
             self.client.close();
             server.poll(&self.client);
         }
         Ok(is_closed)
     }
 
-    /// Gives the server's requests to the node. Returns whether it has abandoned a blocked client.
+    /// Forwards the server's requests to the node. Returns whether the server abandoned a blocked
+    /// client's request.
     fn submit(
         &mut self,
         server: &mut MemoryServer,
@@ -282,9 +287,10 @@ impl Connection {
             }
 
             self.session.on_request(&request)?;
-            // The server may have abandoned the request of a client that leaves already.
-            let is_unlucky = self.usage != Usage::Leaving && cx.choose(40) == 39;
-            if request.calls.names().count() > CALLS_MAX || is_unlucky {
+            // Do not inject overload for a disconnecting client: the server may already have
+            // abandoned its request.
+            let injects_overload = self.usage != Usage::Leaving && cx.choose(40) == 39;
+            if request.calls.names().count() > CALLS_MAX || injects_overload {
                 let event = Event::Refused { id: request.id, refusal: Refusal::Overloaded };
                 self.session.on_response(&event);
                 server.on_event(event);
@@ -296,13 +302,13 @@ impl Connection {
     }
 
     fn forward(&mut self, request: Request, model: &mut Model, cx: &mut Cx<'_>) {
-        let number = model.asked.len();
+        let number = model.requests.len();
         let tag = tag(number);
         let mut calls: Vec<Vec<&[u8]>> = request.calls.iter().collect();
         let mut submitted = Submitted { request: number, replies: 1, postponed: 0 };
         let mut kind = if request.is_read { Kind::Read } else { Kind::Write };
         if let Some(blocking) = self.session.blocking() {
-            // The node's clock may run a tenth too fast.
+            // The node's clock may run 10% fast.
             kind = Kind::Blocking(blocking.timeout.map(|timeout| cx.now() + timeout * 9 / 10));
             calls[1][blocking.timeout_at] = tag.as_bytes();
         } else {
@@ -330,7 +336,7 @@ impl Connection {
         self.submitted = Some(submitted);
     }
 
-    /// Gives a response to the server, as if the node had got the request that the server made.
+    /// Passes a response to the server, rewritten to match the server's original request.
     fn respond(&mut self, event: Event, submitted: Submitted, server: &mut MemoryServer) {
         let Event::Done { id, replies } = event else {
             self.session.on_response(&event);

@@ -1,4 +1,5 @@
-//! The rule `expired-grant`: a lease has not run out when its client learns of it behind a slow step.
+//! The rule `expired-grant`: a lease must not have expired by the time its client receives the
+//! grant, even if a slow step delays the reply.
 //!
 //! In a healthy cluster, clients at all members compete for a new lock, and some members begin a slow
 //! step that outlasts the lease. Log time must pause, so the second grant comes well after the first.
@@ -12,7 +13,7 @@ use simulator::{Violation, WorkloadContext};
 use transport::{NodeId, Time};
 
 use super::commands::{Call, call};
-use super::entry::EXACT;
+use super::entry::EXACT_VERSION;
 use super::model::Model;
 
 const LEASE_MS: u64 = 1_200;
@@ -20,11 +21,11 @@ const LEASE_MS: u64 = 1_200;
 /// The slow steps last up to a fifth longer, which is within the limit of a step.
 const STEP_MS: u64 = 1_600;
 
-/// What must be left of the lease. The documented allowances, the drift of a clock and the spread of
-/// the slow steps together take less than the rest.
-const LEFT_MIN: Duration = Duration::from_millis(350);
+/// The minimum remaining lease time. The rest of the lease covers the documented allowances, clock
+/// drift, and the variation between slow steps.
+const REMAINING_MIN: Duration = Duration::from_millis(350);
 
-/// The interval between two bids, and their number.
+/// The interval between two attempts to acquire the lock (bids), and the number of attempts.
 pub(super) const BID_PAUSE: Duration = Duration::from_millis(200);
 pub(super) const BIDS: u32 = 12;
 
@@ -36,12 +37,14 @@ pub(super) struct Contest {
 }
 
 impl Contest {
-    /// `None`: the cluster version is old, or a member is behind, so that its replies may be late.
+    /// Starts a contest. Returns `None` if the cluster version is too old, or if a member lags and
+    /// so may reply late.
     pub(super) fn begin(model: &Model, now: Time) -> Option<Self> {
         let is_current =
             |node| model.progress.get(node).is_some_and(|it| it.applied == model.index);
         let contest = Self { begin: now, term: model.reads.term(), bids: vec![], grants: vec![] };
-        let is_ready = model.machine.rules().0 >= EXACT && model.members.iter().all(is_current);
+        let is_ready =
+            model.machine.rules().0 >= EXACT_VERSION && model.members.iter().all(is_current);
         is_ready.then_some(contest)
     }
 
@@ -49,7 +52,8 @@ impl Contest {
         call(&["SET", "contested", "1", "NX", "PX", &LEASE_MS.to_string()])
     }
 
-    /// The time from the first bid to the slow steps, so that they meet it anywhere on its way.
+    /// The delay from the first bid to the slow steps. It varies, to hit every stage of the
+    /// request.
     pub(super) fn delay(cx: &mut WorkloadContext<'_, Node>) -> Duration {
         Duration::from_micros(10 << cx.choose(10))
     }
@@ -57,7 +61,7 @@ impl Contest {
     /// Begins a slow step at the node of the first bid, or at random members.
     pub(super) fn slow_down(&self, model: &Model, cx: &mut WorkloadContext<'_, Node>) {
         let first = self.bids.first().filter(|_| cx.choose(2) == 0);
-        let only = first.map(|&request| model.asked[request].node);
+        let only = first.map(|&request| model.requests[request].node);
         for &node in &model.members {
             if only.map_or_else(|| cx.choose(3) > 0, |only| only == node) {
                 let length = Duration::from_millis(STEP_MS + cx.choose(STEP_MS / 5));
@@ -76,15 +80,15 @@ impl Contest {
         if !self.bids.contains(&request) || !reply.starts_with(b"+OK") {
             return Ok(());
         }
-        self.grants.push((model.asked[request].node, now));
+        self.grants.push((model.requests[request].node, now));
 
         // Later grants may wait for a member that the slow steps have left behind.
         let [(one, first), (other, second)] = self.grants[..] else { return Ok(()) };
         let is_undisturbed = model.reads.term() == self.term && model.last_flush < self.begin;
-        if is_undisturbed && second.since(first) < LEFT_MIN {
-            let what =
+        if is_undisturbed && second.since(first) < REMAINING_MIN {
+            let detail =
                 format!("{one} grants a lock of {LEASE_MS} ms at {first}, {other} at {second}");
-            return Err(Violation::new("expired-grant", what));
+            return Err(Violation::new("expired-grant", detail));
         }
         Ok(())
     }

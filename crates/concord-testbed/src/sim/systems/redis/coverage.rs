@@ -1,6 +1,6 @@
 //! Coverage counters for rare situations. If one never occurs, the campaign's verdict is unknown.
 
-use super::meetings::PAIRS;
+use super::interactions::PAIRS;
 
 pub(super) const SNAPSHOT: &str = "snapshot";
 pub(super) const SNAPSHOT_INSTALLED: &str = "snapshot installed";
@@ -33,10 +33,10 @@ pub(super) const UPGRADE: &str = "cluster version raised by an upgrade";
 pub(super) const COMPARISON: &str = "digests compared";
 pub(super) const COMPARISON_AFTER_LOAD: &str = "digests compared after a snapshot was loaded";
 
-/// Counted, but not required: the run has met a known limit of cluster version 0.
+/// Counted, but not required: the run hit a known limitation of cluster version 0.
 pub(super) const STOPPED_EARLY: &str = "run stopped at an empty snapshot without log time";
 
-/// The required situations: those above, and the features that meet on one key.
+/// The required situations: those above, and each pair of features that interact on one key.
 pub(super) const ALL: &[&str] = &{
     let mut all = [""; LISTED.len() + PAIRS.len()];
     let mut at = 0;

@@ -1,19 +1,19 @@
-//! The rule `deadline`: a model of the lifetimes of keys that shares no code with the machine.
+//! The rule `deadline`: a model of key expiry that shares no code with the state machine.
 //!
-//! The model knows no values. So it keeps the *set* of lifetimes that a key may have, takes it
-//! through the commands of an entry, and requires that the replies and the key agree with one of
-//! them.
+//! The model does not track values. Instead it keeps the *set* of lifetimes that each key may have,
+//! updates it for each command of an entry, and requires that the replies and the key's final state
+//! agree with one of them.
 //!
 //! | command | the key's deadline |
 //! |---|---|
-//! | `SET`, `SETEX`, `GETEX`, `EXPIRE`, `PERSIST` and their relatives | is as the command says, if its condition holds |
-//! | `RENAME`, `COPY` | goes with the value |
-//! | `MSET`, `GETSET`, a command that stores its result | ends |
-//! | the return of a popped element | is that at the pop, if the key has gone since |
-//! | any other, and one that fails | stays |
+//! | `SET`, `SETEX`, `GETEX`, `EXPIRE`, `PERSIST` and their variants | is set by the command, if its condition holds |
+//! | `RENAME`, `COPY` | moves with the value |
+//! | `MSET`, `GETSET`, a command that stores its result | is cleared |
+//! | the return of a popped element | is restored from the time of the pop, if the key has since been removed |
+//! | any other command, or a failed one | is unchanged |
 //!
-//! A key is absent from its deadline on. Before, it goes only by a deletion, with its last element,
-//! or by eviction.
+//! A key is absent from its deadline onwards. Before that, it disappears only by deletion, by
+//! eviction, or when its last element is removed.
 
 use redis_machine::{Access, Machine, find_command};
 use simulator::Violation;
@@ -24,11 +24,11 @@ use super::features::Features;
 use super::keys::{Expiry, KEYS_LEN, Key, KeySet};
 use super::replies::{self, is_null, number};
 
-/// Commands that always change their key, and leave it there.
+/// Commands that always modify their key, and never remove it.
 const ADDING: [&[u8]; 5] = [b"APPEND", b"INCR", b"LPUSH", b"RPUSH", b"XADD"];
 
-/// Parts of the names of commands that can take the last element.
-const TAKING: [&str; 5] = ["HDEL", "MOVE", "POP", "REM", "TRIM"];
+/// Substrings of the names of commands that can remove the last element.
+const REMOVING: [&str; 5] = ["HDEL", "MOVE", "POP", "REM", "TRIM"];
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Lifetime {
@@ -69,7 +69,8 @@ impl Deadlines {
         }
     }
 
-    /// Takes over the keys after an entry of an old cluster version, where all deadlines are durations.
+    /// Resets the model to the observed keys after an entry of an old cluster version, in which all
+    /// deadlines are durations.
     pub(super) fn adopt(&mut self, entry: &Entry<'_>, machine: &Machine) {
         self.clock.wall_ahead_ms = machine.wall_ahead_ms();
         for key in Key::all() {
@@ -95,13 +96,14 @@ impl Deadlines {
 
         for command in executed {
             if let Some([header, _]) = entry.attempt() {
-                self.note_pop(header, command.reply);
+                self.record_pop(header, command.reply);
             }
             self.execute(command);
             if let Some(key) = Key::all().find(|key| self.possible[key.0].is_empty()) {
                 let (name, reply) = (command.call[0].escape_ascii(), command.reply.escape_ascii());
-                let what = format!("answers {name} with `{reply}`, against the lifetime of {key}");
-                return Err(entry.violation("deadline", &what));
+                let detail =
+                    format!("answers {name} with `{reply}`, contradicting the lifetime of {key}");
+                return Err(entry.violation("deadline", &detail));
             }
             self.expire_and_evict(self.evicts_any_key);
         }
@@ -110,10 +112,10 @@ impl Deadlines {
             let (clock, found) = (self.clock, entry.after[key].expiry);
             let possible = &mut self.possible[key.0];
             if possible.iter().all(|&it| clock.expiry(it) != found) {
-                let right: Vec<String> = possible.iter().map(|&it| clock.describe(it)).collect();
-                let (found, right) = (describe(found, clock.now_ms), right.join(" or "));
+                let expected: Vec<String> = possible.iter().map(|&it| clock.describe(it)).collect();
+                let (found, expected) = (describe(found, clock.now_ms), expected.join(" or "));
                 return Err(
-                    entry.violation("deadline", &format!("leaves {key} {found}, not {right}"))
+                    entry.violation("deadline", &format!("leaves {key} {found}, not {expected}"))
                 );
             }
             possible.retain(|&it| clock.expiry(it) == found);
@@ -126,8 +128,8 @@ impl Deadlines {
             for lifetime in possible.iter_mut().filter(|it| self.clock.has_passed(**it)) {
                 *lifetime = Absent;
             }
-            let may_go = |it: &Lifetime| evicts_any_key || self.evicts && it.is_limited();
-            if possible.iter().any(may_go) {
+            let is_evictable = |it: &Lifetime| evicts_any_key || self.evicts && it.is_limited();
+            if possible.iter().any(is_evictable) {
                 possible.push(Absent);
             }
             possible.sort_unstable();
@@ -135,7 +137,7 @@ impl Deadlines {
         }
     }
 
-    fn note_pop(&mut self, header: &[&[u8]], reply: &[u8]) {
+    fn record_pop(&mut self, header: &[&[u8]], reply: &[u8]) {
         let first = replies::elements(reply).and_then(|mut elements| elements.next());
         let name = first.and_then(|bulk| bulk.trim_ascii_end().rsplit(|&it| it == b'\n').next());
         if let Some(key) = name.and_then(Key::named) {
@@ -202,7 +204,9 @@ impl Deadlines {
             [name, target, ..] if name.ends_with(b"STORE") && name != b"RESTORE" => {
                 self.store(target, reply);
             }
-            [b"RETURN", node, client, _, key, ..] if is_done => self.give_back([node, client], key),
+            [b"RETURN", node, client, _, key, ..] if is_done => {
+                self.return_element([node, client], key)
+            }
             [name, key, ..] if ADDING.contains(&name) => {
                 self.write_if(true, key, |old| if old == Absent { Unlimited } else { old });
             }
@@ -212,7 +216,7 @@ impl Deadlines {
 
     fn set(&mut self, key: &[u8], options: &[&[u8]], reply: &[u8]) {
         let has = |option: &[u8]| options.contains(&option);
-        let is_wanted = |old| !has(if old == Absent { b"XX" } else { b"NX" });
+        let condition_holds = |old| !has(if old == Absent { b"XX" } else { b"NX" });
         let new = match options {
             [.., unit @ (b"EX" | b"PX" | b"EXAT" | b"PXAT"), time] => {
                 self.clock.lifetime(unit, time)
@@ -224,7 +228,7 @@ impl Deadlines {
         let is_done = has(b"GET") || !is_null(reply);
         match has(b"GET") {
             true => self.require(key, |old| (old == Absent) == is_null(reply)),
-            false => self.require(key, |old| is_wanted(old) == is_done),
+            false => self.require(key, |old| condition_holds(old) == is_done),
         }
         self.write_if(is_done, key, |old| if has(b"KEEPTTL") && old != Absent { old } else { new });
     }
@@ -237,7 +241,7 @@ impl Deadlines {
         }
     }
 
-    fn give_back(&mut self, client: [&[u8]; 2], name: &[u8]) {
+    fn return_element(&mut self, client: [&[u8]; 2], name: &[u8]) {
         let Some(key) = Key::named(name) else { return };
         let mut possible = self.present(key);
         if self.possible[key.0].contains(&Absent) {
@@ -247,22 +251,22 @@ impl Deadlines {
         self.possible[key.0] = possible;
     }
 
-    /// Any other write may create its keys, and may take their last elements.
+    /// Any other write may create its keys, and may remove their last elements.
     fn edit(&mut self, call: &[&[u8]]) {
         let Some(spec) = find_command(call[0]).filter(|it| it.access() == Access::Write) else {
             return;
         };
-        let takes = TAKING.iter().any(|part| spec.name.contains(part));
+        let may_empty = REMOVING.iter().any(|part| spec.name.contains(part));
         for key in KeySet::of(&call[1..]).iter() {
             let possible = &mut self.possible[key.0];
             if possible.contains(&Absent) {
                 possible.push(Unlimited);
             }
-            possible.extend(takes.then_some(Absent));
+            possible.extend(may_empty.then_some(Absent));
         }
     }
 
-    /// Drops the lifetimes with which a command would have had another reply.
+    /// Drops the lifetimes that contradict a command's reply.
     fn require(&mut self, name: &[u8], agrees: impl Fn(Lifetime) -> bool) {
         if let Some(key) = Key::named(name) {
             self.possible[key.0].retain(|&old| agrees(old));
@@ -294,9 +298,9 @@ impl Lifetime {
 }
 
 impl Clock {
-    /// The lifetime that a command or an option gives, by its name: `PEXPIRE`, `EXAT` and so on.
+    /// The lifetime set by the command or option `name`, such as `PEXPIRE` or `EXAT`.
     fn lifetime(self, name: &[u8], time: &[u8]) -> Lifetime {
-        let time = number(time).expect("the command has accepted it");
+        let time = number(time).expect("an accepted time is a number");
         let time_ms = if name.starts_with(b"P") { time } else { 1_000 * time };
         if name.ends_with(b"AT") {
             UntilUnixTime(time_ms)
@@ -305,7 +309,7 @@ impl Clock {
         }
     }
 
-    /// The condition of `EXPIRE`.
+    /// Evaluates the `NX`, `XX`, `GT` or `LT` condition of `EXPIRE`.
     fn may_replace(self, old: Lifetime, new: Lifetime, options: &[&[u8]]) -> bool {
         let [old_ms, new_ms] = [old, new].map(|it| match self.expiry(it) {
             Expiry::At(due_ms) => due_ms,

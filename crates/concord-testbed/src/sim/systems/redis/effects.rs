@@ -2,9 +2,9 @@
 //!
 //! | rule | from cluster version | holds if |
 //! |---|---|---|
-//! | `eviction` | 5 | a key without a deadline goes only by a command that names it, or under an `allkeys` policy |
+//! | `eviction` | 5 | a key without a deadline is removed only by a command that names it, or under an `allkeys` policy |
 //! | `return` | 5 | a returned element changes no score, and revives no key that was deleted since its pop |
-//! | `atomicity` | 5 | a script or a transaction that our limits reject changes nothing, and no transaction continues after one |
+//! | `atomicity` | 5 | a script or a transaction that exceeds the server's limits changes nothing, and no transaction continues after a rejected script |
 //!
 //! `deadlines`, `watches` and `wakeups` have further rules, which this module also runs.
 
@@ -33,7 +33,8 @@ pub(super) struct Effects {
     named: KeySet,
     /// The keys that a client has deleted since their last blocking pop.
     deleted: SortedSet<Key>,
-    /// The keys that had a blocking pop without a receipt, whose elements may return unconditionally.
+    /// The keys that had a blocking pop before cluster version 5, whose elements may be returned
+    /// unconditionally.
     unchecked: KeySet,
 }
 
@@ -55,7 +56,7 @@ impl Effects {
         }
     }
 
-    /// Checks the entry that `after` has just applied, and that has woken these clients.
+    /// Checks the entry that `after` has just applied. `woken` lists the clients that it woke.
     pub(super) fn check(
         &mut self,
         entry: &Entry<'_>,
@@ -80,7 +81,7 @@ impl Effects {
         self.watches.check(entry, &executed, written, after)
     }
 
-    /// Checks the keys that have gone although the entry does not name them.
+    /// Checks the keys that disappeared although the entry does not name them.
     fn check_removals(
         &mut self,
         entry: &Entry<'_>,
@@ -96,11 +97,12 @@ impl Effects {
                 situations.add(coverage::EXPIRY, 1);
                 continue;
             }
+
             // A leader plans `EVICT` only before it has applied the entry that begins version 5.
             let is_old_plan = entry.command.calls.first_name() == Some(b"EVICT");
             if old.expiry == Expiry::Never && !self.evicts_any_key && !is_old_plan {
-                let what = format!("removes {key}, which has no deadline");
-                return Err(entry.violation("eviction", &what));
+                let detail = format!("removes {key}, which has no deadline");
+                return Err(entry.violation("eviction", &detail));
             }
             if self.has_limit {
                 situations.add(coverage::EVICTION, 1);
@@ -110,7 +112,7 @@ impl Effects {
         Ok(())
     }
 
-    /// Checks returns and rejections.
+    /// Checks the return of popped elements, and rejected scripts and transactions.
     fn check_outcome(
         &mut self,
         entry: &Entry<'_>,
@@ -132,15 +134,15 @@ impl Effects {
                 self.deleted.extend(KeySet::of(&calls[0]).iter());
                 Ok(())
             }
-            // No client sends a push without a tag.
+            // Client requests always have a tag, so a lone push must be a returned element.
             b"RETURN" | b"LPUSH" | b"RPUSH" | b"ZADD" if calls.len() == 1 => self
                 .check_return(entry, &before(), after, situations)
-                .map_err(|what| entry.violation("return", &what)),
+                .map_err(|detail| entry.violation("return", &detail)),
             b"EXEC" | b"EVAL" | b"FCALL" => {
                 let is_alone = calls[0][0] == b"EXEC" || calls.len() == 2;
                 let facts = (reply, is_alone, self.has_limit);
                 check_rejection(before, after, entry.command, facts, situations)
-                    .map_err(|what| entry.violation("atomicity", &what))
+                    .map_err(|detail| entry.violation("atomicity", &detail))
             }
             _ => Ok(()),
         }
@@ -160,6 +162,7 @@ impl Effects {
             if is_changed && self.deleted.contains(&key) && !self.unchecked.contains(key) {
                 return Err(format!("revives {key}, which was deleted after the pop"));
             }
+
             for member in ["0", "1", "2", "3", "4"] {
                 let scores = [before, after].map(|it| read(it, &["ZSCORE", key.name(), member]));
                 let is_score =
@@ -177,7 +180,8 @@ impl Effects {
     }
 }
 
-/// `is_alone`: no other command of the entry writes.
+/// Checks that a rejected script or transaction has no effect. `is_alone` means that no other
+/// command of the entry writes.
 fn check_rejection(
     before: impl FnOnce() -> Machine,
     after: &Machine,
@@ -193,6 +197,7 @@ fn check_rejection(
             false => Ok(()),
         };
     }
+
     let is_rejected = reply.starts_with(REJECTED) || reply.starts_with(b"-EXECABORT");
     if !is_rejected || !is_alone {
         return Ok(());
@@ -201,7 +206,8 @@ fn check_rejection(
         if is_transaction { coverage::TRANSACTION_REJECTED } else { coverage::SCRIPT_REJECTED },
         1,
     );
-    // Time passes, and keys are evicted, as for a script that does nothing.
+
+    // The expected state is that after a no-op: time still advances, and keys may be evicted.
     let mut calls = CallsBuilder::default();
     command.calls.iter().take_while(|call| is_preamble(call)).for_each(|call| calls.push(call));
     let mut expected = before();
@@ -210,6 +216,7 @@ fn check_rejection(
         &Command { time_ms: command.time_ms, calls: calls.finish(2) },
         None,
     );
+
     let is_evicted = has_limit && after.keys_len() < expected.keys_len();
     if expected == *after || is_evicted {
         Ok(())

@@ -1,5 +1,5 @@
-//! An applied log entry as the rules see it: its commands with their replies, and the keys before
-//! and after it.
+//! An applied log entry, as input to the rules: its commands with their replies, and the state of
+//! the keys before and after it.
 
 use raft_core::Index;
 use redis_machine::Command;
@@ -10,17 +10,17 @@ use super::keys::{KeySet, Keys};
 use super::replies;
 
 /// From this cluster version on, the results that the rules check are as documented.
-pub(super) const EXACT: u32 = 5;
+pub(super) const EXACT_VERSION: u32 = 5;
 
 pub(super) struct Entry<'a> {
     pub(super) index: Index,
     pub(super) command: &'a Command,
-    /// Its calls, without those that the leader has put first.
+    /// The entry's calls, excluding the leader's preamble.
     pub(super) calls: &'a [Vec<&'a [u8]>],
     pub(super) reply: &'a [u8],
     /// The greatest timestamp so far.
     pub(super) time_ms: i64,
-    /// Whether it was applied under cluster version [`EXACT`] or later.
+    /// Whether it was applied under cluster version [`EXACT_VERSION`] or later.
     pub(super) is_exact: bool,
     pub(super) named: KeySet,
     pub(super) before: &'a Keys,
@@ -33,7 +33,7 @@ pub(super) struct Executed<'a> {
     pub(super) reply: &'a [u8],
 }
 
-/// Whether the leader has put a call before those of a client. Such a call has no reply.
+/// Whether this is a call that the leader prepends to a client's calls. It has no reply.
 pub(super) fn is_preamble(call: &[&[u8]]) -> bool {
     matches!(call[0], b"CANDIDATES" | b"EVICT" | b"FULL" | b"LIMIT")
 }
@@ -41,13 +41,13 @@ pub(super) fn is_preamble(call: &[&[u8]]) -> bool {
 impl<'a> Entry<'a> {
     /// The commands that have succeeded, in order. The others must have no effect.
     pub(super) fn executed(&self) -> Result<Vec<Executed<'a>>, Violation> {
-        let mut answered = Vec::new();
+        let mut completed = Vec::new();
         let mut calls = self.calls.iter().filter(|call| call[0] != b"AWAIT");
         let mut each = replies::each(self.reply);
         while let Some(call) = calls.next() {
             let reply = each.next().ok_or_else(|| self.violation("reply", "lacks a reply"))?;
             if call[0] != b"EXEC" {
-                answered.push((call, reply));
+                completed.push((call, reply));
                 continue;
             }
 
@@ -58,14 +58,16 @@ impl<'a> Entry<'a> {
             if elements.len() != len {
                 return Err(self.violation("atomicity", "answers only some of its commands"));
             }
-            answered.extend(queued.into_iter().zip(elements));
+            completed.extend(queued.into_iter().zip(elements));
         }
 
-        let succeeded = answered.into_iter().filter(|(_, reply)| !replies::is_error(reply));
-        Ok(succeeded.map(|(call, reply)| Executed { call: inner(call, reply), reply }).collect())
+        let succeeded = completed.into_iter().filter(|(_, reply)| !replies::is_error(reply));
+        Ok(succeeded
+            .map(|(call, reply)| Executed { call: unwrap_script(call, reply), reply })
+            .collect())
     }
 
-    /// The header and the command of an attempt of a blocked client.
+    /// The header and the command, if this entry is an attempt of a blocked client.
     pub(super) fn attempt(&self) -> Option<[&'a [&'a [u8]]; 2]> {
         match self.calls {
             [header, call] if header[0] == b"AWAIT" => Some([header, call]),
@@ -73,13 +75,14 @@ impl<'a> Entry<'a> {
         }
     }
 
-    pub(super) fn violation(&self, rule: &str, what: &str) -> Violation {
-        Violation::new(rule, format!("entry {} `{:.40}` {what}", self.index, self.command.calls))
+    pub(super) fn violation(&self, rule: &str, detail: &str) -> Violation {
+        Violation::new(rule, format!("entry {} `{:.40}` {detail}", self.index, self.command.calls))
     }
 }
 
-/// The command that one of the campaign's scripts has called; any other command itself.
-fn inner<'a>(call: &[&'a [u8]], reply: &[u8]) -> Vec<&'a [u8]> {
+/// Unwraps the command that one of the campaign's scripts called. Other commands are returned
+/// unchanged.
+fn unwrap_script<'a>(call: &[&'a [u8]], reply: &[u8]) -> Vec<&'a [u8]> {
     match *call {
         [b"EVAL", script, _, lock, _] if script == RELEASE.as_bytes() => {
             vec![if replies::is_null(reply) { b"TYPE" } else { b"DEL" }, lock]

@@ -5,35 +5,35 @@
 //! Another leader has another clock, so the rule covers the reads that begin and end in one term.
 //!
 //! It also covers only deadlines that the leader had applied when the read was sent. A read may be
-//! ordered directly after a concurrent write, however short the lifetime that this gives.
+//! ordered directly after a concurrent write, however short the TTL that the write sets.
 
 use raft_core::{Index, Role, Term};
 use redis_machine::{Calls, Node};
 use simulator::Violation;
 use transport::{NodeId, Time};
 
-use super::entry::EXACT;
+use super::entry::EXACT_VERSION;
 use super::keys::{Expiry, KeySet, Keys};
 
-/// By how much the reply to `TTL` may be too long.
+/// The tolerance by which a `TTL` reply may be too high.
 const TTL_ERROR_MS: i64 = 50;
 
 #[derive(Default)]
 pub(super) struct ExpiredReads {
     /// The newest term that has had a leader.
     term: Term,
-    /// The end of that leader's log when it was first seen to count log time. Entries up to there
-    /// may have its wall clock.
+    /// That leader's last log index when it was first observed to use log time. Entries up to this
+    /// index may carry wall-clock timestamps.
     counts_from: Option<Index>,
     /// Its applied index, once that has reached `counts_from`.
     applied: Option<Index>,
-    /// Its timestamps, each with a true time at which it had been issued.
+    /// Its timestamps, each with a true time by which it had been issued.
     stamps: Vec<(Time, i64)>,
     /// Reads that wait for the first timestamp after them.
-    undecided: Vec<Sighting>,
+    undecided: Vec<TimedReply>,
 }
 
-/// The circumstances of a read, when it is sent.
+/// The state of the cluster when a read was sent.
 #[derive(Clone, Copy)]
 pub(super) struct Read {
     node: NodeId,
@@ -43,8 +43,8 @@ pub(super) struct Read {
     has_ttl: bool,
 }
 
-/// A reply that is right only before a log time.
-struct Sighting {
+/// A reply that is valid only before a certain log time.
+struct TimedReply {
     node: NodeId,
     sent: Time,
     valid_until_ms: i64,
@@ -56,17 +56,18 @@ impl ExpiredReads {
         self.term
     }
 
-    /// `None`: the rule does not cover a read that is sent now.
+    /// Captures the state for a read that is sent now, or returns `None` if the rule does not
+    /// apply.
     pub(super) fn on_read(&self, node: NodeId, calls: &Calls) -> Option<Read> {
         let keys = calls.iter().fold(KeySet::default(), |keys, it| keys.union(KeySet::of(&it)));
         let has_ttl = calls.names().any(|name| matches!(name, b"TTL" | b"PTTL"));
         Some(Read { node, term: self.term, applied: self.applied?, keys, has_ttl })
     }
 
-    /// Notes that a read has a reply which is right only before `valid_until_ms`.
+    /// Records a reply that is valid only before `valid_until_ms`.
     pub(super) fn on_reply(&mut self, read: Read, sent: Time, valid_until_ms: i64, calls: &Calls) {
         if read.term == self.term && valid_until_ms < i64::MAX {
-            self.undecided.push(Sighting {
+            self.undecided.push(TimedReply {
                 node: read.node,
                 sent,
                 valid_until_ms,
@@ -83,7 +84,7 @@ impl ExpiredReads {
         if raft.term() > self.term {
             *self = Self { term: raft.term(), ..Self::default() };
         }
-        if node.machine().rules().0 < EXACT {
+        if node.machine().rules().0 < EXACT_VERSION {
             return Ok(());
         }
 
@@ -103,19 +104,19 @@ impl ExpiredReads {
 
     fn decide(&mut self) -> Result<(), Violation> {
         let Some(&(last, _)) = self.stamps.last() else { return Ok(()) };
-        for sighting in self.undecided.extract_if(.., |it| it.sent < last) {
-            let next = self.stamps.partition_point(|&(at, _)| at <= sighting.sent);
+        for reply in self.undecided.extract_if(.., |it| it.sent < last) {
+            let next = self.stamps.partition_point(|&(at, _)| at <= reply.sent);
             let (at, stamp_ms) = self.stamps[next];
-            let fastest_ms = (at.since(sighting.sent).as_nanos() * 10 / 9).div_ceil(1_000_000);
+            let fastest_ms = (at.since(reply.sent).as_nanos() * 10 / 9).div_ceil(1_000_000);
             let earlier_ms = self.stamps[..next].last().map_or(0, |&(_, stamp_ms)| stamp_ms);
 
-            let late_ms = earlier_ms.max(stamp_ms - fastest_ms as i64) - sighting.valid_until_ms;
+            let late_ms = earlier_ms.max(stamp_ms - fastest_ms as i64) - reply.valid_until_ms;
             if late_ms >= 0 {
-                let Sighting { node, calls, sent, .. } = sighting;
-                let what = format!("a reply that had been out of date for at least {late_ms} ms");
+                let TimedReply { node, calls, sent, .. } = reply;
+                let detail = format!("a reply that had been out of date for at least {late_ms} ms");
                 return Err(Violation::new(
                     "expired-read",
-                    format!("`{calls:.40}`, sent to {node} at {sent}, has {what}"),
+                    format!("`{calls:.40}`, sent to {node} at {sent}, has {detail}"),
                 ));
             }
         }

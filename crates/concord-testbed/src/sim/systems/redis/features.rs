@@ -1,4 +1,5 @@
-//! Swarm testing: each seed turns on a random subset of the features, so that pairs of them meet without the noise of all others.
+//! Swarm testing: each seed enables a random subset of the features, so that pairs of them interact
+//! without interference from all the others.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use transport::{Choose, NodeId, Process};
 use super::Redis;
 use super::operator::Action;
 
-/// The most bytes of a command where limits are small.
+/// The maximum size of a command in runs with small limits.
 pub(super) const COMMAND_BYTES_MAX: usize = 4_096;
 
 /// The frame limit where commands are limited and encoded. It just fits the largest command with
@@ -49,18 +50,18 @@ pub(crate) struct Features {
     pub(super) scripts: bool,
     pub(super) transactions: bool,
     pub(super) blocking: bool,
-    /// Clients take more than they add, so that keys are mostly empty.
+    /// Clients pop more than they push, so that keys are mostly empty.
     pub(super) drains: bool,
     /// Clients also poll keys, so that reads are always in flight.
     pub(super) polls: bool,
     pub(super) messages: bool,
     /// Keys get deadlines, and clients take leases.
     pub(super) expiry: bool,
-    /// In the middle of the faults, clients send nothing for so long.
+    /// The length of a period without client requests, in the middle of the faults.
     pub(super) quiet_s: u64,
     /// The limit in bytes, and the policy.
     pub(super) memory: Option<(usize, String)>,
-    /// A snapshot is due after so many entries.
+    /// The number of entries after which a snapshot is due.
     pub(super) snapshot_entries: Option<u64>,
     /// The size of a snapshot's commands and of Raft's messages.
     pub(super) part_bytes: Option<usize>,
@@ -69,7 +70,7 @@ pub(crate) struct Features {
     pub(super) transfers: bool,
     /// The last node joins later, and another may be removed.
     pub(super) membership: bool,
-    /// The initial members know only this cluster version, until each is upgraded.
+    /// The initial members support only this cluster version, until each is upgraded.
     pub(super) old_version: Option<u32>,
     /// The operator's pace, and its mix of the actions that the other features allow.
     pub(super) operator: OperatorPlan,
@@ -79,7 +80,7 @@ pub(crate) struct Features {
     pub(super) long_watches: bool,
     /// Clients read the keys that are about to expire.
     pub(super) awaits_expiry: bool,
-    /// After the faults, clients compete for a lock behind slow steps.
+    /// After the faults, clients compete for a lock during slow steps.
     pub(super) contest: bool,
     /// Clients favour keys on which a feature is active.
     pub(super) meetings: bool,
@@ -93,7 +94,7 @@ pub(crate) struct Features {
     pub(super) codec: bool,
     /// Nodes compare their digests on request, and at this interval unless it is zero.
     pub(super) comparison_ms: Option<u64>,
-    /// Options of the environment that only the replay files of earlier releases have here.
+    /// This and the following environment options are set only by replay files of earlier releases.
     pub(super) slow_steps: bool,
     pub(super) late_duplicates: bool,
     pub(super) link_bytes_per_s: Option<u64>,
@@ -103,7 +104,7 @@ impl Features {
     pub(super) fn draw(choices: &mut impl Choose) -> Self {
         let mut one_in = |count| choices.choose(count) == count - 1;
         let [meetings, long_load, messages, transfers] = [2, 8, 4, 2].map(&mut one_in);
-        // Only features that are on can meet.
+        // Runs that target feature interactions enable more features.
         let [scripts, transactions, blocking, expiry] =
             [(); 4].map(|()| one_in(2) || meetings && one_in(2));
         let [large_values, membership, is_quiet, is_old] = [6, 4, 6, 4].map(&mut one_in);
@@ -111,10 +112,12 @@ impl Features {
         let [connections, long_watches, awaits_expiry, contest] = [2, 2, 2, 4].map(&mut one_in);
         let codec = large_values && one_in(2);
         let drains = blocking && one_in(2);
-        // Under LRU the leader takes part in the choice, so more can go wrong.
+
+        // LRU is more frequent: the leader helps to choose the victims, so more can go wrong.
         let policy = one_in(3)
             .then(|| POLICIES[[0, 1, 2, 2, 2, 3, 4][choices.choose(7) as usize]].0.to_owned());
         let is_volatile = policy.as_ref().is_some_and(|policy| policy.starts_with("volatile"));
+
         Self {
             // Large values are strings.
             types_left_out: (choices.choose(128) | choices.choose(128)) as u8
@@ -144,13 +147,14 @@ impl Features {
             long_pauses,
             always_yields,
             codec,
-            // Their entries advance log time, which would hide a late lease in every run.
+            // Comparison entries advance log time. If every run had them, they would hide late
+            // leases.
             comparison_ms: (choices.choose(3) == 2).then(|| pick(choices, [200, 1_000, 0])),
             ..Self::default()
         }
     }
 
-    /// How many of the nodes found the cluster.
+    /// The number of initial members.
     pub(super) const fn initial_members(&self, nodes: u32) -> u32 {
         if self.membership && nodes > 1 { nodes - 1 } else { nodes }
     }
@@ -181,6 +185,7 @@ impl Features {
         if self.large_values {
             raft = raft.command_bytes_max(COMMAND_BYTES_MAX)?;
         }
+
         let Layout { command_bytes, piece_bytes, first_bucket } = self.snapshot_layout(id);
         let mut config =
             NodeConfig::new(raft).snapshot_layout(command_bytes, piece_bytes, first_bucket);
@@ -200,7 +205,7 @@ impl Features {
         Ok(if self.messages { config.report_messages() } else { config })
     }
 
-    /// Each node writes its keys in another order.
+    /// Each node writes its keys in a different order.
     pub(super) fn snapshot_layout(&self, id: NodeId) -> Layout {
         Layout {
             command_bytes: self.part_bytes.unwrap_or(COMMAND_BYTES_MAX / 2),
@@ -216,10 +221,12 @@ impl Features {
         if let Some(pauses) = settings.plan.pause.as_mut().filter(|_| self.long_pauses) {
             pauses.length_ns = pauses.length_ns.max(nanos(LONG_PAUSE));
         }
+
         let mut steps = SlowSteps::new(STEP_LIMIT);
         if self.slow_steps {
             steps = steps.random(Duration::from_secs(6), STEP_LIMIT * 5 / 4);
         }
+
         let mut events = RaftEvents::default();
         let mut environment = Environment::new().slow_steps(steps).unordered_resume();
         environment = environment.triggers(move |node: &Node, effects| {

@@ -30,7 +30,7 @@ pub(super) enum Expiry {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct KeyState {
     pub(super) expiry: Expiry,
-    /// The entry since which it has that expiry.
+    /// The index of the entry that last changed `expiry`.
     pub(super) since: Index,
     /// The revision that `WATCH` records.
     pub(super) revision: i64,
@@ -40,7 +40,7 @@ pub(super) struct KeyState {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Keys([KeyState; KEYS_LEN]);
 
-/// Reads the revisions of all keys, and then the time that each has left.
+/// Reads the revisions of all keys, and then their TTLs.
 static PROBE: LazyLock<Calls> = LazyLock::new(|| {
     let watch: Vec<&str> = ["WATCH"].into_iter().chain(Key::all().map(Key::name)).collect();
     let ttls: Vec<[&str; 2]> = Key::all().map(|key| ["PTTL", key.name()]).collect();
@@ -58,7 +58,7 @@ impl Key {
         Self::all().find(|key| key.name().as_bytes() == word)
     }
 
-    /// Its position in [`TYPES`]. `None`: it is a lock.
+    /// The index of the key's type in [`TYPES`], or `None` for a lock.
     pub(super) fn kind(self) -> Option<usize> {
         Some(self.0 / 2).filter(|&kind| kind < TYPES.len())
     }
@@ -93,7 +93,7 @@ impl KeySet {
         self.0 >> key.0 & 1 == 1
     }
 
-    pub(super) const fn meets(self, other: Self) -> bool {
+    pub(super) const fn intersects(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }
 
@@ -143,7 +143,7 @@ impl KeyState {
         self.expiry != Expiry::Absent
     }
 
-    /// Whether it has a deadline that is not after this log time.
+    /// Whether the key has a deadline at or before this log time.
     pub(super) fn expires_by(&self, time_ms: i64) -> bool {
         matches!(self.expiry, Expiry::At(due_ms) if due_ms <= time_ms)
     }

@@ -4,8 +4,10 @@
 //! lease that a client could have taken.
 //!
 //! - `early-lease`: from a request to a later commit, log time advances no more than true time.
-//! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented bound: the time in which a member lacks the
-//!   leader or an entry, a heartbeat interval for each leader change, and ten seconds when a node leads that has restarted or loaded a snapshot.
+//! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented
+//!   bound. That is the time during which a member has no leader or lacks an entry, plus a
+//!   heartbeat interval for each leader change, plus ten seconds if the new leader has just
+//!   restarted or loaded a snapshot.
 //!
 //! Both allow for the drift of the clocks.
 
@@ -18,29 +20,30 @@ use transport::{NodeId, Time};
 use super::coverage;
 use super::model::Model;
 
-/// Clocks of a campaign run at most a tenth too fast or too slow.
+/// Simulated clocks run at most 10% fast or slow.
 const DRIFT: f64 = 0.1;
 const ROUNDING_MS: f64 = 3.0;
 const LEADER_CHANGE_MS: f64 = 100.0;
 const TICK_MS: f64 = 10_000.0;
-/// From this cluster version on, log time counts by steady clocks.
-const STEADY: u32 = 2;
+/// From this cluster version on, log time is measured by monotonic clocks.
+const MONOTONIC_VERSION: u32 = 2;
 
 #[derive(Default)]
 pub(super) struct Leases {
-    steady_since: Option<Time>,
+    monotonic_since: Option<Time>,
     /// The least lead of log time over a fast clock at any request, and the entry of that request.
     least_lead: Option<(f64, Index)>,
     /// The true time and the log time of the last entry, while keys have deadlines.
     last: Option<(Time, u64)>,
-    /// By how much a lease is later than the bound allows. Negative: what is left of the allowance.
+    /// How much later a lease ends than the bound allows. A negative value is unused allowance.
     excess_ms: f64,
-    /// Since when a member lacks the leader or an entry.
+    /// The start of the current period in which a member has no leader or lacks an entry.
     unsettled: Option<Time>,
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
     term: Term,
-    /// Nodes whose clocks count on from an old entry, until they apply one after this index.
+    /// Nodes whose log clock resumed from an old entry. They stay here until they apply an entry
+    /// after this index.
     stale: SortedMap<NodeId, Index>,
 }
 
@@ -49,7 +52,8 @@ fn ms(time: Time) -> f64 {
 }
 
 impl Leases {
-    /// The model has applied an entry. `sent`: when its request was sent. `is_last`: no later entry is in flight.
+    /// Checks an entry that the model has applied. `sent` is when its request was sent, and
+    /// `is_last` means that no later entry is in flight.
     pub(super) fn on_entry(
         &mut self,
         machine: &Machine,
@@ -57,15 +61,17 @@ impl Leases {
         is_last: bool,
         now: Time,
     ) -> Result<(), Violation> {
-        if machine.rules().0 < STEADY {
+        if machine.rules().0 < MONOTONIC_VERSION {
             return Ok(());
         }
+
         // Entries that were in flight when that version began have the leader's wall clock.
-        let steady_since = *self.steady_since.get_or_insert(now);
-        let sent = sent.filter(|&sent| sent > steady_since);
+        let monotonic_since = *self.monotonic_since.get_or_insert(now);
+        let sent = sent.filter(|&sent| sent > monotonic_since);
         if sent.is_none() && self.least_lead.is_none() {
             return Ok(());
         }
+
         let (index, time_ms) = (machine.applied(), machine.time_ms());
         let lead = |at| time_ms as f64 - ms(at) * (1.0 + DRIFT);
         if let Some((least, since)) = self.least_lead
@@ -82,8 +88,10 @@ impl Leases {
         {
             self.least_lead = Some((lead(sent), index));
         }
+
         self.check_delay(time_ms, now, &format!("entry {index}"))?;
-        // A lease may begin here, without the allowance so far. An entry in flight still needs that.
+        // A new lease may begin here, so discard the unused allowance, unless an entry in flight
+        // still needs it.
         if is_last {
             self.excess_ms = self.excess_ms.max(0.0);
         }
@@ -98,6 +106,7 @@ impl Leases {
             self.excess_ms = self.excess_ms.min(0.0);
             return Ok(());
         };
+
         let passed_ms = (ms(now) - ms(since)) * (1.0 - DRIFT);
         self.excess_ms += passed_ms - time_ms.saturating_sub(since_ms) as f64;
         if self.excess_ms > LEADER_CHANGE_MS {
@@ -116,7 +125,7 @@ impl Leases {
         }
     }
 
-    /// A node has restarted, or loaded a snapshot.
+    /// Records that a node has restarted, or loaded a snapshot.
     pub(super) fn on_reset(&mut self, node: NodeId, index: Index) {
         self.stale.insert(node, index);
     }
@@ -128,6 +137,7 @@ impl Leases {
         if self.unsettled.is_none() {
             self.excess_ms -= growth_ms.max(0.0) * (1.0 + DRIFT);
         }
+
         let mut is_settled = !model.members.is_empty();
         for id in cluster.nodes() {
             let Some(node) = cluster.process(id) else {
@@ -140,6 +150,7 @@ impl Leases {
             } else if self.stale.get(&id).is_some_and(|&index| node.machine().applied() > index) {
                 self.stale.remove(&id);
             }
+
             if raft.leader() == Some(id) && raft.term() > self.term {
                 self.term = raft.term();
                 let is_stale = self.stale.contains_key(&id);
@@ -148,6 +159,7 @@ impl Leases {
                     self.last.is_some_and(|(at, _)| ms(cluster.now()) - ms(at) > 2_000.0);
                 model.situations.add(coverage::QUIET_LEADER_CHANGE, is_quiet.into());
             }
+
             let is_current = raft.term() == self.term
                 && raft.leader().is_some()
                 && (raft.leader() != Some(id) || node.open_len() == 0)
@@ -158,7 +170,7 @@ impl Leases {
         self.settle(is_settled, cluster.now());
     }
 
-    /// No key outlives its deadline, although no client writes.
+    /// Checks that keys expire on time even though no client writes.
     pub(super) fn at_end(&mut self, machine: &Machine, now: Time) -> Result<(), Violation> {
         machine.next_expiry_ms().map_or(Ok(()), |due_ms| self.check_delay(due_ms, now, "the end"))
     }

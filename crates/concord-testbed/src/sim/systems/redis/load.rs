@@ -1,4 +1,4 @@
-//! Progress under continuing load: the requests that `ProgressCheck` asks for, after the faults.
+//! The requests that `ProgressCheck` sends after the faults, to check progress under load.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use simulator_lifecycle::{NodeProgress, RequestKind};
 use transport::Time;
 
 use super::commands::{Call, call};
-use super::entry::EXACT;
+use super::entry::EXACT_VERSION;
 use super::features::{COMMAND_BYTES_MAX, Features};
 use super::model::{Kind, Model, tag};
 use super::replies;
@@ -18,7 +18,7 @@ use super::replies;
 /// A key that never exists, so that no request needs memory or wakes a client.
 const KEY: &str = "load";
 
-/// It spans several reads, which must not postpone it.
+/// The timeout spans several reads, which must not postpone it.
 const BLOCKING_TIMEOUT: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -40,7 +40,7 @@ impl Load {
     /// The kinds that the run uses, and that its cluster version certainly has.
     pub(super) fn kinds(features: &Features, model: &Model) -> Vec<Self> {
         let mut kinds = vec![Self::Read, Self::Write];
-        if model.machine.rules().0 >= EXACT {
+        if model.machine.rules().0 >= EXACT_VERSION {
             kinds.extend(features.transactions.then_some(Self::Transaction));
             kinds.extend(features.scripts.then_some(Self::Script));
             kinds.extend(features.blocking.then_some(Self::Blocking));
@@ -53,7 +53,7 @@ impl Load {
         match self {
             Self::Read => (Kind::Read, vec![call(&["GET", KEY])]),
             Self::Write => (Kind::Write, vec![call(&["DEL", KEY])]),
-            // The tag is its second command.
+            // The tag counts as the transaction's second command.
             Self::Transaction => (Kind::Write, vec![call(&["EXEC", "2"]), call(&["DEL", KEY])]),
             Self::Script => (Kind::Write, vec![call(&["EVAL", "return 1", "0"])]),
             Self::Blocking => {
@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_unsplittable_value_lifts_the_log_bound() {
+    fn only_unsplittable_value_lifts_log_bound() {
         let layout = Layout { command_bytes: COMMAND_BYTES_MAX / 2, ..Layout::STANDARD };
         let mut machine = Machine::default();
         let mut index = Index(0);

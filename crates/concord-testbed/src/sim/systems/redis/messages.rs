@@ -1,4 +1,5 @@
-//! Publish/subscribe: each node reports the messages of every entry that it applies, in order, and all report the same.
+//! Publish/subscribe check: each node reports the messages of every entry that it applies, in
+//! order, and all nodes report the same messages.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,7 @@ use transport::sorted::{SortedMap, SortedSet};
 
 #[derive(Default)]
 pub(super) struct Messages {
-    /// The messages of each entry, as its first node reported them.
+    /// The messages of each entry, as first reported by any node.
     by_entry: BTreeMap<u64, Vec<News>>,
     /// The last entry that each node has reported since it started or loaded a snapshot.
     last: SortedMap<NodeId, u64>,
@@ -23,11 +24,12 @@ impl Messages {
         for news in news.chunk_by(|one, next| one.entry == next.entry) {
             let entry = news[0].entry;
             let violation =
-                |what| Err(Violation::new("messages", format!("{node} reports {what}")));
+                |detail| Err(Violation::new("messages", format!("{node} reports {detail}")));
             let first = self.by_entry.entry(entry).or_insert_with(|| news.to_vec());
             if first != news {
                 return violation(format!("{news:?}, but a peer has reported {first:?}"));
             }
+
             let before = self.by_entry.range(..entry).next_back().map(|(&entry, _)| entry);
             if !may_skip
                 && let Some(last) = self.last.insert(node, entry)
@@ -39,7 +41,7 @@ impl Messages {
         Ok(())
     }
 
-    /// A node has crashed, or has told its subscribers that it missed entries.
+    /// Resets a node that has crashed, or has notified its subscribers of missed entries.
     pub(super) fn forget(&mut self, node: NodeId) {
         self.last.remove(&node);
         self.missed.insert(node);

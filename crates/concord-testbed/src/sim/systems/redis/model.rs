@@ -8,7 +8,7 @@
 //! | `reply` | a write has the reply of its entry; a read has the model's reply at an index between its request and its response |
 //! | `at-most-once` | no write is in the log twice, and no blocking command takes elements twice |
 //! | `not-executed` | a request that was rejected, or that timed out, has no effect in the log, now or later |
-//! | `retry` | a request that can never fit is not rejected as one that may succeed later |
+//! | `retry` | a request that exceeds the size limit is not rejected with a retryable error |
 
 use concord_harness::situations::Situations;
 use concord_harness::tally::Tally;
@@ -20,12 +20,12 @@ use transport::{Bytes, NodeId, Time};
 
 use super::coverage;
 use super::effects::Effects;
-use super::entry::{EXACT, Entry, is_preamble};
+use super::entry::{EXACT_VERSION, Entry, is_preamble};
 use super::expired_reads::{ExpiredReads, Read};
 use super::features::{COMMAND_BYTES_MAX, Features};
+use super::interactions::Interactions;
 use super::keys::{KeySet, Keys};
-use super::meetings::Meetings;
-use super::replies::is_nothing;
+use super::replies::would_block;
 use super::wakeups::{can_be_served, next_attempt};
 
 /// Reads whose replies are random, and so differ with the reads that a node has served before.
@@ -35,26 +35,26 @@ const RANDOM: [&[u8]; 4] = [b"HRANDFIELD", b"RANDOMKEY", b"SRANDMEMBER", b"ZRAND
 pub(super) enum Kind {
     Write,
     Read,
-    /// With the time at which it may end with nil.
+    /// A blocking command, with the earliest time at which it may time out.
     Blocking(Option<Time>),
 }
 
-pub(super) struct Asked {
+pub(super) struct TrackedRequest {
     pub(super) node: NodeId,
     pub(super) sent: Time,
     pub(super) kind: Kind,
     calls: Calls,
-    /// The read whose replies it may have.
+    /// The read that determines its allowed replies, if any.
     read: Option<Calls>,
-    /// What the rule `expired-read` knows of it.
+    /// The state for the rule `expired-read`.
     timed: Option<Read>,
-    /// The replies that are right so far. `None`: any.
+    /// The replies that are allowed so far, or `None` if any reply is.
     replies: Option<Vec<Allowed>>,
     is_executed: bool,
-    /// Whether its client was told that it has no effect.
+    /// Whether the response reported that the request had no effect.
     is_void: bool,
-    /// The name under which the log has it waiting.
-    waits_as: Option<Bytes>,
+    /// The client's ID in the log's wait queues.
+    waiter_id: Option<Bytes>,
     /// Whether its node has loaded a snapshot, and so lost the wait queues, since it began to wait.
     has_lost_queue: bool,
     /// Whether it has joined the queues again since. Its node may then have it at another position.
@@ -64,11 +64,11 @@ pub(super) struct Asked {
 /// A reply that the log allows.
 struct Allowed {
     reply: Bytes,
-    /// The log time from which a read must not have it.
+    /// The log time from which this reply is stale.
     until_ms: i64,
 }
 
-/// How far a node is.
+/// A node's snapshot index and applied index.
 #[derive(Clone, Copy)]
 pub(super) struct Progress {
     pub(super) snapshot: Index,
@@ -77,21 +77,22 @@ pub(super) struct Progress {
 
 pub(super) struct Model {
     pub(super) machine: Machine,
-    /// Its keys, and the greatest timestamp so far.
+    /// The observed state of the machine's keys.
     pub(super) keys: Keys,
+    /// The greatest timestamp so far.
     time_ms: i64,
     pub(super) reads: ExpiredReads,
     /// The last committed index, which may hold no command.
     pub(super) index: Index,
     pub(super) members: Vec<NodeId>,
-    pub(super) asked: Vec<Asked>,
-    pub(super) open: SortedSet<usize>,
+    pub(super) requests: Vec<TrackedRequest>,
+    pub(super) pending: SortedSet<usize>,
     /// Responses whose entries the observer has not seen yet.
     responses: Vec<(usize, Event, Time)>,
     /// The clients in the log's wait queues, and their requests.
     queued: SortedMap<Bytes, usize>,
     effects: Effects,
-    pub(super) meetings: Meetings,
+    pub(super) interactions: Interactions,
     /// Whether the faults have ended, and the repairs have not begun.
     pub(super) is_under_load: bool,
     has_small_limit: bool,
@@ -99,18 +100,18 @@ pub(super) struct Model {
     pub(super) last_commit: Time,
     /// When an entry last named all keys.
     pub(super) last_flush: Time,
-    /// Whether a node has loaded a snapshot without any command.
+    /// Whether a node has lost the log time, by loading a snapshot without any command.
     pub(super) has_lost_time: bool,
     pub(super) tally: Tally,
     pub(super) situations: Situations,
 }
 
-/// The text that stands for a request in its calls.
+/// The tag that identifies a request within its calls.
 pub(super) fn tag(request: usize) -> String {
     format!("9{request:09}")
 }
 
-fn tagged(call: &[&[u8]]) -> Option<usize> {
+fn parse_tag(call: &[&[u8]]) -> Option<usize> {
     let word = call.iter().rfind(|word| word.len() == 10 && word[0] == b'9')?;
     std::str::from_utf8(&word[1..]).ok()?.parse().ok()
 }
@@ -121,7 +122,7 @@ fn is_leaders_rejection(reply: &[u8]) -> bool {
     reply.starts_with(b"-OOM") || reply == b"-ERR not a command of the log\r\n"
 }
 
-impl Asked {
+impl TrackedRequest {
     fn allow_read(&mut self, machine: &Machine, keys: &Keys) {
         let (Some(read), Some(replies)) = (&self.read, &mut self.replies) else { return };
         let mut reply = Vec::new();
@@ -135,8 +136,8 @@ impl Asked {
         }
     }
 
-    fn violation(&self, rule: &str, what: &str) -> Violation {
-        Violation::new(rule, format!("`{:.40}` at {} {what}", self.calls, self.node))
+    fn violation(&self, rule: &str, detail: &str) -> Violation {
+        Violation::new(rule, format!("`{:.40}` at {} {detail}", self.calls, self.node))
     }
 }
 
@@ -149,12 +150,12 @@ impl Model {
             reads: ExpiredReads::default(),
             index: Index(0),
             members: Vec::new(),
-            asked: Vec::new(),
-            open: SortedSet::new(),
+            requests: Vec::new(),
+            pending: SortedSet::new(),
             responses: Vec::new(),
             queued: SortedMap::new(),
             effects: Effects::new(features),
-            meetings: Meetings::default(),
+            interactions: Interactions::default(),
             is_under_load: false,
             has_small_limit: features.large_values,
             progress: SortedMap::new(),
@@ -166,10 +167,10 @@ impl Model {
         }
     }
 
-    /// Records a request, whose number is the length of `asked`.
+    /// Records a request, whose number is its index in `requests`.
     pub(super) fn on_request(&mut self, node: NodeId, kind: Kind, calls: Calls, sent: Time) {
         let is_random = calls.names().any(|name| RANDOM.contains(&name));
-        let mut asked = Asked {
+        let mut tracked = TrackedRequest {
             node,
             sent,
             kind,
@@ -179,13 +180,14 @@ impl Model {
             replies: (kind != Kind::Read || !is_random).then(Vec::new),
             is_executed: false,
             is_void: false,
-            waits_as: None,
+            waiter_id: None,
             has_lost_queue: false,
             is_requeued: false,
         };
-        asked.allow_read(&self.machine, &self.keys);
-        self.open.insert(self.asked.len());
-        self.asked.push(asked);
+
+        tracked.allow_read(&self.machine, &self.keys);
+        self.pending.insert(self.requests.len());
+        self.requests.push(tracked);
     }
 
     /// Records the end of a request. It is checked after the step, when the model has the entries that the step has committed.
@@ -195,14 +197,14 @@ impl Model {
 
     /// Ends a request without a response: its client has left, or its node has crashed.
     pub(super) fn forget(&mut self, request: usize) {
-        self.tally.unknown += u64::from(self.open.remove(&request));
+        self.tally.unknown += u64::from(self.pending.remove(&request));
     }
 
     /// Records that a node loads a snapshot.
     pub(super) fn on_load(&mut self, node: NodeId) {
-        for &request in self.open.iter() {
-            let asked = &mut self.asked[request];
-            asked.has_lost_queue |= asked.node == node && asked.waits_as.is_some();
+        for &request in self.pending.iter() {
+            let tracked = &mut self.requests[request];
+            tracked.has_lost_queue |= tracked.node == node && tracked.waiter_id.is_some();
         }
     }
 
@@ -214,50 +216,53 @@ impl Model {
         mut before: impl FnMut() -> Machine,
     ) -> Result<Option<usize>, Violation> {
         let mut reply = Vec::new();
-        let is_exact = self.machine.rules().0 >= EXACT;
+        let is_exact = self.machine.rules().0 >= EXACT_VERSION;
         self.machine.apply(index, command, Some(&mut reply));
         let calls: Vec<Vec<&[u8]>> = command.calls.iter().collect();
         self.check_effects(command, &calls, &reply, is_exact, &mut before)?;
 
         let name = |call: &[&[u8]]| Bytes::from(call[1..3].join(&b' '));
         let request = match &calls[..] {
-            [.., order, call] if order[0] == b"AWAIT" => {
-                let request = tagged(call);
-                match request.filter(|_| is_nothing(&reply)) {
-                    Some(request) => self.on_wait(request, name(order), call, &reply),
-                    None => drop(self.queued.remove(&name(order))),
+            [.., header, call] if header[0] == b"AWAIT" => {
+                let request = parse_tag(call);
+                match request.filter(|_| would_block(&reply)) {
+                    Some(request) => self.on_wait(request, name(header), call, &reply),
+                    None => drop(self.queued.remove(&name(header))),
                 }
-                request.filter(|_| !is_nothing(&reply))
+                request.filter(|_| !would_block(&reply))
             }
             [.., call] if call[0] == b"LEAVE" => self.queued.remove(&name(call)).and(None),
-            [.., call] if call[0] == b"EXISTS" => tagged(call),
+            [.., call] if call[0] == b"EXISTS" => parse_tag(call),
             _ => None,
         };
+
         self.allow_reads_within(index, command, &calls, before);
-        for &open in self.open.iter() {
-            self.asked[open].allow_read(&self.machine, &self.keys);
+        for &number in self.pending.iter() {
+            self.requests[number].allow_read(&self.machine, &self.keys);
         }
-        let Some(asked) = request.map(|request| &mut self.asked[request]) else {
+
+        let Some(tracked) = request.map(|request| &mut self.requests[request]) else {
             return Ok(None);
         };
-        if let Some(replies) = &mut asked.replies {
+        if let Some(replies) = &mut tracked.replies {
             replies.push(Allowed { reply: reply.into(), until_ms: i64::MAX });
         }
-        if asked.read.is_none() {
-            if asked.is_void {
+        if tracked.read.is_none() {
+            if tracked.is_void {
                 return Err(
-                    asked.violation("not-executed", &format!("is executed by entry {index}"))
+                    tracked.violation("not-executed", &format!("is executed by entry {index}"))
                 );
             }
-            if std::mem::replace(&mut asked.is_executed, true) {
-                let what = format!("is executed again by entry {index}");
-                return Err(asked.violation("at-most-once", &what));
+            if std::mem::replace(&mut tracked.is_executed, true) {
+                let detail = format!("is executed again by entry {index}");
+                return Err(tracked.violation("at-most-once", &detail));
             }
         }
         Ok(request)
     }
 
-    /// Runs the rules that do not trust the machine on the entry that it has just applied.
+    /// Checks the entry that was just applied against the rules that are independent of the
+    /// machine.
     fn check_effects(
         &mut self,
         command: &Command,
@@ -290,11 +295,12 @@ impl Model {
         self.effects.check(&entry, &woken, &self.machine, before, &mut self.situations)?;
 
         let awaited = self.effects.wakeups.awaited();
-        self.meetings.on_entry(&entry, awaited, self.last_commit, &mut self.situations);
+        self.interactions.on_entry(&entry, awaited, self.last_commit, &mut self.situations);
         Ok(())
     }
 
-    /// Allows blocked readers the states between the commands of a pipeline, where they are served.
+    /// Lets blocked readers observe the states between the commands of a pipeline, because they are
+    /// served there.
     fn allow_reads_within(
         &mut self,
         index: Index,
@@ -302,11 +308,14 @@ impl Model {
         calls: &[Vec<&[u8]>],
         mut before: impl FnMut() -> Machine,
     ) {
-        let is_blocked_reader = |it: &Asked| it.read.is_some() && it.kind != Kind::Read;
+        let is_blocked_reader = |it: &TrackedRequest| it.read.is_some() && it.kind != Kind::Read;
         let is_transaction = calls.iter().any(|call| call[0] == b"EXEC");
-        if is_transaction || !self.open.iter().any(|&open| is_blocked_reader(&self.asked[open])) {
+        if is_transaction
+            || !self.pending.iter().any(|&number| is_blocked_reader(&self.requests[number]))
+        {
             return;
         }
+
         // The last call is the tag, which changes nothing.
         for len in 1..calls.len().saturating_sub(1) {
             let mut prefix = CallsBuilder::default();
@@ -317,28 +326,28 @@ impl Model {
                 &Command { time_ms: command.time_ms, calls: prefix.finish(2) },
                 None,
             );
-            for &open in self.open.iter() {
-                if is_blocked_reader(&self.asked[open]) {
-                    self.asked[open].allow_read(&state, &self.keys);
+            for &number in self.pending.iter() {
+                if is_blocked_reader(&self.requests[number]) {
+                    self.requests[number].allow_read(&state, &self.keys);
                 }
             }
         }
     }
 
-    /// An attempt of a blocking command has found nothing.
+    /// Records that an attempt of a blocking command found no element.
     fn on_wait(&mut self, request: usize, name: Bytes, call: &[&[u8]], reply: &[u8]) {
-        let asked = &mut self.asked[request];
+        let tracked = &mut self.requests[request];
         self.queued.insert(name.clone(), request);
-        asked.waits_as = Some(name);
-        asked.is_requeued |= asked.has_lost_queue;
+        tracked.waiter_id = Some(name);
+        tracked.is_requeued |= tracked.has_lost_queue;
         if reply.starts_with(b"-READFROM ") {
-            asked.read = Some(next_attempt(call, reply, asked.calls.protocol()));
+            tracked.read = Some(next_attempt(call, reply, tracked.calls.protocol()));
         }
     }
 
     pub(super) fn check_responses(&mut self) -> Result<(), Violation> {
         for (request, event, now) in std::mem::take(&mut self.responses) {
-            if self.open.remove(&request) {
+            if self.pending.remove(&request) {
                 self.check_response(request, event, now)?;
             }
         }
@@ -346,30 +355,34 @@ impl Model {
     }
 
     fn check_response(&mut self, request: usize, event: Event, now: Time) -> Result<(), Violation> {
-        let asked = &mut self.asked[request];
+        let tracked = &mut self.requests[request];
         match event {
-            Event::Done { replies, .. } if is_nothing(&replies) && asked.kind != Kind::Write => {
-                if !matches!(asked.kind, Kind::Blocking(Some(timeout)) if timeout <= now) {
-                    return Err(asked.violation("reply", "ends with nil before its timeout"));
+            Event::Done { replies, .. } if would_block(&replies) && tracked.kind != Kind::Write => {
+                if !matches!(tracked.kind, Kind::Blocking(Some(timeout)) if timeout <= now) {
+                    return Err(tracked.violation("reply", "ends with nil before its timeout"));
                 }
                 self.situations.add(coverage::TIMED_OUT, 1);
                 self.tally.ok += 1;
             }
-            Event::Done { replies, .. } if is_leaders_rejection(&replies) && !asked.is_executed => {
+            Event::Done { replies, .. }
+                if is_leaders_rejection(&replies) && !tracked.is_executed =>
+            {
                 self.tally.failed += 1;
             }
             Event::Done { replies, .. } => {
-                self.situations.add(coverage::WOKEN, u64::from(asked.waits_as.is_some()));
+                self.situations.add(coverage::WOKEN, u64::from(tracked.waiter_id.is_some()));
                 self.tally.ok += 1;
-                let Some(allowed) = asked.replies.take() else { return Ok(()) };
+
+                let Some(allowed) = tracked.replies.take() else { return Ok(()) };
                 let same = allowed.iter().filter(|it| it.reply == replies);
                 let Some(until_ms) = same.map(|it| it.until_ms).max() else {
-                    let right: Vec<&Bytes> = allowed.iter().map(|it| &it.reply).collect();
-                    let what = format!("has the reply {replies:?}, but the log allows {right:?}");
-                    return Err(asked.violation("reply", &what));
+                    let expected: Vec<&Bytes> = allowed.iter().map(|it| &it.reply).collect();
+                    let detail =
+                        format!("has the reply {replies:?}, but the log allows {expected:?}");
+                    return Err(tracked.violation("reply", &detail));
                 };
-                if let Some(read) = asked.timed {
-                    self.reads.on_reply(read, asked.sent, until_ms, &asked.calls);
+                if let Some(read) = tracked.timed {
+                    self.reads.on_reply(read, tracked.sent, until_ms, &tracked.calls);
                 }
                 return Ok(());
             }
@@ -378,9 +391,11 @@ impl Model {
                     self.situations.add(coverage::OVERSIZED, 1);
                 }
                 let is_oversized =
-                    self.has_small_limit && asked.calls.bytes_len() > COMMAND_BYTES_MAX;
+                    self.has_small_limit && tracked.calls.bytes_len() > COMMAND_BYTES_MAX;
                 if refusal == Refusal::Overloaded && is_oversized {
-                    return Err(asked.violation("retry", "can never fit, and is told to try again"));
+                    return Err(
+                        tracked.violation("retry", "is too large, but gets a retryable error")
+                    );
                 }
                 self.tally.failed += 1;
             }
@@ -389,42 +404,44 @@ impl Model {
                 return Ok(());
             }
         }
-        asked.is_void = true;
-        if asked.is_executed {
-            return Err(
-                asked.violation("not-executed", "is in the log, but its client hears otherwise")
-            );
+
+        tracked.is_void = true;
+        if tracked.is_executed {
+            return Err(tracked
+                .violation("not-executed", "is in the log, but was reported as not executed"));
         }
         Ok(())
     }
 
-    /// A request at a member, sent before this time, that must end and has not.
+    /// Reports a request to a member that was sent before `before`, and should have completed.
     pub(super) fn unanswered(&self, before: Time) -> Option<Violation> {
-        let mut open = self.open.iter().map(|&request| &self.asked[request]);
-        let asked = open.find(|it| {
+        let mut pending = self.pending.iter().map(|&request| &self.requests[request]);
+        let tracked = pending.find(|it| {
             it.sent < before && it.kind != Kind::Blocking(None) && self.members.contains(&it.node)
         })?;
-        Some(asked.violation("progress", &format!("has had no response since {}", asked.sent)))
+        Some(tracked.violation("progress", &format!("has had no response since {}", tracked.sent)))
     }
 
-    /// A blocked client of a member for which the keys have something.
+    /// Reports a client of a member that is still blocked although it could be served.
     pub(super) fn starved(&self) -> Option<Violation> {
-        let open = self.open.iter().map(|&request| &self.asked[request]);
-        let is_blocked = |it: &&Asked| it.waits_as.is_some() && self.members.contains(&it.node);
-        let mut blocked = open.filter(is_blocked);
-        let asked = blocked
+        let pending = self.pending.iter().map(|&request| &self.requests[request]);
+        let is_blocked =
+            |it: &&TrackedRequest| it.waiter_id.is_some() && self.members.contains(&it.node);
+        let mut blocked = pending.filter(is_blocked);
+        let tracked = blocked
             .find(|it| can_be_served(it.read.as_ref().unwrap_or(&it.calls), &self.machine))?;
-        Some(asked.violation("progress", "stays blocked while its element is there"))
+        Some(tracked.violation("progress", "stays blocked although an element is available"))
     }
 
     /// Whether an element may stay reserved for a whole turn: for a client that is gone, or because
     /// two nodes disagree on the order of a queue.
     pub(super) fn has_stale_waits(&self) -> bool {
         self.queued.values().any(|request| {
-            let asked = &self.asked[*request];
-            let has_timed_out = matches!(asked.kind, Kind::Blocking(Some(_)));
-            let is_there = self.open.contains(request) && self.members.contains(&asked.node);
-            (!is_there && !has_timed_out || asked.is_requeued) && asked.read.is_none()
+            let tracked = &self.requests[*request];
+            let has_timed_out = matches!(tracked.kind, Kind::Blocking(Some(_)));
+            let is_connected =
+                self.pending.contains(request) && self.members.contains(&tracked.node);
+            (!is_connected && !has_timed_out || tracked.is_requeued) && tracked.read.is_none()
         })
     }
 }

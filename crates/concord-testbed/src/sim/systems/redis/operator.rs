@@ -57,7 +57,8 @@ impl Operator {
         }
     }
 
-    /// Acts once, with an order to `target` if it needs one. Returns the time until the next action.
+    /// Performs one action, sending any admin command to `target`. Returns the time until the next
+    /// action.
     pub(super) fn act(
         &mut self,
         target: NodeId,
@@ -68,29 +69,29 @@ impl Operator {
         let changes = self.features.initial_members(self.nodes) < self.nodes;
         match Action::ALL[self.features.operator.action(cx, Action::ALL.len())] {
             Action::Transfer if self.features.transfers => {
-                self.last_transfer = Some(self.order(target, &["FAILOVER"], cx));
+                self.last_transfer = Some(self.send_command(target, &["FAILOVER"], cx));
             }
             Action::Join if changes && self.removed != Some(joiner) => {
-                let order = if model.members.contains(&joiner) { "VOTE" } else { "LEARN" };
-                self.order(target, &[order, &joiner.0.to_string()], cx);
+                let name = if model.members.contains(&joiner) { "VOTE" } else { "LEARN" };
+                self.send_command(target, &[name, &joiner.0.to_string()], cx);
             }
             Action::Remove if changes && model.members.len() > 2 => {
                 let node = *self.removed.get_or_insert(node);
-                self.order(target, &["FORGET", &node.0.to_string()], cx);
+                self.send_command(target, &["FORGET", &node.0.to_string()], cx);
             }
             Action::Upgrade => self.upgrade(node, cx),
             Action::Compare
                 if self.features.comparison_ms.is_some() && self.comparisons_left > 0 =>
             {
                 self.comparisons_left -= 1;
-                self.order(target, &["COMPARE"], cx);
+                self.send_command(target, &["COMPARE"], cx);
             }
             _ => {}
         }
         self.features.operator.pause(cx)
     }
 
-    fn order(
+    fn send_command(
         &mut self,
         node: NodeId,
         call: &[&str],
@@ -102,7 +103,7 @@ impl Operator {
         id
     }
 
-    /// Restarts a node of an older cluster version with the newest.
+    /// Restarts a node that runs an older release, with support for the newest cluster version.
     pub(super) fn upgrade(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) {
         if self.features.old_version.is_some() && self.upgraded.insert(node) {
             let downtime = Duration::from_millis(cx.choose(300));

@@ -3,12 +3,12 @@
 //!
 //! | rule | holds if | checked |
 //! |---|---|---|
-//! | those of Raft | one leader a term, one command an index | after every step |
-//! | those of `raft_checks` | disks hold what is acknowledged and committed; quorums; a bounded log | see there |
+//! | those of Raft | one leader per term, one command per index | after every step |
+//! | those of `raft_checks` | disks hold all acknowledged and committed entries; quorums; a bounded log | see there |
 //! | `divergence` | a node's state equals the model's at its index | every eighth change (each while shrinking), after each snapshot it takes or loads, and at the end |
 //! | `snapshot` | a snapshot, loaded into an empty machine, equals the model at its index | for each snapshot |
-//! | `digest` | such states have the model's digest, and so has the scan of a node at its entry | with the two rules above, and for each scan |
-//! | `false-alarm` | no node has a verdict against any node | after every step |
+//! | `digest` | such states have the model's digest, and so does each node's own scan | with the two rules above, and for each scan |
+//! | `false-alarm` | no node reports any node as diverged | after every step |
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -32,11 +32,11 @@ type Message = <Node as Process>::Message;
 
 const CHANGES_PER_CHECK: u64 = 8;
 
-/// The most past states that are kept.
+/// The maximum number of cached past states.
 const STATES_MAX: usize = 8;
 
 pub(crate) struct Replicas {
-    ledger: InvariantChecker<Command>,
+    checker: InvariantChecker<Command>,
     checks: RaftChecks<Node, Command>,
     model: Rc<RefCell<Model>>,
     past: Past,
@@ -59,7 +59,7 @@ struct Seen {
     end: Option<Position>,
     /// The term in which it receives a snapshot.
     receiving: Option<Term>,
-    /// The entries of its last digest, and of its last verdict.
+    /// The log indexes of its last digest, and of its last verdict.
     scanned: Index,
     agreed: Index,
 }
@@ -76,23 +76,23 @@ struct Past {
 impl Past {
     fn check_digest(
         &mut self,
-        what: &str,
+        subject: &str,
         digest: Digest,
         index: Index,
         log: &Log<Command>,
     ) -> Result<(), Violation> {
         let known = self.digests.get(&index).copied();
-        let right = known.unwrap_or_else(|| self.at(index, log).digest());
-        self.digests.insert(index, right);
-        if digest == right {
+        let expected = known.unwrap_or_else(|| self.at(index, log).digest());
+        self.digests.insert(index, expected);
+        if digest == expected {
             return Ok(());
         }
         let detail =
-            format!("{what} has the digest {digest} after entry {index}, the model {right}");
+            format!("{subject} has the digest {digest} after entry {index}, the model {expected}");
         Err(Violation::new("digest", detail))
     }
 
-    /// The state after an index, from the nearest one before it.
+    /// Rebuilds the state at `index` from the nearest earlier cached state.
     fn at(&mut self, index: Index, log: &Log<Command>) -> &Machine {
         let earlier = self.states.iter().enumerate().filter(|(_, state)| state.applied() <= index);
         let nearest = earlier.max_by_key(|(_, state)| state.applied()).map(|(at, _)| at);
@@ -105,7 +105,7 @@ impl Past {
                 state.retire(at, node);
             }
         }
-        // As a machine that has loaded a snapshot of an entry without a command.
+        // Advance the applied index even if the entry has no command, as loading a snapshot does.
         state.loaded(index);
         self.states.truncate(STATES_MAX - 1);
         self.states.insert(0, state);
@@ -117,7 +117,7 @@ impl Replicas {
     pub(super) fn new(features: &Features, model: Rc<RefCell<Model>>) -> Self {
         let (past, leases, nodes) = Default::default();
         Self {
-            ledger: InvariantChecker::new().any_snapshot_layout(),
+            checker: InvariantChecker::new().any_snapshot_layout(),
             checks: RaftChecks::new(Node::raft),
             model,
             past,
@@ -137,20 +137,21 @@ impl Replicas {
 
     /// Applies the entries that a node has just committed.
     fn advance(&mut self, node: &Node, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        let (log, model) = (self.ledger.committed(), &mut *self.model.borrow_mut());
+        let (log, model) = (self.checker.committed(), &mut *self.model.borrow_mut());
         while model.index < log.last().index {
             let (before, index) = (model.index, model.index.next());
             (model.index, model.last_commit) = (index, cluster.now());
             if let Some(Some(command)) = log.command(index) {
                 let version = model.machine.rules().0;
                 let request = model.apply(index, command, || self.past.at(before, log).clone())?;
-                let asked = request.map(|request| &model.asked[request]);
-                let sent = asked.filter(|it| it.kind == Kind::Write).map(|it| it.sent);
+                let tracked = request.map(|request| &model.requests[request]);
+                let sent = tracked.filter(|it| it.kind == Kind::Write).map(|it| it.sent);
                 let is_last = node.raft().log().last().index == index;
                 self.leases.on_entry(&model.machine, sent, is_last, cluster.now())?;
                 let is_upgrade = self.is_old && (1..model.machine.rules().0).contains(&version);
                 model.situations.add(coverage::UPGRADE, is_upgrade.into());
             }
+
             let members = node.raft().members_at(index).map(Members::ids);
             if let Some(members) = members.filter(|members| *members != model.members) {
                 let old = std::mem::replace(&mut model.members, members);
@@ -170,8 +171,8 @@ impl Replicas {
         Ok(())
     }
 
-    fn compare(&mut self, rule: &str, what: &str, state: &Machine) -> Result<(), Violation> {
-        let expected = self.past.at(state.applied(), self.ledger.committed());
+    fn compare(&mut self, rule: &str, subject: &str, state: &Machine) -> Result<(), Violation> {
+        let expected = self.past.at(state.applied(), self.checker.committed());
         // Before the first cluster version, the snapshot of an empty store has no command that could carry the time. The formats of that
         // version are fixed, so the run ends here.
         let is_blank = |machine: &Machine| machine.rules().0 == 0 && machine.keys_len() == 0;
@@ -179,14 +180,16 @@ impl Replicas {
             self.model.borrow_mut().has_lost_time |= rule == "divergence" && state != expected;
             return Ok(());
         }
+
         if state == expected && state.weight_bytes() == expected.weight_bytes() {
-            let log = self.ledger.committed();
-            return self.past.check_digest(what, state.digest(), state.applied(), log);
+            let log = self.checker.committed();
+            return self.past.check_digest(subject, state.digest(), state.applied(), log);
         }
+
         let (index, difference) = (state.applied(), state.differences(expected).join("; "));
         Err(Violation::new(
             rule,
-            format!("{what} differs from the model after entry {index}: {difference}"),
+            format!("{subject} differs from the model after entry {index}: {difference}"),
         ))
     }
 
@@ -206,6 +209,7 @@ impl Replicas {
             receiving: raft.is_receiving_snapshot().then(|| old.receiving.unwrap_or(raft.term())),
             ..old
         };
+
         let is_new = old.end.is_some() && snapshot != old.snapshot;
         let is_installed = is_new
             && snapshot.is_some_and(|it| {
@@ -215,6 +219,7 @@ impl Replicas {
             old.receiving.is_some_and(|term| term < raft.term()) && raft.leader().is_some();
         let receiving = new.receiving.map(|term| if is_interrupted { raft.term() } else { term });
         self.nodes.insert(id, Seen { receiving, ..new });
+
         {
             let model = &mut *self.model.borrow_mut();
             let snapshot = snapshot.map_or(Index(0), |position| position.index);
@@ -223,10 +228,11 @@ impl Replicas {
                 self.leases.on_reset(id, model.index);
                 model.on_load(id);
             }
-            let mut open = model.open.iter().map(|&request| &model.asked[request]);
+
+            let mut pending = model.pending.iter().map(|&request| &model.requests[request]);
             let is_blocked = is_installed
-                && open.any(|it| it.node == id && matches!(it.kind, Kind::Blocking(_)));
-            // Only a catch-up from a peer reaches a log that follows nobody.
+                && pending.any(|it| it.node == id && matches!(it.kind, Kind::Blocking(_)));
+            // Without a leader, a log changes only by catch-up from a peer.
             let is_caught_up = old.end.is_some() && old.end != new.end && raft.leader().is_none();
             for (name, happened) in [
                 (coverage::SNAPSHOT, is_new && !is_installed),
@@ -239,6 +245,7 @@ impl Replicas {
                 model.situations.add(name, happened.into());
             }
         }
+
         if let Some(snapshot) = raft.snapshot().filter(|_| is_new) {
             let mut state = Machine::default();
             let commands = snapshot.commands().batches().iter().flat_map(raft_core::Batch::entries);
@@ -246,8 +253,9 @@ impl Replicas {
             state.loaded(snapshot.position().index);
             self.compare("snapshot", &format!("the snapshot of {id}"), &state)?;
         }
-        let is_turn = is_thorough || new.changes.is_multiple_of(CHANGES_PER_CHECK);
-        let is_due = new.changes > old.changes && is_turn;
+
+        let is_sampled = is_thorough || new.changes.is_multiple_of(CHANGES_PER_CHECK);
+        let is_due = new.changes > old.changes && is_sampled;
         // A machine that is being loaded has no index yet.
         if (is_due || has_load && !new.is_loading) && applied > Index(0) {
             self.compare("divergence", &id.to_string(), node.machine())?;
@@ -255,7 +263,7 @@ impl Replicas {
         Ok(())
     }
 
-    /// Checks what the nodes' own comparison has found.
+    /// Checks the results of the nodes' own digest comparison.
     fn check_comparisons(&mut self, id: NodeId, node: &Node) -> Result<(), Violation> {
         let seen = self.nodes.entry(id).or_default();
         for row in node.comparisons() {
@@ -269,9 +277,10 @@ impl Replicas {
             if row.node != id {
                 continue;
             }
+
             if std::mem::replace(&mut seen.scanned, row.index) != row.index {
-                let (what, log) = (format!("the scan of {id}"), self.ledger.committed());
-                self.past.check_digest(&what, row.digest, row.index, log)?;
+                let (subject, log) = (format!("the scan of {id}"), self.checker.committed());
+                self.past.check_digest(&subject, row.digest, row.index, log)?;
             }
             if std::mem::replace(&mut seen.agreed, index) != index {
                 let situations = &mut self.model.borrow_mut().situations;
@@ -287,11 +296,12 @@ impl Observer<Node> for Replicas {
     fn after_step(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
         let node = cluster.process(id).filter(|_| !self.model.borrow().has_lost_time);
         let Some(node) = node else { return Ok(()) };
-        self.ledger.observe(node.raft()).map_err(broken)?;
-        self.checks.after_step(id, &self.ledger, cluster)?;
+        self.checker.observe(node.raft()).map_err(broken)?;
+        self.checks.after_step(id, &self.checker, cluster)?;
         self.advance(node, cluster)?;
         self.check_node(id, node, cluster.is_thorough())?;
         self.check_comparisons(id, node)?;
+
         let model = &mut *self.model.borrow_mut();
         self.leases.after_step(model, cluster);
         model.reads.after_step(node, cluster.now())?;
@@ -314,13 +324,13 @@ impl Observer<Node> for Replicas {
     }
 
     fn after_crash(&mut self, id: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
-        self.ledger.forget(id);
+        self.checker.forget(id);
         self.nodes.remove(&id);
         self.leases.after_step(&mut self.model.borrow_mut(), cluster);
         if self.model.borrow().has_lost_time {
             return Ok(());
         }
-        self.checks.after_crash(id, &self.ledger, cluster)
+        self.checks.after_crash(id, &self.checker, cluster)
     }
 
     fn after_restart(&mut self, id: NodeId, _: &Cluster<'_, Node>) -> Result<(), Violation> {
@@ -336,7 +346,7 @@ impl Observer<Node> for Replicas {
         // A snapshot is due only after as many entries as the state has keys.
         let nodes = cluster.nodes().filter_map(|id| cluster.process(id));
         let keys = nodes.map(|node| node.machine().keys_len() as u64);
-        self.checks.at_end(keys.fold(self.snapshot_entries, u64::max), &self.ledger, cluster)?;
+        self.checks.at_end(keys.fold(self.snapshot_entries, u64::max), &self.checker, cluster)?;
 
         let members = self.model.borrow().members.clone();
         for (id, node) in members.into_iter().filter_map(|id| Some((id, cluster.process(id)?))) {

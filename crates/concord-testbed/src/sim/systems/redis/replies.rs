@@ -1,6 +1,6 @@
-//! A reader of RESP2 and RESP3 replies that shares no code with the server.
+//! A parser of RESP2 and RESP3 replies that shares no code with the server.
 
-/// Splits off the first reply. `None`: it is incomplete.
+/// Splits off the first reply, or returns `None` if it is incomplete.
 pub(super) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (mut end, mut missing) = (0, 1);
     while missing > 0 {
@@ -30,7 +30,7 @@ pub(super) fn each(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// The elements of an array. `None`: the reply is null, or of another type.
+/// The elements of an array, or `None` if the reply is null or of another type.
 pub(super) fn elements(reply: &[u8]) -> Option<impl Iterator<Item = &[u8]>> {
     let body = reply.strip_prefix(b"*").filter(|_| !is_null(reply))?;
     Some(each(&body[body.iter().position(|&byte| byte == b'\n')? + 1..]))
@@ -53,8 +53,8 @@ pub(super) fn is_error(reply: &[u8]) -> bool {
     reply.starts_with(b"-")
 }
 
-/// Whether an attempt of a blocking command has found nothing.
-pub(super) fn is_nothing(reply: &[u8]) -> bool {
+/// Whether this reply means that an attempt of a blocking command found no element.
+pub(super) fn would_block(reply: &[u8]) -> bool {
     is_null(reply) || reply.starts_with(b"-READFROM ")
 }
 
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reply_is_complete_with_its_last_byte() {
+    fn split_requires_complete_reply() {
         let reply = b"*3\r\n$3\r\na\r\n\r\n%1\r\n+k\r\n_\r\n*-1\r\n";
         assert!((0..reply.len()).all(|len| split(&reply[..len]).is_none()));
         assert_eq!(split(reply), Some((&reply[..], &b""[..])));

@@ -20,7 +20,7 @@ use super::replies;
 /// A command of a client.
 #[derive(Clone, Debug)]
 pub(super) enum Input {
-    /// A command of the log that does not wait.
+    /// A non-blocking command that goes to the node.
     Plain(Call),
     Blocking(Blocking),
     /// A command that the server rejects by itself.
@@ -37,7 +37,7 @@ pub(super) enum Input {
     /// Suppresses the reply to the next command.
     Skip,
     Quit,
-    /// Bytes that are no request, after which the server closes the connection.
+    /// Bytes that are not a valid request, after which the server closes the connection.
     Malformed,
 }
 
@@ -49,40 +49,41 @@ pub(super) struct Blocking {
     pub(super) timeout: Option<Duration>,
 }
 
-/// What the server must do for a command.
+/// The server's expected action for a command.
 #[derive(Clone, Debug)]
-enum Duty {
-    /// Gives a reply that begins so.
+enum Action {
+    /// Sends a reply with this prefix.
     Reply(String),
     /// Forgets the watched keys.
     Unwatch,
     Submit(Call),
     Wait(Blocking),
     Watch(Vec<&'static str>),
-    /// Submits the commands among these, and inserts the replies.
+    /// Submits the queued commands, and merges their replies with the local ones.
     Exec(Vec<Self>),
 }
 
 #[derive(Debug)]
 struct Step {
-    duty: Duty,
+    action: Action,
     protocol: u8,
     is_muted: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Session {
-    /// The state after the commands that were sent.
-    queued: Option<Vec<Duty>>,
+    /// The commands queued since `MULTI`, if a transaction is open.
+    queued: Option<Vec<Action>>,
     has_failed: bool,
     is_resp3: bool,
     mutes_next: bool,
-    /// The steps that have not begun, and those of the request that the node has.
+    /// The steps that have not begun.
     waiting: VecDeque<Step>,
+    /// The steps of the request that is pending at the node.
     submitted: Vec<Step>,
     /// The keys that are watched before the first waiting step, with their revisions.
     watched: Vec<(&'static str, i64)>,
-    /// How each reply that is due begins.
+    /// The prefix of each expected reply.
     due: VecDeque<Vec<u8>>,
     /// The start of a reply that is still incomplete.
     received: Vec<u8>,
@@ -114,13 +115,13 @@ impl Session {
     /// a transaction, and `Skip` only before `Plain`.
     pub(super) fn on_input(&mut self, input: Input) {
         let is_muted = std::mem::take(&mut self.mutes_next);
-        let duties = match (input, self.queued.is_some()) {
-            (Input::Plain(call), true) => self.queue(Duty::Submit(call)),
-            (Input::Plain(call), false) => vec![Duty::Submit(call)],
+        let actions = match (input, self.queued.is_some()) {
+            (Input::Plain(call), true) => self.queue(Action::Submit(call)),
+            (Input::Plain(call), false) => vec![Action::Submit(call)],
             (Input::Echo(number), true) => self.queue(echo(number)),
             (Input::Echo(number), false) => vec![echo(number)],
             (Input::Unwatch, true) => self.queue(reply("+OK")),
-            (Input::Unwatch, false) => vec![Duty::Unwatch, reply("+OK")],
+            (Input::Unwatch, false) => vec![Action::Unwatch, reply("+OK")],
             (Input::Invalid(_), is_queueing) => {
                 self.has_failed |= is_queueing;
                 vec![reply("-ERR")]
@@ -130,21 +131,21 @@ impl Session {
             (Input::Multi | Input::Watch(_), true) | (Input::Exec | Input::Discard, false) => {
                 vec![reply("-ERR")]
             }
-            (Input::Watch(keys), false) => vec![Duty::Watch(keys)],
+            (Input::Watch(keys), false) => vec![Action::Watch(keys)],
             (Input::Multi, false) => {
                 self.queued = Some(Vec::new());
                 self.has_failed = false;
                 vec![reply("+OK")]
             }
             (Input::Exec, true) if self.has_failed => self.discard("-EXECABORT"),
-            (Input::Exec, true) => self.queued.take().map(Duty::Exec).into_iter().collect(),
+            (Input::Exec, true) => self.queued.take().map(Action::Exec).into_iter().collect(),
             (Input::Discard, true) => self.discard("+OK"),
             (Input::Reset, _) => {
                 self.is_resp3 = false;
                 self.discard("+RESET")
             }
 
-            (Input::Blocking(blocking), _) => vec![Duty::Wait(blocking)],
+            (Input::Blocking(blocking), _) => vec![Action::Wait(blocking)],
             (Input::Hello, _) => {
                 self.is_resp3 = true;
                 vec![reply("%7")]
@@ -158,26 +159,26 @@ impl Session {
         };
 
         let protocol = if self.is_resp3 { 3 } else { 2 };
-        self.waiting.extend(duties.into_iter().map(|duty| Step { duty, protocol, is_muted }));
+        self.waiting.extend(actions.into_iter().map(|action| Step { action, protocol, is_muted }));
         self.advance();
     }
 
-    fn queue(&mut self, duty: Duty) -> Vec<Duty> {
-        self.queued.get_or_insert_default().push(duty);
+    fn queue(&mut self, action: Action) -> Vec<Action> {
+        self.queued.get_or_insert_default().push(action);
         vec![reply("+QUEUED")]
     }
 
-    fn discard(&mut self, text: &str) -> Vec<Duty> {
+    fn discard(&mut self, text: &str) -> Vec<Action> {
         self.queued = None;
-        vec![Duty::Unwatch, reply(text)]
+        vec![Action::Unwatch, reply(text)]
     }
 
-    /// Passes the steps that need no node.
+    /// Completes the leading steps that the server handles locally.
     fn advance(&mut self) {
         while let Some(step) = self.waiting.front_mut().filter(|_| self.submitted.is_empty()) {
-            match &mut step.duty {
-                Duty::Reply(start) => self.due.push_back(std::mem::take(start).into()),
-                Duty::Unwatch => self.watched.clear(),
+            match &mut step.action {
+                Action::Reply(start) => self.due.push_back(std::mem::take(start).into()),
+                Action::Unwatch => self.watched.clear(),
                 _ => return,
             }
             self.waiting.pop_front();
@@ -188,9 +189,9 @@ impl Session {
     pub(super) fn on_request(&mut self, request: &Request) -> Result<(), Violation> {
         let calls: Vec<Vec<&[u8]>> = request.calls.iter().collect();
         let is_transaction = calls[0][0] == b"EXEC";
-        let violation = |what: &str| {
+        let violation = |detail: &str| {
             let rule = if is_transaction { "transaction" } else { "pipeline" };
-            Violation::new(rule, format!("the server submits `{:.40}`{what}", request.calls))
+            Violation::new(rule, format!("the server submits `{:.40}`{detail}", request.calls))
         };
         if !self.submitted.is_empty() {
             return Err(violation(" before the previous request has ended"));
@@ -205,14 +206,15 @@ impl Session {
             let Some(step) = self.waiting.pop_front() else {
                 return Err(violation(", although no command is due"));
             };
-            if !self.is_done_by(&step.duty, calls) {
+            if !self.matches_calls(&step.action, calls) {
                 let watched = &self.watched;
                 return Err(violation(&format!(
                     " in place of {:.300}, watching {watched:?}",
-                    format!("{:?}", step.duty)
+                    format!("{:?}", step.action)
                 )));
             }
-            if step.protocol != request.calls.protocol() && !matches!(step.duty, Duty::Watch(_)) {
+            if step.protocol != request.calls.protocol() && !matches!(step.action, Action::Watch(_))
+            {
                 return Err(violation(" with the wrong version of RESP"));
             }
             self.submitted.push(step);
@@ -223,41 +225,41 @@ impl Session {
         Ok(())
     }
 
-    fn is_done_by(&self, duty: &Duty, calls: &[Vec<&[u8]>]) -> bool {
+    fn matches_calls(&self, action: &Action, calls: &[Vec<&[u8]>]) -> bool {
         let is_same = |sent: &Call, call: &[&[u8]]| {
             sent.iter().map(String::as_bytes).eq(call.iter().copied())
         };
-        match (duty, calls) {
-            (Duty::Submit(sent), [call]) => is_same(sent, call),
-            (Duty::Wait(sent), [header, call]) => {
+        match (action, calls) {
+            (Action::Submit(sent), [call]) => is_same(sent, call),
+            (Action::Wait(sent), [header, call]) => {
                 header[0] == b"BLOCK" && is_same(&sent.call, call)
             }
-            (Duty::Watch(keys), [call]) => is_same(&Input::Watch(keys.clone()).words(), call),
-            (Duty::Exec(queued), [header, calls @ ..]) => {
-                let sent: Vec<&Duty> =
-                    queued.iter().filter(|it| matches!(it, Duty::Submit(_))).collect();
-                let mut right = call(&["EXEC", &sent.len().to_string()]);
-                right.extend(
+            (Action::Watch(keys), [call]) => is_same(&Input::Watch(keys.clone()).words(), call),
+            (Action::Exec(queued), [header, calls @ ..]) => {
+                let sent: Vec<&Action> =
+                    queued.iter().filter(|it| matches!(it, Action::Submit(_))).collect();
+                let mut expected = call(&["EXEC", &sent.len().to_string()]);
+                expected.extend(
                     self.watched.iter().flat_map(|(key, it)| [key.to_string(), it.to_string()]),
                 );
-                is_same(&right, header)
+                is_same(&expected, header)
                     && sent.len() == calls.len()
                     && sent
                         .iter()
                         .zip(calls.chunks(1))
-                        .all(|(duty, call)| self.is_done_by(duty, call))
+                        .all(|(action, call)| self.matches_calls(action, call))
             }
             _ => false,
         }
     }
 
-    /// Notes the end of the submitted request. The node has postponed the commands that have no reply.
+    /// Records the response to the submitted request. Commands without a reply were postponed.
     pub(super) fn on_response(&mut self, event: &Event) {
         let mut steps = std::mem::take(&mut self.submitted).into_iter();
         let error = match event {
             Event::Done { replies, .. } => {
                 for (reply, step) in replies::each(replies).zip(steps.by_ref()) {
-                    let reply = self.client_reply(step.duty, reply);
+                    let reply = self.client_reply(step.action, reply);
                     self.due.extend((!step.is_muted).then_some(reply));
                 }
                 steps.rev().for_each(|step| self.waiting.push_front(step));
@@ -272,17 +274,17 @@ impl Session {
         self.advance();
     }
 
-    fn client_reply(&mut self, duty: Duty, reply: &[u8]) -> Vec<u8> {
-        match (duty, replies::elements(reply)) {
-            (Duty::Watch(keys), Some(revisions)) => {
+    fn client_reply(&mut self, action: Action, reply: &[u8]) -> Vec<u8> {
+        match (action, replies::elements(reply)) {
+            (Action::Watch(keys), Some(revisions)) => {
                 self.watched.extend(keys.into_iter().zip(revisions.filter_map(replies::integer)));
                 b"+OK".to_vec()
             }
-            (Duty::Exec(queued), Some(mut elements)) => {
+            (Action::Exec(queued), Some(mut elements)) => {
                 let mut merged = format!("*{}\r\n", queued.len()).into_bytes();
-                for duty in queued {
-                    match duty {
-                        Duty::Reply(line) => merged.extend((line + "\r\n").bytes()),
+                for action in queued {
+                    match action {
+                        Action::Reply(line) => merged.extend((line + "\r\n").bytes()),
                         _ => merged.extend(elements.next().unwrap_or_default()),
                     }
                 }
@@ -300,50 +302,50 @@ impl Session {
             used += reply.len();
             let due = self.due.pop_front();
             if due.as_ref().is_none_or(|start| !reply.starts_with(start)) {
-                let right = due.map_or("nothing".to_owned(), |start| shown(&start));
-                let what = format!("a client gets {} in place of {right}", shown(reply));
-                return Err(Violation::new("pipeline", what));
+                let expected = due.map_or("nothing".to_owned(), |start| quoted(&start));
+                let detail = format!("a client gets {} in place of {expected}", quoted(reply));
+                return Err(Violation::new("pipeline", detail));
             }
         }
         self.received.drain(..used);
         Ok(())
     }
 
-    /// Checks that nothing is left to do, after the server has got all bytes and the client has read all.
+    /// Checks that no work remains once the server and the client have read all bytes.
     pub(super) fn check_progress(&self) -> Result<(), Violation> {
-        let what = match (self.due.front(), self.waiting.front()) {
-            (Some(start), _) => format!("a client does not get {}", shown(start)),
+        let detail = match (self.due.front(), self.waiting.front()) {
+            (Some(start), _) => format!("a client does not get {}", quoted(start)),
             (None, Some(step)) if self.submitted.is_empty() => {
-                format!("the server does not begin {:.300}", format!("{:?}", step.duty))
+                format!("the server does not begin {:.300}", format!("{:?}", step.action))
             }
             _ => return Ok(()),
         };
-        Err(Violation::new("pipeline", what))
+        Err(Violation::new("pipeline", detail))
     }
 
-    /// The blocking command that the node has.
+    /// The blocking command that is pending at the node, if any.
     pub(super) fn blocking(&self) -> Option<&Blocking> {
-        match &self.submitted.first()?.duty {
-            Duty::Wait(blocking) => Some(blocking),
+        match &self.submitted.first()?.action {
+            Action::Wait(blocking) => Some(blocking),
             _ => None,
         }
     }
 
-    /// The number of commands that have not ended.
-    pub(super) fn open_len(&self) -> usize {
+    /// The number of commands that have not completed.
+    pub(super) fn pending_len(&self) -> usize {
         self.waiting.len() + self.submitted.len()
     }
 }
 
-fn reply(start: &str) -> Duty {
-    Duty::Reply(start.into())
+fn reply(start: &str) -> Action {
+    Action::Reply(start.into())
 }
 
-fn echo(number: u64) -> Duty {
+fn echo(number: u64) -> Action {
     let digits = number.to_string();
     reply(&format!("${}\r\n{digits}", digits.len()))
 }
 
-fn shown(reply: &[u8]) -> String {
+fn quoted(reply: &[u8]) -> String {
     format!("`{:.200}`", reply.escape_ascii().to_string())
 }

@@ -1,11 +1,11 @@
-//! The timers of the workload, and their encoding as the simulator's numbers.
+//! The timers of the workload, and their encoding as simulator timer IDs.
 
 use std::time::Duration;
 
 use redis_machine::Node;
 use simulator::WorkloadContext;
 
-/// The low bits of a number name the timer, and the others hold its argument.
+/// The low bits of an ID hold the kind of timer, and the other bits its argument.
 const KIND_BITS: u32 = 4;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -21,7 +21,7 @@ pub(super) enum Timer {
     Expiry,
     /// The slow steps of the contest begin.
     SlowDown,
-    /// The client of this blocking request leaves.
+    /// The client of this blocking request disconnects.
     Leave(usize),
     /// The client of this `WATCH` request sends its transaction.
     Exec(usize),
@@ -29,7 +29,7 @@ pub(super) enum Timer {
     Transfer(usize),
     /// The client of this connection sends its transaction.
     Multi(usize),
-    /// The client of this connection leaves.
+    /// The client of this connection disconnects.
     Close(usize),
 }
 
@@ -44,7 +44,7 @@ impl Timer {
             _ => 0,
         };
         let kind = Self::all(argument).iter().position(|&timer| timer == self);
-        cx.set_timer(delay, (argument << KIND_BITS | kind.expect("all are listed")) as u64);
+        cx.set_timer(delay, (argument << KIND_BITS | kind.expect("`all` lists every kind")) as u64);
     }
 
     pub(super) fn of(number: u64) -> Self {

@@ -1,8 +1,9 @@
-//! The rule `wake-up`: the entry that gives a blocked client something to take also wakes a client
-//! of that key.
+//! The rule `wake-up`: an entry that makes an element available to a blocked client must also wake
+//! a client that waits for that key.
 //!
-//! The rule derives the waiting clients from the log, and does not use the machine's queues. It does
-//! not say who is first. A node's periodic scan would hide a lost wake-up from a check at the client.
+//! The rule derives the waiting clients from the log, and does not use the machine's queues. It
+//! does not check their order. A check at the client would miss a lost wake-up, because the node's
+//! periodic scan hides it.
 
 use redis_machine::{Calls, CallsBuilder, Command, Machine};
 use simulator::Violation;
@@ -12,7 +13,7 @@ use super::entry::Entry;
 use super::keys::KeySet;
 use super::replies;
 
-/// The random number of a node, and the number of one of its clients.
+/// A client ID: the node's random ID, and a client number within that node.
 pub(super) type Client = (u64, u64);
 
 #[derive(Default)]
@@ -27,14 +28,14 @@ struct Waiter {
 }
 
 impl Wakeups {
-    /// `woken`: the clients that the entry has woken.
+    /// Checks an entry that has woken the clients in `woken`.
     pub(super) fn check(
         &mut self,
         entry: &Entry<'_>,
         woken: &[Client],
         machine: &Machine,
     ) -> Result<(), Violation> {
-        let changed = entry.named.union(self.follow(entry));
+        let changed = entry.named.union(self.update_waiters(entry));
         for client in woken {
             let Some(waiter) = self.0.get_mut(client) else { continue };
             waiter.is_woken = true;
@@ -44,16 +45,16 @@ impl Wakeups {
             }
         }
 
-        let is_reserved = |keys| self.0.values().any(|it| it.is_woken && it.keys.meets(keys));
-        let is_forgotten = |waiter: &&Waiter| {
-            waiter.keys.meets(changed)
+        let is_reserved = |keys| self.0.values().any(|it| it.is_woken && it.keys.intersects(keys));
+        let is_missed = |waiter: &&Waiter| {
+            waiter.keys.intersects(changed)
                 && waiter.keys.iter().any(|key| entry.after[key].exists())
                 && !is_reserved(waiter.keys)
                 && can_be_served(&waiter.command, machine)
         };
-        self.0.values().find(is_forgotten).map_or(Ok(()), |waiter| {
-            let what = format!("wakes nobody, although `{:.40}` could be served", waiter.command);
-            Err(entry.violation("wake-up", &what))
+        self.0.values().find(is_missed).map_or(Ok(()), |waiter| {
+            let detail = format!("wakes nobody, although `{:.40}` could be served", waiter.command);
+            Err(entry.violation("wake-up", &detail))
         })
     }
 
@@ -62,8 +63,8 @@ impl Wakeups {
         self.0.values().fold(KeySet::default(), |keys, waiter| keys.union(waiter.keys))
     }
 
-    /// Adds and removes the clients of an entry. Returns the keys of those that have left.
-    fn follow(&mut self, entry: &Entry<'_>) -> KeySet {
+    /// Updates the waiting clients for an entry. Returns the keys of those that stopped waiting.
+    fn update_waiters(&mut self, entry: &Entry<'_>) -> KeySet {
         let leaving = entry.calls.first().filter(|call| matches!(call[0], b"AWAIT" | b"LEAVE"));
         let leaving = leaving.map(|header| client(header));
         let mut released = KeySet::default();
@@ -75,7 +76,8 @@ impl Wakeups {
             stays
         });
 
-        if let Some([header, call]) = entry.attempt().filter(|_| replies::is_nothing(entry.reply)) {
+        if let Some([header, call]) = entry.attempt().filter(|_| replies::would_block(entry.reply))
+        {
             let left_ms = replies::number(header[3]).filter(|&left_ms| left_ms > 0);
             let waiter = Waiter {
                 command: next_attempt(call, entry.reply, 2),
@@ -94,7 +96,7 @@ fn client(header: &[&[u8]]) -> Client {
     (number(header[1]), number(header[2]))
 }
 
-/// The command of a client whose attempt had this reply, which may name the ID that `$` stands for.
+/// The command for a blocked client's next attempt. `reply` may resolve `$` to a stream ID.
 pub(super) fn next_attempt(call: &[&[u8]], reply: &[u8], protocol: u8) -> Calls {
     let mut call = call.to_vec();
     if let Some((id, last)) = reply.strip_prefix(b"-READFROM ").zip(call.last_mut()) {

@@ -1,12 +1,12 @@
-//! Rules for transactions that do not trust the machine.
+//! Checks of `WATCH` and transactions that are independent of the state machine.
 //!
 //! `WATCH` records a revision, and `EXEC` compares it. So the first rule holds for every client that
 //! could have watched a key, however long it waits.
 //!
 //! | rule | holds if |
 //! |---|---|
-//! | `revision` | a key that is written, deleted, evicted or expires never again has a revision from before; any other keeps its revision while it exists |
-//! | `watch` | a transaction runs only if each watched key has its revision and has not expired, and is aborted only if one has another |
+//! | `revision` | a key that is written, deleted, evicted or expires never returns to an earlier revision; any other key keeps its revision while it exists |
+//! | `watch` | a transaction runs only if each watched key has an unchanged revision and has not expired, and is aborted only if a revision has changed |
 //! | `atomicity` | a key changes only by a command that succeeds |
 
 use redis_machine::{Access, Machine, find_command};
@@ -30,7 +30,8 @@ struct History {
 }
 
 impl Watches {
-    /// `written`: the keys that the entry has certainly written, perhaps with the same value.
+    /// Checks an entry. `written` holds the keys that it certainly wrote, perhaps with the same
+    /// value.
     pub(super) fn check(
         &mut self,
         entry: &Entry<'_>,
@@ -54,16 +55,17 @@ impl Watches {
             let has_new_value = history.has_new_value(key, entry, machine);
             if after.exists() && !writable.contains(key) {
                 if has_new_value {
-                    let what = format!("changes {key}, although no write of it succeeds");
-                    return Err(entry.violation("atomicity", &what));
+                    let detail = format!("changes {key}, although no write of it succeeds");
+                    return Err(entry.violation("atomicity", &detail));
                 }
                 if before.revision != after.revision {
-                    let what = format!("gives {key} a new revision, although it does not write it");
-                    return Err(entry.violation("revision", &what));
+                    let detail =
+                        format!("gives {key} a new revision, although it does not write it");
+                    return Err(entry.violation("revision", &detail));
                 }
             }
 
-            // As in Redis, reading for a group changes a stream without touching it.
+            // As in Redis, `XREADGROUP` modifies a stream without invalidating its watchers.
             let is_changed = written.contains(key)
                 || before.exists() != after.exists()
                 || before.expires_by(entry.time_ms)
@@ -74,9 +76,9 @@ impl Watches {
             }
             if history.former.contains(&after.revision) {
                 let revision = after.revision;
-                let what =
+                let detail =
                     format!("leaves {key} with the revision {revision} from before a change");
-                return Err(entry.violation("revision", &what));
+                return Err(entry.violation("revision", &detail));
             }
         }
         Ok(())
@@ -107,7 +109,7 @@ fn check_transaction(entry: &Entry<'_>) -> Result<(), Violation> {
     });
 
     if replies::is_null(reply) {
-        // Nothing was executed, so the revisions are still those that it has compared.
+        // Nothing was executed, so the revisions are still those that `EXEC` compared.
         if watched.all(|(key, revision)| revision == Some(entry.after[key].revision)) {
             return Err(entry.violation("watch", "is aborted, although no watched key has changed"));
         }
@@ -118,8 +120,9 @@ fn check_transaction(entry: &Entry<'_>) -> Result<(), Violation> {
         };
         if let Some((key, _)) = watched.find(has_changed) {
             let revision = entry.before[key].revision;
-            let what = format!("runs, although {key} has changed or expired (revision {revision})");
-            return Err(entry.violation("watch", &what));
+            let detail =
+                format!("runs, although {key} has changed or expired (revision {revision})");
+            return Err(entry.violation("watch", &detail));
         }
     }
     Ok(())

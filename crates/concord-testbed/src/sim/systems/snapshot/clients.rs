@@ -4,7 +4,7 @@
 //! |---|---|
 //! | chaos | transfer money, and take a snapshot one time in eight |
 //! | healed | wait until every earlier snapshot has ended, by timeout at the latest |
-//! | last | take a snapshot at one node after the other, among transfers: each must complete |
+//! | last | take a snapshot at each node in turn, concurrently with transfers; each must complete |
 //!
 //! Every reported cut must agree with the vector clocks. It must conserve money unless a node has
 //! crashed or a session was full: a restarted bank has its initial balance, and a full session
@@ -25,21 +25,21 @@ use transport::{Ends, NodeId, Process, RequestId, Time};
 
 use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe};
 
-/// One operation in so many is a snapshot.
+/// One in this many operations is a snapshot.
 const SNAPSHOT_EVERY: u64 = 8;
 /// Transfers before each of the last snapshots: no more than the smallest limit of a channel.
 const LAST_TRANSFERS: u64 = 2;
-/// The timer of the last phase; those of clients are below it.
+/// The ID of the timer that starts the last phase. Client timers have lower IDs.
 const SETTLED: u64 = u64::MAX;
 
 /// All clients of one run.
 pub(crate) struct Clients {
-    /// Operations still to begin, by client.
-    left: Vec<u64>,
+    /// The number of operations that each client has yet to start.
+    remaining: Vec<u64>,
     pause_ns: u64,
     commands: Commands,
     next_id: u64,
-    answers: Answers,
+    pending: Answers,
     tally: Tally,
     cuts: Vec<Cut>,
     has_crashed: bool,
@@ -47,9 +47,9 @@ pub(crate) struct Clients {
     lossy: BTreeSet<NodeId>,
     /// When the last phase began.
     settled_at: Option<Time>,
-    /// The money in its first cut.
+    /// The total money in the first cut of the last phase.
     settled_money: Option<u64>,
-    /// In the last phase, the request of the last snapshot and the nodes that have had theirs.
+    /// In the last phase: the request ID of the current snapshot, and its initiator.
     last: Option<(RequestId, u32)>,
     is_done: bool,
 }
@@ -57,11 +57,11 @@ pub(crate) struct Clients {
 impl Clients {
     pub(crate) fn new(case: &Case, chaos: Duration) -> Self {
         Self {
-            left: case.shares().collect(),
+            remaining: case.shares().collect(),
             pause_ns: case.pause_ns(chaos),
             commands: Commands::default(),
             next_id: 0,
-            answers: Answers::default(),
+            pending: Answers::default(),
             tally: Tally::default(),
             cuts: Vec::new(),
             has_crashed: false,
@@ -77,13 +77,13 @@ impl Clients {
         self.tally
     }
 
-    /// Every cut reported complete.
+    /// The cuts of all completed snapshots.
     pub(super) fn cuts(&self) -> &[Cut] {
         &self.cuts
     }
 
     /// Whether no node has crashed and nothing was lost, so that the counts of all nodes are known.
-    pub(super) fn is_known(&self) -> bool {
+    pub(super) fn is_lossless(&self) -> bool {
         !self.has_crashed && self.lossy.is_empty()
     }
 
@@ -102,7 +102,7 @@ impl Clients {
         RequestId(self.next_id)
     }
 
-    fn ask(
+    fn send_request(
         &mut self,
         id: RequestId,
         node: NodeId,
@@ -110,7 +110,7 @@ impl Clients {
         cx: &mut WorkloadContext<'_, Node>,
     ) {
         if cx.request(node, request) {
-            self.answers.asked(id, node);
+            self.pending.asked(id, node);
         } else {
             self.tally.failed += 1;
         }
@@ -126,24 +126,25 @@ impl Clients {
         let amount = 1 + cx.choose(BALANCE / 4);
         let to = NodeId(to as u32);
         let request = SnapshotRequest::Process(Transfer { id, to, amount });
-        self.ask(id, from, request, cx);
+        self.send_request(id, from, request, cx);
     }
 
     fn take(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, Node>) -> RequestId {
         let id = self.id();
-        self.ask(id, node, SnapshotRequest::Take { id }, cx);
+        self.send_request(id, node, SnapshotRequest::Take { id }, cx);
         id
     }
 
-    /// The next of the last snapshots.
+    /// Starts the last-phase snapshot at `node`, or ends the run once every node has taken one.
     fn take_last(&mut self, node: u32, cx: &mut WorkloadContext<'_, Node>) {
         if u64::from(node) == cx.nodes().count() as u64 {
-            if let Err(violation) = self.answers.none_open() {
+            if let Err(violation) = self.pending.none_open() {
                 cx.violate(violation);
             }
             self.is_done = true;
             return;
         }
+
         for _ in 0..LAST_TRANSFERS {
             self.transfer(any_node(cx), cx);
         }
@@ -151,18 +152,20 @@ impl Clients {
         self.last = Some((id, node));
     }
 
-    /// Checks a reported cut by its clocks and its money.
+    /// Checks a reported cut against the vector clocks, and for conservation of money.
     fn check(&mut self, members: &[NodeId], cut: &Cut) -> Result<(), Violation> {
         let clocks = cut.states.iter();
         let clocks = clocks.map(|(&node, page)| (node, page.state.clock.clone()));
         verify_cut(members, &clocks.collect())
-            .map_err(|broken| Violation::new(broken.rule(), format!("{}: {broken}", cut.id)))?;
+            .map_err(|error| Violation::new(error.rule(), format!("{}: {error}", cut.id)))?;
+
         let states = cut.states.iter();
         let money = total(&GlobalSnapshot {
             id: cut.id,
             states: states.map(|(&node, page)| (node, page.state.clone())).collect(),
             channels: cut.channels.clone(),
         });
+
         let expected = if !self.has_crashed && self.lossy.is_empty() {
             BALANCE * cut.states.len() as u64
         } else if self.settled_at.is_some() {
@@ -173,11 +176,12 @@ impl Clients {
         if money == expected {
             return Ok(());
         }
+
         let detail = format!("{} holds {money} of {expected}: {}", cut.id, describe(cut));
         Err(Violation::new("conservation", detail))
     }
 
-    fn hear(
+    fn handle_event(
         &mut self,
         node: NodeId,
         event: <Node as Process>::Event,
@@ -201,7 +205,8 @@ impl Clients {
                 return Err(Violation::new("sessions", format!("{node}: {ended:?}")));
             }
         };
-        self.answers.heard(node, event.ends(), &event)?;
+
+        self.pending.heard(node, event.ends(), &event)?;
         match &event {
             SnapshotEvent::Process(BankEvent::Sent { .. }) => {
                 self.tally.ok += 1;
@@ -237,7 +242,7 @@ impl Clients {
 
 impl Workload<Node> for Clients {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
-        for number in 0..self.left.len() as u64 {
+        for number in 0..self.remaining.len() as u64 {
             let pause_ns = cx.choose(self.pause_ns);
             cx.set_timer(Duration::from_nanos(pause_ns), number);
         }
@@ -249,27 +254,29 @@ impl Workload<Node> for Clients {
         event: <Node as Process>::Event,
         cx: &mut WorkloadContext<'_, Node>,
     ) {
-        if let Err(violation) = self.hear(node, event, cx) {
+        if let Err(violation) = self.handle_event(node, event, cx) {
             cx.violate(violation);
         }
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Node>) {
         if timer == SETTLED {
-            if let Err(violation) = self.answers.none_open() {
+            if let Err(violation) = self.pending.none_open() {
                 return cx.violate(violation);
             }
             self.settled_at = Some(cx.now());
             return self.take_last(0, cx);
         }
-        let left = usize::try_from(timer).ok();
-        let Some(left) = left.and_then(|number| self.left.get_mut(number)) else {
+
+        let remaining = usize::try_from(timer).ok();
+        let Some(remaining) = remaining.and_then(|number| self.remaining.get_mut(number)) else {
             return;
         };
-        if cx.is_healed() || *left == 0 {
+        if cx.is_healed() || *remaining == 0 {
             return;
         }
-        *left -= 1;
+        *remaining -= 1;
+
         let nodes = cx.nodes().count() as u64;
         let Drawn { kind, key: node } = self.commands.draw(SNAPSHOT_EVERY, nodes, cx);
         let node = NodeId(node as u32);
@@ -278,13 +285,14 @@ impl Workload<Node> for Clients {
         } else {
             self.transfer(node, cx);
         }
+
         let pause_ns = cx.choose(self.pause_ns.saturating_mul(2));
         cx.set_timer(Duration::from_nanos(pause_ns), timer);
     }
 
     fn on_crash(&mut self, node: NodeId, _: &mut WorkloadContext<'_, Node>) {
         self.has_crashed = true;
-        self.answers.crashed(node);
+        self.pending.crashed(node);
     }
 
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, Node>) {

@@ -17,17 +17,17 @@ use super::node::{Cut, Money, Node};
 /// The journals and counters of the nodes.
 #[derive(Default)]
 pub(crate) struct Invariants {
-    /// Of the nodes that never crashed.
+    /// The journals of the nodes that never crashed.
     journals: SortedMap<NodeId, Vec<JournalEntry<Money>>>,
     markers: BTreeMap<NodeId, SnapshotCounts>,
     /// How many markers each node has sent since its last restart.
     sent: SortedMap<NodeId, u64>,
-    /// When which node sent how many in one step.
-    sendings: Vec<(Time, NodeId, u64)>,
+    /// The time, the node and the marker count of each step that sent markers.
+    marker_sends: Vec<(Time, NodeId, u64)>,
 }
 
 impl Invariants {
-    /// The rule that a cut's channels break, among the nodes that never crashed and lost nothing.
+    /// Checks a cut's channels between the nodes that never crashed and lost no messages.
     pub(super) fn channels(
         &self,
         cut: &Cut,
@@ -35,30 +35,31 @@ impl Invariants {
     ) -> Option<InvariantViolation> {
         let journals = self.journals.iter();
         let journals = journals.filter(|(node, _)| !lossy.contains(node));
-        let places = journals.filter_map(|(&node, journal)| {
+        let node_cuts = journals.filter_map(|(&node, journal)| {
             let entries = cut.states.get(&node)?.entries;
             Some((node, NodeCut { journal, entries }))
         });
-        let cuts: BTreeMap<NodeId, NodeCut<'_, Money>> = places.collect();
+        let cuts: BTreeMap<NodeId, NodeCut<'_, Money>> = node_cuts.collect();
         let mut channels = cut.channels.clone();
         channels.retain(|(from, to), _| cuts.contains_key(from) && cuts.contains_key(to));
         verify_channels(&channels, &cuts).err()
     }
 
-    /// Each snapshot begun has put one marker on each channel; in the last phase, whatever happened
-    /// before, there is one of each node.
+    /// Checks that each snapshot sent one marker on each channel. The last phase has exactly one
+    /// snapshot per node, so it can be checked regardless of earlier faults.
     pub(super) fn markers(&self, clients: &Clients) -> Option<Violation> {
         let nodes = self.markers.len() as u64;
         // Several requests may share a snapshot.
         let begun: u64 = self.markers.values().map(|it| it.snapshots_begun).sum();
 
         for (&node, counts) in &self.markers {
-            let violation = |what| Some(Violation::new("marker-count", format!("{node} {what}")));
+            let violation =
+                |detail| Some(Violation::new("marker-count", format!("{node} {detail}")));
             let peers = nodes - 1;
 
             if let Some(settled_at) = clients.settled_at() {
                 let last =
-                    self.sendings.iter().filter(|&&(at, by, _)| at >= settled_at && by == node);
+                    self.marker_sends.iter().filter(|&&(at, by, _)| at >= settled_at && by == node);
                 let sent: u64 = last.map(|(_, _, sent)| sent).sum();
                 if sent != nodes * peers {
                     return violation(format!(
@@ -68,7 +69,7 @@ impl Invariants {
             }
 
             let SnapshotCounts { markers_sent: sent, markers_refused, .. } = *counts;
-            if clients.is_known() && (sent != begun * peers || markers_refused > 0) {
+            if clients.is_lossless() && (sent != begun * peers || markers_refused > 0) {
                 return violation(format!(
                     "sent {sent} markers to {peers} peers for {begun} snapshots, and rejected \
                      {markers_refused}"
@@ -84,11 +85,13 @@ impl Observer<Node> for Invariants {
         let (Some(process), Some(config)) = (cluster.process(node), cluster.config(node)) else {
             return Ok(());
         };
+
         let sent = process.process().counts().markers_sent;
         let before = self.sent.insert(node, sent).unwrap_or(0);
         if sent > before {
-            self.sendings.push((cluster.now(), node, sent - before));
+            self.marker_sends.push((cluster.now(), node, sent - before));
         }
+
         let held = process.process().recordings_len();
         let limit = config.process.recordings_max;
         if held > limit {
@@ -110,6 +113,7 @@ impl Observer<Node> for Invariants {
             };
             let snapshotting = process.process();
             self.markers.insert(node, snapshotting.counts());
+
             let held = (
                 snapshotting.recordings_len(),
                 snapshotting.messages_recorded(),
@@ -122,6 +126,7 @@ impl Observer<Node> for Invariants {
                 );
                 return Err(Violation::new("released", detail));
             }
+
             if process.incarnation() == 1 {
                 let journal = snapshotting.process().journal().to_vec();
                 self.journals.insert(node, journal);

@@ -8,19 +8,19 @@ use snapshot::{
     Traced,
 };
 
-/// A bank with vector clocks and a journal as evidence, on links made FIFO.
+/// A bank on FIFO channels, instrumented with vector clocks and a message journal.
 pub(crate) type Node = Fifo<Snapshotting<Journaled<Traced<Bank>>, Paged<Clocked<Cloned>>>>;
 pub(super) type Money = Stamped<u64>;
 pub(super) type Cut = GlobalSnapshot<Page<Timed<Bank>>, Money>;
 
-/// The first balance of every bank.
+/// The initial balance of every bank.
 pub(super) const BALANCE: u64 = 1_000;
 /// The longest time that a snapshot may take.
 pub(super) const TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
-/// No run has so many messages waiting.
+/// A limit on unacknowledged messages that no run reaches.
 pub(super) const UNACKNOWLEDGED_MAX: usize = 65_536;
-/// A link that is cut has so many waiting; in a healed system fewer wait.
+/// A limit that a partitioned link reaches, but a healthy link does not.
 pub(super) const UNACKNOWLEDGED_FEW: usize = 8;
 
 /// The balances of a cut, and its money in transit.

@@ -1,7 +1,7 @@
 //! Simulated system for a restore from a global snapshot, which one in four seeds of `snapshot`
 //! runs.
 //!
-//! A first cluster takes the snapshot without faults. The simulation begins when new nodes start
+//! A source cluster takes the snapshot without faults. The simulation begins when new nodes start
 //! from it as `CheckedRestore`, which contains a `Restored`.
 
 mod backup;
@@ -37,11 +37,11 @@ pub(super) struct Restore;
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Plan {
-    /// The schedule of the first cluster.
+    /// The seed of the source cluster's schedule.
     seed: u32,
     /// The number of records at which a node writes a checkpoint.
     records_max: usize,
-    /// Whether the first cluster has other node IDs.
+    /// Whether the source cluster has different node IDs.
     renames: bool,
     /// Whether each node extracts its own part, with `RestoredConfig::new`.
     is_per_node: bool,

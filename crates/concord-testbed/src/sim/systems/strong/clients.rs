@@ -20,31 +20,32 @@ use consistency::{KvInput, KvOutput, OperationId, Value};
 use simulator::{Cluster, Violation, WorkloadContext};
 use transport::{Bytes, NodeId, RequestId, Time};
 
-use super::invariants::broken;
+use super::invariants::to_violation;
 use crate::sim::systems::eventual::keys;
 
 const KEYS: u64 = keys::KEYS.len() as u64;
 
-/// Only their nodes order two acknowledged writes.
+/// Two acknowledged writes have the same counter, so only their node IDs order them.
 pub(super) const TIE: &str = "tie of timestamps";
 
 /// The reads and writes of all clients.
 pub(crate) struct Registers {
     pub(super) history: KvHistory,
-    /// The disks are compared with it.
-    ledger: Rc<RefCell<InvariantChecker>>,
+    /// Records acknowledged writes, for the durability check.
+    checker: Rc<RefCell<InvariantChecker>>,
     commands: Commands,
     next_value: u64,
     /// How many values were as long as the store allows.
     pub(super) full_values: u64,
     pub(super) disks: LostDisks,
-    /// The keys and counters of acknowledged writes, and how many of them repeated one.
+    /// The key and the timestamp counter of each acknowledged write.
     written: BTreeSet<(Bytes, u64)>,
+    /// The number of acknowledged writes that repeated such a pair.
     pub(super) ties: u64,
 }
 
-/// An operation under way.
-pub(crate) struct Busy {
+/// An operation in progress.
+pub(crate) struct Pending {
     id: OperationId,
     key: Bytes,
     call: Call,
@@ -57,10 +58,10 @@ enum Call {
 }
 
 impl Registers {
-    pub(super) fn new(case: &Case, ledger: Rc<RefCell<InvariantChecker>>) -> Self {
+    pub(super) fn new(case: &Case, checker: Rc<RefCell<InvariantChecker>>) -> Self {
         Self {
             history: KvHistory::new(case),
-            ledger,
+            checker,
             commands: Commands::default(),
             next_value: 0,
             full_values: 0,
@@ -76,7 +77,7 @@ impl Registers {
         kind: Kind,
         key: u64,
         now: Time,
-    ) -> Result<Busy, Violation> {
+    ) -> Result<Pending, Violation> {
         let call = self.call(kind);
         let name = format!("k{key}");
         let input = match &call {
@@ -84,14 +85,14 @@ impl Registers {
             Call::Write(None) => KvInput::delete(name.as_str()),
             Call::Write(Some(value)) => KvInput::put(name.as_str(), Value::from_bytes(value)),
         };
-        Ok(Busy { id: self.history.begin(client, input, now)?, key: name.as_str().into(), call })
+        Ok(Pending { id: self.history.begin(client, input, now)?, key: name.as_str().into(), call })
     }
 
     fn call(&mut self, kind: Kind) -> Call {
         self.next_value += 1;
         match kind {
             Kind::Read => Call::Read,
-            // Every value is written once, so that a read tells which write it saw.
+            // Values are unique, so that a read identifies the write that it saw.
             Kind::Write => {
                 let text = self.next_value.to_string();
                 let text = lengthen(text, self.next_value, &mut self.full_values);
@@ -104,10 +105,10 @@ impl Registers {
 
 impl Dialogue for Registers {
     type Process = Store;
-    type Operation = Busy;
+    type Operation = Pending;
 
-    /// Requests that no client waits for any more must still be answered: within the longest time between two
-    /// attempts of an operation, and some.
+    /// Abandoned requests must still complete. This covers the longest retry interval of an
+    /// operation, with a margin.
     const SETTLING: Option<Duration> = Some(Duration::from_secs(3));
 
     fn operations_after_heal(client: usize) -> u64 {
@@ -119,8 +120,8 @@ impl Dialogue for Registers {
         client: usize,
         left: u64,
         cx: &mut WorkloadContext<'_, Store>,
-    ) -> Result<Busy, Violation> {
-        // In the end the first client reads every key, so that no lost write goes unseen.
+    ) -> Result<Pending, Violation> {
+        // After the faults, the first client reads every key, to detect any lost write.
         if cx.is_healed() && client == 0 {
             return self.operation(client, Kind::Read, left, cx.now());
         }
@@ -134,9 +135,9 @@ impl Dialogue for Registers {
         self.operation(client, kind, key, cx.now())
     }
 
-    fn request(&mut self, _: usize, id: RequestId, busy: &mut Busy) -> Request {
-        let key = busy.key.clone();
-        match busy.call.clone() {
+    fn request(&mut self, _: usize, id: RequestId, pending: &mut Pending) -> Request {
+        let key = pending.key.clone();
+        match pending.call.clone() {
             Call::Read => Request::Read { id, key },
             Call::Write(value) => Request::Write { id, key, value },
         }
@@ -145,11 +146,11 @@ impl Dialogue for Registers {
     fn answer(
         &mut self,
         client: usize,
-        busy: &mut Busy,
+        pending: &mut Pending,
         event: Event,
         now: Time,
     ) -> Result<Answer, Violation> {
-        let output = match (event, &busy.call) {
+        let output = match (event, &pending.call) {
             (Event::Read { version, .. }, Call::Read) => {
                 let value = version.value.as_deref();
                 KvOutput::Value(value.map_or(Value::Nil, Value::from_bytes))
@@ -158,21 +159,22 @@ impl Dialogue for Registers {
                 self.ties += u64::from(!self.written.insert((key, timestamp.counter)));
                 KvOutput::Done
             }
-            // The keys of a full store stay the same: asking again would not help.
+            // A full store stays full, so a retry would not help.
             (Event::Refused { refusal: Refusal::Full, .. }, _) => return Ok(Answer::Hopeless),
             (Event::Refused { .. }, _) => return Ok(Answer::Refused(None)),
             (Event::Unknown { .. }, _) => return Ok(Answer::Unknown),
             (event, _) => {
-                let detail = format!("client {client} was answered {event:?} to something else");
+                let detail = format!("client {client} received the mismatched response {event:?}");
                 return Err(Violation::new("answers", detail));
             }
         };
-        self.history.done(busy.id, output, now)?;
+
+        self.history.done(pending.id, output, now)?;
         Ok(Answer::Done)
     }
 
-    fn repetition(busy: &Busy) -> Repetition {
-        match busy.call {
+    fn repetition(pending: &Pending) -> Repetition {
+        match pending.call {
             Call::Read => Repetition::Harmless,
             Call::Write(_) => Repetition::Never,
         }
@@ -181,17 +183,17 @@ impl Dialogue for Registers {
     fn give_up(
         &mut self,
         client: usize,
-        busy: Busy,
+        pending: Pending,
         is_in_doubt: bool,
         now: Time,
     ) -> Result<(), Violation> {
-        self.history.give_up(client, busy.id, is_in_doubt, now)
+        self.history.give_up(client, pending.id, is_in_doubt, now)
     }
 
     fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Option<Config> {
         let config = cluster.config(node)?.clone().replaces_lost_disk(true);
-        let is_returning = |store: &Store| store.standing() != Standing::Member;
-        let can_lose = self.disks.can_lose(node, &config, cluster, is_returning);
+        let is_rejoining = |store: &Store| store.standing() != Standing::Member;
+        let can_lose = self.disks.can_lose(node, &config, cluster, is_rejoining);
         can_lose.then_some(config)
     }
 
@@ -201,7 +203,7 @@ impl Dialogue for Registers {
                 format!("{peer} has a version of {key:?} that {node} wrote, above its floor");
             return Err(Violation::new("answers", detail));
         }
-        self.ledger.borrow_mut().acknowledge(event).map_err(broken)
+        self.checker.borrow_mut().acknowledge(event).map_err(to_violation)
     }
 }
 
@@ -213,14 +215,14 @@ impl Load for Registers {
         client: usize,
         kind: Kind,
         cx: &mut WorkloadContext<'_, Store>,
-    ) -> Result<Busy, Violation> {
+    ) -> Result<Pending, Violation> {
         self.operation(client, kind, LOADED_KEY, cx.now())
     }
 
     /// The store has no anti-entropy: only a rejoining replica has to catch up.
     fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
-        let is_apart = |store: &Store| store.standing() != Standing::Member;
-        let node = cx.nodes().find(|&node| cx.process(node).is_some_and(is_apart))?;
+        let is_rejoining = |store: &Store| store.standing() != Standing::Member;
+        let node = cx.nodes().find(|&node| cx.process(node).is_some_and(is_rejoining))?;
         Some(format!("{node} has not rejoined"))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! | invariant | checked |
 //! |---|---|
-//! | versions rise, one value per timestamp, the floor after a rejoin, a bounded log | after every step |
+//! | monotonic versions, one value per timestamp, the timestamp floor after a rejoin, a bounded log | after every step |
 //! | a timestamp is used once | at every acknowledged write |
 //! | a write quorum of disks holds every acknowledged write | at every crash, every 512 steps, and at the end |
 
@@ -20,34 +20,34 @@ use transport::NodeId;
 
 use crate::sim::systems::eventual::keys::with_states;
 
-/// Fills a ledger with the states of the nodes, and compares the disks with the acknowledged writes.
+/// Feeds node states to the invariant checker, and compares the disks with the acknowledged writes.
 pub(crate) struct Invariants {
-    /// The clients add the answers.
-    ledger: Rc<RefCell<InvariantChecker>>,
+    /// Shared with the clients, which record their responses.
+    checker: Rc<RefCell<InvariantChecker>>,
     disk_checks: DiskChecks<Store>,
     log_bound: LogBound,
 }
 
 impl Invariants {
-    pub(crate) const fn new(ledger: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
-        Self { ledger, disk_checks: DiskChecks::new(), log_bound }
+    pub(crate) const fn new(checker: Rc<RefCell<InvariantChecker>>, log_bound: LogBound) -> Self {
+        Self { checker, disk_checks: DiskChecks::new(), log_bound }
     }
 
     pub(super) fn keys_dropped(&self) -> u64 {
-        self.ledger.borrow().keys_dropped()
+        self.checker.borrow().keys_dropped()
     }
 
     /// If every node crashed now, a write quorum would recover every acknowledged write.
     fn check_disks(&mut self, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
         one_value_per_timestamp(recovered)
-            .and_then(|()| self.ledger.borrow().acknowledged_is_durable(recovered))
-            .map_err(|error| with_states(broken(error), recovered, state))
+            .and_then(|()| self.checker.borrow().acknowledged_is_durable(recovered))
+            .map_err(|error| with_states(to_violation(error), recovered, state))
     }
 }
 
-pub(super) fn broken(broken: InvariantViolation) -> Violation {
-    violations::of_rule(broken.rule(), &broken)
+pub(super) fn to_violation(error: InvariantViolation) -> Violation {
+    violations::of_rule(error.rule(), &error)
 }
 
 /// The version of a key at one replica.
@@ -66,8 +66,8 @@ impl Observer<Store> for Invariants {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
         if let Some(store) = cluster.process(node) {
             let replicas = cluster.nodes().filter_map(|node| cluster.process(node));
-            let observed = self.ledger.borrow_mut().observe(store);
-            observed.map_err(|error| with_states(broken(error), replicas, state))?;
+            let observed = self.checker.borrow_mut().observe(store);
+            observed.map_err(|error| with_states(to_violation(error), replicas, state))?;
         }
         self.log_bound.check(node, cluster)?;
         if self.disk_checks.is_due(cluster) {
@@ -77,7 +77,7 @@ impl Observer<Store> for Invariants {
     }
 
     fn after_crash(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
-        self.ledger.borrow_mut().forget(node);
+        self.checker.borrow_mut().forget(node);
         self.log_bound.crashed(node, cluster)?;
         self.check_disks(cluster)
     }

@@ -41,7 +41,7 @@ type Store = CrdtStore<Lww>;
 /// Registers with causally consistent sessions in the eventual store.
 pub(crate) struct Causal;
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -114,6 +114,7 @@ impl System for Causal {
                 outcome.violation.get_or_insert(Violation::new(RULE, detail));
             }
         }
+
         SeedRun {
             outcome,
             tally,
@@ -156,7 +157,7 @@ pub(crate) struct Sessions {
     next_process: u64,
     commands: Commands,
     next_value: i64,
-    /// The last write of each key that any response has shown.
+    /// For each key, the latest write that any response has returned.
     winners: BTreeMap<&'static str, Lww>,
     situations: Situations,
 }
@@ -199,7 +200,7 @@ impl Sessions {
             value.map_or_else(RegisterInput::read, |it| RegisterInput::write(Value::from(it)));
         let input = ObjectInput::Register(input.at(key));
         let id = self.recorder.invoke(self.clients[client].0, input, now.as_nanos());
-        Ok(Access { id: id.map_err(|refused| misuse(&refused.error))?, key, value })
+        Ok(Access { id: id.map_err(|rejected| misuse(&rejected.error))?, key, value })
     }
 
     /// Checks the value of a response, and records it if it is the last write so far.
@@ -231,7 +232,7 @@ impl Sessions {
     }
 }
 
-/// The clients did not keep to one operation at a time.
+/// Reports a bug in the workload: a client had more than one pending operation.
 fn misuse(error: &consistency::Error) -> Violation {
     Violation::new("workload", error.to_string())
 }
@@ -286,7 +287,7 @@ impl Dialogue for Sessions {
                 };
                 let output = ObjectOutput::Register(output);
                 let recorded = self.recorder.ok(access.id, output, now.as_nanos());
-                recorded.map(|()| Answer::Done).map_err(|refused| misuse(&refused.error))
+                recorded.map(|()| Answer::Done).map_err(|rejected| misuse(&rejected.error))
             }
             Event::Refused { refusal: Refusal::Behind { .. }, .. } => {
                 self.situations.add("node behind a session", 1);

@@ -1,4 +1,4 @@
-//! Counters in the store of CRDTs: clients read, add and subtract at any node, without sessions.
+//! Counters in the CRDT store: clients read, add and subtract at any node, without sessions.
 //!
 //! At the end each counter must equal the sum of its acknowledged updates and of some subset of those whose node crashed
 //! before it responded.
@@ -116,7 +116,7 @@ struct Ledger {
     /// The merge of all responses.
     merged: Counter,
     /// The last response of each node.
-    shown: BTreeMap<NodeId, Counter>,
+    last_response: BTreeMap<NodeId, Counter>,
 }
 
 /// A read or an update in progress.
@@ -139,12 +139,12 @@ impl Access {
 }
 
 impl Updates {
-    /// A response contains the node's previous one, and an update adds something to it.
+    /// Checks that a response includes the node's previous response, and that an update changes it.
     fn check_value(&mut self, access: &Access, value: Counter) -> Result<(), Violation> {
         let Access { key, amount, node } = *access;
         let amount = amount.unwrap_or(0);
         let ledger = self.ledgers.entry(key).or_default();
-        let before = ledger.shown.entry(node).or_default();
+        let before = ledger.last_response.entry(node).or_default();
         if value.clone().merge(before) || amount != 0 && value == *before {
             let detail = format!("{key} was {before}, and is {value} after adding {amount}");
             return Err(Violation::new("exact-sum", detail));
@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_sums_of_subsets_are_accepted() {
+    fn is_subset_sum_accepts_only_reachable_sums() {
         let accepted = |amounts: &[i64]| -> Vec<i128> {
             (-20..20).filter(|&sum| is_subset_sum(sum, amounts)).collect()
         };

@@ -1,10 +1,10 @@
 //! One CRDT with a set, a multi-value register and a map of records, so that their campaigns share
 //! one instance of the simulator.
 //!
-//! Their operands come from a domain of three, so that updates conflict. Such a value does not show
-//! which additions are in effect. So every addition also puts a unique number into a second set,
-//! and every removal takes out the numbers of its operand. `ledger.rs` checks the numbers, and the
-//! numbers determine the value.
+//! There are only three distinct operands, so that updates conflict. The value alone therefore does
+//! not show which additions are in effect. So every addition also inserts a unique number into a
+//! second set, and every removal removes the numbers of its operand. `ledger.rs` checks the
+//! numbers, and the numbers determine the expected value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
@@ -93,7 +93,8 @@ impl Document {
             return Ok(());
         };
 
-        // A replica applies its own delta, so an excessive one needs a second opinion.
+        // A replica applies its own delta, so only a comparison with `OrSet` reveals a delta that
+        // removes too much.
         let mut expected = set.clone();
         expected.remove(&operand);
         let set = DeltaSet::from(set.clone());
@@ -138,7 +139,7 @@ impl Document {
         })
     }
 
-    /// The updates of the parts that make up an update.
+    /// Splits an update into updates of the individual parts.
     fn steps(&self, update: Update) -> Vec<<Parts as Crdt>::Update> {
         let numbers = |update| (Some(update), None, None, None);
         let set_or_map = |part, numbers, set, map| match part {

@@ -1,4 +1,4 @@
-//! The record that is the value of the `map` campaign's map.
+//! The record type that the `map` campaign stores as map values.
 
 use consistency::crdt::map::{Change, Edit};
 use consistency::crdt::{

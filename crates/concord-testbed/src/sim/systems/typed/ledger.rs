@@ -1,8 +1,9 @@
-//! The model of one key with observed removal: which additions a value must show, and which it must
-//! not.
+//! Reference model of observed-remove semantics for one key: which additions a value must contain,
+//! and which it must not.
 //!
-//! An operation may add one number, and cancels the selected numbers that its client has read. One
-//! without a read context may also cancel any number that exists before it ends.
+//! Each addition has a unique number. An operation may add one number, and cancels the selected
+//! numbers that its client has read. A *blind* operation, which has no read context, may also
+//! cancel any number that exists before it completes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ pub(super) type Numbers = BTreeSet<u64>;
 pub(super) struct Effect {
     pub(super) adds: Option<u64>,
     pub(super) cancels: Numbers,
-    /// It cancels something, and has no read context.
+    /// Whether it is a cancelling operation without a read context.
     pub(super) is_blind: bool,
 }
 
@@ -25,12 +26,12 @@ pub(super) enum End {
     Unknown,
 }
 
-/// The knowledge of a client, or of all clients, about a key.
+/// The state of a key as observed by one client, or by all clients together.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Knowledge {
+pub(super) struct View {
     /// The additions that have been in effect.
     added: Numbers,
-    /// The additions that are cancelled for good.
+    /// The additions that are permanently cancelled.
     cancelled: Numbers,
     /// The numbers in the client's last response.
     pub(super) read: Numbers,
@@ -44,24 +45,24 @@ pub(super) struct Ledger {
     failed: Numbers,
     /// For each number, how many operations that have not failed would cancel it.
     cancellers: BTreeMap<u64, usize>,
-    blind_open: usize,
+    blind_pending: usize,
     /// A blind operation may have cancelled the numbers below this.
     blind_below: u64,
     /// The required contents of the replicas when they have converged.
-    everyone: Knowledge,
+    global: View,
 }
 
 impl Ledger {
     pub(super) fn begin(&mut self, effect: &Effect) {
         self.next += u64::from(effect.adds.is_some());
-        self.blind_open += usize::from(effect.is_blind);
+        self.blind_pending += usize::from(effect.is_blind);
         for &number in &effect.cancels {
             *self.cancellers.entry(number).or_default() += 1;
         }
     }
 
     pub(super) fn end(&mut self, effect: &Effect, end: End) {
-        self.blind_open -= usize::from(effect.is_blind);
+        self.blind_pending -= usize::from(effect.is_blind);
         if end == End::Failed {
             self.failed.extend(effect.adds);
             for number in &effect.cancels {
@@ -72,57 +73,59 @@ impl Ledger {
         }
     }
 
-    /// Checks the response to an executed operation, and adds it to what its client knows.
+    /// Checks the response to an executed operation, and updates its client's view.
     pub(super) fn respond(
         &mut self,
-        client: &mut Knowledge,
+        client: &mut View,
         effect: &Effect,
-        shown: Numbers,
+        actual: Numbers,
     ) -> Result<(), String> {
         client.added.extend(effect.adds);
         client.cancelled.extend(&effect.cancels);
-        self.check(client, &shown)?;
+        self.check(client, &actual)?;
 
-        client.cancelled.extend(client.added.difference(&shown));
-        client.added.clone_from(&shown);
-        self.everyone.added.extend(&shown);
-        self.everyone.cancelled.extend(&client.cancelled);
-        client.read = shown;
+        client.cancelled.extend(client.added.difference(&actual));
+        client.added.clone_from(&actual);
+        self.global.added.extend(&actual);
+        self.global.cancelled.extend(&client.cancelled);
+        client.read = actual;
         Ok(())
     }
 
     /// Checks the value on which the replicas have converged.
-    pub(super) fn check_final(&self, shown: &Numbers) -> Result<(), String> {
-        self.check(&self.everyone, shown)
+    pub(super) fn check_final(&self, actual: &Numbers) -> Result<(), String> {
+        self.check(&self.global, actual)
     }
 
     /// Whether an operation cancels an addition that another one has already cancelled.
     pub(super) fn cancels_again(&self, effect: &Effect) -> bool {
-        !effect.cancels.is_disjoint(&self.everyone.cancelled)
+        !effect.cancels.is_disjoint(&self.global.cancelled)
     }
 
     /// Whether some addition has been in effect, and no operation cancels it.
     pub(super) fn has_survivor(&self) -> bool {
-        self.everyone.added.iter().any(|number| !self.may_be_cancelled(*number))
+        self.global.added.iter().any(|number| !self.may_be_cancelled(*number))
     }
 
-    fn check(&self, known: &Knowledge, shown: &Numbers) -> Result<(), String> {
-        if let Some(number) = shown.iter().find(|it| **it >= self.next || self.failed.contains(it))
+    fn check(&self, view: &View, actual: &Numbers) -> Result<(), String> {
+        if let Some(number) = actual.iter().find(|it| **it >= self.next || self.failed.contains(it))
         {
             return Err(format!("addition {number} was not executed"));
         }
-        if let Some(number) = shown.intersection(&known.cancelled).next() {
+        if let Some(number) = actual.intersection(&view.cancelled).next() {
             return Err(format!("addition {number} was cancelled, and has returned"));
         }
-        if let Some(number) = known.added.difference(shown).find(|it| !self.may_be_cancelled(**it))
+        if let Some(number) = view.added.difference(actual).find(|it| !self.may_be_cancelled(**it))
         {
-            return Err(format!("addition {number} is lost: nobody who has read it cancels it"));
+            return Err(format!(
+                "addition {number} is lost: no client that read it has cancelled it"
+            ));
         }
         Ok(())
     }
 
     fn may_be_cancelled(&self, number: u64) -> bool {
-        self.blind_open > 0
+        self.blind_pending > 0
             || number < self.blind_below
             || self.cancellers.get(&number).is_some_and(|count| *count > 0)
     }
@@ -133,29 +136,29 @@ mod tests {
     use super::*;
 
     /// The verdict on a final value, after 0 and 1 were added, and a client that read 0 removed it.
-    fn verdict(is_blind: bool, end: End, shown: &[u64]) -> Result<(), String> {
+    fn verdict(is_blind: bool, end: End, actual: &[u64]) -> Result<(), String> {
         let mut ledger = Ledger::default();
         for number in 0..2 {
             let add = Effect { adds: Some(number), ..Effect::default() };
             ledger.begin(&add);
             ledger.end(&add, End::Executed);
-            ledger.respond(&mut Knowledge::default(), &add, Numbers::from([number]))?;
+            ledger.respond(&mut View::default(), &add, Numbers::from([number]))?;
         }
 
         let remove = Effect { adds: None, cancels: Numbers::from([0]), is_blind };
         ledger.begin(&remove);
         ledger.end(&remove, end);
         if end == End::Executed {
-            ledger.respond(&mut Knowledge::default(), &remove, Numbers::new())?;
+            ledger.respond(&mut View::default(), &remove, Numbers::new())?;
         }
-        ledger.check_final(&shown.iter().copied().collect())
+        ledger.check_final(&actual.iter().copied().collect())
     }
 
     #[test]
-    fn only_the_outcomes_of_observed_removal_are_accepted() {
+    fn check_final_enforces_observed_removal() {
         let accepted = |is_blind, end| -> Vec<&[u64]> {
             let values: [&[u64]; 5] = [&[], &[0], &[1], &[0, 1], &[1, 2]];
-            values.into_iter().filter(|shown| verdict(is_blind, end, shown).is_ok()).collect()
+            values.into_iter().filter(|actual| verdict(is_blind, end, actual).is_ok()).collect()
         };
         assert_eq!(accepted(false, End::Executed), [&[1]]);
         assert_eq!(accepted(false, End::Failed), [&[0, 1]]);

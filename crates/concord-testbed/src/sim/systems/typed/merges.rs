@@ -1,7 +1,8 @@
-//! The laws of a merge, checked on the values that nodes have returned.
+//! Checks of the CRDT merge laws on the values that nodes have returned.
 //!
-//! A store merges siblings in one order on every replica, and ignores whether a merge changed
-//! anything. Equal replicas therefore show neither that merges commute, nor that this result is right.
+//! A store merges siblings in the same order on every replica, and ignores the "changed" flag that
+//! `merge` returns. Equal replicas therefore show neither that merges commute, nor that the flag is
+//! correct.
 
 use std::fmt::Display;
 

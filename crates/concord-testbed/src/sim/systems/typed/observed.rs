@@ -21,7 +21,7 @@ use simulator::{Outcome, Violation, WorkloadContext};
 use transport::{Choose, NodeId, RequestId, Time};
 
 use super::document::{Document, Part, Update, operand};
-use super::ledger::{Effect, End, Knowledge, Ledger, Numbers};
+use super::ledger::{Effect, End, Ledger, Numbers, View};
 use super::{Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
 use crate::error::TestbedError;
 
@@ -68,7 +68,7 @@ const fn about(name: &'static str, what: &'static str) -> About {
     }
 }
 
-/// The limits of its nodes.
+/// The node limits.
 #[derive(Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
@@ -115,8 +115,8 @@ impl<const INDEX: usize> System for Observed<INDEX> {
         let (tally, Editors { part, mut ledgers, situations, .. }) = clients.inner.finish();
         for (key, document) in end.values.into_iter().flatten() {
             let ledger = ledgers.entry(key).or_default();
-            if let Err(why) = ledger.check_final(&document.numbers()).and(document.check(part)) {
-                let detail = format!("{key} ends as {document} on all nodes: {why}");
+            if let Err(reason) = ledger.check_final(&document.numbers()).and(document.check(part)) {
+                let detail = format!("{key} ends as {document} on all nodes: {reason}");
                 outcome.violation.get_or_insert(Violation::new(RULE, detail));
             }
         }
@@ -139,7 +139,7 @@ pub(crate) struct Editors {
 #[derive(Default)]
 struct Editor {
     session: Session,
-    keys: BTreeMap<&'static str, Knowledge>,
+    keys: BTreeMap<&'static str, View>,
 }
 
 /// An operation in progress.
@@ -182,19 +182,21 @@ impl Editors {
         value: Document,
     ) -> Result<(), Violation> {
         let key = edit.key;
-        let wrong = |rule, why| {
-            Violation::new(rule, format!("client {client} sees {key} as {value}: {why}"))
+        let wrong = |rule, reason| {
+            Violation::new(rule, format!("client {client} sees {key} as {value}: {reason}"))
         };
-        let known = self.clients[client].keys.entry(key).or_default();
+        let view = self.clients[client].keys.entry(key).or_default();
         let ledger = self.ledgers.entry(key).or_default();
-        ledger.respond(known, &edit.effect, value.numbers()).map_err(|why| wrong(RULE, why))?;
-        value.check(self.part).map_err(|why| wrong(RULE, why))?;
+        ledger
+            .respond(view, &edit.effect, value.numbers())
+            .map_err(|reason| wrong(RULE, reason))?;
+        value.check(self.part).map_err(|reason| wrong(RULE, reason))?;
 
         self.responses += 1;
         let previous = self.latest.entry(key).or_default();
         let is_sampled = self.responses.is_multiple_of(RESPONSES_PER_SAMPLE);
         if is_sampled {
-            value.check_deltas(operand(self.responses)).map_err(|why| wrong("delta", why))?;
+            value.check_deltas(operand(self.responses)).map_err(|reason| wrong("delta", reason))?;
         }
 
         if (is_sampled || value.may_conflict_with(previous))
@@ -240,12 +242,12 @@ impl Dialogue for Editors {
         let action = match kind {
             0 | 1 => Action::Get,
             2 | 3 if part != Part::Register => {
-                // That of a recent addition, which the client may or may not have read.
+                // Target the operand of a recent addition, which the client may not have read.
                 let target = operand(next.saturating_sub(cx.choose(4)));
                 Action::Update(Update::Remove(part, target))
             }
             4 if part != Part::Register => Action::Update(Update::Clear(part)),
-            // Only a context shows that the cluster version with resets is in force.
+            // A context is the only proof that the cluster version supports resets.
             5 if has_context => Action::Delete,
             _ => Action::Update(Update::Add(part, next)),
         };

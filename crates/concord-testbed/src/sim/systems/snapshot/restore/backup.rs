@@ -1,4 +1,4 @@
-//! The snapshot from which a run starts, and what each node must make of it.
+//! The snapshot from which a run starts, and each node's expected state after the restore.
 
 use std::error::Error;
 
@@ -13,7 +13,7 @@ use transport::{Choose, NodeId, RequestId};
 use super::relay::{Entry, Ping, Relay};
 use super::{Config, Plan};
 
-/// The requests of the first cluster. Those of the restored one have higher numbers.
+/// The number of requests to the source cluster. Later requests have higher numbers.
 pub(super) const REQUESTS: u64 = 60;
 const GENERATION: u64 = 1;
 
@@ -27,7 +27,7 @@ pub(super) struct Backup {
 /// One node's part of the snapshot.
 #[derive(Clone, Debug)]
 pub(super) struct Part {
-    /// The result of the code under test for the two other fields.
+    /// The configuration built by the code under test. It must restore the two fields below.
     pub(super) config: Config,
     pub(super) state: Vec<Entry>,
     /// Sorted by sender, and then in the order of the channel.
@@ -92,7 +92,7 @@ fn parts(plan: &Plan, nodes: u32) -> Result<Vec<Part>, Box<dyn Error>> {
     Ok(parts)
 }
 
-/// Takes a snapshot among random requests, on FIFO channels that deliver slowly.
+/// Takes a snapshot during random requests, on FIFO channels that deliver slowly.
 fn take(plan: &Plan, members: &[NodeId]) -> Result<GlobalSnapshot<Relay, Ping>, Box<dyn Error>> {
     let nodes = || members.iter().copied();
     let config = |node| SnapshotConfig::new(node, nodes(), plan.records_max);

@@ -1,8 +1,8 @@
 //! The process that is restored: it keeps a durable history of its inputs, and returns each message
 //! to its sender a few times.
 //!
-//! It hides no mistake of a restore. Replaying a record twice changes the history, a checkpoint
-//! depends on exact tokens, and the output for a message does not wait for the disk.
+//! It is designed to expose restore bugs: replaying a record twice changes the history, a
+//! checkpoint depends on exact tokens, and the output for a message does not wait for the disk.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -22,7 +22,7 @@ pub(crate) struct Relay {
     records_max: usize,
 }
 
-/// A message, and how often it will still be returned.
+/// A message, with the number of times that it has yet to be sent back.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub(crate) struct Ping {
     pub(super) number: u64,
@@ -36,7 +36,7 @@ pub(crate) struct Entry {
     pub(super) ping: Ping,
 }
 
-/// An input has become the entry of the history with this index.
+/// Reports that an input was appended to the history at this index.
 #[derive(Clone, Copy, Debug, Hash)]
 pub(crate) enum Event {
     /// A request, which is durable.
@@ -110,7 +110,7 @@ impl Ping {
 }
 
 impl Entry {
-    /// A random request for `node`. If it draws the node itself, it sends nothing.
+    /// A random request for `node`. If the chosen peer is `node` itself, no message is sent.
     pub(super) fn draw(
         number: u64,
         node: NodeId,

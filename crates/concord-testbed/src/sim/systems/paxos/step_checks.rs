@@ -1,5 +1,5 @@
-//! Rules for the single steps of Paxos. They fail at a mistake, which only rarely goes on to
-//! endanger a decision.
+//! Checks of individual Paxos steps. They catch a mistake when it is made, because it only rarely
+//! leads to a conflicting decision.
 //!
 //! | rule | statement | source |
 //! |---|---|---|
@@ -25,7 +25,7 @@ type Node = Paxos<u64>;
 type Accepted = Option<Proposal<u64>>;
 
 #[derive(Default)]
-pub(super) struct Conduct {
+pub(super) struct StepChecks {
     pub(super) situations: Situations,
     /// The proposals of each node under each of its promises. Messages outlive crashes and lost
     /// disks, so nothing is removed.
@@ -43,7 +43,7 @@ struct Peer {
     ballot: Option<Ballot>,
 }
 
-impl Conduct {
+impl StepChecks {
     pub(super) fn begin_rejoin(&mut self, id: NodeId, disks: &[Node], cluster: &Cluster<'_, Node>) {
         let peers = cluster.nodes().zip(disks).filter(|&(peer, _)| peer != id);
         let peers = peers.map(|(peer, disk)| Peer {
@@ -105,7 +105,7 @@ impl Conduct {
             _ => return Ok(()),
         };
         let violation = |rule, fact: String| {
-            let message = words(&Node::message(message));
+            let message = collapse_whitespace(&Node::message(message));
             Err(Violation::new(rule, format!("{from} sent \"{message}\" to {to}, but {fact}")))
         };
 
@@ -205,6 +205,6 @@ pub(super) fn describe(node: &Node) -> String {
 }
 
 /// Removes the padding of a trace line.
-fn words(line: &str) -> String {
+fn collapse_whitespace(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -1,4 +1,4 @@
-//! Features that meet on one key: which keys clients favour, and which meetings have occurred.
+//! Feature interactions on a single key: biased key selection, and coverage counters.
 //!
 //! Many bugs need one feature to change a key while another is active on it. With keys that are
 //! drawn independently, a campaign reaches some of these pairs only a few times.
@@ -30,7 +30,7 @@ pub(super) enum Change {
     BlockingPop,
 }
 
-/// Each pair of two different features, and its situation.
+/// Each pair of different features, and the name of its coverage counter.
 pub(super) const PAIRS: [(Active, Change, &str); 16] = [
     (Active::Deadline, Change::Eviction, "eviction of a key with a deadline"),
     (Active::Deadline, Change::Rename, "rename of a key with a deadline"),
@@ -51,7 +51,7 @@ pub(super) const PAIRS: [(Active, Change, &str); 16] = [
 ];
 
 #[derive(Default)]
-pub(super) struct Meetings {
+pub(super) struct Interactions {
     /// When the last client that watches each key sends its transaction.
     watched_until: [Time; KEYS_LEN],
     /// The keys for which the log has blocked clients.
@@ -60,14 +60,14 @@ pub(super) struct Meetings {
     changed: Option<Key>,
 }
 
-impl Meetings {
+impl Interactions {
     pub(super) fn on_watch(&mut self, names: &[&str], until: Time) {
         for key in names.iter().filter_map(|name| Key::named(name.as_bytes())) {
             self.watched_until[key.0] = self.watched_until[key.0].max(until);
         }
     }
 
-    /// Counts the meetings of an entry. `awaited`: the keys with blocked clients after it.
+    /// Counts the interactions in an entry. `awaited` holds the keys with blocked clients after it.
     pub(super) fn on_entry(
         &mut self,
         entry: &Entry<'_>,
@@ -104,7 +104,8 @@ impl Meetings {
 }
 
 impl Change {
-    /// The feature by which an entry has changed a key, judged by the first call that names it.
+    /// The feature through which an entry changed a key, based on the first call that names the
+    /// key.
     fn of(key: Key, entry: &Entry<'_>) -> Option<Self> {
         let (before, after) = (entry.before[key], entry.after[key]);
         if before.expires_by(entry.time_ms) {

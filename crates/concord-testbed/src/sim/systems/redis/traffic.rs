@@ -1,4 +1,5 @@
-//! Random input of a connection: pipelines, transactions with mistakes in them, and their encoding.
+//! Random client traffic for a connection: pipelines, valid and invalid transactions, and their
+//! RESP encoding.
 
 use std::io::Write;
 use std::time::Duration;
@@ -17,7 +18,7 @@ const NOT_QUEUED: [&[&str]; 2] = [&["SELECT", "1"], &["MONITOR"]];
 /// More commands than the server puts into one request.
 const LONG_PIPELINE: u64 = 1_030;
 
-/// Reads, writes and commands of the connection, in any order.
+/// Reads, writes and connection-level commands, in random order.
 pub(super) fn pipeline(generator: &Generator, choices: &mut impl Choose) -> Vec<Input> {
     let mut inputs = Vec::new();
     for _ in 0..=choices.choose(3) * choices.choose(3) {
@@ -42,14 +43,14 @@ fn invalid(commands: &[&[&str]], choices: &mut impl Choose) -> Input {
     Input::Invalid(call(command))
 }
 
-/// A random command, unless it is one that the server does not simply submit.
+/// Wraps a command, substituting `DBSIZE` if the server would not forward it unchanged.
 fn plain(command: Call) -> Input {
     let has_subcommands = ["MEMORY", "OBJECT", "XGROUP", "XINFO"].contains(&command[0].as_str());
     let is_local = command[0] == "WATCH" || has_subcommands && command[1].parse::<u8>().is_ok();
     Input::Plain(if is_local { call(&["DBSIZE"]) } else { command })
 }
 
-/// The same outside of a transaction, where a blocking command would wait.
+/// Like [`plain`], but also replaces blocking commands, which would wait outside a transaction.
 fn unblocked(command: Call) -> Input {
     let waits = ["BL", "BR", "BZ"].iter().any(|start| command[0].starts_with(start));
     plain(if waits { call(&["DBSIZE"]) } else { command })
@@ -70,6 +71,7 @@ pub(super) fn transaction(generator: &Generator, choices: &mut impl Choose) -> V
         9 => vec![Input::Unwatch, Input::Multi],
         _ => vec![Input::Multi],
     };
+
     for _ in 0..choices.choose(5) {
         inputs.push(match choices.choose(24) {
             0..=17 => plain(generator.command(choices)),
@@ -80,6 +82,7 @@ pub(super) fn transaction(generator: &Generator, choices: &mut impl Choose) -> V
             _ => any(&[Input::Multi, Input::Unwatch], choices).clone(),
         });
     }
+
     inputs.push(match choices.choose(12) {
         10 => Input::Discard,
         11 => Input::Reset,
@@ -94,7 +97,7 @@ pub(super) fn blocking(
     choices: &mut impl Choose,
 ) -> Input {
     let mut call = generator.blocking("?", choices);
-    let timeout_at = call.iter().position(|word| word == "?").expect("the place of the timeout");
+    let timeout_at = call.iter().position(|word| word == "?").expect("template has a timeout");
     let timeout_ms = timeout.map_or(0, |timeout| timeout.as_micros().div_ceil(1_000));
     call[timeout_at] = match call[0].starts_with('X') {
         true => timeout_ms.to_string(),
@@ -103,11 +106,12 @@ pub(super) fn blocking(
     Input::Blocking(Blocking { call, timeout_at, timeout })
 }
 
-/// Appends a command as an array or, at times, as an inline command.
+/// Appends a command as an array or, occasionally, as an inline command.
 pub(super) fn encode(input: &Input, out: &mut Vec<u8>, choices: &mut impl Choose) {
     if matches!(input, Input::Malformed) {
         return out.extend_from_slice(b"*1\r\n:1\r\n");
     }
+
     let words = input.words();
     let needs_quotes = |word: &String| word.contains([' ', '\n', '\'', '"']);
     // Writing to a vector does not fail.
@@ -115,6 +119,7 @@ pub(super) fn encode(input: &Input, out: &mut Vec<u8>, choices: &mut impl Choose
         let _ = write!(out, "{}\r\n", words.join(" "));
         return;
     }
+
     let _ = write!(out, "*{}\r\n", words.len());
     for word in words {
         let _ = write!(out, "${}\r\n{word}\r\n", word.len());
