@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Wakes a loop around `mio::Poll` that also takes work from other threads.
+/// Wakes a `mio::Poll` loop that also receives work from other threads.
 ///
 /// The loop calls [`arm`](Self::arm), checks for work once more, and polls, with a zero timeout if
 /// it has found some. Then it calls [`disarm`](Self::disarm). Other threads queue their work and

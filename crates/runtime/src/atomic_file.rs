@@ -1,4 +1,4 @@
-//! Atomic files, for backups.
+//! Atomic file replacement, for backups.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -7,10 +7,10 @@ use crate::files::{Output, Readers};
 
 /// A file that replaces its predecessor only when it is complete and durable.
 ///
-/// Writes are unbuffered, and go to a temporary file of its own beside the path,
-/// `NAME.RANDOM.partial`. So the path has its old or one complete new content, also after a crash
-/// or with concurrent writers. Dropping it without [`commit`](Self::commit) removes the temporary
-/// file.
+/// Writes are unbuffered, and go to a unique temporary file in the same directory,
+/// `NAME.RANDOM.partial`. The path therefore holds either the old content or the complete output of
+/// one writer, even after a crash or with concurrent writers. Dropping the value without calling
+/// [`commit`](Self::commit) removes the temporary file.
 ///
 /// On Unix, only its owner can read a new file, and a replaced one keeps its mode. Symbolic links
 /// are followed. A pipe or a device is written directly.
@@ -33,7 +33,7 @@ use crate::files::{Output, Readers};
 pub struct AtomicFile(Output);
 
 impl AtomicFile {
-    /// Begins to write `path`. For a named pipe, this waits for a reader.
+    /// Opens `path` for writing. For a named pipe, this waits for a reader.
     ///
     /// # Errors
     ///
@@ -46,7 +46,7 @@ impl AtomicFile {
     ///
     /// # Errors
     ///
-    /// Those of the file system. The path then has its old or its new content.
+    /// Any file system error. The path then holds either its old or its new content.
     pub fn commit(self) -> io::Result<()> {
         self.0.commit()
     }

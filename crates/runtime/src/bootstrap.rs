@@ -1,19 +1,20 @@
-//! Bootstrap by name: one configuration with which a node founds a cluster, joins it, or replaces
-//! its former self.
+//! Bootstrap by name: with the same configuration, a node creates a cluster, joins it, or replaces
+//! the member that previously had its address.
 //!
 //! A node knows its own address and those of the initial members, but no node ID.
 //!
-//! | its data directory | the other nodes | it |
+//! | data directory | other nodes | action |
 //! |---|---|---|
-//! | has a log | | starts as itself. If it was removed, it never rejoins |
-//! | is empty | any reports a cluster | joins under a new ID. It replaces a silent member with the same address |
-//! | is empty, and it is listed | all initial members are empty, with the same list | founds the cluster with them. The IDs are the positions in the list, from 1 |
-//! | is empty | otherwise | waits, without a timeout |
+//! | has a log | | start with the stored ID. A removed node never rejoins |
+//! | empty | any of them reports a cluster | join under a new ID, replacing an unresponsive member with the same address |
+//! | empty, and the node is listed | all initial members are empty and have the same list | create the cluster with them. The IDs are the positions in the list, from 1 |
+//! | empty | otherwise | wait, without a timeout |
 //!
-//! A node that has seen its cluster never founds another. A member that calls it counts if it has
-//! the same list or the stated ID; any other only makes it wait while the calls last. If all initial
-//! members are empty and no member reaches them, only [`Bootstrap::cluster_id`] tells them of an
-//! earlier cluster. `src/bootstrap/machine.rs` has the rules.
+//! A node that has seen its cluster never creates another. An inbound connection counts as seeing
+//! the cluster if it comes from a member with the same list or the configured cluster ID. Any other
+//! member only delays the bootstrap for as long as it keeps connecting. If all initial members are
+//! empty and no member reaches them, only [`Bootstrap::cluster_id`] prevents a second cluster.
+//! `src/bootstrap/machine.rs` specifies the rules.
 //!
 //! ```
 //! use std::net::TcpListener;
@@ -51,7 +52,7 @@ use transport::{NodeId, Time, Warning};
 
 use crate::lifecycle::{self, Lifecycle, Names, Settings};
 use crate::links::Directory;
-use crate::log::{Log, OsFolder};
+use crate::log::{Log, OsDir};
 use crate::sockets::Sockets;
 use crate::{Config, Error, Notice, Tls, host_of, runtime, stopped};
 use machine::ADDRESSES_MAX;
@@ -72,7 +73,7 @@ pub struct Bootstrap {
 #[derive(Clone, Debug)]
 pub(crate) struct Progress {
     pub(crate) lifecycle: Lifecycle,
-    /// The zero of its clock.
+    /// Time zero of the life cycle's clock.
     pub(crate) origin: Instant,
     pub(crate) mailbox: Arc<Mailbox>,
 }
@@ -83,8 +84,8 @@ pub(crate) struct Progress {
 pub struct Assignment {
     /// The node's ID.
     pub id: NodeId,
-    /// The initial members, if the node has founded the cluster with them. Otherwise it is empty,
-    /// and the node takes its membership from the log.
+    /// The initial members, if this node is one of them. Otherwise the list is empty, and the node
+    /// reads the membership from the log.
     pub initial_members: Vec<NodeId>,
     /// The addresses to dial at first: see [`Controller::members`].
     pub members: Vec<(NodeId, String)>,
@@ -109,14 +110,15 @@ impl Bootstrap {
     ) -> Result<Self, Error> {
         check(&address, &initial_members, peer_address)
             .map_err(|reason| Error::Config { field: "initial members", reason })?;
+
         let created = crate::files::create_private_directory(directory);
         created.map_err(Error::io(format!("create {}", directory.display())))?;
         let lock = Some(stopped::lock(directory)?);
 
-        let log_owner = match Log::owner(&OsFolder::new(directory)) {
+        let log_owner = match Log::owner(&OsDir::new(directory)) {
             Ok(owner) => Ok(Some(owner.node)),
             Err(Error::Missing { .. }) => Ok(None),
-            // The runtime knows whether the log can be repaired.
+            // Deferred, because only the runtime can determine whether the log is repairable.
             Err(error) if directory.join(lifecycle::File::Member.name()).exists() => Err(error),
             Err(error) => return Err(error),
         };
@@ -133,8 +135,8 @@ impl Bootstrap {
         Ok(Self { progress, directory: directory.to_owned(), tls, lock })
     }
 
-    /// States the ID of the cluster, as [`Config::cluster_id`] does. The node then never founds a
-    /// cluster, and joins no other.
+    /// Sets the expected cluster ID, like [`Config::cluster_id`]. The node then never creates a
+    /// cluster or joins a different one.
     #[must_use]
     pub fn cluster_id(mut self, id: NonZeroU64) -> Self {
         self.progress.lifecycle.configure(|settings| settings.cluster_id = Some(id));
@@ -168,12 +170,12 @@ impl Bootstrap {
         self.wait_with_warnings(listener, &mut |waiting, _| proceed(waiting))
     }
 
-    /// As [`wait`](Self::wait), for a program that logs why the node waits. `proceed` also gets the
-    /// warnings that the runtime later passes to [`Config::on_notice`].
+    /// Like [`wait`](Self::wait), for a program that logs why the node is waiting. `proceed` also
+    /// receives the warnings that the runtime later passes to [`Config::on_notice`].
     ///
     /// # Errors
     ///
-    /// Those of [`wait`](Self::wait).
+    /// The same as [`wait`](Self::wait).
     pub fn wait_with_warnings(
         &mut self,
         listener: &TcpListener,
@@ -182,6 +184,7 @@ impl Bootstrap {
         if self.assignment().is_some() {
             return Ok(self.assignment());
         }
+
         let Progress { lifecycle, origin, .. } = self.progress.clone();
         let directory = Directory::new(&self.directory);
         let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
@@ -205,12 +208,12 @@ impl Bootstrap {
         Ok(self.assignment().filter(|_| !is_cancelled))
     }
 
-    /// Passes the bootstrap on to the runtime, and unlocks the data directory for it. The runtime
-    /// then does not [await](crate::Runtime::awaited) the initial members: all have responded, and
-    /// one may be lost since.
+    /// Hands the bootstrap over to the runtime, and unlocks the data directory. The runtime then
+    /// does not [await](crate::Runtime::awaited) the initial members: all of them have already
+    /// responded, and one may have failed since.
     ///
-    /// If the process [names its peers](transport::Process::peers), the runtime completes its join,
-    /// dials the members, and admits other nodes while it leads.
+    /// If the process [reports its peers](transport::Process::peers), the runtime completes the
+    /// join, dials the members, and admits other nodes while this node is the leader.
     #[must_use]
     pub fn configure(&mut self, mut config: Config) -> Config {
         self.lock = None;
@@ -225,8 +228,9 @@ impl Bootstrap {
         Controller::new(self.progress.mailbox)
     }
 
-    /// As [`into_controller`](Self::into_controller), for a process that does not name its peers.
-    /// Threads pass the view of `cluster` to the runtime, and execute its changes.
+    /// Like [`into_controller`](Self::into_controller), for a process that does not report its
+    /// peers. Background threads pass the view of `cluster` to the runtime, and execute the
+    /// requested membership changes.
     ///
     /// # Errors
     ///
@@ -242,11 +246,11 @@ fn check(own: &String, list: &[String], peer_address: fn(&str) -> String) -> Res
     if !(1..=ADDRESSES_MAX / 2).contains(&list.len()) {
         return Err(format!("there must be 1 to {}", ADDRESSES_MAX / 2));
     }
-    for (at, address) in list.iter().chain([own]).enumerate() {
+    for (index, address) in list.iter().chain([own]).enumerate() {
         if !text::is_address(address) || host_of(&peer_address(address)).is_none() {
             return Err(format!("`{address}` is not `host:port`"));
         }
-        if at < list.len() && list[..at].contains(address) {
+        if index < list.len() && list[..index].contains(address) {
             return Err(format!("`{address}` is listed twice"));
         }
     }

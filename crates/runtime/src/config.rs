@@ -43,7 +43,7 @@ use crate::{Error, Notice, Tls};
 pub struct Config {
     pub(crate) cluster: String,
     pub(crate) node: NodeId,
-    pub(crate) folder: PathBuf,
+    pub(crate) directory: PathBuf,
     pub(crate) listener: TcpListener,
     pub(crate) peers: Vec<(NodeId, String)>,
     pub(crate) address: Option<String>,
@@ -53,8 +53,8 @@ pub struct Config {
     pub(crate) segment_bytes: u32,
     pub(crate) message_bytes_max: u32,
     pub(crate) record_bytes_max: u32,
-    /// The program has set one of these two limits.
-    has_own_limits: bool,
+    /// Whether the application has set either of the two limits above.
+    has_custom_limits: bool,
     pub(crate) link_bytes_max: usize,
     pub(crate) unsynced_bytes_max: usize,
     pub(crate) requests_max: usize,
@@ -79,7 +79,7 @@ impl Config {
         Self {
             cluster: cluster.into(),
             node,
-            folder: folder.into(),
+            directory: folder.into(),
             listener,
             peers: Vec::new(),
             address: None,
@@ -89,7 +89,7 @@ impl Config {
             segment_bytes: 16 << 20,
             message_bytes_max: 16 << 20,
             record_bytes_max: 64 << 20,
-            has_own_limits: false,
+            has_custom_limits: false,
             link_bytes_max: 64 << 20,
             unsynced_bytes_max: 64 << 20,
             requests_max: 65_536,
@@ -107,7 +107,7 @@ impl Config {
         self.peer_by_name(peer, address.to_string())
     }
 
-    /// As [`peer`](Self::peer), for a `host:port`. A host name is resolved at each dial, on another
+    /// Like [`peer`](Self::peer), for a `host:port`. A host name is resolved at each dial, on another
     /// thread, and the peer's TLS certificate must be valid for the name.
     #[must_use]
     pub fn peer_by_name(mut self, peer: NodeId, address: impl Into<String>) -> Self {
@@ -117,16 +117,16 @@ impl Config {
         self
     }
 
-    /// Sets the `host:port` at which peers dial this node. It tells them, so they find it after a
-    /// move even if the cluster has no leader that could record the address.
+    /// Sets the `host:port` at which peers dial this node. It is advertised to them, so they find
+    /// the node after a move even if there is no leader to record the address.
     #[must_use]
     pub fn advertise(mut self, address: impl Into<String>) -> Self {
         self.address = Some(address.into());
         self
     }
 
-    /// States the [ID of the cluster](crate::Runtime::cluster_id), which exists already. The node
-    /// then never founds a cluster, and links with no other.
+    /// Sets the [ID](crate::Runtime::cluster_id) of the existing cluster. The node then never
+    /// creates a cluster or connects to a different one.
     ///
     /// An initial member with an empty data directory does not start ([`Error::WouldFound`]), and
     /// neither does a node with the data of another cluster ([`Error::OtherCluster`]).
@@ -136,12 +136,13 @@ impl Config {
         self
     }
 
-    /// Identifies the backup or database from which a new node begins, for example by a checksum.
+    /// Identifies the backup or database from which a new node starts, for example by a checksum.
     /// Default: 0, for none.
     ///
-    /// Initial members found a cluster only with equal origins. A single one with an origin is not
-    /// taken for a member that has lost its disk. This value is not stored: a process that restores
-    /// a backup also reports [`Founding::backup`](transport::environment::Founding::backup).
+    /// Initial members create a cluster only if their origins are equal. A sole initial member with
+    /// an origin is never treated as a member that has lost its disk. This value is not stored: a
+    /// process that restores a backup also reports
+    /// [`Founding::backup`](transport::environment::Founding::backup).
     #[must_use]
     pub const fn origin(mut self, origin: u64) -> Self {
         self.origin = origin;
@@ -169,7 +170,7 @@ impl Config {
     #[must_use]
     pub const fn message_bytes_max(mut self, bytes_max: u32) -> Self {
         self.message_bytes_max = bytes_max;
-        self.has_own_limits = true;
+        self.has_custom_limits = true;
         self
     }
 
@@ -178,7 +179,7 @@ impl Config {
     #[must_use]
     pub const fn record_bytes_max(mut self, bytes_max: u32) -> Self {
         self.record_bytes_max = bytes_max;
-        self.has_own_limits = true;
+        self.has_custom_limits = true;
         self
     }
 
@@ -190,7 +191,7 @@ impl Config {
         self
     }
 
-    /// Sets how many bytes may await fsync before the node stops taking messages and requests.
+    /// Sets how many bytes may await fsync before the node stops accepting messages and requests.
     #[must_use]
     pub const fn unsynced_bytes_max(mut self, bytes_max: usize) -> Self {
         self.unsynced_bytes_max = bytes_max;
@@ -251,12 +252,12 @@ impl Config {
         self
     }
 
-    /// The limits that the process has to keep.
+    /// The size limits that the process must respect.
     pub(crate) fn limits<R: Serialize + DeserializeOwned>(&self) -> Limits<R> {
         self.limits_of(self.message_bytes_max.min(self.record_bytes_max))
     }
 
-    /// The same for messages alone.
+    /// The size limits that apply to messages only.
     pub(crate) fn message_limits<M: Serialize + DeserializeOwned>(&self) -> Limits<M> {
         self.limits_of(self.message_bytes_max)
     }
@@ -264,33 +265,34 @@ impl Config {
     fn limits_of<T: Serialize + DeserializeOwned>(&self, bytes_max: u32) -> Limits<T> {
         let limits = Limits::new(bytes_max as usize).measured_by(record_bytes);
         let limits = limits.verified_by(Bincode::verify);
-        if self.has_own_limits { limits.chosen() } else { limits }
+        if self.has_custom_limits { limits.chosen() } else { limits }
     }
 
     pub(crate) fn check(&self) -> Result<(), Error> {
-        let refuse = |field, reason: &str| {
+        let reject = |field, reason: &str| {
             let reason = reason.to_owned();
             Err(Error::Config { field, reason })
         };
+
         if self.cluster.is_empty() || self.cluster.len() > CLUSTER_BYTES_MAX {
-            return refuse("cluster", "the name must have 1 to 63 bytes");
+            return reject("cluster", "the name must have 1 to 63 bytes");
         }
         for (_, address) in &self.peers {
             if host_of(address).is_none() && address.parse::<SocketAddr>().is_err() {
-                return refuse("peer_by_name", &format!("`{address}` is not `host:port`"));
+                return reject("peer_by_name", &format!("`{address}` is not `host:port`"));
             }
         }
         if !(4_096..=1 << 30).contains(&self.segment_bytes) {
-            return refuse("segment_bytes", "a segment must have 4 KiB to 1 GiB");
+            return reject("segment_bytes", "a segment must have 4 KiB to 1 GiB");
         }
         if self.record_bytes_max > 1 << 30 {
-            return refuse("record_bytes_max", "a record can have 1 GiB at most");
+            return reject("record_bytes_max", "a record can have 1 GiB at most");
         }
         Ok(())
     }
 }
 
-/// How many bytes a record takes. One that cannot be stored is longer than any limit.
+/// The encoded size of a record, or `usize::MAX` if it cannot be encoded.
 fn record_bytes<R: Serialize>(record: &R) -> usize {
     match Bincode.encode(record, &mut Vec::new(), 0) {
         Ok(()) => 0,

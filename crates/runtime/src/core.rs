@@ -1,4 +1,5 @@
-//! Stepping a process, and carrying out its effects behind the durability barrier (`Gate`).
+//! Process driver: steps a process, and executes its effects behind the durability barrier
+//! (`Gate`).
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -26,18 +27,18 @@ pub(crate) struct Core<P: Process, H> {
     rules: Rules,
     pub(crate) monitor: Monitor,
     is_bulk: fn(&P::Message) -> bool,
-    pub(crate) world: World<H>,
+    pub(crate) outputs: Outputs<H>,
 }
 
 /// The destinations of effects.
-pub(crate) struct World<H> {
+pub(crate) struct Outputs<H> {
     pub(crate) sockets: Arc<SharedSockets>,
     pub(crate) writer: Writer,
     pub(crate) handler: H,
     pub(crate) notifier: Arc<Notifier>,
     pub(crate) record_bytes_max: usize,
     pub(crate) unsynced_bytes_max: u64,
-    /// Records of this round.
+    /// The records persisted in the current round of the event loop.
     pub(crate) frames: Frames,
     /// The outcome of the membership change that the runtime has requested.
     pub(crate) change_outcome: Option<Result<NodeId, String>>,
@@ -56,7 +57,7 @@ where
         seed: u64,
         is_bulk: fn(&P::Message) -> bool,
         monitor: Monitor,
-        world: World<H>,
+        outputs: Outputs<H>,
     ) -> Self {
         Self {
             process,
@@ -67,7 +68,7 @@ where
             rules: Rules::default(),
             monitor,
             is_bulk,
-            world,
+            outputs,
         }
     }
 
@@ -81,85 +82,91 @@ where
         );
         if !self.warnings.is_empty() {
             let notices = self.warnings.drain(..).map(Notice::Warning);
-            notices.for_each(|notice| self.world.notifier.notify(notice));
+            notices.for_each(|notice| self.outputs.notifier.notify(notice));
         }
     }
 
-    /// Delivers the last events, after the log was closed: those that waited for it, and those that end open requests.
+    /// Delivers the final events after the log is closed: those that were waiting for an fsync, and
+    /// those that complete pending requests.
     pub(crate) fn shut_down(&mut self, queued: Vec<P::Request>) {
         self.call(|process, cx| process.shut_down(queued, cx));
-        let durable = self.world.writer.progress().durable().max(self.gate.durable_to());
+
+        let durable = self.outputs.writer.progress().durable().max(self.gate.durable_to());
         for effect in self.gate.durable(durable).chain(self.effects.drain()) {
             if let Effect::Emit { event, after } = effect
                 && after <= durable
                 && P::change_outcome(&event).is_none()
             {
-                self.world.handler.event(event);
+                self.outputs.handler.event(event);
             }
         }
-        self.world.handler.flush();
+        self.outputs.handler.flush();
     }
 
     pub(crate) fn step(&mut self, input: Input<P>) -> Result<(), Error> {
         self.call(|process, cx| process.step(input, cx));
+
         let rules = self.process.rules();
         if rules != self.rules {
             // Persist the version before any peer can learn that this node has reported it.
-            self.world.sockets.lock().raise(rules)?;
+            self.outputs.sockets.lock().raise(rules)?;
             self.rules = rules;
         }
+
         if self.effects.has_marks() {
-            self.world.sockets.update_keepalives(&mut self.effects);
+            self.outputs.sockets.update_keepalives(&mut self.effects);
         }
         for effect in self.effects.drain() {
             if let Some(effect) = self.gate.pass(effect)? {
-                self.world.carry_out::<P>(effect, self.is_bulk)?;
+                self.outputs.execute::<P>(effect, self.is_bulk)?;
             }
         }
         Ok(())
     }
 
-    /// Releases what waited for the records that are durable now.
-    pub(crate) fn take_durable(&mut self) -> Result<(), Error> {
-        let progress = self.world.writer.progress();
+    /// Releases the effects whose records have become durable.
+    pub(crate) fn release_durable(&mut self) -> Result<(), Error> {
+        let progress = self.outputs.writer.progress();
         if progress.has_failed()
             && let Some(failure) = progress.failure()
         {
             return Err(failure);
         }
-        let token = self.world.writer.progress().durable();
+
+        let token = self.outputs.writer.progress().durable();
         if token <= self.gate.durable_to() {
             return Ok(());
         }
-        self.world.sockets.lock().durable(token);
+
+        self.outputs.sockets.lock().durable(token);
         for effect in self.gate.durable(token) {
-            self.world.carry_out::<P>(effect, self.is_bulk)?;
+            self.outputs.execute::<P>(effect, self.is_bulk)?;
         }
         self.step(Input::Durable(token))
     }
 
     /// Whether the write-ahead log has progressed or failed.
-    pub(crate) fn has_news(&self) -> bool {
-        let progress = self.world.writer.progress();
+    pub(crate) fn has_log_progress(&self) -> bool {
+        let progress = self.outputs.writer.progress();
         progress.durable() > self.gate.durable_to() || progress.has_failed()
     }
 
-    /// Whether the node may take another message or request.
+    /// Whether the node can accept another message or request.
     pub(crate) fn has_room(&self) -> bool {
-        let World { writer, frames, unsynced_bytes_max, .. } = &self.world;
+        let Outputs { writer, frames, unsynced_bytes_max, .. } = &self.outputs;
         let unsynced = writer.waiting_bytes() + frames.len() as u64;
         self.gate.has_room() && unsynced < *unsynced_bytes_max
     }
 
-    /// How long `now` is before the deadline of the process; zero if that has passed.
-    pub(crate) fn patience(&self, now: Instant) -> Option<std::time::Duration> {
+    /// The time from `now` until the deadline of the process, or zero if it has passed.
+    pub(crate) fn time_to_deadline(&self, now: Instant) -> Option<std::time::Duration> {
         let deadline = self.process.deadline()?;
         Some(deadline.since(self.monitor.steps.time(now)))
     }
 }
 
-impl<H> World<H> {
-    fn carry_out<P>(
+impl<H> Outputs<H> {
+    fn execute<P>(
         &mut self,
         effect: EffectOf<P>,
         is_bulk: fn(&P::Message) -> bool,
@@ -172,7 +179,8 @@ impl<H> World<H> {
     {
         match effect {
             Effect::Send { to, message, .. } => {
-                // A message that cannot be sent is one that the network has lost, and is counted there.
+                // A message that cannot be sent is treated as lost in the network. `Sockets` counts
+                // it.
                 let is_bulk = is_bulk(&message);
                 let sent = self.sockets.lock().send(to, &message, is_bulk);
                 if let Err(error) = sent {

@@ -1,8 +1,10 @@
-//! The file `applying`: which log entry a node was applying when it was aborted or killed.
+//! The `applying` file, which records the log entry that a node was applying when it was aborted or
+//! killed.
 //!
-//! A failed allocation, a stack overflow and the OOM killer leave no time for a message. But an entry that causes them does so again
-//! after a restart. So the node writes the index of each *recovered* entry into this file before it applies the entry, and the next
-//! start reports what it finds there. New entries cost no write.
+//! A failed allocation, a stack overflow or the OOM killer terminates the node before it can log
+//! anything. However, an entry that causes such a failure does so again after a restart. The node
+//! therefore writes the index of each *recovered* entry to this file before applying it, and
+//! reports that index at the next start. New entries are not recorded.
 //!
 //! The file holds one line: the index in decimal, or blanks between entries. It is never synced, since it need only outlive the
 //! process. It is a diagnostic aid, so errors are ignored.
@@ -16,13 +18,13 @@ const NAME: &str = "applying";
 
 pub(crate) struct EntryFile {
     path: PathBuf,
-    /// From the first recovered entry to the first new one.
+    /// Open from the first recovered entry until the first new one.
     file: RefCell<Option<File>>,
     is_open: Cell<bool>,
 }
 
 impl EntryFile {
-    /// Also returns the entry that the previous run left in the file.
+    /// Also returns the entry index that the previous run left in the file.
     pub(crate) fn open(directory: &Path) -> (Self, Option<u64>) {
         let path = directory.join(NAME);
         let previous = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse().ok());
@@ -53,7 +55,8 @@ impl EntryFile {
         }
     }
 
-    /// The replay is over, or the node exits in a way that it can report.
+    /// Removes the file. Called when the replay ends, or on an exit that the node can report
+    /// itself.
     pub(crate) fn remove(&self) {
         if self.is_open.replace(false) {
             self.file.take();

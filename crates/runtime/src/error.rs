@@ -1,4 +1,4 @@
-//! Errors: why a node does not start, or why it has exited.
+//! Errors that prevent a node from starting, or make it exit.
 
 use std::io;
 
@@ -105,10 +105,10 @@ pub enum Error {
         /// The error of the encoder.
         reason: String,
     },
-    /// A peer knows this node with another data directory. The node has forgotten what it
+    /// A peer has recorded a different data directory for this node. The node has lost what it
     /// acknowledged, so its peers reject it and it exits: see
-    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If it has founded a cluster
-    /// alone meanwhile, it does not start again until the file `verdict` in its data directory is
+    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If it has meanwhile created a
+    /// single-node cluster, it does not restart until the `verdict` file in its data directory is
     /// deleted.
     #[error(
         "node {} is known to node {} with another folder: its disk was lost or replaced",
@@ -156,8 +156,8 @@ pub enum Error {
         /// The peer.
         peer: NodeId,
     },
-    /// The node is new, and its member list names a node of an existing cluster that does not know
-    /// it. Join that cluster, or start with all data directories empty.
+    /// The node is new, and its member list includes a node of an existing cluster that has not
+    /// added it. Join that cluster, or start with all data directories empty.
     #[error(
         "node {} is new, and node {} belongs to a cluster already, of which it is no member",
         .node.0, .peer.0
@@ -168,8 +168,8 @@ pub enum Error {
         /// The member.
         peer: NodeId,
     },
-    /// The node's data directory is older than that of a peer with a quorum. Or the node is a
-    /// cluster of its own, and its member list was edited to name a node of another one.
+    /// The node's data directory is older than that of a peer with a quorum, or the node is a
+    /// single-node cluster whose member list was edited to include a node of another cluster.
     #[error(
         "node {} has the folder of another cluster, or an old one, and node {} works with a majority",
         .node.0, .peer.0
@@ -193,7 +193,7 @@ pub enum Error {
     OtherSurvivor {
         /// The node that exits.
         node: NodeId,
-        /// The other one.
+        /// The excluded peer.
         peer: NodeId,
     },
     /// The node is an initial member with an empty data directory, but its cluster exists already:

@@ -1,16 +1,16 @@
 //! Atomic replacement of files, and the permissions of new ones. Internal to the Concord workspace.
 //!
-//! | the path leads to | an [`Output`] |
+//! | target of the path | behaviour of [`Output`] |
 //! |---|---|
-//! | nothing, or a regular file | fills a temporary file beside it, then syncs it, renames it, and syncs the directory |
-//! | a pipe, a device, or an open descriptor such as `/dev/stdout` | writes into it |
+//! | missing, or a regular file | writes a temporary file in the same directory, fsyncs and renames it, and fsyncs the directory |
+//! | a pipe, a device, or an open descriptor such as `/dev/stdout` | writes directly |
 //!
 //! # Invariants
 //!
-//! - *Atomic*: a file has its old or its complete new content, also after a crash (but see
+//! - A file holds either its old or its complete new content, even after a crash (but see
 //!   [`write_result`]).
-//! - *Isolated*: each writer has a temporary file of its own. Of concurrent writers, the last wins.
-//! - *Unobtrusive*: a replaced file keeps its mode, and symbolic links to it stay links.
+//! - Each writer has its own temporary file. With concurrent writers, the last one wins.
+//! - A replaced file keeps its mode, and symbolic links to it are preserved.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::hash::{BuildHasher, RandomState};
@@ -19,10 +19,10 @@ use std::path::{Path, PathBuf};
 
 /// The longest chain of symbolic links, as in Linux.
 const LINKS_MAX: usize = 40;
-/// How much of a name its temporary file repeats. File systems allow 255 bytes.
+/// The maximum length of the target's name within a temporary name. File systems allow 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
 
-/// Who may read a new file.
+/// The read permissions of a new file.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Readers {
     /// Only its owner.
@@ -35,7 +35,7 @@ pub enum Readers {
 #[derive(Debug)]
 pub struct Output {
     file: File,
-    /// `None`: the bytes go directly to their destination.
+    /// `None` if the bytes go directly to their destination.
     rename: Option<Rename>,
 }
 
@@ -46,14 +46,14 @@ struct Rename {
 }
 
 impl Output {
-    /// Begins to write `path`. For a named pipe, this waits for a reader.
+    /// Opens `path` for writing. For a named pipe, this waits for a reader.
     ///
     /// # Errors
     ///
     /// The path is a directory, or its directory is not writable.
     pub fn create(path: &Path, readers: Readers) -> io::Result<Self> {
         let Some(target) = replaceable(path)? else {
-            // A descriptor can lead to a file that a shell has opened with `>>`.
+            // The descriptor may refer to a file that a shell has opened with `>>`.
             let file = OpenOptions::new().append(true).open(path)?;
             return Ok(Self { file, rename: None });
         };
@@ -69,10 +69,10 @@ impl Output {
     ///
     /// # Errors
     ///
-    /// Those of the file system. The path then has its old or its new content.
+    /// Any file system error. The path then holds either its old or its new content.
     pub fn commit(mut self) -> io::Result<()> {
         let Some(Rename { temporary, target }) = &self.rename else {
-            // Each system has its own error for the fsync of a pipe or terminal.
+            // Do not fsync a pipe or terminal: the resulting error differs between systems.
             let is_stored = self.file.metadata().is_ok_and(|it| is_storage(it.file_type()));
             return if is_stored { sync_if_supported(&self.file) } else { Ok(()) };
         };
@@ -111,7 +111,7 @@ impl Write for Output {
 impl Drop for Output {
     fn drop(&mut self) {
         if let Some(rename) = &self.rename {
-            // It may have filled the disk.
+            // The temporary file may have filled the disk.
             let _ = fs::remove_file(&rename.temporary);
         }
     }
@@ -121,7 +121,7 @@ impl Drop for Output {
 ///
 /// # Errors
 ///
-/// Those of [`Output`].
+/// The same as [`Output`].
 pub fn replace(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
     let mut output = Output::create(path, readers)?;
     output.write_all(content)?;
@@ -153,11 +153,11 @@ pub fn write_result(path: &Path, content: &[u8]) -> io::Result<()> {
 }
 
 /// Creates a directory that only its owner can enter. An existing one keeps its mode, and missing
-/// parents get the usual one.
+/// parents get the default mode.
 ///
 /// # Errors
 ///
-/// Those of [`fs::create_dir_all`].
+/// The same as [`fs::create_dir_all`].
 pub fn create_private_directory(path: &Path) -> io::Result<()> {
     fs::create_dir_all(directory_of(path))?;
     private_directory().recursive(true).create(path)
@@ -200,7 +200,7 @@ pub(crate) fn inherit_access(new: &Path, old: &Path) -> io::Result<()> {
     {
         use std::os::unix::fs::{MetadataExt, chown};
 
-        // Only root can give a file away, but a member of a group can keep the group.
+        // Only root can change the owner, but a member of the group can preserve the group.
         let _ = chown(new, Some(old.uid()), Some(old.gid()))
             .or_else(|_| chown(new, None, Some(old.gid())));
     }
@@ -212,11 +212,11 @@ pub(crate) fn inherit_access(new: &Path, old: &Path) -> io::Result<()> {
     fs::set_permissions(new, old.permissions())
 }
 
-/// Follows symbolic links to the name that a rename must replace. `None`: it is not a file's name.
+/// Follows symbolic links to the path that a rename must replace. Returns `None` for special files.
 fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
     let mut path = path.to_owned();
     for _ in 0..LINKS_MAX {
-        // The owner of a descriptor would keep the replaced file, and never see the new one.
+        // The process that holds the descriptor would keep the old file, and never see the new one.
         let directory = directory_of(&path).canonicalize()?;
         if directory.starts_with("/proc") || directory == Path::new("/dev/fd") {
             return Ok(None);
@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn concurrent_writers_never_share_a_temporary_file() {
+    fn concurrent_writers_use_separate_temporary_files() {
         let directory = tempfile::tempdir().unwrap();
         let long = "é".repeat(127);
         let names = ["backup.shop", "backup.auth", "backup.auth", &long];
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn an_abandoned_output_leaves_only_the_old_file() {
+    fn dropped_output_leaves_only_old_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("file");
         replace(&path, b"old", Readers::Owner).unwrap();
@@ -309,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn new_files_are_private_and_existing_ones_keep_their_modes() {
+    fn only_new_files_get_private_mode() {
         let root = tempfile::tempdir().unwrap();
         let directory = root.path().join("parent/data");
         let file = directory.join("file");
@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_symbolic_link_stays_a_link() {
+    fn replace_preserves_symbolic_link() {
         let directory = tempfile::tempdir().unwrap();
         let [link, target, cycle] = ["link", "target", "cycle"].map(|it| directory.path().join(it));
         symlink("target", &link).unwrap();
@@ -342,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn a_named_pipe_is_written_and_not_replaced() {
+    fn named_pipe_is_written_directly() {
         let directory = tempfile::tempdir().unwrap();
         let pipe = directory.path().join("pipe");
         assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn the_owner_of_a_descriptor_sees_what_is_written_to_it() {
+    fn descriptor_path_is_written_directly() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let path = format!("/dev/fd/{}", file.as_raw_fd());
         write_result(Path::new(&path), b"report").unwrap();

@@ -2,7 +2,7 @@
 //!
 //! A cluster is healthy if every member is ready, and linked to every other one. Readiness alone is
 //! not enough: two followers without a link are both ready, but cannot replace their leader.
-//! `ctl status` and the simulated operator both decide by [`problems`].
+//! Both `ctl status` and the simulated operator use [`problems`].
 
 use transport::NodeId;
 
@@ -75,14 +75,14 @@ mod tests {
     }
 
     #[test]
-    fn ready_followers_without_a_link_are_unhealthy() {
+    fn unlinked_followers_are_unhealthy() {
         let unlinked = |node, peer| (NodeId(node), Problem::Unlinked(NodeId(peer)));
         let found = check(&[ready(&[1, 2]), ready(&[0]), ready(&[0])]);
         assert_eq!(found, [unlinked(1, 2), unlinked(2, 1)]);
     }
 
     #[test]
-    fn only_the_failing_members_are_named() {
+    fn only_failing_members_are_reported() {
         let found = check(&[ready(&[1]), Report { is_ready: false, ..ready(&[0]) }]);
         assert_eq!(found, [(NodeId(2), Problem::Unreachable), (NodeId(1), Problem::NotReady)]);
     }

@@ -1,14 +1,14 @@
 //! The life cycle of a node, sans-IO: bootstrap, dialling, handshakes and identity checks.
 //!
-//! [`Runtime`](crate::Runtime) drives a [`Lifecycle`] with sockets and files, and a simulation
-//! drives the same code with its own. This module is internal to the workspace.
+//! [`Runtime`](crate::Runtime) drives a [`Lifecycle`] with real sockets and files, and the
+//! simulator drives the same code with simulated ones. This module is internal to the workspace.
 //!
 //! | phase | the node | ends with |
 //! |---|---|---|
 //! | searching (by name only) | queries the other nodes for an ID: `discovery` | [`assignment`](Lifecycle::assignment), then [`open`](Lifecycle::open) |
-//! | meeting | links with its peers, and drops their messages. A new node waits for its initial members, and a rescued one for the excluded peers | [`begin`](Lifecycle::begin) |
-//! | checking | steps its process, but takes no message until it has compared each reachable peer with what it knows of it | at most a second |
-//! | running | follows the peers that its process names: `dialling` | [`Action::Exit`], or a stop; then [`close`](Lifecycle::close) |
+//! | awaiting peers | connects to its peers, and drops their messages. A new node waits for the initial members, and a forcibly recovered node for the excluded peers | [`begin`](Lifecycle::begin) |
+//! | checking | steps its process, but delivers no messages until it has checked each reachable peer against that peer's stored identity | the last check, or a timeout of one second |
+//! | running | maintains links to the peers that its process reports: `dialling` | [`Action::Exit`] or a stop, then [`close`](Lifecycle::close) |
 //!
 //! Without the third phase, a leader that was elected with a rolled-back peer could overwrite the
 //! last copy of the lost entries.
@@ -55,12 +55,12 @@ use discovery::Discovery;
 use files::Verdict;
 use identity::Identity;
 
-/// How long a node looks for the peers that its forced recovery has excluded.
-const RESCUE_WAIT_MAX: Duration = Duration::from_secs(3);
-/// How long a restarted node waits for the first handshakes before it takes messages.
-const CHECK_MAX: Duration = Duration::from_secs(1);
-/// Between two warnings of one kind.
-const WARNING_PAUSE: Duration = Duration::from_secs(60);
+/// How long a node waits for the peers that its forced recovery has excluded.
+const EXCLUDED_PEERS_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a restarted node waits for the first handshakes before it delivers messages.
+const PEER_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+/// The minimum interval between two warnings of the same kind.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The life cycle of one process of a node: see the [module](self).
 #[derive(Clone, Debug)]
@@ -70,16 +70,16 @@ pub struct Lifecycle {
     now: Time,
     wall: Time,
     phase: Phase,
-    /// `None`: the node is configured with an ID.
+    /// `None` if the node is configured with an ID.
     discovery: Option<Discovery>,
-    /// `None`: the node is still searching.
+    /// `None` if the node is still searching.
     identity: Option<Identity>,
     links: Links,
     connections: BTreeMap<ConnectionId, Connection>,
     connection_count: u64,
     /// Inbound connections that were closed for malformed data.
     malformed_count: u64,
-    next_pulse: Time,
+    next_heartbeat: Time,
     clocks: Clocks,
     /// When each kind of warning was last issued.
     warned: BTreeMap<&'static str, Time>,
@@ -118,15 +118,15 @@ pub enum Action {
     Dial(ConnectionId, String),
     /// Sends whole frames, or a whole line.
     Send(ConnectionId, Vec<u8>),
-    /// Closes a connection, after what was sent on it.
+    /// Closes a connection, after its pending sends.
     Close(ConnectionId),
     /// Replaces a file in the background. [`Lifecycle::stored`] follows.
     Store(File, Vec<u8>),
-    /// Asks the process for a membership change. [`Lifecycle::changed`] follows.
+    /// Requests a membership change from the process. [`Lifecycle::changed`] follows.
     Change(Change),
     /// Warns the operator.
     Warn(Warning),
-    /// Reports a peer that was rejected, by the error with which it exits.
+    /// Reports a rejected peer, with the error that makes it exit.
     Rejected(Error),
     /// Stops the node. [`Lifecycle::close`] follows.
     Exit(Error),
@@ -135,7 +135,7 @@ pub enum Action {
 #[derive(Clone, Debug)]
 enum Phase {
     Searching,
-    Meeting {
+    AwaitingPeers {
         since: Time,
     },
     /// This includes the checking phase.
@@ -162,7 +162,7 @@ impl Settings {
 }
 
 impl Lifecycle {
-    /// Creates the life cycle of a process. `seed` must differ from start to start.
+    /// Creates the life cycle of a process. `seed` must be different at each start.
     #[must_use]
     pub fn new(settings: Settings, seed: u64, now: Time) -> Self {
         Self {
@@ -177,7 +177,7 @@ impl Lifecycle {
             connections: BTreeMap::new(),
             connection_count: 0,
             malformed_count: 0,
-            next_pulse: now,
+            next_heartbeat: now,
             clocks: Clocks::default(),
             warned: BTreeMap::new(),
             actions: VecDeque::new(),
@@ -210,7 +210,7 @@ impl Lifecycle {
         }
     }
 
-    /// Takes the process of `node`, which has recovered from the records up to `newest`.
+    /// Loads the identity of `node`, whose process has recovered from the records up to `newest`.
     ///
     /// # Errors
     ///
@@ -232,27 +232,28 @@ impl Lifecycle {
         identity.observe(standing, founding);
         identity.begin_epoch(newest, files)?;
 
-        // A joining node has no cluster ID of its own yet, but knows the one that admits it.
+        // A joining node has not stored a cluster ID yet, so it expects that of the admitting
+        // cluster.
         let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
         identity.expected_cluster = identity.expected_cluster.or(admitting);
         if let Some(discovery) = &mut self.discovery {
-            // A backup that was configured after the founding is not that of the cluster.
+            // A backup that was configured after the cluster was created is not its origin.
             let began_empty = Origin::decode(identity.ids.cluster().origin) == Origin::Empty;
             discovery.machine.origin = if began_empty { 0 } else { identity.founding_origin() };
         }
 
         self.links.configure(&self.settings.peers);
         self.identity = Some(identity);
-        self.phase = Phase::Meeting { since: self.now };
+        self.phase = Phase::AwaitingPeers { since: self.now };
         self.share_cluster_id();
-        self.follow_peers();
+        self.reconcile_links();
         Ok(())
     }
 
-    /// Takes the view of the process.
+    /// Updates the process's view of the cluster.
     pub fn observe(&mut self, standing: Standing, founding: Founding, peers: Option<Peers>) {
         if standing.members.len() > 1 {
-            self.warn_of_unstated_id(&founding);
+            self.warn_if_id_unconfigured(&founding);
         }
         let Some(identity) = &mut self.identity else { return };
         if let Some(discovery) = &mut self.discovery {
@@ -260,18 +261,19 @@ impl Lifecycle {
         }
         identity.observe(standing, founding);
 
-        if self.links.named != peers {
+        if self.links.reported != peers {
             let members = peers.iter().flat_map(|peers| &peers.members);
             identity.voters = members.filter(|it| it.is_voter).map(|it| it.id).collect();
-            self.links.named = peers;
+            self.links.reported = peers;
             self.share_peers();
-            self.follow_peers();
+            self.reconcile_links();
         }
     }
 
-    /// Takes the view of a [`Cluster`](crate::bootstrap::Cluster), unless the process names its peers.
+    /// Updates the view from a [`Cluster`](crate::bootstrap::Cluster), unless the process reports
+    /// its peers.
     pub(crate) fn observe_view(&mut self, view: View) {
-        if let Some(discovery) = self.discovery.as_mut().filter(|_| self.links.named.is_none()) {
+        if let Some(discovery) = self.discovery.as_mut().filter(|_| self.links.reported.is_none()) {
             discovery.observe_view(view);
         }
     }
@@ -282,7 +284,7 @@ impl Lifecycle {
     ///
     /// The file `identity` cannot be written.
     pub fn begin(&mut self, files: &mut dyn Files) -> Result<bool, Error> {
-        if !matches!(self.phase, Phase::Meeting { .. }) || !self.awaited().is_empty() {
+        if !matches!(self.phase, Phase::AwaitingPeers { .. }) || !self.awaited().is_empty() {
             return Ok(false);
         }
         if let Some(identity) = &mut self.identity {
@@ -292,7 +294,7 @@ impl Lifecycle {
         Ok(true)
     }
 
-    /// Takes note that every record up to `newest` is durable.
+    /// Records that every record up to `newest` is durable.
     pub const fn durable(&mut self, newest: Token) {
         if let Some(identity) = &mut self.identity {
             identity.ids.own.newest = newest.0;
@@ -311,22 +313,22 @@ impl Lifecycle {
         identity.ids.check_version(self.settings.supported_version)?;
 
         let needed = identity.ids.rules.begun;
-        self.close_unsupporting(needed);
+        self.close_incompatible(needed);
         self.share_cluster_id();
         Ok(())
     }
 
-    /// Stores what a later start must know: the newest tokens of the peers, and the cause of an
+    /// Persists the state that the next start needs: the peers' newest tokens, and the cause of an
     /// exit that a restart must not undo.
     pub fn close(&mut self, files: &mut dyn Files) {
         let Some(identity) = &mut self.identity else { return };
 
-        // After a failed write, the next start has to hear the cause again.
+        // Write errors are ignored. The next start then has to learn the cause from a peer again.
         if let Phase::Exited(error) = &self.phase {
             if let Error::Removed { peer, .. } = error {
                 identity.ids.mark_removed(*peer);
             }
-            if let Some(verdict) = identity.verdict(error, self.links.named.is_some()) {
+            if let Some(verdict) = identity.verdict(error, self.links.reported.is_some()) {
                 let _ = verdict.store(files);
             }
         }
@@ -343,7 +345,7 @@ impl Lifecycle {
 
         self.expire_connections();
         self.dial_due_links();
-        self.send_due_pulses();
+        self.send_due_heartbeats();
         self.advance_discovery();
     }
 
@@ -352,14 +354,14 @@ impl Lifecycle {
         self.now = self.now.max(now);
     }
 
-    /// When [`tick`](Self::tick) has something to do.
+    /// The time at which the next [`tick`](Self::tick) is due.
     #[must_use]
     pub fn deadline(&self) -> Option<Time> {
         let phase_end = match self.phase {
             Phase::Exited(_) => return None,
             Phase::Searching => None,
-            Phase::Meeting { since } => Some(since + RESCUE_WAIT_MAX),
-            Phase::Running { since } => Some(since + CHECK_MAX),
+            Phase::AwaitingPeers { since } => Some(since + EXCLUDED_PEERS_TIMEOUT),
+            Phase::Running { since } => Some(since + PEER_CHECK_TIMEOUT),
         };
         let deadlines = [
             phase_end.filter(|end| *end > self.now),
@@ -371,7 +373,7 @@ impl Lifecycle {
         deadlines.into_iter().flatten().min()
     }
 
-    /// Takes the next instruction.
+    /// Returns the next action for the environment to execute.
     pub fn next_action(&mut self) -> Option<Action> {
         if let Some(action) = self.actions.pop_front() {
             return Some(action);
@@ -388,21 +390,21 @@ impl Lifecycle {
         Some(Action::Store(File::Member, bytes))
     }
 
-    /// Takes the result of an [`Action::Store`]. A failed one is repeated later.
+    /// Handles the result of an [`Action::Store`]. A failed write is retried later.
     pub fn stored(&mut self, file: File, result: io::Result<()>) {
         match (file, &mut self.identity, &mut self.discovery) {
             (File::Identity, Some(identity), _) => {
                 let was_storing = identity.ids.reported_cluster().is_storing;
                 identity.ids.end_store(result.is_ok(), self.now);
-                // A new cluster ID must not stay with one node, which may be lost or removed.
+                // Propagate a new cluster ID immediately, because this node may be lost or removed.
                 if was_storing && result.is_ok() {
-                    self.next_pulse = self.now;
+                    self.next_heartbeat = self.now;
                 }
                 self.share_cluster_id();
             }
             (File::Member, identity, Some(discovery)) => {
                 discovery.end_store(result.is_ok(), self.now);
-                // A full disk must not stop a member, but an empty node cannot begin on one.
+                // A full disk must not stop a member, but it prevents an empty node from starting.
                 if let (Err(error), None) = (result, identity) {
                     self.exit(file.write_error(error));
                 }
@@ -411,7 +413,7 @@ impl Lifecycle {
         }
     }
 
-    /// Takes the outcome of an [`Action::Change`].
+    /// Handles the outcome of an [`Action::Change`].
     pub fn changed(&mut self, outcome: Result<NodeId, String>) {
         if let Some(discovery) = &mut self.discovery {
             discovery.end_change(outcome);
@@ -425,22 +427,24 @@ impl Lifecycle {
             return false;
         };
         let has_known_records = |peer| identity.ids.mark(peer).token > 0;
-        self.now >= *since + CHECK_MAX || !self.links.opening().any(has_known_records)
+        self.now >= *since + PEER_CHECK_TIMEOUT || !self.links.opening().any(has_known_records)
     }
 
     /// The nodes that this one must reach before its process starts.
     #[must_use]
     pub fn awaited(&self) -> Vec<NodeId> {
-        let (Phase::Meeting { since }, Some(identity)) = (&self.phase, &self.identity) else {
+        let (Phase::AwaitingPeers { since }, Some(identity)) = (&self.phase, &self.identity) else {
             return Vec::new();
         };
 
-        // A bootstrap by name has heard all initial members, and one may be lost since.
-        let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unmet() };
+        // In a bootstrap by name, all initial members have already responded, and one may have
+        // failed since.
+        let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unreached() };
 
-        if self.now < *since + RESCUE_WAIT_MAX {
+        if self.now < *since + EXCLUDED_PEERS_TIMEOUT {
             awaited.extend(self.links.opening().filter(|peer| identity.ids.is_excluded(*peer)));
-            // A node that joined late may have no address here. It dials this one.
+            // This node may have no address for a peer that joined late, so wait for that peer to
+            // dial.
             let unaddressed = identity.ids.newly_excluded().filter(|it| !self.links.contains(*it));
             awaited.extend(unaddressed);
         }
@@ -464,7 +468,7 @@ impl Lifecycle {
         self.discovery.as_ref()?.assignment()
     }
 
-    /// Whether the node was configured with an ID, has founded the cluster, or has completed its join.
+    /// Whether the node was configured with an ID, is an initial member, or has completed its join.
     #[must_use]
     pub fn has_joined(&self) -> bool {
         self.discovery.as_ref().is_none_or(Discovery::has_joined)
@@ -482,20 +486,21 @@ impl Lifecycle {
         self.discovery.as_ref().map_or(&[], |discovery| &discovery.machine.state.peers)
     }
 
-    /// Says whether messages wait behind slow work, so that pulses say nothing about clocks.
+    /// Sets whether messages are queued behind slow work. Heartbeats are then too old to measure
+    /// clock offsets.
     pub(crate) const fn set_backlog(&mut self, has_backlog: bool) {
         self.clocks.has_backlog = has_backlog;
     }
 
-    /// Lets queries and reports carry the cluster ID.
+    /// Passes the cluster ID to the bootstrap, for its queries and reports.
     fn share_cluster_id(&mut self) {
         if let (Some(id), Some(discovery)) = (self.cluster_id(), &mut self.discovery) {
             discovery.machine.state.cluster_id = id.get();
         }
     }
 
-    /// Warns once if this node would found a cluster alone after the loss of its disk.
-    fn warn_of_unstated_id(&mut self, founding: &Founding) {
+    /// Warns once if this node would create a second cluster after losing its disk.
+    fn warn_if_id_unconfigured(&mut self, founding: &Founding) {
         const KIND: &str = "cluster-id-unstated";
         if self.settings.cluster_id.is_some() || self.warned.contains_key(KIND) {
             return;
@@ -513,9 +518,9 @@ impl Lifecycle {
         }
     }
 
-    /// Issues a warning, unless one of its kind is recent.
+    /// Issues a warning, rate-limited for each kind.
     fn warn(&mut self, warning: Warning) {
-        if self.warned.get(warning.kind).is_none_or(|last| self.now >= *last + WARNING_PAUSE) {
+        if self.warned.get(warning.kind).is_none_or(|last| self.now >= *last + WARNING_INTERVAL) {
             self.warned.insert(warning.kind, self.now);
             self.actions.push_back(Action::Warn(warning));
         }

@@ -1,7 +1,7 @@
-//! The input and output beneath the `lifecycle`: connections, name resolution and files.
+//! The I/O layer below `lifecycle`: connections, name resolution and files.
 //!
-//! Messages travel in the frames of the crate `transport`. A broken connection loses the messages
-//! on it.
+//! Messages use the framing of the `transport` crate. Messages in flight are lost when a connection
+//! fails.
 
 mod address;
 mod connection;

@@ -5,15 +5,17 @@
 //! 1. One fsync runs at a time, and covers everything that was appended before it began.
 //! 2. The first failed write or fsync closes the log. It is not retried: the kernel may have marked
 //!    the lost pages as clean, and a second fsync would report success.
-//! 3. A segment gets its name when its header and full length are durable. The directory is synced
-//!    afterwards.
+//! 3. A segment is renamed to its final name once its header and full length are durable. The
+//!    directory is synced afterwards.
 //! 4. A segment is freed when all its records are older than the `keep_from` of a durable
 //!    checkpoint. Its file is reused.
-//! 5. A full disk is not an error. The next segment is allocated while the current one is half
-//!    empty, so the log knows before it runs out of space. It then waits, and acknowledges nothing.
+//! 5. A full disk is not an error. The next segment is allocated when the current one is half full,
+//!    so a full disk is detected in advance. Once the log runs out of space, it waits without
+//!    acknowledging any records.
 //!
-//! `format` has the layout, `recovery` the verification at the start, `stream` the reading,
-//! `writer` the thread, `files` the file system, and `simulated` the log under a simulator.
+//! The submodules contain the layout (`format`), startup verification (`recovery`), reading
+//! (`stream`), the writer thread (`writer`), file system access (`files`) and the simulated log
+//! (`simulated`).
 
 mod files;
 mod format;
@@ -36,28 +38,28 @@ use format::{Kind, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES, Segm
 use spare::Spare;
 use stream::Stream;
 
-pub(crate) use files::{Folder, OsFolder, Storage};
+pub(crate) use files::{Dir, OsDir, Storage};
 pub(crate) use format::{CLUSTER_BYTES_MAX, Owner};
 pub use simulated::SimulatedLog;
 pub(crate) use writer::{Progress, Writer};
 
 /// The log of one node, written by one thread.
 pub(crate) struct Log {
-    folder: Arc<dyn Folder>,
+    dir: Arc<dyn Dir>,
     owner: Owner,
     segment_bytes: u64,
     spare: Spare,
     tail: Tail,
-    /// Up to which offset of the newest segment everything is durable.
+    /// The offset up to which the newest segment is durable.
     synced: usize,
 }
 
-/// The newest segment, and what is known of the older ones.
+/// The newest segment, and metadata of the older ones.
 struct Tail {
     file: Box<dyn Storage>,
     sequence: u64,
     file_bytes: u64,
-    /// Where the next record goes.
+    /// The offset of the next record.
     end: usize,
     /// Older segments that are still needed, the oldest first.
     closed: VecDeque<Closed>,
@@ -72,7 +74,7 @@ struct Closed {
     newest: Token,
 }
 
-/// Records to append: headers that lack their place, each followed by its body.
+/// Records to append. Their headers are completed once their offsets in the log are known.
 #[derive(Default)]
 pub(crate) struct Frames {
     bytes: Vec<u8>,
@@ -97,6 +99,7 @@ impl Frames {
             self.bytes.truncate(start);
             return Err(error);
         }
+
         let header = RecordHeader {
             body_len: self.bytes.len() - start - RECORD_HEADER_BYTES,
             kind: keep_from.map_or(Kind::Record, |_| Kind::Checkpoint),
@@ -119,7 +122,7 @@ impl Frames {
     fn clear(&mut self) {
         self.bytes.clear();
         self.written = 0;
-        // One large record must not hold its memory for ever.
+        // Release the memory of an unusually large record.
         self.bytes.shrink_to(1 << 20);
     }
 }
@@ -127,12 +130,12 @@ impl Frames {
 impl Log {
     /// Opens and verifies the log of `owner`. Read the stream before the first append.
     pub(crate) fn open(
-        folder: Arc<dyn Folder>,
+        dir: Arc<dyn Dir>,
         owner: Owner,
         segment_bytes: u64,
     ) -> Result<(Self, Stream), Error> {
-        let (tail, beginning) = recovery::recover(&*folder, &owner)?;
-        let mut spare = Spare::new(Arc::clone(&folder), segment_bytes);
+        let (tail, replay_start) = recovery::recover(&*dir, &owner)?;
+        let mut spare = Spare::new(Arc::clone(&dir), segment_bytes);
         let tail = match tail {
             Some(tail) => tail,
             None => {
@@ -145,41 +148,44 @@ impl Log {
                 };
                 let action = "create the log";
                 let file = spare.take().map_err(Error::io(action))?;
-                let file = begin_segment(&*folder, file, &first).map_err(Error::io(action))?;
+                let file = begin_segment(&*dir, file, &first).map_err(Error::io(action))?;
                 Tail::of(file, &first)
             }
         };
-        let mut log = Self { synced: tail.end, folder, owner, segment_bytes, spare, tail };
+
+        let mut log = Self { synced: tail.end, dir, owner, segment_bytes, spare, tail };
         log.free().map_err(Error::io("free a segment"))?;
-        let stream = Stream::new(&log, beginning);
+        let stream = Stream::new(&log, replay_start);
         Ok((log, stream))
     }
 
     /// The owner of the log in a data directory.
-    pub(crate) fn owner(folder: &dyn Folder) -> Result<Owner, Error> {
-        recovery::owner(folder)
+    pub(crate) fn owner(dir: &dyn Dir) -> Result<Owner, Error> {
+        recovery::owner(dir)
     }
 
-    /// Appends records and makes them durable. Returns the newest token; `None`: the disk is full, and the next call
-    /// with the same frames goes on where this one stopped.
+    /// Appends records and makes them durable. Returns the newest token, or `None` if the disk is
+    /// full. The next call with the same frames then resumes the append.
     pub(crate) fn append(&mut self, frames: &mut Frames) -> io::Result<Option<Token>> {
         while frames.written < frames.bytes.len() {
             let rest = &mut frames.bytes[frames.written..];
-            let room = (self.tail.file_bytes as usize).saturating_sub(self.tail.end);
-            let fitting = self.place(rest, room);
+            let free_bytes = (self.tail.file_bytes as usize).saturating_sub(self.tail.end);
+            let fitting = self.finish_headers(rest, free_bytes);
             if fitting == 0 {
                 self.sync()?;
                 match self.begin_next(frame_len(rest)) {
                     Err(error) if spare::is_full(&error) => return Ok(None),
-                    begun => begun?,
+                    result => result?,
                 }
                 continue;
             }
+
             let offset = self.tail.end as u64;
             self.tail.file.write_at(offset, &rest[..fitting])?;
             self.tail.end += fitting;
             frames.written += fitting;
         }
+
         frames.clear();
         self.sync()?;
         self.free()?;
@@ -187,19 +193,20 @@ impl Log {
         Ok(Some(self.tail.newest))
     }
 
-    /// Begins to make the next segment, if it will be needed soon.
+    /// Starts to preallocate the next segment, if it will be needed soon.
     fn prepare(&mut self) {
         if self.tail.end as u64 > self.tail.file_bytes / 2 {
             self.spare.prepare();
         }
     }
 
-    /// Writes the seal: proof for the next start that everything before it was durable. It needs no sync, because
-    /// without it the log is only less sure.
+    /// Writes a seal, which proves to recovery that everything before it was durable. It needs no
+    /// fsync, because losing it only weakens corruption detection.
     pub(crate) fn seal(&mut self) -> io::Result<()> {
         if self.tail.end + RECORD_HEADER_BYTES > self.tail.file_bytes as usize {
             return Ok(());
         }
+
         let seal = RecordHeader {
             body_len: 0,
             kind: Kind::Seal,
@@ -212,7 +219,7 @@ impl Log {
         self.tail.file.write_at(self.tail.end as u64, &bytes)
     }
 
-    /// Whether there is no space for the next segment. Looks again after a while.
+    /// Whether there is no space for the next segment. The allocation is retried periodically.
     pub(crate) fn is_disk_full(&mut self) -> bool {
         self.prepare();
         self.spare.is_disk_full()
@@ -222,19 +229,21 @@ impl Log {
         self.tail.newest
     }
 
-    /// Completes the headers of the first records that fit into `room`, and returns how many bytes they take.
-    fn place(&mut self, frames: &mut [u8], room: usize) -> usize {
-        let mut at = 0;
-        while at < frames.len() {
-            let len = frame_len(&frames[at..]);
-            if at + len > room {
+    /// Completes the headers of the leading records that fit into `free_bytes`, and returns their
+    /// total size.
+    fn finish_headers(&mut self, frames: &mut [u8], free_bytes: usize) -> usize {
+        let mut offset = 0;
+        while offset < frames.len() {
+            let len = frame_len(&frames[offset..]);
+            if offset + len > free_bytes {
                 break;
             }
-            let Some(mut header) = RecordHeader::read(0, &frames[at..], 0) else {
+            let Some(mut header) = RecordHeader::read(0, &frames[offset..], 0) else {
                 debug_assert!(false, "frames are made by `Frames::push`");
                 break;
             };
-            let frame = &mut frames[at..at + len];
+
+            let frame = &mut frames[offset..offset + len];
             let body = &frame[RECORD_HEADER_BYTES..];
             header.body_checksum = crc32fast::hash(body);
             header.synced = self.synced;
@@ -242,11 +251,12 @@ impl Log {
                 let keep_from = Token(format::u64_at(body, 0)).min(header.token);
                 self.tail.keep_from = self.tail.keep_from.max(keep_from);
             }
+
             self.tail.newest = header.token;
-            header.write(self.tail.sequence, self.tail.end + at, frame);
-            at += len;
+            header.write(self.tail.sequence, self.tail.end + offset, frame);
+            offset += len;
         }
-        at
+        offset
     }
 
     fn sync(&mut self) -> io::Result<()> {
@@ -264,6 +274,7 @@ impl Log {
         if needed > self.segment_bytes {
             file.set_len(needed)?;
         }
+
         let header = SegmentHeader {
             owner: self.owner.clone(),
             sequence: self.tail.sequence + 1,
@@ -271,7 +282,8 @@ impl Log {
             previous_token: self.tail.newest,
             previous_end: self.tail.end as u64,
         };
-        let file = begin_segment(&*self.folder, file, &header)?;
+        let file = begin_segment(&*self.dir, file, &header)?;
+
         let next = Tail::of(file, &header);
         let old = std::mem::replace(&mut self.tail, next);
         self.tail.keep_from = old.keep_from;
@@ -281,7 +293,8 @@ impl Log {
         Ok(())
     }
 
-    /// Frees the segments that no checkpoint needs. The checkpoint is durable.
+    /// Frees the segments that the newest checkpoint does not need. That checkpoint must be
+    /// durable.
     fn free(&mut self) -> io::Result<()> {
         while let Some(oldest) = self.tail.closed.front()
             && oldest.newest < self.tail.keep_from
@@ -307,16 +320,16 @@ impl Tail {
     }
 }
 
-/// Makes a spare file the segment of `header`.
+/// Turns the spare file into the segment described by `header`.
 fn begin_segment(
-    folder: &dyn Folder,
+    dir: &dyn Dir,
     mut file: Box<dyn Storage>,
     header: &SegmentHeader,
 ) -> io::Result<Box<dyn Storage>> {
     file.write_at(0, &header.encode())?;
     file.sync()?;
-    folder.rename(spare::NAME, &segment_name(header.sequence))?;
-    folder.sync()?;
+    dir.rename(spare::NAME, &segment_name(header.sequence))?;
+    dir.sync()?;
     Ok(file)
 }
 

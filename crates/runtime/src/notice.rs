@@ -1,4 +1,4 @@
-//! Notices: what a node reports to the embedding program, besides the events of its process.
+//! Notices: the warnings and the exit status that a node reports to the application.
 
 use std::fmt;
 use std::sync::{Mutex, PoisonError};

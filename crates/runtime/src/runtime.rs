@@ -14,12 +14,12 @@ use transport::{NodeId, Process, Recover, Time, Token, Warning};
 
 use crate::alarm::Alarm;
 use crate::bootstrap::{self, Cluster, View};
-use crate::core::{Core, World};
+use crate::core::{Core, Outputs};
 use crate::entry_file::EntryFile;
-use crate::event_loop::{EventLoop, Order};
+use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings};
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsFolder, Owner, Progress, Writer};
+use crate::log::{Frames, Log, OsDir, Owner, Progress, Writer};
 use crate::sockets::{Published, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
@@ -35,20 +35,20 @@ pub struct Runtime<P: Process> {
     requests: Sender<P::Request>,
     /// Held while a request is queued, so that each accepted request reaches the process.
     is_closed: Arc<RwLock<bool>>,
-    orders: Sender<Order<P>>,
+    commands: Sender<Command<P>>,
     alarm: Arc<Alarm>,
     address: SocketAddr,
     progress: Arc<Progress>,
-    turned_away: Arc<AtomicU64>,
+    dropped_inbound: Arc<AtomicU64>,
     published: Arc<Published>,
     steps: Arc<Steps>,
-    /// The thread until it is joined, and then how it ended.
-    thread: Mutex<Ending>,
+    /// The event loop thread, or its result once it has been joined.
+    thread: Mutex<ThreadState>,
 }
 
-enum Ending {
-    Open(JoinHandle<Result<(), Error>>),
-    Known(Result<(), Error>),
+enum ThreadState {
+    Running(JoinHandle<Result<(), Error>>),
+    Joined(Result<(), Error>),
 }
 
 /// A request that was rejected, and so not executed.
@@ -99,7 +99,7 @@ where
         Self::start_with_bulk(config, protocol, handler, |_| false)
     }
 
-    /// As [`start`](Self::start), with a lower priority for the messages for which `is_bulk` is
+    /// Like [`start`](Self::start), with a lower priority for the messages for which `is_bulk` is
     /// true, such as snapshot chunks. Other messages to the same peer overtake them, and each class
     /// keeps its order. So a heartbeat waits for at most one bulk message, and for the socket
     /// buffers.
@@ -118,7 +118,7 @@ where
     ///
     /// # Errors
     ///
-    /// Those of [`start`](Self::start).
+    /// The same as [`start`](Self::start).
     pub fn start_with_bulk<H: Handler<P::Event>>(
         mut config: Config,
         protocol: &P::Config,
@@ -126,13 +126,14 @@ where
         is_bulk: fn(&P::Message) -> bool,
     ) -> Result<Self, Error> {
         config.check()?;
-        let folder = config.folder.display().to_string();
-        crate::files::create_private_directory(&config.folder)
-            .map_err(Error::io(format!("create {folder}")))?;
-        let lock = stopped::lock(&config.folder)?;
+        let path = config.directory.display().to_string();
+        crate::files::create_private_directory(&config.directory)
+            .map_err(Error::io(format!("create {path}")))?;
+        let lock = stopped::lock(&config.directory)?;
+
         let owner = Owner { cluster: config.cluster.clone(), node: config.node };
-        let directory = Arc::new(OsFolder::new(&config.folder));
-        let (log, stream) = Log::open(directory, owner, config.segment_bytes.into())?;
+        let log_dir = Arc::new(OsDir::new(&config.directory));
+        let (log, stream) = Log::open(log_dir, owner, config.segment_bytes.into())?;
         let newest = log.newest();
         let mut process = stream
             .read(|records| P::recover_from(protocol, records))?
@@ -146,6 +147,7 @@ where
         let mailbox = config.bootstrap.as_ref().map(|progress| Arc::clone(&progress.mailbox));
         let (sockets, alarm, address) = open_sockets(&mut config, &process, newest)?;
         let published = Arc::clone(&sockets.published);
+
         let alarm = Arc::new(alarm);
         let ring = Arc::clone(&alarm);
         let notify = move || {
@@ -153,15 +155,17 @@ where
         };
         let writer = Writer::start(log, notify)?;
         let progress = Arc::clone(writer.progress());
+
         let (requests, requests_in) = bounded(config.requests_max);
-        let (orders, orders_in) = unbounded();
-        let turned_away = Arc::new(AtomicU64::new(0));
+        let (commands, commands_in) = unbounded();
+        let dropped_inbound = Arc::new(AtomicU64::new(0));
         let is_closed = Arc::new(RwLock::new(false));
         let notifier = Arc::new(std::mem::take(&mut config.notifier));
         let steps = Arc::new(Steps::new(config.step_limit));
-        let (entry_file, aborted) = EntryFile::open(&config.folder);
+        let (entry_file, aborted) = EntryFile::open(&config.directory);
         let monitor = Monitor::new(Arc::clone(&steps), entry_file);
-        let world = World {
+
+        let outputs = Outputs {
             sockets: Arc::new(SharedSockets::new(sockets, config.link_bytes_max, newest)),
             writer,
             handler,
@@ -173,16 +177,17 @@ where
         };
         let event_loop = EventLoop {
             alarm: Arc::clone(&alarm),
-            core: Core::new(process, newest, seed(), is_bulk, monitor, world),
+            core: Core::new(process, newest, seed(), is_bulk, monitor, outputs),
             requests: requests_in,
             is_closed: Arc::clone(&is_closed),
-            orders: orders_in,
-            turned_away: Arc::clone(&turned_away),
-            looked: None,
+            commands: commands_in,
+            dropped_inbound: Arc::clone(&dropped_inbound),
+            view_refreshed_at: None,
             mailbox,
             changes: VecDeque::new(),
             is_changing: false,
         };
+
         let thread = thread::Builder::new()
             .name(format!("node {}", config.node))
             .spawn(move || {
@@ -191,23 +196,24 @@ where
                         format_args!("the previous run exited while it applied log entry {index}");
                     notifier.notify(Notice::Warning(Warning::new("entry-aborted", text)));
                 }
-                let ended = event_loop.run();
+                let result = event_loop.run();
                 drop(lock);
-                notifier.notify(Notice::Exited(ended.clone()));
-                ended
+                notifier.notify(Notice::Exited(result.clone()));
+                result
             })
             .map_err(Error::io("start the node's thread"))?;
+
         Ok(Self {
             requests,
             is_closed,
-            orders,
+            commands,
             alarm,
             address,
             progress,
-            turned_away,
+            dropped_inbound,
             published,
             steps,
-            thread: Mutex::new(Ending::Open(thread)),
+            thread: Mutex::new(ThreadState::Running(thread)),
         })
     }
 }
@@ -233,7 +239,7 @@ impl<P: Process> Runtime<P> {
         }
     }
 
-    /// Calls a function on the process between two steps. `None`: the node has exited.
+    /// Calls a function on the process between two steps. `None` if the node has exited.
     ///
     /// The function runs on the event loop, so it should take microseconds.
     pub fn inspect<R: Send + 'static>(
@@ -243,11 +249,12 @@ impl<P: Process> Runtime<P> {
         self.inspect_within(Duration::MAX, look).ok()
     }
 
-    /// As [`inspect`](Self::inspect), for callers that must not wait for a long step, such as a liveness probe.
+    /// Like [`inspect`](Self::inspect), for callers that must not wait for a long step, such as a liveness probe.
     ///
     /// # Errors
     ///
-    /// The node has not answered within `timeout`, and may run `look` later. Or it has exited.
+    /// The node has exited, or did not respond within `timeout`. In the latter case it may still
+    /// run `look` later.
     pub fn inspect_within<R: Send + 'static>(
         &self,
         timeout: Duration,
@@ -264,31 +271,32 @@ impl<P: Process> Runtime<P> {
             let _ = signal.send(());
         };
 
-        self.ask(Order::Inspect(Box::new(look)), &signalled, timeout)?;
+        self.call(Command::Inspect(Box::new(look)), &signalled, timeout)?;
         let value = result.lock().unwrap_or_else(PoisonError::into_inner).take();
         value.ok_or(Unavailable::Stopped)
     }
 
-    /// The state of the write-ahead log and the links. `None`: the node has exited.
+    /// The state of the write-ahead log and the links. `None` if the node has exited.
     #[must_use]
     pub fn status(&self) -> Option<Status> {
         self.status_within(Duration::MAX).ok()
     }
 
-    /// As [`status`](Self::status), for callers that must not wait for a long step.
+    /// Like [`status`](Self::status), for callers that must not wait for a long step.
     ///
     /// # Errors
     ///
-    /// The node has not answered within `timeout`, or has exited.
+    /// The node has exited, or did not respond within `timeout`.
     pub fn status_within(&self, timeout: Duration) -> Result<Status, Unavailable> {
-        let (answer, answered) = bounded(1);
-        let (links, dropped, refused) = self.ask(Order::Links(answer), &answered, timeout)?;
-        let turned_away = self.turned_away.load(Ordering::Relaxed);
-        let dropped = dropped + turned_away;
+        let (sender, response) = bounded(1);
+        let (links, dropped, refused) = self.call(Command::Links(sender), &response, timeout)?;
+        let dropped_inbound = self.dropped_inbound.load(Ordering::Relaxed);
+        let dropped = dropped + dropped_inbound;
         Ok(Status::new(&self.progress, links, dropped, refused, self.awaited()))
     }
 
-    /// [`Config::step_limit`]. A timer that waits for a replicated command allows for twice as long.
+    /// Returns [`Config::step_limit`]. A timeout for a replicated command allows for twice this
+    /// duration.
     #[must_use]
     pub fn step_limit(&self) -> Duration {
         self.steps.limit
@@ -301,7 +309,7 @@ impl<P: Process> Runtime<P> {
     }
 
     /// Whether the process has started. Until then requests wait, and [`awaited`](Self::awaited)
-    /// names the missing nodes. The call is cheap.
+    /// returns the missing nodes. The call is cheap.
     #[must_use]
     pub fn has_begun(&self) -> bool {
         self.published.has_begun.load(Ordering::Acquire)
@@ -322,10 +330,11 @@ impl<P: Process> Runtime<P> {
 
     /// The nodes that this one must reach before its process starts.
     ///
-    /// A process that reports members ([`Process::standing`]) and has no log starts when its node
-    /// has reached all of them once, or one that has done so, unless [`Process::founding`] says
-    /// otherwise. So a wrong member list never forms a second cluster beside an existing one. After
-    /// a forced recovery, a node first looks for the excluded peers for some seconds.
+    /// A process that reports members ([`Process::standing`]) and has no log starts once its node
+    /// has reached every member, or one member that has reached them all. [`Process::founding`] can
+    /// disable this wait. It ensures that a wrong member list never forms a second cluster beside
+    /// an existing one. After a forced recovery, a node first waits a few seconds for the excluded
+    /// peers.
     #[must_use]
     pub fn awaited(&self) -> Vec<NodeId> {
         if self.has_begun() {
@@ -349,22 +358,22 @@ impl<P: Process> Runtime<P> {
         std::mem::take(&mut refusals.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds a peer, or changes its address. A process that [names its peers](Process::peers) needs
+    /// Adds a peer, or changes its address. A process that [reports its peers](Process::peers) needs
     /// this only to override the address in its log.
     pub fn connect(&self, peer: NodeId, address: SocketAddr) {
         self.connect_by_name(peer, address.to_string());
     }
 
-    /// As [`connect`](Self::connect), for a `host:port`: see [`Config::peer_by_name`]. An address
+    /// Like [`connect`](Self::connect), for a `host:port`: see [`Config::peer_by_name`]. An address
     /// that cannot be resolved shows in [`LinkStatus::down`](crate::LinkStatus::down).
     pub fn connect_by_name(&self, peer: NodeId, address: impl Into<String>) {
-        let _ = self.orders.send(Order::Connect(peer, address.into()));
+        let _ = self.commands.send(Command::Connect(peer, address.into()));
         self.ring();
     }
 
     /// Closes the link to a peer that has left the cluster.
     pub fn disconnect(&self, peer: NodeId) {
-        let _ = self.orders.send(Order::Disconnect(peer));
+        let _ = self.commands.send(Command::Disconnect(peer));
         self.ring();
     }
 
@@ -377,46 +386,47 @@ impl<P: Process> Runtime<P> {
     /// Whether the node still runs. [`Config::on_notice`] reports its exit without polling.
     #[must_use]
     pub fn is_running(&self) -> bool {
-        matches!(&*self.ending(), Ending::Open(thread) if !thread.is_finished())
+        matches!(&*self.thread_state(), ThreadState::Running(thread) if !thread.is_finished())
     }
 
-    /// Stops the node between two steps. What it has persisted is durable afterwards, and the handler has received the final
-    /// events of open requests ([`Process::shut_down`]). A second call returns the same.
+    /// Stops the node between two steps. Afterwards, all persisted records are durable, and the
+    /// handler has received the final events of pending requests ([`Process::shut_down`]). A second
+    /// call returns the same result.
     ///
     /// # Errors
     ///
     /// The node had already exited with this error.
     pub fn stop(&self) -> Result<(), Error> {
-        let _ = self.orders.send(Order::Stop);
+        let _ = self.commands.send(Command::Stop);
         self.ring();
-        let mut ending = self.ending();
-        let known = match std::mem::replace(&mut *ending, Ending::Known(Ok(()))) {
-            Ending::Known(known) => known,
-            Ending::Open(thread) => {
+        let mut thread_state = self.thread_state();
+        let result = match std::mem::replace(&mut *thread_state, ThreadState::Joined(Ok(()))) {
+            ThreadState::Joined(result) => result,
+            ThreadState::Running(thread) => {
                 thread.join().unwrap_or_else(|panic| Err(Error::panicked(&*panic)))
             }
         };
-        *ending = Ending::Known(known.clone());
-        known
+        *thread_state = ThreadState::Joined(result.clone());
+        result
     }
 
-    fn ending(&self) -> MutexGuard<'_, Ending> {
+    fn thread_state(&self) -> MutexGuard<'_, ThreadState> {
         self.thread.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn ask<R>(
+    fn call<R>(
         &self,
-        order: Order<P>,
-        answered: &Receiver<R>,
+        command: Command<P>,
+        response: &Receiver<R>,
         timeout: Duration,
     ) -> Result<R, Unavailable> {
         // Probes of a hung node must not pile up in its queue.
         if timeout < Duration::MAX && self.steps.is_beyond_limit() {
             return Err(Unavailable::Stuck);
         }
-        self.orders.send(order).map_err(|_| Unavailable::Stopped)?;
+        self.commands.send(command).map_err(|_| Unavailable::Stopped)?;
         self.ring();
-        answered.recv_timeout(timeout).map_err(|error| match error {
+        response.recv_timeout(timeout).map_err(|error| match error {
             RecvTimeoutError::Disconnected => Unavailable::Stopped,
             RecvTimeoutError::Timeout if self.steps.is_beyond_limit() => Unavailable::Stuck,
             RecvTimeoutError::Timeout => Unavailable::Busy,
@@ -424,12 +434,12 @@ impl<P: Process> Runtime<P> {
     }
 
     fn ring(&self) {
-        // It fails only if the process has no file descriptor's worth of memory; the next round takes the work.
+        // This fails only on resource exhaustion. The next round then picks up the work.
         let _ = self.alarm.ring();
     }
 }
 
-/// A process that [names its peers](Process::peers) is its own [`Cluster`].
+/// A process that [reports its peers](Process::peers) needs no separate [`Cluster`] adapter.
 impl<P: Process<Request: Send>> Cluster for Runtime<P> {
     fn view(&self) -> Option<View> {
         let links = self.status_within(VIEW_WAIT_MAX).ok()?.links;
@@ -440,8 +450,8 @@ impl<P: Process<Request: Send>> Cluster for Runtime<P> {
 
     fn change(&self, change: &bootstrap::Change) -> Result<NodeId, String> {
         let (sender, outcome) = bounded(1);
-        let order = Order::Change(change.clone().into(), sender);
-        self.ask(order, &outcome, Duration::MAX).map_err(|error| error.to_string())?
+        let command = Command::Change(change.clone().into(), sender);
+        self.call(command, &outcome, Duration::MAX).map_err(|error| error.to_string())?
     }
 }
 
@@ -491,7 +501,7 @@ fn open_sockets<P: Process>(
     });
     lifecycle.advance_clock(Time::ZERO + origin.elapsed());
 
-    let mut directory = Directory::new(&config.folder);
+    let mut directory = Directory::new(&config.directory);
     lifecycle.open(config.node, newest, process.standing(), process.founding(), &mut directory)?;
     lifecycle.observe(process.standing(), process.founding(), process.peers());
     directory.watch_log();

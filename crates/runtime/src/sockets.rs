@@ -1,8 +1,9 @@
-//! The sockets of a node: they carry out the actions of its `lifecycle`, and move the messages.
+//! The socket layer of a node: executes the actions of its `lifecycle`, and sends and receives
+//! messages.
 //!
-//! The loop and the watchdog share them. The loop never holds the lock while it runs code of the
-//! process or the handler. So the watchdog gets it during a long step, and otherwise nobody waits
-//! for it.
+//! The event loop and the watchdog share the sockets. The loop never holds the lock while it runs
+//! the process or the handler, so the watchdog can acquire it during a long step. At other times
+//! the lock is uncontended.
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -20,14 +21,14 @@ use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
 use crate::links::{CHUNK_BYTES, Connection, Directory, Queue, Socket, Target};
 use crate::{Alarm, Error, LinkStatus, Notice, Tls};
 
-/// Connections have the tokens from 1 on.
+/// Connection tokens start at 1.
 const WAKER: mio::Token = mio::Token(0);
 const LISTENER: mio::Token = mio::Token(usize::MAX);
-/// A peer has one connection, and perhaps an old one that has not ended yet.
+/// Each peer has one connection, and possibly an old one that has not closed yet.
 const INBOUND_MAX: usize = 256;
-/// The most addresses whose resolution is remembered while nothing dials them.
+/// The maximum number of cached resolutions for addresses that are not being dialled.
 const TARGETS_MAX: usize = 256;
-/// The most rejections that wait for the program.
+/// The maximum number of rejections buffered for the application.
 const REJECTIONS_MAX: usize = 64;
 /// How often lookups and writes on other threads are polled.
 const THREAD_POLL: Duration = Duration::from_millis(2);
@@ -37,19 +38,20 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 pub(crate) struct SharedSockets {
     sockets: Mutex<Sockets>,
     /// [`Keepalives::pause`], which the watchdog needs while the loop sleeps with the lock.
-    keepalive_pause_ns: AtomicU64,
+    keepalive_interval_ns: AtomicU64,
 }
 
 pub(crate) struct Sockets {
     pub(crate) lifecycle: Lifecycle,
-    /// The zero of its clock.
+    /// Time zero of the life cycle's clock.
     origin: Instant,
     directory: Directory,
     poll: Poll,
     events: Events,
     listener: mio::net::TcpListener,
-    /// Whether connections may be queued. The listener has no further event until it would block.
-    has_callers: bool,
+    /// Whether the accept backlog may be non-empty. No further event arrives until `accept` would
+    /// block.
+    has_accept_backlog: bool,
     tls: Option<Tls>,
     connections: BTreeMap<ConnectionId, Connection>,
     targets: BTreeMap<String, Target>,
@@ -57,32 +59,32 @@ pub(crate) struct Sockets {
     held: BTreeMap<NodeId, Held>,
     /// The connection of the last message. The next search begins after it.
     last_read: ConnectionId,
-    /// Where bytes arrive, so that buffers need not be filled with zeros first.
+    /// A shared read buffer, which avoids zeroing each connection's buffer before a read.
     scratch: Vec<u8>,
-    /// How many bytes may wait for one peer, and how many of its bytes for the end of a step.
+    /// The per-peer limit of the send buffer, and of read-ahead during a long step.
     link_bytes_max: usize,
     /// Encoded, because messages need not be `Clone`.
     keepalives: Keepalives<Vec<u8>>,
     durable_to: Token,
-    /// Whether the life cycle took messages when the sockets were last polled.
+    /// Whether the life cycle accepted messages when the sockets were last polled.
     took_messages: bool,
     /// Inbound connections that had no certificate, or sent a malformed message.
     refused: u64,
     /// Messages that were not sent.
     pub(crate) dropped: u64,
     pub(crate) published: Arc<Published>,
-    /// These three wait for the event loop.
+    /// This and the next two fields are outputs that the event loop collects.
     pub(crate) notices: Vec<Notice>,
     pub(crate) change: Option<Change>,
     pub(crate) exit: Option<Error>,
 }
 
-/// The state that the handle of a node reads without its loop.
+/// The state that the node's handle can read without involving the event loop.
 #[derive(Default)]
 pub(crate) struct Published {
     pub(crate) has_begun: AtomicBool,
     pub(crate) awaited: Mutex<Vec<NodeId>>,
-    /// 0: none.
+    /// 0 if there is none.
     pub(crate) cluster_id: AtomicU64,
     pub(crate) origin: AtomicU64,
     /// Rejected peers that the program has not fetched yet.
@@ -99,14 +101,14 @@ impl SharedSockets {
     pub(crate) fn new(mut sockets: Sockets, link_bytes_max: usize, durable_to: Token) -> Self {
         sockets.link_bytes_max = link_bytes_max;
         sockets.durable_to = durable_to;
-        Self { sockets: Mutex::new(sockets), keepalive_pause_ns: AtomicU64::new(u64::MAX) }
+        Self { sockets: Mutex::new(sockets), keepalive_interval_ns: AtomicU64::new(u64::MAX) }
     }
 
     pub(crate) fn lock(&self) -> MutexGuard<'_, Sockets> {
         lock(&self.sockets)
     }
 
-    /// Takes the marks of a step.
+    /// Applies the keepalives that a step has set or withdrawn.
     #[cold]
     pub(crate) fn update_keepalives<P: Process<Message: Serialize>>(
         &self,
@@ -118,11 +120,11 @@ impl SharedSockets {
             Bincode.encode(message, &mut bytes, usize::MAX).ok().map(|()| bytes)
         });
         let pause = keepalives.pause().map_or(Time::MAX, |pause| Time::ZERO + pause);
-        self.keepalive_pause_ns.store(pause.as_nanos(), Ordering::Relaxed);
+        self.keepalive_interval_ns.store(pause.as_nanos(), Ordering::Relaxed);
     }
 
-    pub(crate) fn keepalive_pause(&self) -> Duration {
-        Duration::from_nanos(self.keepalive_pause_ns.load(Ordering::Relaxed))
+    pub(crate) fn keepalive_interval(&self) -> Duration {
+        Duration::from_nanos(self.keepalive_interval_ns.load(Ordering::Relaxed))
     }
 }
 
@@ -136,7 +138,8 @@ impl Sockets {
     ) -> io::Result<Self> {
         let listener = listener.try_clone()?;
         listener.set_nonblocking(true)?;
-        // Peers come together, and one that finds the queue full tries again after a second.
+        // Use the largest backlog: peers connect in bursts, and an overflow delays a connection by
+        // a second.
         socket2::SockRef::from(&listener).listen(i32::MAX)?;
 
         let poll = Poll::new()?;
@@ -150,7 +153,7 @@ impl Sockets {
             poll,
             events: Events::with_capacity(1_024),
             listener,
-            has_callers: false,
+            has_accept_backlog: false,
             tls,
             connections: BTreeMap::new(),
             targets: BTreeMap::new(),
@@ -178,7 +181,7 @@ impl Sockets {
 
     /// Whether the process may start.
     pub(crate) fn begin(&mut self) -> Result<bool, Error> {
-        // The fsyncs of the start must not use up the time for the check of the peers.
+        // The fsyncs at startup must not count against the timeout for checking the peers.
         let now = self.time(Instant::now());
         self.lifecycle.advance_clock(now);
 
@@ -190,17 +193,17 @@ impl Sockets {
 
     pub(crate) fn raise(&mut self, rules: Rules) -> Result<(), Error> {
         self.lifecycle.raise(rules, &mut self.directory)?;
-        self.act();
+        self.execute_actions();
         Ok(())
     }
 
-    /// Takes note that every record up to `token` is durable.
+    /// Records that every record up to `token` is durable.
     pub(crate) const fn durable(&mut self, token: Token) {
         self.durable_to = token;
         self.lifecycle.durable(token);
     }
 
-    /// Stores what a later start must know.
+    /// Persists the state that the next start needs.
     pub(crate) fn close(&mut self) {
         self.lifecycle.close(&mut self.directory);
     }
@@ -217,9 +220,9 @@ impl Sockets {
         self.lifecycle
     }
 
-    /// How long after `now` there is something to do, if no event comes before.
+    /// The poll timeout: the time from `now` until work is due.
     pub(crate) fn timeout(&self, now: Instant) -> Option<Duration> {
-        // Messages that have waited for the check of the peers cause no further event.
+        // Messages that arrived during the peer check trigger no further readiness event.
         let has_unblocked = self.lifecycle.takes_messages() && !self.took_messages;
         if has_unblocked || self.exit.is_some() || self.change.is_some() && self.took_messages {
             return Some(Duration::ZERO);
@@ -229,7 +232,7 @@ impl Sockets {
             self.connections.values().any(|it| matches!(it.socket, Socket::Resolving));
         let threads = (is_resolving || self.directory.is_writing()).then_some(THREAD_POLL);
         let timers = self.lifecycle.deadline().map(|deadline| deadline.since(self.time(now)));
-        let accept = self.has_callers.then_some(ACCEPT_RETRY);
+        let accept = self.has_accept_backlog.then_some(ACCEPT_RETRY);
         threads.into_iter().chain(timers).chain(accept).min()
     }
 
@@ -243,14 +246,14 @@ impl Sockets {
         }
     }
 
-    /// Accepts connections, and advances their handshakes. Messages stay where they are.
+    /// Accepts connections, and advances their handshakes. Does not deliver messages.
     pub(crate) fn take_events(&mut self) {
         self.lifecycle.tick(self.time(Instant::now()), wall());
-        self.act();
+        self.execute_actions();
 
         let mut handshakes = Vec::new();
         for event in &self.events {
-            self.has_callers |= event.token() == LISTENER;
+            self.has_accept_backlog |= event.token() == LISTENER;
             let id = ConnectionId(event.token().0 as u64);
             if let Some(connection) = self.connections.get_mut(&id) {
                 connection.on_event(event);
@@ -258,7 +261,7 @@ impl Sockets {
             }
         }
 
-        if self.has_callers {
+        if self.has_accept_backlog {
             self.accept(&mut handshakes);
         }
         for id in handshakes {
@@ -293,8 +296,8 @@ impl Sockets {
         };
 
         let encoded = destination.and_then(|(format, queue)| {
-            let place = queue.place(is_bulk, self.link_bytes_max)?;
-            Some(format.encode(self.lifecycle.header(peer), message, place))
+            let buffer = queue.buffer_for(is_bulk, self.link_bytes_max)?;
+            Some(format.encode(self.lifecycle.header(peer), message, buffer))
         });
         match (&encoded, held_count) {
             (Some(Ok(())), Some(count)) => *count += 1,
@@ -304,7 +307,7 @@ impl Sockets {
         encoded.unwrap_or(Ok(()))
     }
 
-    /// The next message. Connections take turns.
+    /// Returns the next message, reading the connections round-robin.
     pub(crate) fn next_message<M: DeserializeOwned>(&mut self) -> Option<(NodeId, M)> {
         for _ in 0..self.connections.len() {
             let after = self.connections.range(ConnectionId(self.last_read.0 + 1)..).next();
@@ -320,7 +323,7 @@ impl Sockets {
         None
     }
 
-    /// Runs the timers, dials, and writes what waits.
+    /// Runs the timers, dials, and writes queued data.
     pub(crate) fn flush(&mut self, now: Instant) {
         while let Some((file, result)) = self.directory.take_written() {
             self.lifecycle.stored(file, result);
@@ -330,7 +333,7 @@ impl Sockets {
             self.exit.get_or_insert(Error::Deleted);
         }
         self.lifecycle.tick(self.time(now), wall());
-        self.act();
+        self.execute_actions();
 
         let mut failed = Vec::new();
         for (id, connection) in &mut self.connections {
@@ -350,15 +353,16 @@ impl Sockets {
         }
     }
 
-    /// One turn of the watchdog, for a loop that has been working since `began`.
+    /// One iteration of the watchdog, for an event loop that has been busy since `began`.
     ///
-    /// Unread bytes would fill the socket's buffer, and the peer would close the connection as a silent one.
+    /// It also reads, because otherwise the receive buffer would fill up, and the peer would time
+    /// out the connection.
     pub(crate) fn serve_during_step<M: Serialize + DeserializeOwned>(
         &mut self,
         began: Time,
         now: Time,
     ) {
-        // The loop meets the same error in its own poll, and ends the node.
+        // On an error, the event loop's own poll fails too, and stops the node.
         if self.poll(Some(Duration::ZERO)).is_ok() {
             self.take_events();
         }
@@ -387,11 +391,11 @@ impl Sockets {
     }
 
     /// Carries out the actions of the life cycle.
-    fn act(&mut self) {
+    fn execute_actions(&mut self) {
         while let Some(action) = self.lifecycle.next_action() {
             match action {
                 Action::Dial(id, address) => {
-                    self.forget_targets();
+                    self.evict_targets();
                     self.connections.insert(id, Connection::outbound(address));
                 }
                 Action::Send(id, bytes) => {
@@ -417,7 +421,7 @@ impl Sockets {
         self.release_held();
     }
 
-    /// Passes on or drops the messages that have waited for a handshake that is over.
+    /// Sends or drops the buffered messages of links whose first handshake has ended.
     fn release_held(&mut self) {
         let is_over = |peer: &&NodeId| self.lifecycle.route(**peer) != Route::Hold;
         for peer in self.held.keys().filter(is_over).copied().collect::<Vec<_>>() {
@@ -438,10 +442,11 @@ impl Sockets {
             let socket = match self.listener.accept() {
                 Ok((socket, _)) => socket,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                // A connection that ended before it was accepted is no fault of the listener.
+                // The peer aborted before the connection was accepted. The listener is still
+                // usable.
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
                 Err(error) => {
-                    self.has_callers = error.kind() != ErrorKind::WouldBlock;
+                    self.has_accept_backlog = error.kind() != ErrorKind::WouldBlock;
                     return;
                 }
             };
@@ -465,7 +470,7 @@ impl Sockets {
         while let Some(connection) = self.connections.get_mut(&id) {
             let target = connection.address.as_ref().and_then(|it| self.targets.get_mut(it));
 
-            // Only a link knows whether it has reached the right node.
+            // Only a link handshake verifies the node. For a query, a connection is sufficient.
             let format = self.lifecycle.format(id);
             let is_connected = matches!(connection.socket, Socket::Connected(_));
             let is_reached = format.is_some() || is_connected && self.lifecycle.is_exchange(id);
@@ -492,12 +497,12 @@ impl Sockets {
             if !has_progressed {
                 break;
             }
-            self.act();
+            self.execute_actions();
         }
         Ok(())
     }
 
-    /// The next message of one connection. Pulses before it are passed to the life cycle.
+    /// The next message of one connection. Heartbeats before it are passed to the life cycle.
     fn receive<M: DeserializeOwned>(
         &mut self,
         id: ConnectionId,
@@ -509,7 +514,7 @@ impl Sockets {
             if let Some(message) = self.lifecycle.unpack(id, parcel) {
                 return Ok(Some(message));
             }
-            self.act();
+            self.execute_actions();
         }
         Ok(None)
     }
@@ -530,7 +535,7 @@ impl Sockets {
             self.notices.push(Notice::UndecodableMessage { peer, reason: error.to_string() });
         }
 
-        // The errors of TLS have a text of their own.
+        // TLS errors carry their own message.
         let reason = match error.kind() {
             ErrorKind::UnexpectedEof if error.get_ref().is_none() => {
                 let advice = self
@@ -542,10 +547,10 @@ impl Sockets {
             _ => error.to_string(),
         };
         self.lifecycle.closed(id, &reason);
-        self.act();
+        self.execute_actions();
     }
 
-    fn forget_targets(&mut self) {
+    fn evict_targets(&mut self) {
         if self.targets.len() >= TARGETS_MAX {
             let is_used = |address: &String| {
                 self.connections.values().any(|it| it.address.as_ref() == Some(address))
@@ -579,7 +584,7 @@ impl Sockets {
     }
 }
 
-/// The time since 1970.
+/// The time since the Unix epoch.
 pub(crate) fn wall() -> Time {
     Time::ZERO + SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

@@ -44,12 +44,12 @@ pub struct LinkStatus {
     pub address: SocketAddr,
     /// The `host:port` by which it is dialled, unless that is an IP address.
     pub name: Option<String>,
-    /// Why the link is down; `None`: it is up.
+    /// Why the link is down; `None` if it is up.
     pub down: Option<String>,
     /// Bytes that wait to be sent.
     pub waiting_bytes: usize,
     /// How far the peer's wall clock is ahead of this node's, in milliseconds; negative if it is
-    /// behind. `None`: not reported.
+    /// behind. `None` if not reported.
     pub clock_ahead_ms: Option<i64>,
 }
 
@@ -62,7 +62,7 @@ impl Status {
         awaited: Vec<NodeId>,
     ) -> Self {
         Self {
-            // First, so that no sync is counted here and not in their number.
+            // Read first, so that the histogram never counts more fsyncs than `syncs`.
             syncs_within: progress.syncs_within(),
             log_bytes: progress.bytes(),
             syncs: progress.syncs(),

@@ -1,14 +1,15 @@
 //! Step timing: how long the loop has worked since its last flush, and on which log entry.
 //!
-//! | the loop is | until | then |
+//! | state | event | next state |
 //! |---|---|---|
-//! | idle | its poll returns | working |
-//! | working | it flushes and polls | idle |
-//! | working | the watchdog finds that it has worked for one of its pauses | slow: the process is asked to yield |
-//! | slow | it flushes and polls, after the present step | idle, with a backlog |
+//! | idle | the poll returns | working |
+//! | working | the loop flushes and polls | idle |
+//! | working | the watchdog detects that the work has lasted one watchdog interval | slow: the process should yield |
+//! | slow | the loop flushes and polls, after the current step | idle, with a backlog |
 //!
-//! A *backlog* lasts until the loop has stepped all messages that arrived during its slow work. Until then, the silence of a peer
-//! means nothing. The loop reads no clock for any of this while it is fast.
+//! A *backlog* lasts until the loop has processed all messages that arrived during the slow work.
+//! Until then, missing messages do not indicate a failed peer. The fast path needs no additional
+//! clock reads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -18,11 +19,12 @@ use transport::{StepMonitor, Time};
 
 use crate::entry_file::EntryFile;
 
-/// How long fast work may leave a backlog standing: a flood of messages must not hide a dead peer.
+/// How long a backlog may last after slow work ends, so that a flood of messages cannot hide a dead
+/// peer.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
 const NONE: u64 = u64::MAX;
 
-/// The part that other threads see.
+/// The timing state that is shared with other threads.
 pub(crate) struct Steps {
     pub(crate) limit: Duration,
     /// The origin of the process's clock.
@@ -30,7 +32,7 @@ pub(crate) struct Steps {
     /// When the loop last flushed, in nanoseconds of that clock; `NONE` while it is idle.
     began_ns: AtomicU64,
     is_slow: AtomicBool,
-    /// The log entry that is being applied. It stays after a panic.
+    /// The log entry that is being applied. It remains set after a panic.
     entry: AtomicU64,
 }
 
@@ -54,7 +56,7 @@ impl Steps {
         self.is_slow.load(Ordering::Relaxed)
     }
 
-    /// Since when the loop has been working.
+    /// The time at which the loop started its current work.
     pub(crate) fn began(&self) -> Option<Time> {
         Some(self.began_ns.load(Ordering::Relaxed)).filter(|&ns| ns != NONE).map(Time::from_nanos)
     }
@@ -77,12 +79,12 @@ impl Steps {
     }
 }
 
-/// The loop's own part, which answers the questions of the process.
+/// The timing state that is private to the loop. The process queries it as a `StepMonitor`.
 pub(crate) struct Monitor {
     pub(crate) steps: Arc<Steps>,
     pub(crate) entry_file: EntryFile,
     busy: Duration,
-    /// Up to when all messages were stepped, and when the last slow work ended.
+    /// The time up to which all messages were processed, and the end of the last slow work.
     backlog: Option<(Time, Time)>,
 }
 
@@ -95,7 +97,8 @@ impl Monitor {
         self.steps.began_ns.store(self.steps.time(now).as_nanos(), Ordering::Relaxed);
     }
 
-    /// Whether the work was slow. Call it with the sockets locked.
+    /// Marks the loop as idle, and returns whether its work was slow. Call it with the sockets
+    /// locked.
     pub(crate) fn end_work(&mut self) -> bool {
         let began = self.steps.began().filter(|_| self.steps.is_slow());
         self.steps.began_ns.store(NONE, Ordering::Relaxed);
@@ -109,11 +112,12 @@ impl Monitor {
         true
     }
 
-    /// The loop has stepped some of the messages of its last poll, or all. Whether that has ended a backlog.
-    pub(crate) fn catch_up(&mut self, has_all: bool) -> bool {
+    /// Called after a batch of messages. `is_drained` means that none are left from the last poll.
+    /// Returns whether a backlog has ended.
+    pub(crate) fn catch_up(&mut self, is_drained: bool) -> bool {
         let steps = &self.steps;
         let is_over = |&mut (_, ended): &mut (Time, Time)| {
-            !steps.is_slow() && (has_all || steps.now().since(ended) > BACKLOG_MAX)
+            !steps.is_slow() && (is_drained || steps.now().since(ended) > BACKLOG_MAX)
         };
         self.backlog.take_if(is_over).is_some()
     }
@@ -129,9 +133,9 @@ impl StepMonitor for Monitor {
     }
 
     fn backlog_since(&self) -> Option<Time> {
-        // Work can turn slow between two looks of the loop.
-        let present = || self.steps.began().filter(|_| self.steps.is_slow());
-        self.backlog.map(|(since, _)| since).or_else(present)
+        // The work may have become slow since the loop last checked.
+        let current = || self.steps.began().filter(|_| self.steps.is_slow());
+        self.backlog.map(|(since, _)| since).or_else(current)
     }
 
     fn should_yield(&self) -> bool {

@@ -9,7 +9,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use transport::{Bincode, Codec, NodeId, Stored, Token};
 
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsFolder, Owner};
+use crate::log::{Frames, Log, OsDir, Owner};
 use crate::runtime::seed;
 use crate::{Error, lifecycle};
 
@@ -22,8 +22,8 @@ const SEGMENT_BYTES: u32 = 16 << 20;
 ///
 /// ```
 /// use runtime::{Error, StoppedLog};
-/// let folder = tempfile::tempdir()?;
-/// let error = StoppedLog::open::<u64>(folder.path()).unwrap_err();
+/// let directory = tempfile::tempdir()?;
+/// let error = StoppedLog::open::<u64>(directory.path()).unwrap_err();
 /// assert!(matches!(error, Error::Missing { .. }));
 /// # Ok::<(), std::io::Error>(())
 /// ```
@@ -45,12 +45,12 @@ impl StoppedLog {
         folder: impl AsRef<Path>,
     ) -> Result<(Self, Vec<Stored<R>>), Error> {
         let folder = folder.as_ref();
-        // Before the lock, which makes a file.
-        let owner = Log::owner(&OsFolder::new(folder))?;
+        // Check for a log first, because locking creates a file.
+        let owner = Log::owner(&OsDir::new(folder))?;
         let lock = lock(folder)?;
         let files = Directory::new(folder);
         let (log, stream) =
-            Log::open(Arc::new(OsFolder::new(folder)), owner.clone(), SEGMENT_BYTES.into())?;
+            Log::open(Arc::new(OsDir::new(folder)), owner.clone(), SEGMENT_BYTES.into())?;
         let records = stream.read(|records| records.collect())?;
         Ok((Self { log, owner, files, _lock: lock }, records))
     }
@@ -67,7 +67,7 @@ impl StoppedLog {
         &self.owner.cluster
     }
 
-    /// The newest token of the log. That of an appended record must be greater.
+    /// The newest token in the log. Appended records must have greater tokens.
     #[must_use]
     pub fn newest(&self) -> Token {
         self.log.newest()
@@ -80,27 +80,28 @@ impl StoppedLog {
     /// A record cannot be encoded, a token is not greater than its predecessor, or the disk is full
     /// or fails. Continue from a backup of the directory in that case.
     pub fn append<R: Serialize>(&mut self, records: &[Stored<R>]) -> Result<(), Error> {
-        let refuse = |reason: String| Error::Record { reason };
+        let reject = |reason: String| Error::Record { reason };
         let mut frames = Frames::default();
         let mut newest = self.newest();
         for Stored { token, record } in records {
             if *token <= newest {
-                return Err(refuse(format!("token {} is used", token.0)));
+                return Err(reject(format!("token {} is used", token.0)));
             }
             newest = *token;
             let encode = |out: &mut Vec<u8>| Bincode.encode(record, out, 1 << 30);
             let pushed = frames.push(*token, None, encode);
-            pushed.map_err(|error| refuse(error.to_string()))?;
+            pushed.map_err(|error| reject(error.to_string()))?;
         }
+
         let appended = self.log.append(&mut frames);
         match appended.map_err(Error::io("write the log"))? {
             Some(_) => Ok(()),
-            None => Err(refuse("the disk is full".to_owned())),
+            None => Err(reject("the disk is full".to_owned())),
         }
     }
 
-    /// Permanently excludes all peers that the node has met. They exit with [`Error::GivenUp`] when
-    /// they reach it.
+    /// Permanently excludes all known peers. They exit with [`Error::GivenUp`] when they connect to
+    /// this node.
     ///
     /// This is part of forced recovery after quorum loss: if the lost nodes return together, they
     /// must not serve clients beside the recovered one.
@@ -112,12 +113,12 @@ impl StoppedLog {
         self.give_up_peers_and(&[])
     }
 
-    /// As [`give_up_peers`](Self::give_up_peers), and also excludes `others`. The data directory
-    /// does not record peers that the node met only before it had a storage ID.
+    /// Like [`give_up_peers`](Self::give_up_peers), but also excludes `others`. The data directory
+    /// has no record of peers that last connected before the node had a storage ID.
     ///
     /// # Errors
     ///
-    /// The same.
+    /// The file `identity` cannot be read or written.
     pub fn give_up_peers_and(&mut self, others: &[NodeId]) -> Result<(), Error> {
         lifecycle::give_up_peers(&mut self.files, self.owner.node, others, seed())
     }

@@ -97,7 +97,7 @@ impl Tls {
         }
     }
 
-    /// When this node's certificate expires. `None`: never.
+    /// The expiry time of this node's certificate, or `None` if it never expires.
     #[must_use]
     pub fn expires(&self) -> Option<SystemTime> {
         self.parts().peers.expires()
@@ -111,7 +111,7 @@ impl Tls {
     ///
     /// # Errors
     ///
-    /// [`Error::Certificate`]: it is not.
+    /// [`Error::Certificate`] if the certificate is not valid for `host`.
     pub fn check_host(&self, host: &str) -> Result<(), Error> {
         self.parts().peers.check_host(host)
     }
@@ -127,12 +127,12 @@ impl TlsClient {
         Client::read(authority.as_ref()).map(Self)
     }
 
-    /// As [`read`](Self::read), and also accepts a server whose own certificate is in the file,
+    /// Like [`read`](Self::read), and also accepts a server whose own certificate is in the file,
     /// such as a self-signed one. Its names are then not checked, but its dates are.
     ///
     /// # Errors
     ///
-    /// Those of [`read`](Self::read).
+    /// The same as [`read`](Self::read).
     pub fn read_pinned(file: impl AsRef<Path>) -> Result<Self, Error> {
         Client::read_pinned(file.as_ref()).map(Self)
     }

@@ -2,11 +2,12 @@
 //!
 //! | the loop has not flushed for | the watchdog |
 //! |---|---|
-//! | one pause | asks the process to yield. In each pause it repeats the keepalives, writes and reads the sockets, and answers handshakes |
+//! | one interval | signals the process to yield. In each interval it resends the keepalives, writes and reads the sockets, and responds to handshakes |
 //! | a second | warns |
-//! | the limit | warns, and leaves the sockets alone: peers treat the node as failed |
+//! | the step limit | warns, and stops serving the sockets, so that peers treat the node as failed |
 //!
-//! It never touches the process, and passes no message to it. What it reads waits for the loop, within a bound.
+//! The watchdog never accesses the process. The data that it reads is kept in a bounded buffer for
+//! the loop.
 
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -22,8 +23,8 @@ use crate::sockets::SharedSockets;
 use crate::steps::Steps;
 use crate::{Error, Notice};
 
-/// The pause without keepalives that need a shorter one.
-const PAUSE_MAX: Duration = Duration::from_millis(25);
+/// The watchdog interval, unless a keepalive needs a shorter one.
+const INTERVAL_MAX: Duration = Duration::from_millis(25);
 const WARNING_AFTER: Duration = Duration::from_secs(1);
 
 /// The running thread. Dropping this stops it.
@@ -33,7 +34,7 @@ pub(crate) struct Watchdog {
 }
 
 impl Watchdog {
-    /// `M` is the message of the process.
+    /// `M` is the message type of the process.
     pub(crate) fn start<M: Serialize + DeserializeOwned + 'static>(
         steps: Arc<Steps>,
         sockets: Arc<SharedSockets>,
@@ -51,7 +52,8 @@ impl Drop for Watchdog {
     fn drop(&mut self) {
         let _ = self.stop.try_send(());
         if let Some(thread) = self.thread.take() {
-            // The panic hook has reported a panic, and the node has worked without repeats since.
+            // The panic hook has already reported any panic, and the node has run without
+            // keepalives since.
             let _ = thread.join();
         }
     }
@@ -61,7 +63,7 @@ struct Watch<M> {
     steps: Arc<Steps>,
     sockets: Arc<SharedSockets>,
     notifier: Arc<Notifier>,
-    /// The work of the last warning, by its beginning, and whether it was beyond the limit.
+    /// The start time of the work that caused the last warning, and whether it exceeded the limit.
     warned: Option<(Time, bool)>,
     message: PhantomData<fn(M)>,
 }
@@ -70,29 +72,31 @@ impl<M: Serialize + DeserializeOwned> Watch<M> {
     fn run(mut self, stopped: &Receiver<()>) {
         let mut wait = Duration::ZERO;
         while stopped.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
-            let pause = self.sockets.keepalive_pause().min(PAUSE_MAX);
+            let interval = self.sockets.keepalive_interval().min(INTERVAL_MAX);
             let began = self.steps.began();
-            let worked = began.map_or(Duration::ZERO, |began| self.steps.now().since(began));
-            wait = pause.checked_sub(worked).unwrap_or(pause);
-            if let Some(began) = began.filter(|_| worked >= pause) {
-                self.stand_in(began, worked);
+            let elapsed = began.map_or(Duration::ZERO, |began| self.steps.now().since(began));
+            wait = interval.checked_sub(elapsed).unwrap_or(interval);
+            if let Some(began) = began.filter(|_| elapsed >= interval) {
+                self.serve_sockets(began, elapsed);
             }
         }
     }
 
-    fn stand_in(&mut self, began: Time, worked: Duration) {
+    fn serve_sockets(&mut self, began: Time, elapsed: Duration) {
         let mut sockets = self.sockets.lock();
         if self.steps.began() != Some(began) {
             return;
         }
+
         self.steps.mark_slow();
         let is_beyond_limit = self.steps.is_beyond_limit();
         if !is_beyond_limit {
             sockets.serve_during_step::<M>(began, self.steps.now());
         }
         drop(sockets);
+
         let warning = Some((began, is_beyond_limit));
-        if (is_beyond_limit || worked >= WARNING_AFTER) && self.warned != warning {
+        if (is_beyond_limit || elapsed >= WARNING_AFTER) && self.warned != warning {
             self.warned = warning;
             self.notifier.notify(Notice::Warning(self.warning(is_beyond_limit)));
         }

@@ -1,4 +1,4 @@
-//! Links with TLS, and the files that it needs.
+//! Integration tests of TLS links and certificate files.
 #![cfg(feature = "tls")]
 
 use std::convert::Infallible;
@@ -18,9 +18,9 @@ use testkit::sockets::{PATIENCE, listen, wait};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
 /// Sends each request to all peers, and emits what it receives.
-struct Herald(Vec<NodeId>);
+struct Broadcaster(Vec<NodeId>);
 
-impl Process for Herald {
+impl Process for Broadcaster {
     type Message = (u64, Bytes);
     type Request = (u64, usize);
     type Event = (u64, usize);
@@ -29,9 +29,9 @@ impl Process for Herald {
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         match input {
             Input::Request((number, len)) => {
-                let ballast = Bytes::from(vec![7; len]);
+                let padding = Bytes::from(vec![7; len]);
                 let peers = self.0.iter();
-                peers.for_each(|&peer| cx.send(peer, (number, ballast.clone())));
+                peers.for_each(|&peer| cx.send(peer, (number, padding.clone())));
             }
             Input::Message { message, .. } => cx.emit((message.0, message.1.len())),
             _ => {}
@@ -43,7 +43,7 @@ impl Process for Herald {
     }
 }
 
-impl Recover for Herald {
+impl Recover for Broadcaster {
     type Config = Vec<NodeId>;
     type Error = Infallible;
 
@@ -52,9 +52,9 @@ impl Recover for Herald {
     }
 }
 
-/// An authority with its files.
+/// A certificate authority, with a directory for its files.
 struct Authority {
-    folder: TempDir,
+    dir: TempDir,
     issuer: CertifiedIssuer<'static, KeyPair>,
 }
 
@@ -64,13 +64,13 @@ impl Authority {
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("ca.pem"), issuer.pem()).unwrap();
-        Self { folder, issuer }
+        let dir = tempfile::tempdir().unwrap();
+        fs::write(dir.path().join("ca.pem"), issuer.pem()).unwrap();
+        Self { dir, issuer }
     }
 
     fn file(&self, name: &str) -> PathBuf {
-        self.folder.path().join(name)
+        self.dir.path().join(name)
     }
 
     /// Writes `NAME.pem` and `NAME.key`.
@@ -91,22 +91,22 @@ impl Authority {
 }
 
 struct Node {
-    runtime: Runtime<Herald>,
+    runtime: Runtime<Broadcaster>,
     events: Receiver<(u64, usize)>,
-    _folder: TempDir,
+    _dir: TempDir,
 }
 
 impl Node {
-    /// A node that knows one peer.
+    /// Starts a node with one configured peer.
     fn start(id: u32, tls: Option<Tls>, peer: SocketAddr) -> Self {
         Self::listen(id, tls, peer, listen())
     }
 
     fn listen(id: u32, tls: Option<Tls>, peer: SocketAddr, listener: TcpListener) -> Self {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let (sender, events) = mpsc::channel();
         let peer_id = NodeId(3 - id);
-        let config = Config::new("test", NodeId(id), folder.path(), listener);
+        let config = Config::new("test", NodeId(id), dir.path(), listener);
         let mut config = config.segment_bytes(8_192).peer(peer_id, peer);
         if let Some(tls) = tls {
             config = config.tls(tls);
@@ -117,7 +117,7 @@ impl Node {
         Self {
             runtime: Runtime::start(config, &vec![peer_id], handler).unwrap(),
             events,
-            _folder: folder,
+            _dir: dir,
         }
     }
 
@@ -131,57 +131,59 @@ impl Node {
 }
 
 #[test]
-fn a_peer_that_is_dialled_by_name_needs_a_certificate_for_that_name() {
+fn dial_by_name_requires_certificate_for_name() {
     let authority = Authority::new("cluster");
     authority.sign("named", "localhost", 4_000);
     let [ca, pem, key] = ["ca.pem", "named.pem", "named.key"].map(|name| authority.file(name));
-    let named = Node::start(1, Some(Tls::read(ca, pem, key).unwrap()), nowhere());
-    let unnamed = Node::start(1, Some(authority.tls()), nowhere());
-    let dialling = Node::start(2, Some(authority.tls()), nowhere());
+    let named = Node::start(1, Some(Tls::read(ca, pem, key).unwrap()), dead_address());
+    let unnamed = Node::start(1, Some(authority.tls()), dead_address());
+    let dialling = Node::start(2, Some(authority.tls()), dead_address());
     let dial = |node: &Node| {
         let name = format!("localhost:{}", node.runtime.address().port());
         dialling.runtime.connect_by_name(NodeId(1), &name);
         assert_eq!(dialling.runtime.status().unwrap().links[0].name, Some(name));
     };
+
     dial(&unnamed);
-    wait("a rejection", || dialling.down().expect("no link").contains("certificate"));
+    wait("a rejection", || dialling.down().expect("link must stay down").contains("certificate"));
     dial(&named);
     wait("the link", || dialling.down().is_none());
 }
 
 #[test]
-fn a_certificate_for_the_ip_of_a_name_is_accepted_on_request() {
+fn ip_certificate_is_accepted_when_enabled() {
     let authority = Authority::new("cluster");
     authority.sign("other", "127.0.0.9", 4_000);
     let [ca, pem, key] = ["ca.pem", "other.pem", "other.key"].map(|name| authority.file(name));
-    let other = Node::start(1, Some(Tls::read(ca, pem, key).unwrap()), nowhere());
-    let unnamed = Node::start(1, Some(authority.tls()), nowhere());
-    let dialling = Node::start(2, Some(authority.tls().accept_ip_certificates()), nowhere());
+    let other = Node::start(1, Some(Tls::read(ca, pem, key).unwrap()), dead_address());
+    let unnamed = Node::start(1, Some(authority.tls()), dead_address());
+    let dialling = Node::start(2, Some(authority.tls().accept_ip_certificates()), dead_address());
     let name = |node: &Node| format!("localhost:{}", node.runtime.address().port());
     dialling.runtime.connect_by_name(NodeId(1), name(&other));
-    wait("a rejection", || dialling.down().expect("no link").contains("certificate"));
+    wait("a rejection", || dialling.down().expect("link must stay down").contains("certificate"));
     dialling.runtime.connect_by_name(NodeId(1), name(&unnamed));
     wait("the link", || dialling.down().is_none());
 }
 
-fn nowhere() -> SocketAddr {
+fn dead_address() -> SocketAddr {
     "127.0.0.1:1".parse().unwrap()
 }
 
-/// Why node 2 with `dialling` has no link to node 1 with `listening`, and how many connections node 1 has rejected.
-fn refusal(listening: Option<Tls>, dialling: Option<Tls>) -> (String, u64) {
-    let one = Node::start(1, listening, nowhere());
+/// Node 2 dials node 1. Returns the reason why the link is down, and the number of connections that
+/// node 1 rejected.
+fn rejection(listening: Option<Tls>, dialling: Option<Tls>) -> (String, u64) {
+    let one = Node::start(1, listening, dead_address());
     let two = Node::start(2, dialling, one.runtime.address());
     let mut reason = String::new();
-    wait("a refusal", || {
-        reason = two.down().expect("a link that stays down");
+    wait("a rejection", || {
+        reason = two.down().expect("link must stay down");
         reason != "not connected yet" && one.refused() > 0
     });
     (reason, one.refused())
 }
 
 #[test]
-fn messages_of_any_length_arrive_in_order_over_tls() {
+fn messages_of_any_size_arrive_in_order() {
     let authority = Authority::new("ours");
     let tls = authority.tls();
     let listener = listen();
@@ -189,7 +191,8 @@ fn messages_of_any_length_arrive_in_order_over_tls() {
     let one = Node::start(1, Some(tls.clone()), address);
     let two = Node::listen(2, Some(tls), one.runtime.address(), listener);
     wait("both links", || one.down().is_none() && two.down().is_none());
-    // More than the buffers of the system hold, so that writes stop anywhere.
+
+    // The messages exceed the socket buffers, which forces partial writes.
     let lens = [0, 1, 16_000, 70_000, 1 << 20, 3, 5 << 20, 100];
     for (node, other) in [(&one, &two), (&two, &one)] {
         for (number, len) in (0..).zip(lens) {
@@ -203,7 +206,7 @@ fn messages_of_any_length_arrive_in_order_over_tls() {
     }
 }
 
-/// Node 2, as a socket that reads when it is told to. It speaks version 3 of the links.
+/// A fake node 2 with link version 3, which reads only on demand.
 struct Reader {
     stream: Stream<TcpStream>,
     input: Vec<u8>,
@@ -212,9 +215,9 @@ struct Reader {
 impl Reader {
     fn accept(listener: &TcpListener, tls: &Tls) -> Self {
         let framing = transport::Framing::new(transport::Bincode, 256);
-        let mut refusal = Vec::new();
-        framing.encode(&(1_u8, 3_u32), &mut refusal).unwrap();
-        Self::greeted(listener, tls, 4).stream.write_all(&refusal).unwrap();
+        let mut rejection = Vec::new();
+        framing.encode(&(1_u8, 3_u32), &mut rejection).unwrap();
+        Self::greeted(listener, tls, 4).stream.write_all(&rejection).unwrap();
         let mut reader = Self::greeted(listener, tls, 3);
         let mut welcome = Vec::new();
         framing.encode(&0_u8, &mut welcome).unwrap();
@@ -223,11 +226,11 @@ impl Reader {
         reader
     }
 
-    /// A connection that has brought so many frames.
+    /// Accepts a connection, and skips the first `frames` frames.
     fn greeted(listener: &TcpListener, tls: &Tls, frames: usize) -> Self {
         let (socket, _) = listener.accept().unwrap();
-        let patience = Some(PATIENCE);
-        socket.set_read_timeout(patience).unwrap();
+        let timeout = Some(PATIENCE);
+        socket.set_read_timeout(timeout).unwrap();
         let mut reader =
             Self { stream: Stream::accept(socket, Some(tls)).unwrap(), input: Vec::new() };
         (0..frames).for_each(|_| reader.skip_frame());
@@ -245,77 +248,79 @@ impl Reader {
             }
             match self.stream.receive(&mut [0; 1 << 16], &mut self.input) {
                 Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
-                received => assert_ne!(received.expect("the rest of a frame"), 0),
+                received => assert_ne!(received.expect("frame is incomplete"), 0),
             }
         }
     }
 }
 
 #[test]
-fn the_last_message_does_not_wait_for_another_one() {
+fn last_buffered_message_is_flushed() {
     let tls = Authority::new("ours").tls();
     let listener = listen();
     let address = listener.local_addr().unwrap();
     let node = Node::start(1, Some(tls.clone()), address);
     let mut reader = Reader::accept(&listener, &tls);
     wait("the link", || node.down().is_none());
-    // The first answer may come before the last request is taken.
+
+    // Query twice, because the first status may precede the last request.
     let status = || node.runtime.status().unwrap();
-    let waits = || (status(), status()).1.links[0].waiting_bytes > 0;
+    let has_backlog = || (status(), status()).1.links[0].waiting_bytes > 0;
     let send = || node.runtime.request((0, 60_000)).unwrap();
-    // How many messages the buffers of the system hold, and that of TLS, varies a little.
-    let mut held = 0;
+
+    // The capacity of the socket and TLS buffers varies slightly.
+    let mut capacity = 0;
     for round in 0..20 {
         let mut sent = 0;
-        while !waits() && (round < 3 || sent + round % 3 < held) {
+        while !has_backlog() && (round < 3 || sent + round % 3 < capacity) {
             send();
             sent += 1;
         }
         (0..sent).for_each(|_| reader.skip_frame());
         if round < 3 {
-            held = sent;
+            capacity = sent;
         }
     }
 }
 
 #[test]
-fn a_peer_with_a_certificate_of_a_stranger_is_refused_and_counted() {
+fn untrusted_certificate_is_rejected_and_counted() {
     let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
     theirs.sign("node", "127.0.0.1", 4_000);
-    // The stranger accepts our certificates, but has none of them.
+    // The peer trusts our authority, but its own certificate is from another one.
     let both = ours.issuer.pem() + &theirs.issuer.pem();
     fs::write(theirs.file("both.pem"), both).unwrap();
     let [ca, certificate, key] = ["both.pem", "node.pem", "node.key"].map(|name| theirs.file(name));
-    let stranger = Tls::read(ca, certificate, key).unwrap();
-    let (reason, refused) = refusal(Some(ours.tls()), Some(stranger));
+    let untrusted = Tls::read(ca, certificate, key).unwrap();
+    let (reason, refused) = rejection(Some(ours.tls()), Some(untrusted));
     assert!(refused > 0);
     assert_eq!(reason, "it refuses the certificate of this side: UnknownCA");
 }
 
 #[test]
-fn a_node_dials_no_peer_of_another_authority_or_address() {
+fn dial_rejects_wrong_authority_or_address() {
     let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
-    let (reason, _) = refusal(Some(theirs.tls()), Some(ours.tls()));
+    let (reason, _) = rejection(Some(theirs.tls()), Some(ours.tls()));
     assert_eq!(reason, "the certificate was not signed by this authority");
 
     ours.sign("other", "10.0.0.9", 4_000);
     let [ca, certificate, key] = ["ca.pem", "other.pem", "other.key"].map(|name| ours.file(name));
     let other = Tls::read(ca, certificate, key).unwrap();
-    let (reason, _) = refusal(Some(other), Some(ours.tls()));
+    let (reason, _) = rejection(Some(other), Some(ours.tls()));
     assert!(reason.contains("10.0.0.9"), "{reason}");
 }
 
 #[test]
-fn a_node_with_tls_and_one_without_refuse_each_other_and_say_why() {
+fn tls_mismatch_is_reported_in_both_directions() {
     let authority = Authority::new("ours");
-    let (reason, _) = refusal(Some(authority.tls()), None);
-    assert_eq!(reason, "it takes links with TLS only");
-    let (reason, _) = refusal(None, Some(authority.tls()));
+    let (reason, _) = rejection(Some(authority.tls()), None);
+    assert_eq!(reason, "it accepts only TLS links");
+    let (reason, _) = rejection(None, Some(authority.tls()));
     assert!(reason.contains("does not speak TLS"), "{reason}");
 }
 
 #[test]
-fn each_wrong_file_has_its_own_error() {
+fn invalid_files_produce_specific_errors() {
     let (ours, theirs) = (Authority::new("ours"), Authority::new("theirs"));
     ours.sign("node", "127.0.0.1", 4_000);
     ours.sign("old", "127.0.0.1", 2_020);
@@ -323,7 +328,8 @@ fn each_wrong_file_has_its_own_error() {
     fs::write(ours.file("text.pem"), "no certificate").unwrap();
     fs::write(ours.file("theirs.pem"), theirs.issuer.pem()).unwrap();
     let not_found = fs::read(ours.file("absent.pem")).unwrap_err().to_string();
-    for (files, place, reason) in [
+
+    for (files, culprit_index, reason) in [
         (["absent.pem", "node.pem", "node.key"], 0, not_found.as_str()),
         (["text.pem", "node.pem", "node.key"], 0, "no certificate in"),
         (["ca.pem", "text.pem", "node.key"], 1, "no certificate in"),
@@ -337,17 +343,17 @@ fn each_wrong_file_has_its_own_error() {
         let Error::Certificate { file, reason: text } = &error else {
             panic!("{error:?}");
         };
-        assert_eq!(Path::new(file), paths[place], "{error}");
+        assert_eq!(Path::new(file), paths[culprit_index], "{error}");
         assert!(text.contains(reason), "{files:?}: {error}");
     }
+
     let error = ours.tls().check_host("10.0.0.9").unwrap_err();
     assert!(error.to_string().contains("127.0.0.1"), "{error}");
     ours.tls().check_host("127.0.0.1").unwrap();
 }
 
-/// Both ends of a connection of a client, which sends one byte at a time.
 #[test]
-fn the_end_of_a_certificate_is_known_and_a_new_one_replaces_it() {
+fn replace_updates_expiry_of_all_clones() {
     let authority = Authority::new("ours");
     let [ca, certificate, key] =
         ["ca.pem", "node.pem", "node.key"].map(|name| authority.file(name));
@@ -357,6 +363,7 @@ fn the_end_of_a_certificate_is_known_and_a_new_one_replaces_it() {
     };
     let (tls, new) = (read(2_100), read(2_101));
     let shared = tls.clone();
+
     // 1 January 2100 and 2101 in seconds since 1970, as `date -u -d 2100-01-01 +%s` prints them.
     let expires = |tls: &Tls| tls.expires().and_then(|end| end.duration_since(UNIX_EPOCH).ok());
     assert_eq!(expires(&shared), Some(Duration::from_secs(4_102_444_800)));
@@ -365,14 +372,15 @@ fn the_end_of_a_certificate_is_known_and_a_new_one_replaces_it() {
 }
 
 #[test]
-fn a_client_is_understood_however_its_bytes_arrive() {
+fn stream_handles_single_byte_writes() {
     let authority = Authority::new("ours");
     let tls = authority.tls();
     let listener = listen();
     let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    let slow = Slow(socket);
+    let slow = BytewiseSocket(socket);
     let trusted = TlsClient::read(authority.file("ca.pem")).unwrap();
     let mut client = Stream::connect(slow, Some(&trusted), "127.0.0.1").unwrap();
+
     let server = std::thread::spawn(move || {
         let mut stream = Stream::accept(listener.accept().unwrap().0, Some(&tls)).unwrap();
         let mut input = Vec::new();
@@ -383,6 +391,7 @@ fn a_client_is_understood_however_its_bytes_arrive() {
         stream.flush().unwrap();
         stream.close();
     });
+
     client.write_all(b"hello\n").unwrap();
     client.flush().unwrap();
     let mut reply = Vec::new();
@@ -392,7 +401,7 @@ fn a_client_is_understood_however_its_bytes_arrive() {
 }
 
 #[test]
-fn the_closing_alert_is_the_end_although_the_socket_is_open() {
+fn close_notify_ends_stream_on_open_socket() {
     let authority = Authority::new("ours");
     let tls = authority.tls();
     let listener = listen();
@@ -408,9 +417,9 @@ fn the_closing_alert_is_the_end_although_the_socket_is_open() {
     poll.registry().register(&mut socket, mio::Token(0), mio::Interest::READABLE).unwrap();
     let mut stream = Stream::accept(socket, Some(&tls)).unwrap();
     let (mut events, mut input) = (mio::Events::with_capacity(8), Vec::new());
-    let mut read_on = |stream: &mut Stream, input: &mut Vec<u8>| {
+    let mut poll_and_read = |stream: &mut Stream, input: &mut Vec<u8>| {
         poll.poll(&mut events, Some(PATIENCE)).unwrap();
-        assert!(!events.is_empty(), "no event, and no end after {input:?}");
+        assert!(!events.is_empty(), "timed out without EOF after {input:?}");
         events.iter().for_each(|event| stream.on_event(event));
         while stream.is_readable() {
             stream.read_chunk(&mut [0; 4_096], input)?;
@@ -427,34 +436,36 @@ fn the_closing_alert_is_the_end_although_the_socket_is_open() {
         client
     });
     while input != b"first" {
-        read_on(&mut stream, &mut input).unwrap();
+        poll_and_read(&mut stream, &mut input).unwrap();
     }
+
     stream.write_all(b"reply").unwrap();
     let mut client = client.join().unwrap();
     client.write_all(b", last").unwrap();
     client.close();
     let end = loop {
-        if let Err(error) = read_on(&mut stream, &mut input) {
+        if let Err(error) = poll_and_read(&mut stream, &mut input) {
             break error.kind();
         }
     };
     assert_eq!(end, std::io::ErrorKind::UnexpectedEof);
     assert_eq!(input, b"first, last");
-    // The other side waits for the answer, as `unwrap` of Python does.
+
+    // The client waits for the server's closing alert, like Python's `SSLSocket.unwrap`.
     stream.close();
     while client.receive(&mut [0; 64], &mut Vec::new()).unwrap() > 0 {}
 }
 
-/// A socket that takes one byte at a time.
-struct Slow(TcpStream);
+/// A socket that writes one byte at a time.
+struct BytewiseSocket(TcpStream);
 
-impl Read for Slow {
+impl Read for BytewiseSocket {
     fn read(&mut self, bytes: &mut [u8]) -> std::io::Result<usize> {
         self.0.read(bytes)
     }
 }
 
-impl Write for Slow {
+impl Write for BytewiseSocket {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         self.0.write(&bytes[..bytes.len().min(1)])
     }

@@ -1,5 +1,5 @@
-//! The handle of a bootstrap that a runtime continues, and the adapter for a process that does not
-//! name its peers.
+//! Bootstrap controller: reports the join progress of a running node, and adapts processes that do
+//! not implement `Process::peers`.
 
 use std::sync::{Arc, Mutex};
 use std::thread;
@@ -13,26 +13,26 @@ use crate::Error;
 use crate::lifecycle::Lifecycle;
 use crate::sockets::lock;
 
-const PAUSE: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The replicated process of a running node, as the bootstrap needs it. Calls may block.
+/// The bootstrap's interface to the replicated process of a running node. Calls may block.
 ///
 /// A process that implements [`peers`](transport::Process::peers) and
-/// [`change_request`](transport::Process::change_request) needs none.
+/// [`change_request`](transport::Process::change_request) does not need it.
 pub trait Cluster: Send + Sync {
-    /// Returns the node's view. `None`: it is busy, or has exited.
+    /// Returns the node's view, or `None` if the node is busy or has exited.
     fn view(&self) -> Option<View>;
 
     /// Commits a change. Returns the new ID for [`Change::Reserve`], and any ID otherwise.
     ///
     /// # Errors
     ///
-    /// Why it is not known to be committed. It is tried again later.
+    /// The change may not have been committed, for the given reason. It is retried later.
     fn change(&self, change: &Change) -> Result<NodeId, String>;
 }
 
-/// A step by which the leader admits a node. Each is complete when it is committed, and can be
-/// repeated.
+/// A membership change with which the leader admits a node. Each change is complete once it is
+/// committed, and is safe to retry.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Change {
     /// Allocates an ID that was never used, for a node at this address.
@@ -78,27 +78,27 @@ impl Controller {
         lock(&self.0.0).members.clone()
     }
 
-    /// Whether this node has founded the cluster, or has completed its join.
+    /// Whether this node is an initial member, or has completed its join.
     #[must_use]
     pub fn has_joined(&self) -> bool {
         lock(&self.0.0).has_joined
     }
 
-    /// Why its join is not complete.
+    /// The reason why the join is not complete.
     #[must_use]
     pub fn waiting(&self) -> Option<Waiting> {
         lock(&self.0.0).waiting.clone()
     }
 
-    /// A change can take seconds, so the view has a thread of its own.
+    /// A change can take seconds, so the view is refreshed on a separate thread.
     pub(super) fn spawn(&self, cluster: &Arc<dyn Cluster>) -> Result<(), Error> {
-        for job in [Mailbox::renew_view, Mailbox::execute_change] {
+        for job in [Mailbox::refresh_view, Mailbox::execute_change] {
             let mailbox = Arc::clone(&self.0);
             let cluster = Arc::clone(cluster);
             let run = move || {
                 while !lock(&mailbox.0).is_dropped {
                     job(&mailbox, &*cluster);
-                    thread::sleep(PAUSE);
+                    thread::sleep(POLL_INTERVAL);
                 }
             };
             let thread = thread::Builder::new().name("bootstrap".into()).spawn(run);
@@ -137,7 +137,7 @@ impl Mailbox {
         lock(&self.0).outcome.take()
     }
 
-    fn renew_view(&self, cluster: &dyn Cluster) {
+    fn refresh_view(&self, cluster: &dyn Cluster) {
         let view = cluster.view();
         lock(&self.0).view = view;
     }
@@ -155,7 +155,7 @@ impl Mailbox {
         };
 
         // The next step must not be planned with a view from before this one.
-        self.renew_view(cluster);
+        self.refresh_view(cluster);
         lock(&self.0).outcome = Some(outcome);
     }
 }

@@ -1,36 +1,41 @@
-//! The sans-IO state machine that decides whether a node founds a cluster, joins one, or waits.
+//! The sans-IO state machine that decides whether a node creates a cluster, joins one, or waits.
 //!
-//! An empty data directory gets a random *token*. The node then works in rounds: it queries all
-//! initial members, itself included, and takes the first row that matches.
+//! An empty data directory is assigned a random *token*. The node then works in rounds: it queries
+//! all initial members, including itself, and applies the first matching row to their reports.
 //!
-//! | stage | the reports of a round | next |
+//! | stage | condition | next stage |
 //! |---|---|---|
-//! | empty | one has this node's token among those of the initial members, and its origin | member, with the ID of that position |
+//! | empty | a report lists this node's token as an initial member, and has the same origin | member, with the ID of that position |
 //! | empty | the leader has reserved an ID | reserved |
-//! | empty | one is of a cluster | empty; it requests an ID |
-//! | empty | all initial members are empty, have never seen a cluster, expect none and are called by none, with the same list and the tokens of the previous round | member, with its position in the list as ID, if it is listed |
-//! | reserved | the leader has added it, or its log says so | learner |
-//! | learner | the leader has promoted it, or it has committed an entry as the leader | member |
-//! | any | otherwise | the same, without a timeout |
+//! | empty | a report comes from a cluster member | empty; the node requests an ID |
+//! | empty | all initial members are empty, with the same list and the same tokens as in the previous round, and none has seen, expects or is being contacted by a cluster | member, with its list position as ID, if it is listed |
+//! | reserved | the leader or the local log confirms that the node was added | learner |
+//! | learner | the leader has promoted the node, or the node has committed an entry as leader | member |
+//! | any | otherwise | unchanged, without a timeout |
 //!
 //! # Invariants
 //!
-//! - **An initial ID is used by one data directory.** A directory never becomes empty again, so two
-//!   equal rounds prove that all initial members were empty at one instant between them. Whatever
-//!   was founded before the last such instant has left no trace on them, and each later initial member has
-//!   a token of that instant. One round would not do: its reports can be of different times.
-//! - **A node that has seen a cluster never founds one**, also after a restart. A report of a member,
-//!   and a query from one with this node's list or stated cluster ID, both count.
-//! - **Any other caller leaves no trace.** It may have used this address before. It may also be this
-//!   node's cluster with an edited list, so nothing is founded while its calls last.
-//! - **A node joins one cluster.** It stores that cluster's ID and list with its reserved ID, and
-//!   ignores other clusters: see [`selection`]. It takes no address from its log before it votes.
-//! - **A request reaches no other cluster.** It names the token of a member of the previous round.
-//! - **An initial member that is late still founds**, by the first row. Otherwise the first one would wait
-//!   for a majority that waits to be added.
-//! - **A removed node never rejoins**: only the stage *reserved* asks to be added.
-//! - **A namesake is removed only while it is silent**, and while its name leads to the new node.
-//! - The caller stores the state before it reports it or acts on it.
+//! - **An initial ID is used by only one data directory.** A directory never becomes empty again,
+//!   so two identical rounds prove that all initial members were empty at some instant between
+//!   them. They hold no state of any cluster created before the last such instant, and each later
+//!   initial member has a token from that instant. One round is not enough, because its reports are
+//!   not simultaneous.
+//! - **A node that has seen a cluster never creates one**, even after a restart. A member's report
+//!   counts, and so does a query from a member with this node's list or configured cluster ID.
+//! - **Queries from other members are not persisted.** Their cluster may have used this address
+//!   before. It may also be this node's cluster with an edited list, so no cluster is created while
+//!   the queries continue.
+//! - **A node joins only one cluster.** It stores that cluster's ID and list with its reserved ID,
+//!   and ignores other clusters: see [`selection`]. It ignores the addresses in its log until it is
+//!   a voter.
+//! - **No other cluster executes a join request.** The request carries the token of a member that
+//!   responded in the previous round.
+//! - **A late initial member still gets its initial ID** (first row). Otherwise the first member
+//!   would wait for a majority, while the others wait to be added.
+//! - **A removed node never rejoins.** A node requests to be added only in the stage *reserved*.
+//! - **A member with the same address is removed only while it is unresponsive**, and while the
+//!   address resolves to the new node.
+//! - The state must be persisted before it is reported or acted on.
 
 mod selection;
 
@@ -42,7 +47,7 @@ use transport::{NodeId, Time};
 
 use crate::lifecycle::differ;
 
-/// The most addresses in a round, in a report, and in each list of the state.
+/// The maximum number of addresses in a round, in a report, and in each list of the state.
 pub(crate) const ADDRESSES_MAX: usize = 128;
 
 /// A node and the address at which it is dialled.
@@ -63,36 +68,36 @@ pub(crate) struct State {
     pub(crate) token: u64,
     pub(crate) stage: Stage,
     /// The tokens of the initial members, if this node is one of them.
-    pub(crate) founders: Vec<u64>,
+    pub(crate) initial_tokens: Vec<u64>,
     /// The addresses of the initial members, as configured.
     pub(crate) list: Vec<String>,
     /// The members, this node included.
     pub(crate) peers: Vec<Peer>,
     /// Addresses that an edit of the list has replaced. They are never dialled.
     pub(crate) replaced: Vec<String>,
-    /// The ID of the cluster that has admitted this node; 0: it is not known.
+    /// The ID of the cluster that admitted this node, or 0 if unknown.
     pub(crate) cluster_id: u64,
     /// Whether this node has learned of a cluster while it was empty.
     pub(crate) has_seen_cluster: bool,
-    /// The list checksum of the leader that has admitted this node. Before that it is the node's
-    /// own, once a member with that list has spoken; 0: neither.
+    /// The list checksum of the leader that admitted this node. Before admission, it is the node's
+    /// own checksum if a member with that list has been seen, and otherwise 0.
     pub(crate) cluster_list: u32,
 }
 
-/// A request to the leader. Other nodes only report.
+/// A status query with an optional join request. Only the leader acts on the request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Query {
     pub(crate) address: String,
     pub(crate) token: u64,
-    /// The stage that the node wants to leave. `None`: it has no request.
+    /// The stage from which the sender wants to advance, or `None` if there is no request.
     pub(crate) stage: Option<Stage>,
-    /// The token of the member for which the request is meant. Earlier releases name none.
+    /// The token of the request's intended recipient. Earlier releases omit it.
     pub(crate) recipient: Option<u64>,
-    /// The cluster that the node belongs to or wants to join; 0: any.
+    /// The cluster that the sender belongs to or wants to join, or 0 for any.
     pub(crate) cluster_id: u64,
     /// Whether the node has a log.
     pub(crate) is_member: bool,
-    /// See [`State::list_checksum`]; 0: the node runs an earlier release.
+    /// See [`State::list_checksum`]. It is 0 if the sender runs an earlier release.
     pub(crate) list_checksum: u32,
 }
 
@@ -102,37 +107,39 @@ pub(crate) struct Report {
     pub(crate) address: String,
     pub(crate) state: State,
     pub(crate) has_leader: bool,
-    /// From an empty node: it has seen a cluster, or expects one, and takes no part in founding.
+    /// Set by an empty node that has seen or expects a cluster, and so will not create one.
     pub(crate) sees_cluster: bool,
-    /// From an initial member: the backup that it begins with; 0: none.
+    /// Set by an initial member: the backup that it restores, or 0 for none.
     pub(crate) origin: u64,
-    /// From the leader: the next stage of the querying node, or why it has to wait.
+    /// Set by the leader: the next stage of the querying node, or the reason why it must wait.
     pub(crate) verdict: Option<Result<Stage, String>>,
 }
 
-/// The address that was queried, and its report or why there is none.
+/// A queried address, with its report or an error message.
 pub(crate) type Reply = (String, Result<Report, String>);
 
-/// The reason in [`Waiting::InitialMembers`] for a member that is empty, and has another origin.
+/// The reason in [`Waiting::InitialMembers`] for an empty member with a different origin.
 pub const OTHER_ORIGIN: &str = "it restores another backup, or none";
 
 /// Why a node is not a member yet.
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub enum Waiting {
-    /// No cluster was found, and these initial members prevent founding one: each with the reason.
+    /// No cluster was found, and these initial members prevent creating one, each for the given
+    /// reason.
     InitialMembers(Vec<(String, String)>),
     /// No cluster was found, and this node is not listed.
     Unlisted,
     /// A cluster exists, but has no leader. If a majority of it is lost, it needs forced recovery.
     NoLeader,
-    /// The leader is adding this node. The text is its last objection, or empty.
+    /// The leader is adding this node. The text is the reason for its last rejection, or empty.
     Leader(String),
     /// A cluster exists, because this node has seen it or its ID is configured, but no member responds.
     NoMember,
     /// The node at this address belongs to another cluster than the configured or known one.
     OtherCluster(String),
-    /// These members of a cluster call this node, and have neither its list nor its stated ID.
+    /// These cluster members contact this node, but have neither its list nor its configured
+    /// cluster ID.
     Called(Vec<String>),
 }
 
@@ -157,17 +164,18 @@ pub(crate) struct Machine {
     pub(crate) address: String,
     pub(crate) state: State,
     pub(crate) waiting: Option<Waiting>,
-    /// The configured cluster ID; 0: none. With one, the node never founds a cluster.
-    pub(crate) stated_cluster: u64,
-    /// The backup that this node restores; 0: none.
+    /// The configured cluster ID, or 0. If it is set, the node never creates a cluster.
+    pub(crate) configured_cluster: u64,
+    /// The backup that this node restores, or 0 for none.
     pub(crate) origin: u64,
     /// The node has just started, and an existing cluster may not have dialled it yet.
     pub(crate) is_listening: bool,
-    /// The recent callers that may be of another cluster, each with the time of its last call.
-    pub(crate) strangers: BTreeMap<String, Time>,
+    /// Members of a possibly foreign cluster that contacted this node, with the time of the last
+    /// contact.
+    pub(crate) unknown_callers: BTreeMap<String, Time>,
     /// The tokens of the previous round, if all initial members were empty in it.
     previous: Option<Vec<u64>>,
-    /// The members that the previous round has named. Empty if it has found no cluster.
+    /// Member addresses reported in the previous round. Empty if it found no cluster.
     hints: Vec<String>,
     /// The token of each member that has responded in the previous round, by address.
     contacts: BTreeMap<String, u64>,
@@ -197,8 +205,8 @@ impl Stage {
 }
 
 impl Query {
-    /// Whether it has a request for the node with this token. The address that it was sent to may
-    /// have changed hands since the previous round.
+    /// Whether the query carries a request for the node with this token. The target address may
+    /// have been reassigned since the previous round.
     pub(crate) fn is_request_to(&self, token: u64) -> bool {
         self.stage.is_some() && self.recipient.is_none_or(|recipient| recipient == token)
     }
@@ -220,7 +228,7 @@ impl View {
 impl Machine {
     /// Starts with a stored state, and with the address and list of the configuration.
     pub(crate) fn new(address: String, list: Vec<String>, mut state: State) -> Self {
-        state.relist(list, &address);
+        state.update_list(list, &address);
         if let Some(id) = state.stage.id() {
             state.correct_address(id, &address);
         }
@@ -228,10 +236,10 @@ impl Machine {
             address,
             state,
             waiting: None,
-            stated_cluster: 0,
+            configured_cluster: 0,
             origin: 0,
             is_listening: false,
-            strangers: BTreeMap::new(),
+            unknown_callers: BTreeMap::new(),
             previous: None,
             hints: Vec::new(),
             contacts: BTreeMap::new(),
@@ -240,19 +248,20 @@ impl Machine {
         }
     }
 
-    /// Takes the replies of a round, in the order of its [`targets`](Self::targets).
+    /// Processes the replies of a round, given in the order of its [`targets`](Self::targets).
     pub(crate) fn step(&mut self, replies: &[Reply]) {
         self.callers.retain(|caller| replies.iter().all(|(target, _)| target != caller));
         self.hints.clear();
         self.contacts.clear();
         let previous = self.previous.take();
 
-        // A stale name can lead to another node, whose report says nothing about the one queried.
+        // A stale host name can resolve to another node, whose report must be ignored.
         let mut reports: Vec<&Report> = Vec::new();
         for (target, reply) in replies {
             reports.extend(reply.as_ref().ok().filter(|report| report.address == *target));
         }
         reports.retain(|report| report.state.token != self.state.token);
+
         let own_list = self.state.list_checksum();
         let has_own_list = |report: &Report| report.state.list_checksum() == own_list;
         if reports.iter().any(|report| report.state.has_seen_cluster && has_own_list(report)) {
@@ -264,8 +273,8 @@ impl Machine {
             self.remember_own_cluster();
         }
 
-        // Another cluster may have taken over a listed address, so this node's own gets the time
-        // to call.
+        // Another cluster may have taken over a listed address, so give this node's own cluster
+        // time to connect.
         let anchor = self.anchor(&reports);
         let may_find_own = self.is_listening && self.state.stage == Stage::Empty;
         if anchor.is_some() && self.is_undecided() && may_find_own {
@@ -279,7 +288,7 @@ impl Machine {
         if !members.is_empty() {
             self.join(&members);
         } else if self.state.stage == Stage::Empty && !self.knows_cluster() {
-            self.found(replies, previous);
+            self.try_create_cluster(replies, previous);
         } else {
             let other = foreign.first().map(|report| Waiting::OtherCluster(report.address.clone()));
             self.waiting = Some(other.unwrap_or(Waiting::NoMember));
@@ -289,41 +298,42 @@ impl Machine {
         }
     }
 
-    /// Takes the call of a member, with its list and cluster ID as far as they are known.
-    pub(crate) fn hear_call(
+    /// Handles a query or greeting from a member. Its list checksum and cluster ID are 0 if
+    /// unknown.
+    pub(crate) fn handle_caller(
         &mut self,
         caller: &str,
         list_checksum: u32,
         cluster_id: u64,
         now: Time,
     ) {
-        if self.state.stage != Stage::Empty || differ(cluster_id, self.stated_cluster) {
+        if self.state.stage != Stage::Empty || differ(cluster_id, self.configured_cluster) {
             return;
         }
 
-        let is_stated = cluster_id != 0 && cluster_id == self.stated_cluster;
-        if is_stated || list_checksum == self.state.list_checksum() {
+        let is_configured = cluster_id != 0 && cluster_id == self.configured_cluster;
+        if is_configured || list_checksum == self.state.list_checksum() {
             self.remember_own_cluster();
             if self.callers.len() < ADDRESSES_MAX && self.callers.iter().all(|it| it != caller) {
                 self.callers.push(caller.to_owned());
             }
         } else {
-            if self.strangers.len() == ADDRESSES_MAX {
-                self.strangers.pop_last();
+            if self.unknown_callers.len() == ADDRESSES_MAX {
+                self.unknown_callers.pop_last();
             }
-            self.strangers.insert(caller.to_owned(), now);
+            self.unknown_callers.insert(caller.to_owned(), now);
         }
     }
 
-    /// Takes note that the log of this node has named it as a member. The leader's verdict may
-    /// have been lost, and asking again could undo a removal.
+    /// Records that the local log lists this node as a member. The leader's response may have been
+    /// lost, and repeating the request could undo a removal.
     pub(crate) const fn confirm_addition(&mut self) {
         if let Stage::Reserved(own) = self.state.stage {
             self.state.stage = Stage::Learner(own);
         }
     }
 
-    /// Takes the view of the running node.
+    /// Updates the state from the view of the running node.
     pub(crate) fn observe(&mut self, view: &View) {
         let Some(own) = self.state.stage.id() else { return };
 
@@ -335,13 +345,14 @@ impl Machine {
                 self.waiting = None;
             }
             if view.leader.is_some() {
-                // A greater ID may belong to a member that this node's log does not name yet.
+                // A greater ID may belong to a member that is not in the local log yet.
                 let is_newer = |id: &NodeId| view.members.iter().all(|member| member < id);
                 self.state.peers.retain(|(id, _)| view.members.contains(id) || is_newer(id));
             }
         }
 
-        // A joining node replays old addresses: in a copy, those of the original.
+        // A joining node replays outdated addresses. In a cloned cluster, they point to the
+        // original.
         if self.state.stage == Stage::Member(own) {
             for (id, address) in &view.addresses {
                 if *id != own && view.members.contains(id) {
@@ -373,8 +384,12 @@ impl Machine {
         targets
     }
 
-    /// The addresses of the list and of the members at which no member is `connected`.
-    pub(crate) fn silent_addresses(&self, members: &[NodeId], connected: &[NodeId]) -> Vec<String> {
+    /// The listed and member addresses that do not belong to a `connected` member.
+    pub(crate) fn unconnected_addresses(
+        &self,
+        members: &[NodeId],
+        connected: &[NodeId],
+    ) -> Vec<String> {
         let is_connected =
             |address: &str| connected.iter().any(|id| self.state.address_of(*id) == Some(address));
         // The state can keep the address of a removed node, which a new cluster may need.
@@ -385,7 +400,8 @@ impl Machine {
         others.filter(|address| !is_connected(address)).cloned().collect()
     }
 
-    /// The query of a round. For a member of this node's cluster, it has the request.
+    /// The query for `target`. It includes the join request if the target is in this node's
+    /// cluster.
     pub(crate) fn query_for(&self, target: &str, is_member: bool) -> Query {
         let is_joining = !matches!(self.state.stage, Stage::Member(_));
         let recipient = self.contacts.get(target).copied().filter(|_| is_joining);
@@ -405,24 +421,24 @@ impl Machine {
         }
     }
 
-    /// The report of this node, whose file has the state `durable`.
+    /// Builds this node's report from its persisted state, `durable`.
     pub(crate) fn report(&self, durable: &State) -> Report {
         Report {
             address: self.address.clone(),
             // A fork changes the cluster ID in another file, which is durable already.
             state: State { cluster_id: self.state.cluster_id, ..durable.clone() },
-            sees_cluster: self.knows_cluster() || !self.strangers.is_empty(),
+            sees_cluster: self.knows_cluster() || !self.unknown_callers.is_empty(),
             origin: self.origin,
             ..Report::default()
         }
     }
 
-    /// The ID of the only cluster that this node may belong to; 0: any.
+    /// The ID of the only cluster that this node may belong to, or 0 for any.
     pub(crate) const fn cluster_id(&self) -> u64 {
-        if self.state.cluster_id == 0 { self.stated_cluster } else { self.state.cluster_id }
+        if self.state.cluster_id == 0 { self.configured_cluster } else { self.state.cluster_id }
     }
 
-    /// The same, or else the ID of the cluster that this node has found.
+    /// Like [`cluster_id`](Self::cluster_id), but falls back to the ID of the discovered cluster.
     const fn sought_cluster_id(&self) -> u64 {
         if self.cluster_id() == 0 { self.found_cluster } else { self.cluster_id() }
     }
@@ -433,14 +449,15 @@ impl Machine {
     }
 
     const fn knows_cluster(&self) -> bool {
-        self.state.has_seen_cluster || self.stated_cluster != 0
+        self.state.has_seen_cluster || self.configured_cluster != 0
     }
 
     fn remember_cluster(&mut self) {
         self.state.has_seen_cluster |= self.state.stage == Stage::Empty;
     }
 
-    /// A member with this node's list or stated ID has spoken. Any cluster found before is another.
+    /// Records contact with a member that has this node's list or configured cluster ID. Any
+    /// cluster discovered earlier is foreign.
     fn remember_own_cluster(&mut self) {
         self.remember_cluster();
         if self.state.stage == Stage::Empty && self.is_undecided() {
@@ -453,8 +470,8 @@ impl Machine {
     fn join(&mut self, members: &[&Report]) {
         self.found_cluster = members.iter().map(|it| it.state.cluster_id).max().unwrap_or(0);
         self.contacts.extend(members.iter().map(|it| (it.address.clone(), it.state.token)));
-        let named = members.iter().flat_map(|report| &report.state.peers);
-        self.hints.extend(named.map(|(_, address)| address.clone()));
+        let reported = members.iter().flat_map(|report| &report.state.peers);
+        self.hints.extend(reported.map(|(_, address)| address.clone()));
         let has_leader = members.iter().any(|report| report.has_leader);
         self.waiting =
             Some(if has_leader { Waiting::Leader(String::new()) } else { Waiting::NoLeader });
@@ -462,13 +479,13 @@ impl Machine {
         if self.state.stage == Stage::Empty {
             members.iter().for_each(|report| self.adopt(report));
         }
-        members.iter().for_each(|report| self.follow(report));
+        members.iter().for_each(|report| self.apply_report(report));
         self.remember_cluster();
     }
 
-    fn found(&mut self, replies: &[Reply], previous: Option<Vec<u64>>) {
-        if !self.strangers.is_empty() {
-            self.waiting = Some(Waiting::Called(self.strangers.keys().cloned().collect()));
+    fn try_create_cluster(&mut self, replies: &[Reply], previous: Option<Vec<u64>>) {
+        if !self.unknown_callers.is_empty() {
+            self.waiting = Some(Waiting::Called(self.unknown_callers.keys().cloned().collect()));
             return;
         }
         let Some(position) = self.state.list.iter().position(|it| *it == self.address) else {
@@ -481,7 +498,7 @@ impl Machine {
         for listed in &self.state.list {
             match self.founding_token(listed, replies) {
                 Ok(token) => tokens.push(token),
-                Err(why) => missing.push((listed.clone(), why)),
+                Err(reason) => missing.push((listed.clone(), reason)),
             }
         }
         if !missing.is_empty() {
@@ -496,11 +513,11 @@ impl Machine {
         }
 
         self.state.peers = (1..).map(NodeId).zip(self.state.list.iter().cloned()).collect();
-        self.state.stage = Stage::Member(founder(position));
-        self.state.founders = tokens;
+        self.state.stage = Stage::Member(initial_id(position));
+        self.state.initial_tokens = tokens;
     }
 
-    /// The token of the initial member at `listed`, or why it prevents founding.
+    /// The token of the initial member at `listed`, or the reason why it prevents cluster creation.
     fn founding_token(&self, listed: &str, replies: &[Reply]) -> Result<u64, String> {
         let (_, reply) = replies.iter().find(|it| it.0 == listed).ok_or("no response")?;
         let report = reply.as_ref().map_err(String::clone)?;
@@ -523,32 +540,32 @@ impl Machine {
         Ok(report.state.token)
     }
 
-    /// Takes the ID that another initial member has recorded for this data directory.
-    /// A node that has restarted with another backup since then has to join instead.
+    /// Adopts the ID that another initial member has recorded for this data directory. A node that
+    /// has since restarted with a different backup must join instead.
     fn adopt(&mut self, report: &Report) {
         let other = &report.state;
-        let position = other.founders.iter().position(|token| *token == self.state.token);
-        let Some(id) = position.map(founder).filter(|id| other.address_of(*id).is_some()) else {
+        let position = other.initial_tokens.iter().position(|token| *token == self.state.token);
+        let Some(id) = position.map(initial_id).filter(|id| other.address_of(*id).is_some()) else {
             return;
         };
 
         if report.origin == self.origin {
             self.state.stage = Stage::Member(id);
-            self.state.founders.clone_from(&other.founders);
+            self.state.initial_tokens.clone_from(&other.initial_tokens);
         } else if self.waiting == Some(Waiting::NoLeader) {
             let objection = (report.address.clone(), OTHER_ORIGIN.to_owned());
             self.waiting = Some(Waiting::InitialMembers(vec![objection]));
         }
     }
 
-    /// Takes the verdict and the addresses in the report of a member.
-    fn follow(&mut self, report: &Report) {
+    /// Applies the verdict and the addresses in a member's report.
+    fn apply_report(&mut self, report: &Report) {
         match (self.state.stage, &report.verdict) {
             (Stage::Empty, Some(Ok(next @ Stage::Reserved(_)))) => {
                 self.state.stage = *next;
                 self.state.cluster_id = report.state.cluster_id;
                 self.state.cluster_list = report.state.list_checksum();
-                // In a copy, these are the addresses of the original, which the log still has.
+                // In a cloned cluster, these are the original's addresses, which remain in the log.
                 self.state.replaced.clone_from(&report.state.replaced);
                 self.state.replaced.retain(|address| !self.state.list.contains(address));
             }
@@ -558,7 +575,7 @@ impl Machine {
             (Stage::Learner(id), Some(Ok(Stage::Member(_)))) => {
                 self.state.stage = Stage::Member(id);
             }
-            (_, Some(Err(why))) => self.waiting = Some(Waiting::Leader(why.clone())),
+            (_, Some(Err(reason))) => self.waiting = Some(Waiting::Leader(reason.clone())),
             _ => {}
         }
 
@@ -568,8 +585,9 @@ impl Machine {
             if self.state.address_of(*id).is_some() {
                 continue;
             }
-            // A member that has taken the same edit of the list keeps a replaced address only if
-            // its node has stated it since. Two such nodes would otherwise never dial each other.
+            // A member with the same edited list has a replaced address only if the node at that
+            // address has advertised it since. Two such nodes would otherwise never dial each
+            // other.
             if report.state.list == self.state.list {
                 self.state.replaced.retain(|old| old != address);
             }
@@ -590,7 +608,7 @@ impl State {
         self.peers.iter().find(|peer| peer.0 == id).map(|peer| peer.1.as_str())
     }
 
-    /// Takes the address that a node states for itself. Returns whether it is a new one.
+    /// Sets the address that a node advertises for itself. Returns whether it has changed.
     pub(crate) fn correct_address(&mut self, id: NodeId, address: &str) -> bool {
         let is_new = self.address_of(id) != Some(address);
         self.replaced.retain(|old| old != address);
@@ -603,16 +621,16 @@ impl State {
             return;
         }
         match self.peers.iter().position(|peer| peer.0 == id) {
-            Some(at) => address.clone_into(&mut self.peers[at].1),
+            Some(index) => address.clone_into(&mut self.peers[index].1),
             None if self.peers.len() < ADDRESSES_MAX => self.peers.push((id, address.to_owned())),
             None => {}
         }
     }
 
-    /// Takes an edited list: each new address replaces the one that has left its position, unless
-    /// it is that of another member. If all are replaced, and this node has a new address too, the
-    /// cluster was moved or copied. Then the unlisted addresses are outdated as well.
-    fn relist(&mut self, list: Vec<String>, own_address: &str) {
+    /// Applies an edited list: each new address replaces the old one at the same position, unless
+    /// it belongs to another member. If all addresses changed, including this node's, the cluster
+    /// was moved or cloned, so the unlisted addresses are outdated too.
+    fn update_list(&mut self, list: Vec<String>, own_address: &str) {
         let old_list = std::mem::replace(&mut self.list, list);
         if self.stage == Stage::Empty {
             // The operator may have pointed the node at another cluster.
@@ -646,20 +664,22 @@ impl State {
         self.replaced.drain(..self.replaced.len().saturating_sub(ADDRESSES_MAX));
     }
 
-    /// The leader's next step for a query. `named` is the report from the address in the query.
+    /// The leader's next membership change for a query. `probe` is the result of querying the
+    /// sender's address.
     ///
     /// # Errors
     ///
-    /// Why the node has to wait.
+    /// The reason why the node must wait.
     pub(crate) fn admit(
         &self,
         view: &View,
         query: &Query,
-        named: Result<Report, String>,
+        probe: Result<Report, String>,
     ) -> Result<Change, String> {
         let address = query.address.clone();
-        let named = named.map_err(|why| format!("the leader cannot reach {address}: {why}"))?;
-        if named.state.token != query.token {
+        let probe =
+            probe.map_err(|reason| format!("the leader cannot reach {address}: {reason}"))?;
+        if probe.state.token != query.token {
             return Err(format!("at the leader, {address} leads to another process"));
         }
 
@@ -673,7 +693,7 @@ impl State {
 
         let is_silent = |it: &&NodeId| !view.connected.contains(it) && view.leader != Some(**it);
         let mut silent = view.voters.iter().filter(is_silent);
-        // It may be the namesake, and would stay a voter.
+        // A voter with an unknown address may be the one to replace, and would never be removed.
         if let Some(NodeId(node)) = silent.find(|it| **it != id && self.address_of(**it).is_none())
         {
             return Err(format!(
@@ -681,8 +701,8 @@ impl State {
             ));
         }
 
-        let is_namesake = |it: &&NodeId| **it != id && self.address_of(**it) == Some(&address);
-        match view.members.iter().find(is_namesake) {
+        let has_same_address = |it: &&NodeId| **it != id && self.address_of(**it) == Some(&address);
+        match view.members.iter().find(has_same_address) {
             Some(old) if view.connected.contains(old) || view.leader == Some(*old) => {
                 Err(format!("node {} has the same address, and still responds", old.0))
             }
@@ -715,7 +735,7 @@ impl fmt::Display for Waiting {
         match self {
             Self::InitialMembers(missing) => {
                 f.write_str("no cluster was found, and a new one needs all initial members")?;
-                missing.iter().try_for_each(|(address, why)| write!(f, "; {address}: {why}"))
+                missing.iter().try_for_each(|(address, reason)| write!(f, "; {address}: {reason}"))
             }
             Self::Unlisted => {
                 f.write_str("no cluster was found, and this node's address is not listed")
@@ -730,13 +750,15 @@ impl fmt::Display for Waiting {
                 "a cluster with other initial members calls this address, from {}. To join it, state its cluster ID or use its list. To found a new cluster, remove this address from the members and lists of that one, or choose another cluster name",
                 callers.join(", ")
             ),
-            Self::Leader(why) if why.is_empty() => f.write_str("the leader is adding this node"),
-            Self::Leader(why) => write!(f, "the leader has not added this node yet: {why}"),
+            Self::Leader(reason) if reason.is_empty() => {
+                f.write_str("the leader is adding this node")
+            }
+            Self::Leader(reason) => write!(f, "the leader has not added this node yet: {reason}"),
         }
     }
 }
 
 /// The ID of the initial member at a position of the list.
-const fn founder(position: usize) -> NodeId {
+const fn initial_id(position: usize) -> NodeId {
     NodeId(position as u32 + 1)
 }

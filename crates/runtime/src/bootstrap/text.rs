@@ -1,7 +1,8 @@
-//! The text form of queries, reports and the file `member`.
+//! Text encoding of bootstrap queries, reports and the `member` file.
 //!
-//! Each is one line: a keyword, and `name=value` fields separated by spaces. Lists have commas, and
-//! unknown fields are ignored. The last field, `sum`, is the CRC-32 of the bytes before its space.
+//! Each is one line: a keyword, followed by space-separated `name=value` fields. Lists are
+//! comma-separated, and unknown fields are ignored. The last field, `sum`, is the CRC-32 of
+//! everything before its leading space.
 //!
 //! | keyword | fields |
 //! |---|---|
@@ -9,7 +10,7 @@
 //! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, `listed` (a checksum of the list), and for a request `stage` and `to` (the recipient's token) |
 //! | `REPORT` | `cluster`, `address`, `leader`, `found`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
 //!
-//! Earlier releases omit `id`, `seen`, `known`, `member`, `listed` and `origin`, which then are 0
+//! Earlier releases omit `id`, `seen`, `known`, `member`, `listed` and `origin`, which default to 0
 //! or false. Their requests have no `to`.
 
 use std::str::FromStr;
@@ -19,11 +20,11 @@ use transport::NodeId;
 use super::machine::{ADDRESSES_MAX, Query, Report, Stage, State};
 
 pub(crate) const QUERY: &str = "QUERY ";
-/// Three full lists of the longest addresses.
+/// Large enough for three full lists of maximum-length addresses.
 pub(crate) const LINE_BYTES_MAX: usize = 128 << 10;
 const ADDRESS_BYTES_MAX: usize = 300;
 
-/// Whether a text can be a value in a list.
+/// Whether `text` is valid as an element of an address list.
 pub(crate) fn is_address(text: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_graphic() && !matches!(byte, b',' | b'=');
     (1..=ADDRESS_BYTES_MAX).contains(&text.len()) && text.bytes().all(is_allowed)
@@ -31,7 +32,7 @@ pub(crate) fn is_address(text: &str) -> bool {
 
 impl State {
     pub(crate) fn encode(&self) -> String {
-        seal(format!("STATE {}", self.fields()))
+        with_checksum(format!("STATE {}", self.fields()))
     }
 
     pub(crate) fn decode(line: &[u8]) -> Option<Self> {
@@ -39,14 +40,14 @@ impl State {
     }
 
     fn fields(&self) -> String {
-        let founders: Vec<String> = self.founders.iter().map(u64::to_string).collect();
+        let initial_tokens: Vec<String> = self.initial_tokens.iter().map(u64::to_string).collect();
         let peers: Vec<String> =
             self.peers.iter().map(|(id, address)| format!("{}={address}", id.0)).collect();
         format!(
             "token={} stage={} founders={} list={} peers={} replaced={} id={} seen={} known={}",
             self.token,
             encode_stage(self.stage),
-            founders.join(","),
+            initial_tokens.join(","),
             self.list.join(","),
             peers.join(","),
             self.replaced.join(","),
@@ -63,12 +64,12 @@ impl Query {
         let stage = stage.map_or(String::new(), |it| format!(" stage={}", encode_stage(it)));
         let to = recipient.map_or(String::new(), |token| format!(" to={token}"));
         let head = format!("cluster={cluster} address={address} token={token}");
-        seal(format!(
+        with_checksum(format!(
             "{QUERY}{head} id={cluster_id} member={is_member} listed={list_checksum}{stage}{to}"
         ))
     }
 
-    /// Also returns the cluster.
+    /// Returns the checksum of the cluster name, and the query.
     pub(crate) fn decode(line: &[u8]) -> Option<(u32, Self)> {
         let fields = Fields::open(QUERY, line)?;
         let query = Self {
@@ -89,15 +90,17 @@ impl Report {
         let verdict = match &self.verdict {
             None => String::new(),
             Some(Ok(stage)) => format!(" next={}", encode_stage(*stage)),
-            Some(Err(why)) => format!(" wait={}", why.replace([' ', '\r', '\n'], "+")),
+            Some(Err(reason)) => format!(" wait={}", reason.replace([' ', '\r', '\n'], "+")),
         };
         let Self { address, has_leader, sees_cluster, origin, .. } = self;
         let head = format!("cluster={cluster} address={address} leader={has_leader}");
         let state = self.state.fields();
-        seal(format!("REPORT {head} found={sees_cluster} origin={origin} {state}{verdict}"))
+        with_checksum(format!(
+            "REPORT {head} found={sees_cluster} origin={origin} {state}{verdict}"
+        ))
     }
 
-    /// Also returns the cluster.
+    /// Returns the checksum of the cluster name, and the report.
     pub(crate) fn decode(line: &[u8]) -> Option<(u32, Self)> {
         let fields = Fields::open("REPORT ", line)?;
         let next = fields.get("next").and_then(decode_stage).map(Ok);
@@ -107,13 +110,14 @@ impl Report {
             has_leader: fields.get("leader")? == "true",
             sees_cluster: fields.get("found")? == "true",
             origin: fields.number("origin").unwrap_or(0),
-            verdict: next.or_else(|| fields.get("wait").map(|why| Err(why.replace('+', " ")))),
+            verdict: next
+                .or_else(|| fields.get("wait").map(|reason| Err(reason.replace('+', " ")))),
         };
         Some((fields.number("cluster")?, report))
     }
 }
 
-fn seal(text: String) -> String {
+fn with_checksum(text: String) -> String {
     format!("{text} sum={}\n", crc32fast::hash(text.as_bytes()))
 }
 
@@ -144,8 +148,8 @@ struct Fields<'a>(&'a str);
 impl<'a> Fields<'a> {
     fn open(keyword: &str, line: &'a [u8]) -> Option<Self> {
         let (text, sum) = str::from_utf8(line).ok()?.strip_suffix('\n')?.rsplit_once(" sum=")?;
-        let is_whole = sum.parse() == Ok(crc32fast::hash(text.as_bytes()));
-        text.strip_prefix(keyword).filter(|_| is_whole).map(Self)
+        let is_valid = sum.parse() == Ok(crc32fast::hash(text.as_bytes()));
+        text.strip_prefix(keyword).filter(|_| is_valid).map(Self)
     }
 
     fn get(&self, name: &str) -> Option<&'a str> {
@@ -172,7 +176,7 @@ impl<'a> Fields<'a> {
         Some(State {
             token: self.number("token")?,
             stage: decode_stage(self.get("stage")?)?,
-            founders: self.list("founders", |token| token.parse().ok())?,
+            initial_tokens: self.list("founders", |token| token.parse().ok())?,
             list: self.list("list", address)?,
             peers: self.list("peers", |peer| {
                 let (id, text) = peer.split_once('=')?;

@@ -1,30 +1,31 @@
-//! Cluster identity: the two values by which nodes of different clusters tell each other apart, and how members agree on them.
+//! Cluster identity: the two values that distinguish clusters, and the protocol by which members
+//! agree on them.
 //!
-//! | value | comes from | known |
+//! | value | source | available |
 //! |---|---|---|
 //! | the origin | a checksum of the members in the first entry of the log, or the fingerprint of the backup that replaces that entry (`Process::founding`) | as soon as the node has a log |
 //! | a random ID | one leader | some seconds after all members have first followed the same leader |
 //!
-//! Neither needs an entry of its own, so they exist for every process that names members. An absent value matches any.
+//! Neither value needs its own log entry, so both exist for every process that reports its members.
+//! An unknown value matches any other.
 //!
-//! # Why a cluster gets one ID
+//! # Why the ID is unique
 //!
-//! 1. An ID is stored once, and never replaced. A node says that it has none only if it is not storing one either.
-//! 2. Values pass only between a leader and a node that follows it in the same term, in both directions.
-//! 3. A leader draws the ID only when every member has said in its term that it has none.
+//! 1. An ID is stored once, and never replaced. A node reports that it has no ID only if no write
+//!    of one is in progress.
+//! 2. Values are exchanged only between a leader and its followers in the same term, in both
+//!    directions.
+//! 3. A leader generates the ID only after every member has reported in that term that it has none.
 //!
-//! A member that said so can get an ID only from this leader or a later one, by 2. A later leader needs the same statement from this
-//! one, which has then drawn already or never will.
+//! By rule 2, a member that has reported this can receive an ID only from this leader or a later
+//! one. A later leader needs the same report from this leader, which by then has either generated
+//! its ID or never will.
 
 use serde::{Deserialize, Serialize};
 use transport::sorted::SortedMap;
 use transport::{NodeId, Standing};
 
-/// The state from which a cluster began. All its members have the same one.
-///
-/// ```
-/// assert_eq!(runtime::Origin::default(), runtime::Origin::Unknown);
-/// ```
+/// The initial state of a cluster. It is the same on all members.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -32,7 +33,7 @@ pub enum Origin {
     /// The node has no log yet, or the origin was not recorded. It matches any other.
     #[default]
     Unknown,
-    /// The cluster was founded without a backup.
+    /// The cluster was created without a backup.
     Empty,
     /// The cluster was restored from the backup with this fingerprint.
     Backup(u64),
@@ -45,7 +46,7 @@ pub(super) struct Leadership {
     pub(super) leader: NodeId,
 }
 
-/// The identity of a cluster. 0: the value is not known.
+/// The identity of a cluster. A field is 0 if its value is unknown.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct ClusterId {
     pub(super) random: u64,
@@ -53,7 +54,7 @@ pub(super) struct ClusterId {
     pub(super) origin: u64,
 }
 
-/// The same, as a node reports it.
+/// The cluster identity as reported to peers.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Reported {
     pub(super) id: ClusterId,
@@ -87,12 +88,12 @@ impl Leadership {
 }
 
 impl ClusterId {
-    /// Whether a value that both know differs.
+    /// Whether any field is known on both sides and differs.
     pub(super) const fn contradicts(&self, other: &Self) -> bool {
         differ(self.random, other.random) || differ(self.origin, other.origin)
     }
 
-    /// Whether a value that both know is equal.
+    /// Whether any field is known on both sides and is equal.
     pub(super) const fn confirms(&self, other: &Self) -> bool {
         self.random != 0 && self.random == other.random
             || self.origin != 0 && self.origin == other.origin
@@ -116,7 +117,7 @@ impl Agreement {
         Self { id, lacking: SortedMap::new() }
     }
 
-    /// Takes the view of the process of `node`, and draws the random ID if it is time.
+    /// Applies the view of `node`'s process, and generates the random ID once rule 3 allows it.
     pub(super) fn update(
         &mut self,
         node: NodeId,
@@ -140,8 +141,9 @@ impl Agreement {
         }
     }
 
-    /// Takes the report of a linked peer. Each node comes with the leader that it follows.
-    pub(super) fn hear(
+    /// Handles the report of a connected peer. Each node ID is paired with that node's current
+    /// leader.
+    pub(super) fn handle_report(
         &mut self,
         (node, own): (NodeId, Option<Leadership>),
         (peer, theirs): (NodeId, Option<Leadership>),
@@ -174,47 +176,53 @@ mod tests {
 
     /// Leaders change at any time, nodes learn of that late, and reports are delayed, reordered and lost.
     #[test]
-    fn members_never_store_two_ids_and_all_get_one() {
+    fn members_agree_on_exactly_one_id() {
         let members = [0, 1, 2].map(NodeId);
         for seed in 0..2_000 {
             let mut choices = Seeded::new(seed);
             let mut nodes = members.map(|_| (Agreement::default(), (1, members[0])));
-            let (mut newest, mut wire, mut drawn) = ((1, members[0]), Vec::new(), 0);
+            let (mut newest, mut in_flight, mut generated) = ((1, members[0]), Vec::new(), 0);
+
             for step in 0..700 {
-                let at = choices.choose(3) as usize;
-                let (agreement, reign) = &mut nodes[at];
+                let index = choices.choose(3) as usize;
+                let (agreement, view) = &mut nodes[index];
                 match choices.choose(8) {
-                    0 if step < 100 => newest = (newest.0 + 1, members[at]),
-                    0 | 1 => *reign = newest,
+                    0 if step < 100 => newest = (newest.0 + 1, members[index]),
+                    0 | 1 => *view = newest,
                     2 => {
-                        let (members, reign) = (members.to_vec(), Some(*reign));
+                        let (members, reign) = (members.to_vec(), Some(*view));
                         let standing =
                             Standing { members, commit: 1, reign, ..Standing::default() };
-                        agreement.update(NodeId(at as u32), &standing, &[], || {
-                            drawn += 1;
-                            drawn
+                        agreement.update(NodeId(index as u32), &standing, &[], || {
+                            generated += 1;
+                            generated
                         });
                     }
                     3 | 4 => {
                         let reported = Reported { id: agreement.id, is_storing: false };
-                        wire.push((members[at], *reign, reported));
+                        in_flight.push((members[index], *view, reported));
                     }
-                    _ if wire.is_empty() => {}
+                    _ if in_flight.is_empty() => {}
                     _ => {
-                        let next = choices.choose(wire.len() as u64) as usize;
-                        let (peer, theirs, reported) = wire.swap_remove(next);
-                        let led = |(term, leader)| Some(Leadership { term, leader });
-                        agreement.hear((members[at], led(*reign)), (peer, led(theirs)), &reported);
+                        let next = choices.choose(in_flight.len() as u64) as usize;
+                        let (peer, theirs, reported) = in_flight.swap_remove(next);
+                        let leadership_of = |(term, leader)| Some(Leadership { term, leader });
+                        agreement.handle_report(
+                            (members[index], leadership_of(*view)),
+                            (peer, leadership_of(theirs)),
+                            &reported,
+                        );
                     }
                 }
             }
+
             let ids: BTreeSet<u64> = nodes.iter().map(|(it, _)| it.id.random).collect();
-            assert_eq!((drawn, ids), (1, BTreeSet::from([1])), "seed {seed}");
+            assert_eq!((generated, ids), (1, BTreeSet::from([1])), "seed {seed}");
         }
     }
 
     #[test]
-    fn an_absent_value_matches_any() {
+    fn unknown_value_matches_any() {
         let id = |random, origin| ClusterId { random, origin };
         assert!(id(1, 5).contradicts(&id(2, 5)) && id(0, 5).contradicts(&id(1, 6)));
         assert!(!id(1, 0).contradicts(&id(0, 5)) && !id(1, 0).confirms(&id(0, 5)));

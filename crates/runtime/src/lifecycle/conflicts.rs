@@ -1,37 +1,39 @@
-//! Conflicts between nodes: which of two nodes exits when their cluster identities, memberships or logs contradict each other.
+//! Conflict resolution: decides which of two nodes exits when their cluster identities, memberships
+//! or logs contradict each other.
 //!
 //! Operators edit member lists, restore old data directories, reuse addresses and recover a cluster
-//! twice. So nodes exchange their views of the cluster, and compare them at each handshake and each
-//! second. A node with a quorum does not exit, except in the rows that say so. Cluster identities are compared first: what a node
-//! of another cluster knows about a node ID concerns another node.
+//! twice. Nodes therefore exchange their views of the cluster, and compare them at each handshake
+//! and once a second. A node with a quorum does not exit, except where noted below. Cluster
+//! identities are compared first, because the same node ID denotes different nodes in different
+//! clusters.
 //!
-//! | stage of a node | it |
+//! | stage | the node |
 //! |---|---|
-//! | silent | has no members: its protocol names none, or it waits until it is made a member |
-//! | new | has a list of members and no log. It waits until it has met all of them once, if its process wants that |
+//! | silent | reports no members: its protocol has no membership, or it is waiting to be added |
+//! | new | has a member list but no log. If its process requires it, it waits until it has connected to every member once |
 //! | begun | is forming a cluster |
 //! | member | has a log |
-//! | removed | is told so by a member that knows at least as many committed entries, and stays away from then on |
-//! | rescued | has excluded others by forced recovery, and waits a moment for them before it serves clients |
+//! | removed | was notified of its removal by a member whose commit index is at least its own, and never rejoins |
+//! | recovered | has excluded peers by forced recovery, and briefly waits for them before it serves clients |
 //!
-//! | two nodes | the one that exits |
+//! | situation | node that exits |
 //! |---|---|
-//! | new, and a member whose log does not name it | the new one: `Stranger` |
-//! | silent, and it dials a node with members that has neither added it nor its cluster ID | none, and they do not meet until it is added |
-//! | new with a voter's ID, and a member with a cluster ID and another list that has never met it | none, and they do not meet |
-//! | two new ones with different lists | none, and they do not meet |
-//! | new, and a member with another origin | none, and they do not meet. A node without a backup may follow a restored quorum |
-//! | a node that has founded a cluster alone, is still its only member and has no stated cluster ID, and a peer with a quorum that dials it as a member with another storage ID | the single node, although it is its own quorum: it has lost its disk. `OtherFolder` |
-//! | members of two clusters (`cluster_id`) | none: they reject each other. A stale address looks like an old data directory, and only the operator can tell them apart |
-//! | members without a common cluster ID, and one has another data directory than the other one knows | the same: they may be of two new clusters |
-//! | the same, and one is a single-node cluster that was configured with the other, which counts it as a member | the single node, although it is its own quorum: its member list was edited |
-//! | one has another data directory than the other one knows | the one without a majority; one without a log in any case: `OtherFolder` |
-//! | one has lost records that the other one knows | the one without a majority: `PeerRolledBack` or `OldFolder`; if neither has one, the one that lost them |
-//! | a removed node, and a member | the removed one: `Removed`. None if it may belong to another cluster |
-//! | one has excluded the other | the one with the weaker [`Evidence`]: `GivenUp`, `OtherSurvivor`. Two rescued nodes that have served clients both exit, although each is its own quorum |
+//! | a new node, and a member whose membership does not include it | the new node: `Stranger` |
+//! | a silent node dials a node with members that has not added it and does not share its cluster ID | neither; the link is rejected until the node is added |
+//! | a new node with a voter's ID, and a member that has a cluster ID and a different list, and has never seen it | neither; the link is rejected |
+//! | two new nodes with different lists | neither; the link is rejected |
+//! | a new node, and a member with a different origin | neither; the link is rejected. A node without a backup may follow a restored quorum |
+//! | a node that created a single-node cluster, is still alone and has no configured cluster ID is dialled by a peer with a quorum, which knows it as a member with a different storage ID | the single node, despite its quorum, because it has lost its disk: `OtherFolder` |
+//! | members of different clusters (`cluster_id`) | neither; the link is rejected. Only the operator can distinguish a stale address from an old data directory |
+//! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
+//! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
+//! | one node has an unexpected storage ID | the node without a quorum; a node without a log always exits: `OtherFolder` |
+//! | one node has lost records that the other has seen | the node without a quorum: `PeerRolledBack` or `OldFolder`. If neither has a quorum, the node that lost the records |
+//! | a removed node and a member | the removed node, unless it may belong to another cluster: `Removed` |
+//! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, both exit despite their quorums |
 //!
-//! Two nodes that report the same term and leader share one majority. So that majority does not
-//! protect a peer whose data directory was replaced or rolled back: the peer exits.
+//! Two nodes that report the same term and leader share one quorum. That quorum does not protect a
+//! peer whose data directory was replaced or rolled back, so the peer exits.
 
 use std::cmp::Ordering;
 
@@ -42,7 +44,7 @@ use transport::environment::Standing;
 use super::cluster_id::{Leadership, Origin, Reported, checksum, differ};
 use super::hello::Response;
 
-/// Two nodes that meet, as one of them sees it.
+/// This node and a peer, from this node's point of view.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Pair {
     pub(super) own_id: NodeId,
@@ -57,7 +59,7 @@ pub(super) struct Pair {
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Claim {
     pub(super) stage: Stage,
-    /// The cluster ID that the process keeps in its log; 0: none.
+    /// The cluster ID that the process keeps in its log, or 0 for none.
     pub(super) cluster: u64,
     /// A checksum of the list of members, and of the backup that a new node restores.
     pub(super) list: u64,
@@ -70,22 +72,22 @@ pub(super) struct Claim {
     pub(super) is_alone: bool,
     /// Whether its forced recovery has excluded the peer.
     pub(super) exclusion: Option<Exclusion>,
-    /// Links of version 5 send it beside the claim. `None`: the link is older.
+    /// Sent separately since link version 5. `None` on older links.
     #[serde(skip)]
     pub(super) identity: Option<Reported>,
-    /// Whether it has dialled the peer, and knows it with another storage ID. Links of version 6 say so.
+    /// Whether it dialled the peer and expects a different storage ID. Sent since link version 6.
     #[serde(skip)]
     pub(super) expects_other_storage: bool,
-    /// Whether its configuration lists the peer, which it has never met. Only the node itself knows.
+    /// Whether its configuration lists the peer, which it has never seen. Not transmitted.
     #[serde(skip)]
     pub(super) lists_unknown_peer: bool,
-    /// Whether it has met the peer's data directory before. Only the node itself knows.
+    /// Whether it has seen the peer's storage ID before. Not transmitted.
     #[serde(skip)]
     pub(super) knows_storage: bool,
-    /// Whether it has founded a cluster alone, and is still alone. Only the node itself knows.
+    /// Whether it created a single-node cluster, and is still the only member. Not transmitted.
     #[serde(skip)]
-    pub(super) is_sole_founder: bool,
-    /// The backup that it has loaded and not stored yet; 0: none. Only the node itself knows.
+    pub(super) is_sole_creator: bool,
+    /// The backup that it has loaded but not yet stored, or 0. Not transmitted.
     #[serde(skip)]
     pub(super) backup: u64,
 }
@@ -127,9 +129,9 @@ pub(super) struct Conflict {
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Evidence {
     None,
-    Rescued,
-    RescuedAndServed,
-    /// A quorum that is more than a rescued node alone.
+    Recovered,
+    RecoveredAndServed,
+    /// The node has a quorum, and is not merely a single recovered node.
     HasQuorum,
 }
 
@@ -139,22 +141,23 @@ impl Pair {
         let Self { own, peer, storage, .. } = self;
 
         // The peer's quorum has acknowledged writes that this node has lost with its disk.
-        let is_missed = peer.expects_other_storage && peer.has_peer && peer.has_quorum();
-        if own.is_sole_founder && is_missed {
+        let has_lost_disk = peer.expects_other_storage && peer.has_peer && peer.has_quorum();
+        if own.is_sole_creator && has_lost_disk {
             return Some(Conflict { is_foreign: true, ..Conflict::own(Response::OtherStorage) });
         }
 
         // Without a common ID, a replaced data directory may be that of another cluster's member.
-        let are_placed =
+        let are_established =
             matches!(own.stage, Stage::Member | Stage::Silent) && peer.stage == Stage::Member;
-        let is_unproven = *storage == Storage::Replaced && are_placed && !own.shares_id(peer);
+        let is_unproven = *storage == Storage::Replaced && are_established && !own.shares_id(peer);
         let is_foreign = own.is_foreign(peer) || is_unproven;
 
         // A cluster without an ID gets one after a forced recovery, so its former members can look
         // foreign.
         let has_exclusion = own.exclusion.is_some() || peer.exclusion.is_some();
-        let are_survivors = own.exclusion.is_some() && peer.exclusion.is_some();
-        let were_together = own.knows_storage || are_survivors && *storage != Storage::Replaced;
+        let are_both_recovered = own.exclusion.is_some() && peer.exclusion.is_some();
+        let were_together =
+            own.knows_storage || are_both_recovered && *storage != Storage::Replaced;
         if has_exclusion && (!is_foreign || were_together) {
             return Some(self.after_exclusion());
         }
@@ -179,12 +182,12 @@ impl Pair {
             // Both sides have acknowledged writes, and no healthy quorum exits.
             (Evidence::HasQuorum, Evidence::HasQuorum) => Ordering::Equal,
             // Both may have writes that the other one lacks, so only an operator can choose.
-            (Evidence::RescuedAndServed, Evidence::RescuedAndServed) => {
+            (Evidence::RecoveredAndServed, Evidence::RecoveredAndServed) => {
                 let peer_exit = Some(cause(&self.peer));
                 return Conflict { peer_exit, ..Conflict::own(cause(&self.own)) };
             }
             // Neither has anything to lose, so the lower ID continues.
-            (Evidence::Rescued, Evidence::Rescued) => self.peer_id.cmp(&self.own_id),
+            (Evidence::Recovered, Evidence::Recovered) => self.peer_id.cmp(&self.own_id),
             (own, peer) => own.cmp(&peer),
         };
         match order {
@@ -194,8 +197,9 @@ impl Pair {
         }
     }
 
-    /// A stale address looks like an old data directory, so nobody exits. The exception is a single
-    /// node whose list was edited to name the peer, which has formed a cluster with that list.
+    /// A stale address looks like an old data directory, so neither node exits. The exception is a
+    /// single node whose list was edited to include the peer, which has formed a cluster with that
+    /// list.
     fn between_clusters(&self) -> Conflict {
         let Self { own, peer, .. } = self;
         let was_edited = own.is_alone && own.lists_unknown_peer && !own.has_peer && peer.has_peer;
@@ -203,9 +207,9 @@ impl Pair {
         Conflict { own_exit, peer_exit: None, is_foreign: true }
     }
 
-    /// The peer lacks records that this node knows it to have had.
+    /// Resolves the case in which the peer has lost records that it reported earlier.
     fn after_loss(&self, cause: Response) -> Conflict {
-        // A peer without a log has nothing to lose, and a shared quorum speaks for neither node.
+        // A peer without a log has nothing to lose, and a shared quorum favours neither node.
         if self.peer.stage != Stage::Member || self.share_leader() {
             return Conflict::peer(cause);
         }
@@ -249,9 +253,10 @@ impl Pair {
     /// belong to another cluster.
     fn removal(&self, removed: &Claim) -> Option<Response> {
         let Self { own, peer, .. } = self;
-        let is_stranger = !own.knows_storage && !own.shares_id(peer);
-        let is_rival = removed.has_quorum() && !self.share_leader() && !own.is_related(peer);
-        (!is_stranger && !is_rival).then_some(Response::Removed)
+        let is_unknown = !own.knows_storage && !own.shares_id(peer);
+        let has_separate_quorum =
+            removed.has_quorum() && !self.share_leader() && !own.is_related(peer);
+        (!is_unknown && !has_separate_quorum).then_some(Response::Removed)
     }
 
     fn share_leader(&self) -> bool {
@@ -294,7 +299,8 @@ impl Claim {
         }
     }
 
-    /// Whether a node that meets this one need not meet others: it belongs to the cluster, or the others were met.
+    /// Whether a link to this node ends the wait for the other initial members. It does if this
+    /// node is already a member, or has reached all of them.
     pub(super) const fn vouches_for(&self, own: &Self) -> bool {
         match self.stage {
             Stage::Member => self.has_peer,
@@ -319,13 +325,13 @@ impl Claim {
             // Until a majority has the backup, empty nodes could elect one of themselves.
             (0, Origin::Backup(_)) => member.has_quorum(),
             (0, _) => true,
-            // An earlier release shows only the backup that it is configured with.
+            // An earlier release reports only its configured backup.
             (_, Origin::Unknown) => self.list == member.list,
             (backup, origin) => origin == Origin::Backup(backup),
         }
     }
 
-    /// Whether this node waits to be added, and nothing shows that the other one is of its cluster.
+    /// Whether this node is waiting to be added, with no evidence that `other` is in its cluster.
     pub(super) fn is_unknown_joiner(&self, other: &Self) -> bool {
         let is_joiner = self.stage == Stage::Silent && self.identity.is_some();
         let is_added = other.stage == Stage::Member && other.has_peer;
@@ -350,15 +356,16 @@ impl Claim {
     }
 
     /// Whether this is a single node that does not know its initial members, because an earlier
-    /// release has compacted its first entry. A former peer would have told it.
+    /// release has compacted its first entry. A former peer would have reported the origin to it.
     fn is_unknown_single(&self, other: &Self) -> bool {
         let knows_initial = |it: &Self| it.identity.is_some_and(|it| it.id.origin != 0);
         let are_members = self.stage == Stage::Member && other.stage == Stage::Member;
-        let is_apart = self.is_alone && !self.has_peer && self.leadership != other.leadership;
-        are_members && is_apart && !knows_initial(self) && knows_initial(other)
+        let is_separate = self.is_alone && !self.has_peer && self.leadership != other.leadership;
+        are_members && is_separate && !knows_initial(self) && knows_initial(other)
     }
 
-    /// Whether the two nodes have the same cluster ID. That of the log counts only if neither has a random one: a forked copy keeps it.
+    /// Whether the two nodes have the same cluster ID. The ID in the log is used only if neither
+    /// has a random ID, because a forked copy retains it.
     pub(super) fn shares_id(&self, other: &Self) -> bool {
         let random = |claim: &Self| claim.identity.map_or(0, |it| it.id.random);
         match (random(self), random(other)) {
@@ -375,11 +382,11 @@ impl Claim {
     }
 
     const fn evidence(&self) -> Evidence {
-        let is_rescued_alone = self.is_alone && self.exclusion.is_some();
+        let is_recovered_alone = self.is_alone && self.exclusion.is_some();
         match self.exclusion {
-            _ if self.has_quorum() && !is_rescued_alone => Evidence::HasQuorum,
-            Some(Exclusion::ServedClients) => Evidence::RescuedAndServed,
-            Some(Exclusion::BeforeClients) => Evidence::Rescued,
+            _ if self.has_quorum() && !is_recovered_alone => Evidence::HasQuorum,
+            Some(Exclusion::ServedClients) => Evidence::RecoveredAndServed,
+            Some(Exclusion::BeforeClients) => Evidence::Recovered,
             None => Evidence::None,
         }
     }
@@ -394,7 +401,7 @@ mod tests {
     const ONE: NodeId = NodeId(1);
     const TWO: NodeId = NodeId(2);
 
-    fn led(term: u64, leader: NodeId) -> Option<Leadership> {
+    fn led_by(term: u64, leader: NodeId) -> Option<Leadership> {
         Some(Leadership { term, leader })
     }
 
@@ -410,49 +417,55 @@ mod tests {
         Claim { stage, has_peer: true, list: 7, ..Claim::default() }
     }
 
-    fn working(cluster: u64) -> Claim {
-        Claim { cluster, commit: 9, leadership: led(cluster, ONE), ..claim(Stage::Member) }
+    fn with_quorum(cluster: u64) -> Claim {
+        Claim { cluster, commit: 9, leadership: led_by(cluster, ONE), ..claim(Stage::Member) }
     }
 
-    /// Why each node ends, the first one first. The same must come out at the other node.
-    fn ends(
+    /// The exit causes of both nodes, in order. With intact storage, also checks that both nodes
+    /// reach the same decision.
+    fn exits(
         one: &Claim,
         two: &Claim,
         storage: Storage,
     ) -> Option<(Option<Response>, Option<Response>)> {
-        let ends = compare((ONE, one), (TWO, two), storage);
+        let conflict = compare((ONE, one), (TWO, two), storage);
         if storage == Storage::Intact {
             let mirrored = compare((TWO, two), (ONE, one), storage);
-            let turned = mirrored.map(|it| Conflict {
+            let swapped = mirrored.map(|it| Conflict {
                 own_exit: it.peer_exit,
                 peer_exit: it.own_exit,
                 ..it
             });
-            assert_eq!(ends, turned);
+            assert_eq!(conflict, swapped);
         }
-        ends.map(|ends| (ends.own_exit, ends.peer_exit))
+        conflict.map(|it| (it.own_exit, it.peer_exit))
     }
 
     #[test]
-    fn a_new_node_ends_where_a_log_does_not_name_it() {
+    fn new_node_outside_membership_exits() {
         let (new, member) = (claim(Stage::New), claim(Stage::Member));
-        assert_eq!(ends(&member, &new, Storage::Intact), None, "a founder that comes late");
+        assert_eq!(exits(&member, &new, Storage::Intact), None, "late initial member");
+
         let other = Claim { has_peer: false, ..member };
-        assert_eq!(ends(&other, &new, Storage::Intact), Some((None, Some(Response::Stranger))));
+        assert_eq!(exits(&other, &new, Storage::Intact), Some((None, Some(Response::Stranger))));
         let list = Claim { list: 8, ..new };
-        assert_eq!(ends(&new, &list, Storage::Intact), Some((None, None)));
+        assert_eq!(exits(&new, &list, Storage::Intact), Some((None, None)));
         assert_eq!(
-            ends(&member, &new, Storage::Replaced),
+            exits(&member, &new, Storage::Replaced),
             Some((None, Some(Response::OtherStorage)))
         );
+
         // The others may have formed the cluster meanwhile, with records that the new directory
         // lacks.
-        assert_eq!(ends(&new, &new, Storage::Replaced), Some((None, Some(Response::OtherStorage))));
+        assert_eq!(
+            exits(&new, &new, Storage::Replaced),
+            Some((None, Some(Response::OtherStorage)))
+        );
         assert!(member.vouches_for(&new) && !other.vouches_for(&new) && !new.vouches_for(&new));
     }
 
     #[test]
-    fn a_joiner_links_only_with_its_cluster() {
+    fn joiner_links_only_with_its_cluster() {
         let joiner =
             |id| Claim { stage: Stage::Silent, has_peer: false, ..identified(id, 0, None) };
         let member = |has_peer| Claim { has_peer, ..identified(5, 7, Some(ONE)) };
@@ -462,23 +475,29 @@ mod tests {
     }
 
     #[test]
-    fn no_node_with_a_majority_ends_for_one_without() {
-        let (works, idle) = (working(1), Claim { cluster: 1, ..claim(Stage::Member) });
+    fn node_with_quorum_survives_conflict() {
+        let (healthy, leaderless) = (with_quorum(1), Claim { cluster: 1, ..claim(Stage::Member) });
         for storage in [Storage::Replaced, Storage::RolledBack] {
-            let (own, peer) = ends(&works, &idle, storage).expect("a contradiction");
+            let (own, peer) = exits(&healthy, &leaderless, storage).expect("no conflict detected");
             assert!(own.is_none() && peer.is_some(), "{storage:?}");
             let history = Some((Some(Response::OtherHistory), None));
-            assert_eq!(ends(&idle, &works, storage), history, "{storage:?}");
-            assert_eq!(ends(&works, &working(2), storage), Some((None, None)), "{storage:?}");
+            assert_eq!(exits(&leaderless, &healthy, storage), history, "{storage:?}");
+            assert_eq!(
+                exits(&healthy, &with_quorum(2), storage),
+                Some((None, None)),
+                "{storage:?}"
+            );
         }
-        let later = Claim { leadership: led(2, TWO), ..works };
-        assert_eq!(ends(&works, &later, Storage::RolledBack), Some((None, None)));
-        let other = Claim { cluster: 3, ..idle };
-        assert_eq!(ends(&idle, &other, Storage::Intact), Some((None, None)));
+
+        let later = Claim { leadership: led_by(2, TWO), ..healthy };
+        assert_eq!(exits(&healthy, &later, Storage::RolledBack), Some((None, None)));
+        let other = Claim { cluster: 3, ..leaderless };
+        assert_eq!(exits(&leaderless, &other, Storage::Intact), Some((None, None)));
+
         // Both follow the same leader, so one of them has lost records of this very cluster.
         let old = Some((None, Some(Response::RolledBack)));
-        assert_eq!(ends(&works, &works, Storage::RolledBack), old);
-        assert_eq!(ends(&idle, &idle, Storage::RolledBack), old);
+        assert_eq!(exits(&healthy, &healthy, Storage::RolledBack), old);
+        assert_eq!(exits(&leaderless, &leaderless, Storage::RolledBack), old);
     }
 
     /// A member without a cluster ID in its log, which follows `leader` in term 1.
@@ -486,26 +505,30 @@ mod tests {
         let identity = Some(Reported { id: ClusterId { random, origin }, is_storing: false });
         Claim {
             commit: 9,
-            leadership: leader.and_then(|leader| led(1, leader)),
+            leadership: leader.and_then(|leader| led_by(1, leader)),
             identity,
             ..claim(Stage::Member)
         }
     }
 
     #[test]
-    fn two_clusters_with_the_same_term_and_leader_both_continue() {
+    fn foreign_clusters_with_same_term_both_continue() {
         let (one, two) = (identified(5, 7, Some(ONE)), identified(6, 7, Some(ONE)));
         for storage in [Storage::Intact, Storage::Replaced] {
-            assert_eq!(ends(&one, &two, storage), Some((None, None)), "{storage:?}");
+            assert_eq!(exits(&one, &two, storage), Some((None, None)), "{storage:?}");
         }
-        assert_eq!(ends(&one, &identified(0, 7, None), Storage::Intact), None, "no ID yet");
-        // The other cluster has the same list, and no ID because its third address leads here.
-        assert_eq!(ends(&one, &identified(0, 7, Some(ONE)), Storage::Replaced), Some((None, None)));
+        assert_eq!(exits(&one, &identified(0, 7, None), Storage::Intact), None, "no ID yet");
+        // The other cluster has the same list, and no ID because its third address points to this
+        // node.
+        assert_eq!(
+            exits(&one, &identified(0, 7, Some(ONE)), Storage::Replaced),
+            Some((None, None))
+        );
     }
 
     /// Every combination of quorums, memberships, storage IDs and forced recoveries.
     #[test]
-    fn a_foreign_node_makes_no_member_exit() {
+    fn foreign_node_never_stops_member() {
         let variants = |random| {
             (0..24).map(move |it: usize| Claim {
                 has_peer: it & 1 == 0,
@@ -514,117 +537,137 @@ mod tests {
                 ..identified(random, 7, (it & 4 == 0).then_some(ONE))
             })
         };
+
         for (one, two) in variants(5).flat_map(|one| variants(6).map(move |two| (one, two))) {
-            assert_eq!(ends(&one, &two, Storage::Replaced), Some((None, None)), "{one:?} {two:?}");
+            assert_eq!(exits(&one, &two, Storage::Replaced), Some((None, None)), "{one:?} {two:?}");
             if one.exclusion.is_none() {
                 assert_eq!(
-                    ends(&one, &two, Storage::Intact),
+                    exits(&one, &two, Storage::Intact),
                     Some((None, None)),
                     "{one:?} {two:?}"
                 );
             }
         }
-        // Two clusters of the same list, before they have IDs.
+
+        // Two clusters with the same list, before they have IDs.
         for (one, two) in [(None, Some(ONE)), (Some(ONE), None), (Some(ONE), Some(ONE))] {
             let (one, two) = (identified(0, 7, one), identified(0, 7, two));
-            assert_eq!(ends(&one, &two, Storage::Replaced), Some((None, None)));
+            assert_eq!(exits(&one, &two, Storage::Replaced), Some((None, None)));
         }
     }
 
     #[test]
-    fn an_id_that_was_drawn_after_a_forced_recovery_hides_no_former_member() {
-        let rescued = |random| Claim {
+    fn exclusion_applies_despite_new_cluster_id() {
+        let recovered = |random| Claim {
             exclusion: Some(ServedClients),
             is_alone: true,
             has_peer: false,
             ..identified(random, 7, Some(ONE))
         };
         let survivor = || Some(Response::OtherSurvivor);
-        assert_eq!(ends(&rescued(5), &rescued(6), Storage::Intact), Some((survivor(), survivor())));
-        let [one, others] = [rescued(5), identified(6, 7, Some(TWO))]
+        assert_eq!(
+            exits(&recovered(5), &recovered(6), Storage::Intact),
+            Some((survivor(), survivor()))
+        );
+        let [one, others] = [recovered(5), identified(6, 7, Some(TWO))]
             .map(|claim| Claim { knows_storage: true, ..claim });
-        assert_eq!(ends(&one, &others, Storage::Intact), Some((survivor(), None)));
+        assert_eq!(exits(&one, &others, Storage::Intact), Some((survivor(), None)));
     }
 
     #[test]
-    fn a_single_node_exits_only_if_its_own_list_was_edited() {
+    fn single_node_exits_only_after_list_edit() {
         let others = identified(0, 8, Some(TWO));
         // With a first entry, and without one.
         for origin in [7, 0] {
             let single = identified(5, origin, Some(ONE));
             let single = Claim { is_alone: true, has_peer: false, commit: 1, ..single };
-            assert_eq!(ends(&single, &others, Storage::Intact), Some((None, None)));
+            assert_eq!(exits(&single, &others, Storage::Intact), Some((None, None)));
             let edited = Claim { lists_unknown_peer: true, ..single };
-            let ends =
-                compare((ONE, &edited), (TWO, &others), Storage::Intact).expect("a conflict");
-            assert_eq!((ends.own_exit, ends.peer_exit), (Some(Response::OtherHistory), None));
+            let conflict = compare((ONE, &edited), (TWO, &others), Storage::Intact)
+                .expect("no conflict detected");
+            assert_eq!(
+                (conflict.own_exit, conflict.peer_exit),
+                (Some(Response::OtherHistory), None)
+            );
         }
     }
 
     #[test]
-    fn a_sole_founder_exits_only_for_a_quorum_that_knows_it_with_another_disk() {
+    fn sole_member_exits_after_proven_disk_loss() {
         let single = Claim { is_alone: true, has_peer: false, ..identified(5, 7, Some(ONE)) };
-        let founder = Claim { is_sole_founder: true, ..single };
+        let sole_member = Claim { is_sole_creator: true, ..single };
         let original = Claim { expects_other_storage: true, ..identified(6, 7, Some(TWO)) };
         let exit = |own, peer| compare((ONE, &own), (TWO, &peer), Storage::Intact)?.own_exit;
 
-        assert_eq!(exit(founder, original), Some(Response::OtherStorage));
-        assert_eq!(exit(single, original), None, "imported, forked or rescued");
-        assert_eq!(exit(founder, Claim { leadership: None, ..original }), None);
-        assert_eq!(exit(founder, Claim { has_peer: false, ..original }), None);
-        assert_eq!(exit(founder, Claim { expects_other_storage: false, ..original }), None);
+        assert_eq!(exit(sole_member, original), Some(Response::OtherStorage));
+        assert_eq!(exit(single, original), None, "imported, forked or recovered");
+        assert_eq!(exit(sole_member, Claim { leadership: None, ..original }), None);
+        assert_eq!(exit(sole_member, Claim { has_peer: false, ..original }), None);
+        assert_eq!(exit(sole_member, Claim { expects_other_storage: false, ..original }), None);
     }
 
     #[test]
-    fn a_learner_without_a_cluster_id_does_not_exit_for_a_second_cluster() {
+    fn learner_without_id_survives_second_cluster() {
         let learner = Claim { stage: Stage::Silent, ..identified(0, 7, None) };
-        let founder = Claim { is_alone: true, has_peer: false, ..identified(6, 7, Some(TWO)) };
-        assert_eq!(ends(&learner, &founder, Storage::Replaced), Some((None, None)));
+        let sole_member = Claim { is_alone: true, has_peer: false, ..identified(6, 7, Some(TWO)) };
+        assert_eq!(exits(&learner, &sole_member, Storage::Replaced), Some((None, None)));
     }
 
     #[test]
-    fn a_majority_that_may_be_foreign_is_not_called_removed() {
+    fn possibly_foreign_node_is_not_removed() {
         let present = Claim { has_peer: false, ..identified(5, 0, Some(ONE)) };
         let unknown = identified(0, 8, Some(TWO));
-        assert_eq!(ends(&present, &unknown, Storage::Intact), Some((None, None)));
+        assert_eq!(exits(&present, &unknown, Storage::Intact), Some((None, None)));
         let waiting = identified(0, 8, None);
-        assert_eq!(ends(&present, &waiting, Storage::Intact), Some((None, None)));
+        assert_eq!(exits(&present, &waiting, Storage::Intact), Some((None, None)));
         let former = identified(5, 8, Some(TWO));
-        assert_eq!(ends(&present, &former, Storage::Intact), Some((None, Some(Response::Removed))));
+        assert_eq!(
+            exits(&present, &former, Storage::Intact),
+            Some((None, Some(Response::Removed)))
+        );
     }
 
     #[test]
-    fn a_member_that_is_behind_removes_nobody() {
-        let present = Claim { has_peer: false, ..working(1) };
-        let member = Claim { leadership: None, ..working(1) };
-        assert_eq!(ends(&present, &member, Storage::Intact), Some((None, Some(Response::Removed))));
+    fn lagging_member_cannot_report_removal() {
+        let present = Claim { has_peer: false, ..with_quorum(1) };
+        let member = Claim { leadership: None, ..with_quorum(1) };
+        assert_eq!(
+            exits(&present, &member, Storage::Intact),
+            Some((None, Some(Response::Removed)))
+        );
         let newer = Claim { commit: 10, ..member };
-        assert_eq!(ends(&present, &newer, Storage::Intact), None);
+        assert_eq!(exits(&present, &newer, Storage::Intact), None);
         let joining = Claim { stage: Stage::Silent, ..member };
-        assert_eq!(ends(&present, &joining, Storage::Intact), None);
+        assert_eq!(exits(&present, &joining, Storage::Intact), None);
     }
 
     #[test]
-    fn of_two_rescued_nodes_the_one_with_clients_stays() {
-        let rescued = |has_served| Claim {
+    fn recovered_node_that_served_clients_wins() {
+        let recovered = |has_served| Claim {
             exclusion: Some(if has_served { ServedClients } else { BeforeClients }),
             is_alone: true,
             has_peer: false,
-            ..working(1)
+            ..with_quorum(1)
         };
+
         let survivor = || Some(Response::OtherSurvivor);
-        let both = |one, two| ends(&rescued(one), &rescued(two), Storage::Intact);
+        let both = |one, two| exits(&recovered(one), &recovered(two), Storage::Intact);
         assert_eq!(both(true, false), Some((None, survivor())));
         assert_eq!(both(false, false), Some((None, survivor())));
         assert_eq!(both(true, true), Some((survivor(), survivor())));
+
         let lost = claim(Stage::Member);
         assert_eq!(
-            ends(&rescued(false), &lost, Storage::Intact),
+            exits(&recovered(false), &lost, Storage::Intact),
             Some((None, Some(Response::Excluded)))
         );
+
         // The majority was not lost.
-        assert_eq!(ends(&rescued(true), &working(1), Storage::Intact), Some((survivor(), None)));
-        let grown = Claim { is_alone: false, ..rescued(true) };
-        assert_eq!(ends(&grown, &working(1), Storage::Intact), Some((None, None)));
+        assert_eq!(
+            exits(&recovered(true), &with_quorum(1), Storage::Intact),
+            Some((survivor(), None))
+        );
+        let grown = Claim { is_alone: false, ..recovered(true) };
+        assert_eq!(exits(&grown, &with_quorum(1), Storage::Intact), Some((None, None)));
     }
 }

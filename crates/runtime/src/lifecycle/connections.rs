@@ -1,15 +1,15 @@
-//! The state of each connection, and the messages and pulses on those that are open.
+//! Connection state machine, and the handling of messages and heartbeats on open connections.
 //!
-//! | state | waits for | then |
+//! | state | waits for | next state |
 //! |---|---|---|
 //! | accepted | a greeting, or a query | replied, or closed after a response |
 //! | replied | the peer's acceptance of this node | open |
 //! | dialling | the connection | greeted |
 //! | greeted | the peer's response | open |
 //! | querying | the connection, and then a report | closed |
-//! | open | messages and pulses | closed when the socket fails, or a pulse conflicts |
+//! | open | messages and heartbeats | closed when the socket fails, or a heartbeat conflicts |
 //!
-//! All states but the last have a timeout. `handshake` has the transitions of links, and
+//! All states except the last have a timeout. `handshake` implements the transitions of links, and
 //! `discovery` those of queries.
 
 use std::time::Duration;
@@ -25,15 +25,15 @@ use super::hello::{
 };
 use super::{Action, ConnectionId, Lifecycle, Phase, Route};
 
-pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// A round of queries waits for its slowest target, so a host that is down must fail sooner.
-pub(super) const QUERY_DIAL_MAX: Duration = Duration::from_secs(1);
-const PULSE_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const QUERY_DIAL_TIMEOUT: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
     pub(super) state: State,
-    /// When the present state times out.
+    /// When the current state times out.
     pub(super) deadline: Option<Time>,
 }
 
@@ -45,7 +45,7 @@ pub(super) enum State {
     Greeted {
         peer: NodeId,
         version: u32,
-        /// The peer's newest known record when the greeting left.
+        /// The peer's newest known record at the time the greeting was sent.
         mark: Mark,
     },
     Querying(Exchange),
@@ -64,39 +64,39 @@ pub(super) struct Session {
 }
 
 impl Lifecycle {
-    /// Takes a new inbound connection.
+    /// Registers a new inbound connection.
     pub fn accepted(&mut self) -> ConnectionId {
-        self.add_connection(State::Accepted, HANDSHAKE_MAX)
+        self.add_connection(State::Accepted, HANDSHAKE_TIMEOUT)
     }
 
     /// Restarts the timeout of a dial whose host name is still being resolved.
     pub(crate) fn resolving(&mut self, id: ConnectionId) {
         if let Some(connection) = self.connections.get_mut(&id) {
-            connection.deadline = connection.deadline.max(Some(self.now + QUERY_DIAL_MAX));
+            connection.deadline = connection.deadline.max(Some(self.now + QUERY_DIAL_TIMEOUT));
         }
     }
 
-    /// Takes note that an [`Action::Dial`] has succeeded.
+    /// Records that an [`Action::Dial`] has succeeded.
     pub fn connected(&mut self, id: ConnectionId) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         match &connection.state {
             State::Dialling(peer) => {
                 let peer = *peer;
                 if self.links.is_guessing(peer) {
-                    connection.deadline = Some(self.now + HANDSHAKE_MAX);
+                    connection.deadline = Some(self.now + HANDSHAKE_TIMEOUT);
                 }
                 self.greet(id, peer);
             }
             State::Querying(exchange) => {
-                connection.deadline = Some(self.now + HANDSHAKE_MAX);
+                connection.deadline = Some(self.now + HANDSHAKE_TIMEOUT);
                 self.actions.push_back(Action::Send(id, exchange.line.clone().into_bytes()));
             }
             _ => {}
         }
     }
 
-    /// Takes the bytes of a connection that are not messages, and returns how many it has used.
-    /// The others must be passed again, with those that follow them.
+    /// Handles received bytes other than process messages, and returns the number consumed. The
+    /// remainder must be passed again when more data arrives.
     pub fn received(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
         let Some(connection) = self.connections.get(&id) else { return bytes.len() };
         if matches!(self.phase, Phase::Exited(_)) {
@@ -113,7 +113,7 @@ impl Lifecycle {
                 self.receive_response(id, peer, version, mark, &mut rest)
             }
             State::Querying(_) => self.receive_report(id, &mut rest),
-            State::Dialling(_) | State::Open(_) => self.receive_pulses(id, &mut rest),
+            State::Dialling(_) | State::Open(_) => self.receive_heartbeats(id, &mut rest),
         };
 
         match result {
@@ -127,10 +127,10 @@ impl Lifecycle {
         }
     }
 
-    /// As [`received`](Self::received), if the other side has closed the connection since.
+    /// Like [`received`](Self::received), for a connection that the peer has already closed.
     ///
-    /// A node that was paused finds the greetings of peers that have given up and dialled again.
-    /// Of an earlier release, one of them would confirm the other.
+    /// After a pause, a node reads stale greetings from peers that timed out and dialled again. If
+    /// they come from an earlier release, one stale greeting would confirm the next.
     pub(crate) fn received_last(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
         let is_new =
             self.connections.get(&id).is_some_and(|it| matches!(it.state, State::Accepted));
@@ -141,7 +141,7 @@ impl Lifecycle {
         self.received(id, bytes)
     }
 
-    /// Takes note that a connection has failed, or that the other side has closed it.
+    /// Records that a connection has failed, or that the other side has closed it.
     pub fn closed(&mut self, id: ConnectionId, reason: &str) {
         let Some(connection) = self.connections.remove(&id) else { return };
         if let Some(identity) = &mut self.identity {
@@ -153,7 +153,7 @@ impl Lifecycle {
         }
     }
 
-    /// Takes the header of a message, and returns its sender. `None`: the message must be dropped.
+    /// Handles a message header. Returns the sender, or `None` if the message must be dropped.
     pub fn accept(&mut self, id: ConnectionId, header: u64) -> Option<NodeId> {
         let State::Open(session) = &self.connections.get(&id)?.state else { return None };
         if matches!(self.phase, Phase::Exited(_)) {
@@ -163,23 +163,23 @@ impl Lifecycle {
         Some(session.peer)
     }
 
-    /// Takes a frame of an open connection, and returns it with its sender if it is a message.
+    /// Handles a frame on an open connection. If it is a message, returns it with its sender.
     pub(crate) fn unpack<M>(&mut self, id: ConnectionId, parcel: Parcel<M>) -> Option<(NodeId, M)> {
         match parcel {
             Parcel::Message { newest, message } => {
                 return Some((self.accept(id, newest)?, message));
             }
-            Parcel::Pulse(pulse) => self.hear_pulse(id, &pulse),
+            Parcel::Pulse(pulse) => self.handle_heartbeat(id, &pulse),
             Parcel::IdentifiedPulse(IdentifiedPulse { mut pulse, cluster }) => {
                 pulse.claim.identity = Some(cluster);
-                self.hear_pulse(id, &pulse);
+                self.handle_heartbeat(id, &pulse);
             }
-            Parcel::Addresses(addresses) => self.hear_addresses(id, addresses),
+            Parcel::Addresses(addresses) => self.handle_addresses(id, addresses),
         }
         None
     }
 
-    /// The encoding of messages on a connection. `None`: it is not open.
+    /// The encoding of messages on a connection. `None` if it is not open.
     pub(crate) fn format(&self, id: ConnectionId) -> Option<MessageFormat> {
         Some(self.format_of(self.session(id)?.version))
     }
@@ -189,7 +189,7 @@ impl Lifecycle {
         self.format_of(VERSION)
     }
 
-    /// The peer whose messages arrive on a connection. `None`: its bytes belong to
+    /// The peer whose messages arrive on a connection, or `None` if its bytes must be passed to
     /// [`received`](Self::received).
     pub(crate) fn sender(&self, id: ConnectionId) -> Option<NodeId> {
         self.session(id).filter(|it| it.is_inbound || it.is_duplex).map(|it| it.peer)
@@ -214,7 +214,7 @@ impl Lifecycle {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         if matches!(state, State::Open(_)) {
             connection.deadline = None;
-            self.next_pulse = self.now;
+            self.next_heartbeat = self.now;
         }
         connection.state = state;
     }
@@ -225,16 +225,16 @@ impl Lifecycle {
     }
 
     /// Closes the links of peers that do not support the cluster version `needed`.
-    pub(super) fn close_unsupporting(&mut self, needed: u32) {
-        let mut unsupporting = Vec::new();
+    pub(super) fn close_incompatible(&mut self, needed: u32) {
+        let mut incompatible = Vec::new();
         for (id, connection) in &self.connections {
             if let State::Replied(session) | State::Open(session) = &connection.state
                 && session.credentials.supported_version < needed
             {
-                unsupporting.push(*id);
+                incompatible.push(*id);
             }
         }
-        for id in unsupporting {
+        for id in incompatible {
             self.close_connection(id, &unsupported(needed));
         }
     }
@@ -250,14 +250,15 @@ impl Lifecycle {
     }
 
     /// Sends this node's view of the cluster on each connection that carries its messages.
-    pub(super) fn send_due_pulses(&mut self) {
-        let Some(identity) = self.identity.as_ref().filter(|_| self.next_pulse <= self.now) else {
+    pub(super) fn send_due_heartbeats(&mut self) {
+        let Some(identity) = self.identity.as_ref().filter(|_| self.next_heartbeat <= self.now)
+        else {
             return;
         };
-        self.next_pulse = self.now + PULSE_INTERVAL;
+        self.next_heartbeat = self.now + HEARTBEAT_INTERVAL;
 
         let addresses = Parcel::<()>::Addresses(self.addresses());
-        let mut pulses = Vec::new();
+        let mut heartbeats = Vec::new();
         for (id, Session { peer, version, .. }) in self.sessions() {
             if *version < V4 || self.route(*peer) != Route::Send(id) {
                 continue;
@@ -269,20 +270,20 @@ impl Lifecycle {
                 None => Parcel::Pulse(pulse),
             };
 
-            // Under a tiny limit on messages, the peer gets no pulses or no addresses.
+            // With a very small message size limit, the heartbeat or the addresses are not sent.
             let framing = self.format_of(*version).framing();
             let mut bytes = Vec::new();
             let _ = framing.encode(&pulse, &mut bytes);
             if *version >= V6 {
                 let _ = framing.encode(&addresses, &mut bytes);
             }
-            pulses.push(Action::Send(id, bytes));
+            heartbeats.push(Action::Send(id, bytes));
         }
-        self.actions.extend(pulses);
+        self.actions.extend(heartbeats);
     }
 
     pub(super) fn connection_deadline(&self) -> Option<Time> {
-        self.connections.values().map(|it| it.deadline.unwrap_or(self.next_pulse)).min()
+        self.connections.values().map(|it| it.deadline.unwrap_or(self.next_heartbeat)).min()
     }
 
     pub(super) fn session(&self, id: ConnectionId) -> Option<&Session> {
@@ -300,9 +301,13 @@ impl Lifecycle {
         })
     }
 
-    fn receive_pulses(&mut self, id: ConnectionId, bytes: &mut &[u8]) -> Result<(), FrameError> {
+    fn receive_heartbeats(
+        &mut self,
+        id: ConnectionId,
+        bytes: &mut &[u8],
+    ) -> Result<(), FrameError> {
         let Some(format) = self.format(id).filter(|_| self.sender(id).is_some()) else {
-            self.close_connection(id, "it sends more than an answer");
+            self.close_connection(id, "it sent unexpected data after its response");
             return Ok(());
         };
         while !bytes.is_empty() {
@@ -313,16 +318,16 @@ impl Lifecycle {
         Ok(())
     }
 
-    fn hear_pulse(&mut self, id: ConnectionId, pulse: &Pulse) {
+    fn handle_heartbeat(&mut self, id: ConnectionId, pulse: &Pulse) {
         let Some(peer) = self.accept(id, pulse.newest) else { return };
-        self.clocks.hear(peer, pulse.wall_ms, (self.wall_ms(), self.now));
+        self.clocks.record(peer, pulse.wall_ms, (self.wall_ms(), self.now));
 
         let run = self.session(id).and_then(|session| session.credentials.run);
         let Some(identity) = &mut self.identity else { return };
         if let Some(run) = run {
-            identity.incumbents.hear(peer, run, id, self.now);
+            identity.incumbents.record_heartbeat(peer, run, id, self.now);
         }
-        if !identity.hear_pulse(peer, &pulse.claim) {
+        if !identity.handle_heartbeat(peer, &pulse.claim) {
             self.close_connection(id, &Response::Apart.to_string());
         }
     }

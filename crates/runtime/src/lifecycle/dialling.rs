@@ -1,30 +1,31 @@
-//! Dialling: which peers get a link, at which address, and on which connection a message leaves.
+//! Outbound links: the choice of peers and addresses to dial, and the routing of messages.
 //!
-//! | the process | the node dials |
+//! | the process reports | the node dials |
 //! |---|---|
-//! | names no peers | the configured ones |
-//! | names members without this node | those and the configured ones: to join, or to learn of its removal |
-//! | names members with this node | those |
+//! | no peers | the configured peers |
+//! | a membership without this node | the members and the configured peers, to join or to learn of its removal |
+//! | a membership with this node | the members |
 //!
-//! A peer that a forced recovery has excluded stays dialled, because it must hear of that. The
-//! address comes from the bootstrap by name if there is one, else from the configuration, else from
-//! the log.
+//! A peer excluded by a forced recovery is still dialled, so that it learns of its exclusion.
+//! Addresses come from the bootstrap by name, the configuration or the log, in that order of
+//! priority.
 //!
 //! # Peers that have moved
 //!
-//! While a link is down, messages leave on the newest inbound connection of that peer. So a node at
-//! a new address finds the leader, and can record the address in the log. If the leader has moved
-//! too, neither can dial the other. So after each failure at its address, a link tries one *guess*:
+//! While a link is down, messages are sent on the peer's newest inbound connection. A node at a new
+//! address can thus reach the leader, and record its address in the log. If the leader has moved
+//! too, neither can dial the other. After each failed dial of its primary address, a link therefore
+//! tries one alternative address, called a *guess*:
 //!
-//! 1. an address that a linked node has reported for the peer since the link went down;
+//! 1. an address that a connected node has reported for the peer since the link went down;
 //! 2. the address at which the link was last up;
-//! 3. an address of the list or of another peer, at which no link is up.
+//! 3. a listed address, or another peer's address, at which no link is up.
 //!
-//! For a peer that this node has never met, it tries only the first kind.
+//! For a peer that this node has never seen, it tries only the first kind.
 //!
-//! Guesses take turns in a queue, so a wrong report cannot starve the others. The `handshake`
-//! makes a wrong guess harmless. A logged address that the configuration replaces is never
-//! guessed: the log of a copy has the addresses of the original.
+//! Guesses are tried round-robin, so a wrong report cannot starve the others. The `handshake` makes
+//! a wrong guess harmless. An address in the log that the configuration overrides is never tried,
+//! because the log of a cloned cluster contains the original's addresses.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
@@ -33,32 +34,34 @@ use std::time::Duration;
 use transport::environment::Peers;
 use transport::{NodeId, Time};
 
-use super::connections::{HANDSHAKE_MAX, QUERY_DIAL_MAX, State};
+use super::connections::{HANDSHAKE_TIMEOUT, QUERY_DIAL_TIMEOUT, State};
 use super::hello::{Addresses, VERSION};
 use super::{Action, ConnectionId, Lifecycle, Phase};
 use crate::host_of;
 
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-pub(super) const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// A link with so many waiting guesses ignores further reports. They are repeated each second.
+const BACKOFF_MIN: Duration = Duration::from_millis(20);
+pub(super) const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// The capacity of a link's queue of guesses. Further reports are ignored, but are resent every
+/// second.
 const GUESSES_MAX: usize = 256;
 
-/// The way of a message to a peer.
+/// The route of a message to a peer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Route {
-    /// It leaves on this connection.
+    /// Send it on this connection.
     Send(ConnectionId),
-    /// It may wait for the first handshake of a new link, whose peer may already send requests.
+    /// Buffer it until the first handshake of a new link ends. The peer may already be sending
+    /// requests.
     Hold,
-    /// There is no connection.
+    /// Drop it, because there is no connection.
     Drop,
 }
 
-/// A link as the operator sees it.
+/// The status of a link, for monitoring.
 #[derive(Clone, Debug)]
 pub(crate) struct LinkView {
     pub(crate) peer: NodeId,
-    /// The address that is dialled. `None`: only the peer dials.
+    /// The address that is dialled. `None` if only the peer dials.
     pub(crate) address: Option<String>,
     pub(crate) connection: Option<ConnectionId>,
     /// Why the link is down.
@@ -70,11 +73,11 @@ pub(crate) struct LinkView {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Links {
     /// The peers according to the process.
-    pub(super) named: Option<Peers>,
+    pub(super) reported: Option<Peers>,
     configured: BTreeMap<NodeId, String>,
-    /// Peers that the program has connected at run time, until the process names them.
+    /// Peers that the application added at run time, and that the process does not report yet.
     requested: BTreeSet<NodeId>,
-    /// In the order of their creation, which the status shows.
+    /// In creation order, which is also their order in the status.
     links: Vec<Link>,
 }
 
@@ -82,24 +85,24 @@ pub(super) struct Links {
 pub(super) struct Link {
     peer: NodeId,
     address: String,
-    /// The other address that is being dialled, or at which the link is up.
+    /// The alternative address that is being dialled, or at which the link is up.
     guess: Option<String>,
-    /// The guesses that wait for their turn.
+    /// The guesses that have yet to be tried.
     guesses: VecDeque<String>,
     /// The guess at which the link was last up.
-    found: Option<String>,
-    /// When `address` is dialled again. A guess uses the pause before that.
+    last_good_guess: Option<String>,
+    /// When `address` is dialled again. A guess is tried during the backoff.
     address_due: Time,
     state: LinkState,
-    /// It has neither been up nor failed.
+    /// Whether the link has neither been up nor failed yet.
     is_opening: bool,
     /// The backoff after the next failure.
-    pause: Duration,
+    backoff: Duration,
     /// Why it is down.
     reason: String,
     /// The version of the next handshake.
     pub(super) version: u32,
-    /// The nonce that the peer has last asked for.
+    /// The nonce from the peer's last `Confirm` response.
     pub(super) nonce: u64,
     /// The token in a greeting that has no response yet.
     pub(super) greeted_with: Option<u64>,
@@ -112,16 +115,16 @@ enum LinkState {
     Up(ConnectionId),
 }
 
-/// The next dial after a handshake that has not opened the link.
+/// When to dial again after a handshake that did not open the link.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Retry {
-    /// At once. The link has not failed.
+    /// Immediately, without counting the handshake as a failure.
     Deferred { version: u32 },
-    /// At once.
+    /// Immediately.
     Soon { version: u32 },
-    /// After a growing pause.
+    /// With exponential backoff.
     Backoff,
-    /// After the longest pause.
+    /// After the maximum backoff.
     Rarely,
 }
 
@@ -130,17 +133,17 @@ impl Lifecycle {
     pub fn connect(&mut self, peer: NodeId, address: String) {
         self.links.configured.insert(peer, address);
         self.links.requested.insert(peer);
-        self.follow_peers();
+        self.reconcile_links();
     }
 
-    /// Forgets the configured address of a peer.
+    /// Removes the configured address of a peer.
     pub fn disconnect(&mut self, peer: NodeId) {
         self.links.configured.remove(&peer);
         self.links.requested.remove(&peer);
-        self.follow_peers();
+        self.reconcile_links();
     }
 
-    /// The way of a message to `peer`.
+    /// Selects the route of a message to `peer`.
     #[must_use]
     pub fn route(&self, peer: NodeId) -> Route {
         match self.links.get(peer) {
@@ -154,7 +157,8 @@ impl Lifecycle {
 
     /// The durable token to report to `peer`, with each message.
     ///
-    /// It never overtakes a greeting: an earlier release would take that for a rollback.
+    /// It never exceeds the token in a pending greeting, which an earlier release would then
+    /// mistake for a rollback.
     #[must_use]
     pub fn header(&self, peer: NodeId) -> u64 {
         let greeted_with = self.links.get(peer).and_then(|link| link.greeted_with);
@@ -179,7 +183,7 @@ impl Lifecycle {
 
         let mut inbound = BTreeMap::new();
         for (id, session) in self.sessions().filter(|(_, it)| !self.links.contains(it.peer)) {
-            let reason = "it speaks version 2 of the links and hears no answers: this node needs its address";
+            let reason = "it uses link version 2, which is one-way: this node needs its address";
             let down = (!session.is_duplex).then(|| reason.to_owned());
             inbound.insert(session.peer, view(session.peer, None, Some(id), down));
         }
@@ -187,8 +191,8 @@ impl Lifecycle {
         views
     }
 
-    /// Creates, moves and closes links, by the table in the module's documentation.
-    pub(super) fn follow_peers(&mut self) {
+    /// Creates, redirects and closes links according to the table in the module documentation.
+    pub(super) fn reconcile_links(&mut self) {
         let Some(node) = self.identity.as_ref().map(|identity| identity.ids.node) else { return };
         let mut wanted = self.wanted(node);
         wanted.remove(&node);
@@ -214,15 +218,16 @@ impl Lifecycle {
     pub(super) fn dial_due_links(&mut self) {
         while let Some(peer) = self.links.next_due(self.now) {
             // A guessed host that is down must not delay the next dial of the link's address.
-            let timeout = if self.links.is_guessing(peer) { QUERY_DIAL_MAX } else { HANDSHAKE_MAX };
+            let timeout =
+                if self.links.is_guessing(peer) { QUERY_DIAL_TIMEOUT } else { HANDSHAKE_TIMEOUT };
             let id = self.add_connection(State::Dialling(peer), timeout);
-            let link = self.links.get_mut(peer).expect("a link that is due");
+            let link = self.links.get_mut(peer).expect("`next_due` returns an existing link");
             link.state = LinkState::Handshake(id);
             self.actions.push_back(Action::Dial(id, link.dialled().clone()));
         }
     }
 
-    /// Takes the end of a connection, if it belongs to a link, and schedules the next dial.
+    /// Schedules the next dial if the closed connection belongs to an outbound link.
     pub(super) fn redial(&mut self, id: ConnectionId, retry: Retry, reason: &str) {
         let Some(index) = self.links.links.iter().position(|it| it.connection() == Some(id)) else {
             return;
@@ -245,7 +250,7 @@ impl Lifecycle {
         }
     }
 
-    /// The addresses that this node tells its peers.
+    /// The addresses that this node advertises to its peers.
     pub(super) fn addresses(&self) -> Addresses {
         let node = self.identity.as_ref().map(|identity| identity.ids.node);
 
@@ -255,12 +260,12 @@ impl Lifecycle {
         Addresses { name, listeners }
     }
 
-    pub(super) fn hear_addresses(&mut self, id: ConnectionId, addresses: Addresses) {
+    pub(super) fn handle_addresses(&mut self, id: ConnectionId, addresses: Addresses) {
         let Some(sender) = self.session(id).map(|session| session.peer) else { return };
         if let Some((discovery, name)) = self.discovery.as_mut().zip(addresses.name)
-            && discovery.hear_name(sender, &name)
+            && discovery.handle_advertised_address(sender, &name)
         {
-            self.follow_peers();
+            self.reconcile_links();
         }
 
         for (peer, address) in addresses.listeners {
@@ -302,7 +307,7 @@ impl Lifecycle {
     }
 
     fn wanted(&mut self, node: NodeId) -> BTreeMap<NodeId, String> {
-        let Some(Peers { members, .. }) = &self.links.named else {
+        let Some(Peers { members, .. }) = &self.links.reported else {
             return self.links.configured.clone();
         };
         let is_member = |id: NodeId| members.iter().any(|member| member.id == id);
@@ -310,7 +315,8 @@ impl Lifecycle {
 
         let mut wanted = self.links.configured.clone();
         if let Some(discovery) = &self.discovery {
-            // The log of a copy has the addresses of the original, so only the bootstrap reads it.
+            // The log of a cloned cluster has the original's addresses, so use only the
+            // bootstrap's.
             self.links.requested.clear();
             wanted.clear();
             wanted.extend(self.members().iter().map(|(id, it)| (*id, discovery.listener_of(it))));
@@ -328,7 +334,7 @@ impl Lifecycle {
         wanted
     }
 
-    /// The newest inbound connection on which `peer` takes messages.
+    /// The newest inbound connection on which `peer` accepts messages.
     fn inbound(&self, peer: NodeId) -> Option<ConnectionId> {
         let mut sessions = self.sessions().rev();
         sessions.find(|(_, it)| it.peer == peer && it.is_inbound && it.is_duplex).map(|(id, _)| id)
@@ -348,21 +354,21 @@ impl Links {
         self.links.iter_mut().find(|link| link.peer == peer)
     }
 
-    /// Takes note that the handshake with `peer` is complete.
+    /// Records that the handshake with `peer` is complete.
     pub(super) fn open(&mut self, peer: NodeId) {
         if let Some(link) = self.get_mut(peer)
             && let LinkState::Handshake(id) = link.state
         {
             link.state = LinkState::Up(id);
             link.is_opening = false;
-            link.pause = PAUSE_MIN;
+            link.backoff = BACKOFF_MIN;
             link.greeted_with = None;
-            link.found.clone_from(&link.guess);
+            link.last_good_guess.clone_from(&link.guess);
             link.guesses.clear();
         }
     }
 
-    /// Whether the link to `peer` dials another address than its own.
+    /// Whether the link to `peer` is using a guessed address.
     pub(super) fn is_guessing(&self, peer: NodeId) -> bool {
         self.get(peer).is_some_and(|link| link.guess.is_some())
     }
@@ -401,11 +407,11 @@ impl Link {
             address,
             guess: None,
             guesses: VecDeque::new(),
-            found: None,
+            last_good_guess: None,
             address_due: now,
             state: LinkState::Down { due: now },
             is_opening: true,
-            pause: PAUSE_MIN,
+            backoff: BACKOFF_MIN,
             reason: "not connected yet".into(),
             version: VERSION,
             nonce: 0,
@@ -413,13 +419,13 @@ impl Link {
         }
     }
 
-    /// Takes the present address of the peer, and returns the connection that is outdated by it.
+    /// Updates the peer's address, and returns the connection that must be closed as a result.
     fn move_to(&mut self, address: String, now: Time) -> Option<ConnectionId> {
         if address == self.address {
             return None;
         }
         self.address = address;
-        self.found = None;
+        self.last_good_guess = None;
         self.guesses.clear();
         if self.guess.take().is_some_and(|guess| guess == self.address) {
             return None;
@@ -435,30 +441,30 @@ impl Link {
 
     fn go_down(&mut self, retry: Retry, reason: &str, now: Time) {
         // After a failure the peer may be upgraded, so the newest version is tried again.
-        let (pause, version) = match retry {
-            Retry::Deferred { version } | Retry::Soon { version } => (PAUSE_MIN, version),
-            Retry::Backoff => (self.pause, VERSION),
-            Retry::Rarely => (PAUSE_MAX, VERSION),
+        let (backoff, version) = match retry {
+            Retry::Deferred { version } | Retry::Soon { version } => (BACKOFF_MIN, version),
+            Retry::Backoff => (self.backoff, VERSION),
+            Retry::Rarely => (BACKOFF_MAX, VERSION),
         };
 
-        // A guess that is deferred for ever must not keep the link from its address.
+        // A guess that is deferred indefinitely must not starve the primary address.
         if self.guess.is_none() || self.is_up() {
-            self.address_due = now + pause;
-            self.pause = (pause * 2).min(PAUSE_MAX);
+            self.address_due = now + backoff;
+            self.backoff = (backoff * 2).min(BACKOFF_MAX);
             reason.clone_into(&mut self.reason);
-        } else if now > self.address_due + HANDSHAKE_MAX {
+        } else if now > self.address_due + HANDSHAKE_TIMEOUT {
             return self.abandon_guess();
         }
 
         self.is_opening &= matches!(retry, Retry::Deferred { .. });
-        self.state = LinkState::Down { due: now + pause };
+        self.state = LinkState::Down { due: now + backoff };
         self.version = version;
         self.greeted_with = None;
     }
 
     /// Dials the next guess at once, if there is one.
     fn begin_guess(&mut self, vacant: BTreeSet<String>, now: Time) {
-        for address in self.found.clone().into_iter().chain(vacant) {
+        for address in self.last_good_guess.clone().into_iter().chain(vacant) {
             self.queue_guess(address);
         }
 

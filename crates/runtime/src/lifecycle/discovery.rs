@@ -1,14 +1,16 @@
-//! The timing, queries and storage of the bootstrap by name. `bootstrap::machine` has its rules.
+//! Cluster discovery: the timers, queries and storage of the bootstrap by name. The decisions are
+//! made in `bootstrap::machine`.
 //!
 //! | a node that | queries |
 //! |---|---|
-//! | is no member yet | the listed and the known addresses, in rounds |
-//! | lacks the address of a member | the same, each second |
-//! | is a member | the addresses of the list and of the members to which it has no link, each second: an empty node there learns of the cluster |
-//! | leads | the address of a node that asks to be admitted, before each step |
+//! | is not a member yet | all listed and known addresses, in rounds |
+//! | lacks the address of a member | the same addresses, every second |
+//! | is a member | the listed and member addresses to which it has no link, every second, so that an empty node there learns of the cluster |
+//! | is the leader | the address of a joining node, before each membership change |
 //!
-//! A connection carries one query and one report. A response never waits: the leader queues a
-//! request, and a later query fetches the verdict. Reports and requests show only durable state.
+//! A connection carries one query and one report. The response is immediate: the leader queues a
+//! join request, and a later query fetches the verdict. Reports and requests contain only durable
+//! state.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroU64;
@@ -18,24 +20,26 @@ use transport::environment::{Change, Standing};
 use transport::{FrameError, NodeId, Time, Warning};
 
 use super::conflicts;
-use super::connections::{QUERY_DIAL_MAX, State as ConnectionState};
-use super::dialling::PAUSE_MAX;
+use super::connections::{QUERY_DIAL_TIMEOUT, State as ConnectionState};
+use super::dialling::BACKOFF_MAX;
 use super::hello::Greeting;
-use super::{Action, ConnectionId, File, Files, Lifecycle, Settings, WARNING_PAUSE, differ};
+use super::{Action, ConnectionId, File, Files, Lifecycle, Settings, WARNING_INTERVAL, differ};
 use crate::Error;
 use crate::bootstrap::machine::{ADDRESSES_MAX, Machine, Query, Reply, Report, Stage, State};
 use crate::bootstrap::text::{LINE_BYTES_MAX, QUERY, is_address};
 use crate::bootstrap::{Assignment, View, Waiting};
 
-const ROUND_PAUSE: Duration = Duration::from_millis(100);
-/// An empty node listens for this long before it founds a cluster. The members of an existing one
-/// dial it twice meanwhile.
-const LISTEN_MIN: Duration = PAUSE_MAX.saturating_mul(2);
-/// A caller has stopped after this silence. Its rounds can wait some seconds for a slow target.
-const CALL_SILENCE: Duration = Duration::from_secs(5);
-/// How long a node waits before it warns, and between two reasons. Nodes start at different times.
-const QUIET: Duration = Duration::from_secs(3);
-/// The most requests, and the most verdicts, that a leader holds.
+const ROUND_INTERVAL: Duration = Duration::from_millis(100);
+/// How long an empty node listens before it creates a cluster. The members of an existing cluster
+/// dial it twice in that time.
+const LISTEN_MIN: Duration = BACKOFF_MAX.saturating_mul(2);
+/// A caller is considered gone after this long. A slow target can delay its rounds by several
+/// seconds.
+const CALLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay before the first warning, and before one with a new reason, since nodes start at
+/// different times.
+const WARNING_DELAY: Duration = Duration::from_secs(3);
+/// The maximum number of requests, and of verdicts, that a leader keeps.
 const REQUESTS_MAX: usize = 64;
 
 /// The configuration of a bootstrap by name: see [`Bootstrap::open`](crate::bootstrap::Bootstrap::open).
@@ -62,20 +66,20 @@ pub(super) struct Discovery {
     storing: Option<State>,
     next_store: Time,
 
-    /// The replies of the open round, in the order of its targets.
+    /// The replies of the current round, in the order of its targets.
     round: Option<Vec<Option<Reply>>>,
     next_round: Time,
 
     /// The view of the running process, without its links.
     view: Option<View>,
     has_log: bool,
-    /// The commit index when the process last did not lead, and whether it has raised it since.
+    /// The commit index when the process was last a follower, and whether it has advanced since.
     commit_as_follower: u64,
     has_committed_as_leader: bool,
-    /// The peers that have stated their addresses on a link that is still up.
-    stated: BTreeSet<NodeId>,
+    /// The peers that have advertised their addresses on a link that is still up.
+    advertised: BTreeSet<NodeId>,
 
-    /// The nodes that ask this one to admit them, one request for each token.
+    /// Pending join requests, at most one per token.
     requests: VecDeque<Query>,
     /// The progress of the first request.
     admission: Admission,
@@ -86,7 +90,7 @@ pub(super) struct Discovery {
     warned_at: Time,
 }
 
-/// A query on its way.
+/// A query in flight.
 #[derive(Clone, Debug)]
 pub(super) struct Exchange {
     pub(super) line: String,
@@ -96,11 +100,11 @@ pub(super) struct Exchange {
 
 #[derive(Clone, Copy, Debug)]
 enum Purpose {
-    /// The target has this position in the open round.
+    /// The target has this index in the current round.
     Round(usize),
     /// The report is not needed.
     Notification,
-    /// The target has called without its list, as earlier releases do.
+    /// Fetches the list of a caller that omitted it, as earlier releases do.
     Callback,
     Admission,
 }
@@ -118,7 +122,7 @@ impl Lifecycle {
         let now = self.now;
         if self.discovery.as_ref().is_some_and(|it| it.is_round_due(now)) {
             self.share_peers();
-            self.follow_peers();
+            self.reconcile_links();
             self.begin_round();
         }
 
@@ -131,22 +135,22 @@ impl Lifecycle {
         }
     }
 
-    /// Passes the members that the process names, and their links, to the bootstrap.
+    /// Passes the members that the process reports, and their link states, to the bootstrap.
     pub(super) fn share_peers(&mut self) {
         let connected = self.reachable_peers();
-        let Some((discovery, peers)) = self.discovery.as_mut().zip(self.links.named.as_ref())
+        let Some((discovery, peers)) = self.discovery.as_mut().zip(self.links.reported.as_ref())
         else {
             return;
         };
-        discovery.stated.retain(|peer| connected.contains(peer));
+        discovery.advertised.retain(|peer| connected.contains(peer));
 
-        // A peer knows its address better than the log does, and a replay has old addresses.
+        // An advertised address overrides the log, and addresses are outdated during a replay.
         let mut view = View::of(peers, connected);
-        view.addresses.retain(|(id, _)| peers.has_caught_up && !discovery.stated.contains(id));
+        view.addresses.retain(|(id, _)| peers.has_caught_up && !discovery.advertised.contains(id));
         discovery.observe_view(view);
     }
 
-    /// Whether the first bytes of a connection may begin a query. No greeting begins like one.
+    /// Whether the first bytes of a connection may be a query. Greetings never have this prefix.
     pub(super) fn is_query(&self, bytes: &[u8]) -> bool {
         self.discovery.is_some() && bytes.iter().zip(QUERY.as_bytes()).all(|(a, b)| a == b)
     }
@@ -167,21 +171,27 @@ impl Lifecycle {
 
         let mut report = discovery.report();
         let is_foreign = differ(query.cluster_id, discovery.machine.cluster_id());
-        let is_namesake = cluster == discovery.cluster;
-        let warning = (is_namesake && is_foreign && query.is_member).then(|| {
+        let has_same_name = cluster == discovery.cluster;
+        let warning = (has_same_name && is_foreign && query.is_member).then(|| {
             let text =
                 "belongs to another cluster of the same name, which lists this node's address";
             Warning::new("foreign-cluster", format_args!("{} {text}", query.address))
         });
+
         let mut callback = None;
-        if is_namesake && !is_foreign {
+        if has_same_name && !is_foreign {
             let machine = &mut discovery.machine;
             if query.is_member && machine.state.stage == Stage::Empty {
-                machine.hear_call(&query.address, query.list_checksum, query.cluster_id, self.now);
+                machine.handle_caller(
+                    &query.address,
+                    query.list_checksum,
+                    query.cluster_id,
+                    self.now,
+                );
                 let lacks_list = query.list_checksum == 0;
                 callback = lacks_list.then(|| (machine.query(false), query.address.clone()));
             }
-            report.verdict = discovery.hear_query(query);
+            report.verdict = discovery.handle_query(query);
         }
 
         self.actions.push_back(Action::Send(id, report.encode(discovery.cluster).into_bytes()));
@@ -219,8 +229,9 @@ impl Lifecycle {
         Ok(())
     }
 
-    /// Takes a greeting at a node without an ID. It has no list, so it only delays founding.
-    pub(super) fn hear_greeting_without_id(&mut self, greeting: &Greeting) {
+    /// Handles a greeting while this node has no ID. A greeting carries no list, so it only delays
+    /// cluster creation.
+    pub(super) fn handle_greeting_without_id(&mut self, greeting: &Greeting) {
         let Some((discovery, claim)) = self.discovery.as_mut().zip(greeting.credentials.claim)
         else {
             return;
@@ -230,21 +241,21 @@ impl Lifecycle {
             && !greeting.is_guess
         {
             let caller = format!("node {}", greeting.hello.source.0);
-            discovery.machine.hear_call(&caller, 0, 0, self.now);
+            discovery.machine.handle_caller(&caller, 0, 0, self.now);
         }
     }
 
     pub(super) fn end_exchange(&mut self, exchange: Exchange, report: Result<Report, String>) {
         if matches!(exchange.purpose, Purpose::Admission) {
-            // The namesake may have been linked since the last round.
+            // The member with the same address may have connected since the last round.
             self.share_peers();
         }
         let Some(discovery) = &mut self.discovery else { return };
 
         match exchange.purpose {
             Purpose::Round(position) => {
-                discovery.hear_reply(position, (exchange.target, report), self.now);
-                self.follow_peers();
+                discovery.handle_reply(position, (exchange.target, report), self.now);
+                self.reconcile_links();
             }
             Purpose::Notification => {}
             Purpose::Callback => {
@@ -252,7 +263,7 @@ impl Lifecycle {
                     && state.stage != Stage::Empty
                 {
                     let list = state.list_checksum();
-                    discovery.machine.hear_call(&address, list, state.cluster_id, self.now);
+                    discovery.machine.handle_caller(&address, list, state.cluster_id, self.now);
                 }
             }
             Purpose::Admission => self.actions.extend(discovery.admit(report).map(Action::Change)),
@@ -263,7 +274,7 @@ impl Lifecycle {
         let Some(discovery) = &mut self.discovery else { return };
         let machine = &discovery.machine;
         let connected = discovery.view.as_ref().map_or(&[][..], |view| &view.connected);
-        discovery.next_round = self.now + PAUSE_MAX;
+        discovery.next_round = self.now + BACKOFF_MAX;
 
         if machine.needs_round(discovery.view.as_ref()) {
             let targets = machine.targets();
@@ -276,7 +287,7 @@ impl Lifecycle {
         } else if discovery.has_log {
             let query = machine.query(true);
             let members = discovery.view.as_ref().map_or(&[][..], |view| &view.members);
-            for target in machine.silent_addresses(members, connected) {
+            for target in machine.unconnected_addresses(members, connected) {
                 if !self.is_querying(&target) {
                     self.begin_exchange(&query, target, Purpose::Notification);
                 }
@@ -288,7 +299,7 @@ impl Lifecycle {
         let Some(discovery) = &self.discovery else { return };
         let listener = discovery.listener_of(&target);
         let exchange = Exchange { line: query.encode(discovery.cluster), target, purpose };
-        let id = self.add_connection(ConnectionState::Querying(exchange), QUERY_DIAL_MAX);
+        let id = self.add_connection(ConnectionState::Querying(exchange), QUERY_DIAL_TIMEOUT);
         self.actions.push_back(Action::Dial(id, listener));
     }
 
@@ -300,7 +311,7 @@ impl Lifecycle {
 }
 
 impl Discovery {
-    /// Reads the file `member`, and stores what the configuration changes in it. An empty data
+    /// Reads the file `member`, and updates it from the configuration. An empty data
     /// directory gets `token`.
     pub(super) fn open(
         names: Names,
@@ -339,7 +350,7 @@ impl Discovery {
             has_log: false,
             commit_as_follower: 0,
             has_committed_as_leader: false,
-            stated: BTreeSet::new(),
+            advertised: BTreeSet::new(),
             requests: VecDeque::new(),
             admission: Admission::Idle,
             verdicts: VecDeque::new(),
@@ -350,7 +361,7 @@ impl Discovery {
 
     pub(super) fn configure(&mut self, settings: &Settings) {
         self.cluster = crc32fast::hash(settings.cluster.as_bytes());
-        self.machine.stated_cluster = settings.cluster_id.map_or(0, NonZeroU64::get);
+        self.machine.configured_cluster = settings.cluster_id.map_or(0, NonZeroU64::get);
         self.machine.origin = settings.origin;
     }
 
@@ -378,13 +389,13 @@ impl Discovery {
         self.view = Some(view);
     }
 
-    /// Takes the address that a linked peer states for itself. Returns whether it is a new one.
-    pub(super) fn hear_name(&mut self, peer: NodeId, name: &str) -> bool {
+    /// Handles the address that a connected peer advertises. Returns whether it has changed.
+    pub(super) fn handle_advertised_address(&mut self, peer: NodeId, name: &str) -> bool {
         let is_member = self.view.as_ref().is_some_and(|view| view.members.contains(&peer));
         if !is_member || !is_address(name) {
             return false;
         }
-        self.stated.insert(peer);
+        self.advertised.insert(peer);
         self.machine.state.correct_address(peer, name)
     }
 
@@ -400,7 +411,7 @@ impl Discovery {
     pub(super) fn end_store(&mut self, is_durable: bool, now: Time) {
         match self.storing.take() {
             Some(state) if is_durable => self.durable = state,
-            _ => self.next_store = now + PAUSE_MAX,
+            _ => self.next_store = now + BACKOFF_MAX,
         }
     }
 
@@ -422,9 +433,9 @@ impl Discovery {
     }
 
     pub(super) fn assignment(&self) -> Option<Assignment> {
-        let State { stage, founders, peers, .. } = &self.durable;
+        let State { stage, initial_tokens, peers, .. } = &self.durable;
         let id = stage.id()?;
-        let initial_members = (1..).map(NodeId).take(founders.len()).collect();
+        let initial_members = (1..).map(NodeId).take(initial_tokens.len()).collect();
         Some(Assignment { id, initial_members, members: peers.clone() })
     }
 
@@ -446,7 +457,7 @@ impl Discovery {
         self.next_round <= now && self.round.is_none() && is_durable
     }
 
-    fn hear_reply(&mut self, position: usize, reply: Reply, now: Time) {
+    fn handle_reply(&mut self, position: usize, reply: Reply, now: Time) {
         let Some(round) = &mut self.round else { return };
         round[position] = Some(reply);
         let Some(round) = self.round.take_if(|round| round.iter().all(Option::is_some)) else {
@@ -454,10 +465,10 @@ impl Discovery {
         };
 
         self.machine.is_listening = now < self.started + LISTEN_MIN;
-        self.machine.strangers.retain(|_, last_call| now < *last_call + CALL_SILENCE);
+        self.machine.unknown_callers.retain(|_, last_call| now < *last_call + CALLER_TIMEOUT);
         self.machine.step(&round.into_iter().flatten().collect::<Vec<_>>());
         let is_member = matches!(self.machine.state.stage, Stage::Member(_));
-        self.next_round = now + if is_member { PAUSE_MAX } else { ROUND_PAUSE };
+        self.next_round = now + if is_member { BACKOFF_MAX } else { ROUND_INTERVAL };
     }
 
     fn report(&self) -> Report {
@@ -465,18 +476,19 @@ impl Discovery {
         Report { has_leader, ..self.machine.report(&self.durable) }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         let leader = self.view.as_ref().and_then(|view| view.leader);
         leader.is_some() && leader == self.durable.stage.id()
     }
 
     /// Queues the request in a query unless it has succeeded, and returns its last verdict.
-    fn hear_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
-        if !query.is_request_to(self.durable.token) || !self.leads() {
+    fn handle_query(&mut self, query: Query) -> Option<Result<Stage, String>> {
+        if !query.is_request_to(self.durable.token) || !self.is_leader() {
             return None;
         }
 
-        // An earlier release names no recipient. It seeks a cluster with an ID, and this has none.
+        // Earlier releases omit the recipient. Ignore a request for a specific cluster ID while
+        // this cluster has none.
         if query.recipient.is_none() && query.cluster_id != 0 && self.machine.cluster_id() == 0 {
             return None;
         }
@@ -499,11 +511,12 @@ impl Discovery {
         self.requests.front()
     }
 
-    /// The change for the first request. `named` is the report from its address.
-    fn admit(&mut self, named: Result<Report, String>) -> Option<Change> {
+    /// The membership change for the first request. `probe` is the report from the sender's
+    /// address.
+    fn admit(&mut self, probe: Result<Report, String>) -> Option<Change> {
         let decision = match (&self.view, self.requests.front()) {
-            (Some(view), Some(query)) if self.leads() => {
-                Some(self.machine.state.admit(view, query, named))
+            (Some(view), Some(query)) if self.is_leader() => {
+                Some(self.machine.state.admit(view, query, probe))
             }
             _ => None,
         };
@@ -512,13 +525,13 @@ impl Discovery {
                 self.admission = Admission::Changing(change.clone());
                 return Some(change);
             }
-            Some(Err(objection)) => self.end_admission(Some(Err(objection))),
+            Some(Err(reason)) => self.end_admission(Some(Err(reason))),
             None => self.end_admission(None),
         }
         None
     }
 
-    /// Ends the first request. Without a verdict it continues at the next query.
+    /// Dequeues the first request. Without a verdict, admission resumes at the sender's next query.
     fn end_admission(&mut self, verdict: Option<Result<Stage, String>>) {
         self.admission = Admission::Idle;
         let Some(query) = self.requests.pop_front() else { return };
@@ -533,7 +546,8 @@ impl Discovery {
     /// The warning about a new reason to wait, or the reminder of an old one.
     fn warning(&mut self, now: Time) -> Option<Warning> {
         let waiting = self.machine.waiting.as_ref().filter(|waiting| !waiting.is_progress())?;
-        let pause = if self.warned.as_ref() == Some(waiting) { WARNING_PAUSE } else { QUIET };
+        let pause =
+            if self.warned.as_ref() == Some(waiting) { WARNING_INTERVAL } else { WARNING_DELAY };
         if now < self.warned_at + pause {
             return None;
         }
@@ -544,7 +558,7 @@ impl Discovery {
     }
 }
 
-/// Takes all bytes if they are a whole line, or too many for one.
+/// Consumes all bytes if they form a complete line, or exceed the maximum line length.
 fn take_line<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     (bytes.ends_with(b"\n") || bytes.len() >= LINE_BYTES_MAX).then(|| std::mem::take(bytes))
 }

@@ -1,15 +1,18 @@
 //! Duplicate nodes: detect a second process with the node ID of a peer that is still running.
 //!
-//! It runs on a copy of that peer's data directory, or has reached this cluster by a wrong address. Accepted, it would vote in the
-//! name of the peer. Rejected as a lost disk, it would advise the removal of a healthy member. So it is made to wait.
+//! Such a process runs on a copy of the peer's data directory, or has reached this cluster through
+//! a wrong address. If it were accepted, it would vote under the peer's ID. If it were rejected as
+//! having lost its disk, it would advise the operator to remove a healthy member. It is therefore
+//! made to wait.
 //!
-//! Each process draws a random *run ID*. The *incumbent* of a node ID is the process whose pulse arrived last.
+//! Each process generates a random *run ID*. The *incumbent* of a node ID is the process whose
+//! heartbeat arrived last. A handshake with a different run ID is classified as follows:
 //!
-//! | a handshake has another run ID, and the incumbent | verdict |
+//! | the incumbent | verdict |
 //! |---|---|
 //! | has closed its connection, or has been silent for [`SILENCE_MAX`] | [`Verdict::Sole`]: the peer has restarted |
-//! | has sent a pulse at least [`IN_FLIGHT_MAX`] after the first handshake of that run ID | [`Verdict::Duplicate`] |
-//! | otherwise | [`Verdict::Undecided`]: the newcomer dials again |
+//! | has sent a heartbeat at least [`IN_FLIGHT_MAX`] after the first handshake of that run ID | [`Verdict::Duplicate`] |
+//! | otherwise | [`Verdict::Undecided`]: the new process dials again |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,12 +21,12 @@ use transport::{NodeId, Time};
 
 use super::ConnectionId;
 
-/// Three pulses.
+/// Three heartbeat intervals.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
-/// How long after the exit of a process its last pulse may be read.
+/// How long after the exit of a process its last heartbeat may be read.
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 
-/// The most newcomers that are timed for one node ID.
+/// The maximum number of competing processes tracked per node ID.
 const CHALLENGERS_MAX: usize = 16;
 
 /// The incumbents, at most one for each open connection.
@@ -34,8 +37,8 @@ pub(super) struct Incumbents(BTreeMap<NodeId, Incumbent>);
 struct Incumbent {
     run: u64,
     connection: ConnectionId,
-    heard: Time,
-    /// The time of each newcomer's first handshake, by its run ID.
+    last_heartbeat: Time,
+    /// The time of each competing process's first handshake, by run ID.
     challengers: BTreeMap<u64, Time>,
 }
 
@@ -47,10 +50,15 @@ pub(super) enum Verdict {
 }
 
 impl Incumbents {
-    /// Takes note of a pulse.
-    pub(super) fn hear(&mut self, peer: NodeId, run: u64, connection: ConnectionId, now: Time) {
+    pub(super) fn record_heartbeat(
+        &mut self,
+        peer: NodeId,
+        run: u64,
+        connection: ConnectionId,
+        now: Time,
+    ) {
         let challengers = self.0.remove(&peer).map(|old| old.challengers).unwrap_or_default();
-        self.0.insert(peer, Incumbent { run, connection, heard: now, challengers });
+        self.0.insert(peer, Incumbent { run, connection, last_heartbeat: now, challengers });
     }
 
     pub(super) fn close(&mut self, connection: ConnectionId) {
@@ -62,12 +70,12 @@ impl Incumbents {
         let Some((incumbent, run)) = self.0.get_mut(&peer).zip(run) else {
             return Verdict::Sole;
         };
-        if incumbent.run == run || now >= incumbent.heard + SILENCE_MAX {
+        if incumbent.run == run || now >= incumbent.last_heartbeat + SILENCE_MAX {
             return Verdict::Sole;
         }
 
-        // A newcomer displaces only those that have had time for their verdict. Otherwise several
-        // of them would restart each other's wait for ever.
+        // Evict only challengers that have had time to get a verdict. Otherwise several of them
+        // would keep resetting each other's timers.
         let challengers = &mut incumbent.challengers;
         challengers.retain(|other, since| *other == run || now < *since + SILENCE_MAX);
         if challengers.len() == CHALLENGERS_MAX && !challengers.contains_key(&run) {
@@ -75,7 +83,7 @@ impl Incumbents {
         }
 
         let since = *challengers.entry(run).or_insert(now);
-        if incumbent.heard >= since + IN_FLIGHT_MAX {
+        if incumbent.last_heartbeat >= since + IN_FLIGHT_MAX {
             Verdict::Duplicate
         } else {
             Verdict::Undecided
@@ -91,19 +99,22 @@ mod tests {
     const LINK: ConnectionId = ConnectionId(1);
 
     #[test]
-    fn a_process_is_a_duplicate_only_while_the_incumbent_is_heard() {
+    fn duplicate_verdict_requires_live_incumbent() {
         let mut incumbents = Incumbents::default();
         let at = Time::from_millis;
-        incumbents.hear(PEER, 7, LINK, at(0));
+        incumbents.record_heartbeat(PEER, 7, LINK, at(0));
         assert_eq!(incumbents.check(PEER, Some(7), at(1)), Verdict::Sole, "a second connection");
         assert_eq!(incumbents.check(NodeId(3), Some(8), at(1)), Verdict::Sole);
         assert_eq!(incumbents.check(PEER, Some(8), at(10)), Verdict::Undecided);
-        incumbents.hear(PEER, 7, LINK, at(20));
+
+        incumbents.record_heartbeat(PEER, 7, LINK, at(20));
         assert_eq!(incumbents.check(PEER, Some(8), at(30)), Verdict::Undecided, "in flight");
-        incumbents.hear(PEER, 7, LINK, at(1_020));
+
+        incumbents.record_heartbeat(PEER, 7, LINK, at(1_020));
         assert_eq!(incumbents.check(PEER, Some(8), at(1_030)), Verdict::Duplicate);
         assert_eq!(incumbents.check(PEER, Some(8), at(4_020)), Verdict::Sole, "a power failure");
-        incumbents.hear(PEER, 7, LINK, at(5_000));
+
+        incumbents.record_heartbeat(PEER, 7, LINK, at(5_000));
         incumbents.close(LINK);
         assert_eq!(incumbents.check(PEER, Some(8), at(5_001)), Verdict::Sole, "a restart");
     }
@@ -113,7 +124,7 @@ mod tests {
         let mut incumbents = Incumbents::default();
         for (ms, verdict) in [(0, Verdict::Undecided), (1_000, Verdict::Duplicate)] {
             let now = Time::from_millis(ms);
-            incumbents.hear(PEER, 7, LINK, now);
+            incumbents.record_heartbeat(PEER, 7, LINK, now);
             assert_eq!([8, 9].map(|run| incumbents.check(PEER, Some(run), now)), [verdict; 2]);
         }
     }

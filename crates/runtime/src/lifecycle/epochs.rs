@@ -1,25 +1,27 @@
-//! Epochs: detect a peer whose log was rolled back, even after it has written as many records again.
+//! Epochs: detect a peer whose log was rolled back, even if the log has since regained its length.
 //!
-//! Tokens alone cannot show that, because a rolled-back node uses the same tokens for other records. So each start of a node
-//! begins an *epoch* with a random ID, which is durable before the first record of that epoch is. A token and its epoch identify a
-//! record and all before it, as an index and a term do in Raft.
+//! Tokens (record sequence numbers) alone cannot show this, because a rolled-back node reuses them
+//! for different records. Each start of a node therefore begins an *epoch* with a random ID, which
+//! is persisted before the epoch's first record. A token and its epoch identify a record and all
+//! its predecessors, like an index and a term in Raft.
 //!
-//! | who | remembers | and at each handshake |
+//! | role | stores | at each handshake |
 //! |---|---|---|
-//! | a node | the token after which each of its epochs began | reports its newest epochs, and the one that the peer has asked for |
-//! | its peer | a [`Mark`]: the newest token that it has heard of, with its epoch | checks that the report gives this token the same epoch |
+//! | a node | the token after which each of its epochs began | reports its newest epochs, and the one that the peer has requested |
+//! | its peer | a [`Mark`]: the newest token received from the node, with its epoch | checks that the report assigns the same epoch to that token |
 //!
 //! An epoch without records is dropped at the next start, so a complete copy of a data directory passes the check.
 
 use serde::{Deserialize, Serialize};
 
-/// The epoch of records that an earlier release wrote, and of a mark that was heard over an earlier version of the links.
+/// The epoch of records written by an earlier release, and of marks received over an older link
+/// version.
 const NONE: u64 = 0;
-/// The epoch into which the oldest ones are merged. It matches any.
+/// The epoch into which the oldest epochs are merged. It matches any epoch.
 const MERGED: u64 = u64::MAX;
-/// With 18 bytes each at most, they fit into the file `identity` beside the peers.
+/// At up to 18 bytes each, this many epochs fit into the `identity` file along with the peers.
 const EPOCHS_MAX: usize = 32_768;
-/// The newest epochs in a report. Five spans fit into a frame of the handshake.
+/// The number of recent epochs in a report. Five spans fit into a handshake frame.
 const RECENT: usize = 4;
 
 /// The epochs of this node, oldest first: the ID of each, and the token after which it began.
@@ -58,19 +60,20 @@ impl Epochs {
         self.0.push((random.clamp(NONE + 1, MERGED - 1), newest));
     }
 
-    /// The newest epochs, and that of the token `asked`.
-    pub(super) fn report(&self, asked: u64) -> Report {
-        let span = |at: usize| Span {
-            epoch: self.0[at].0,
-            after: self.0[at].1,
-            last: self.0.get(at + 1).map_or(u64::MAX, |&(_, after)| after),
+    /// Reports the newest epochs, and the epoch of the token `requested`.
+    pub(super) fn report(&self, requested: u64) -> Report {
+        let span = |index: usize| Span {
+            epoch: self.0[index].0,
+            after: self.0[index].1,
+            last: self.0.get(index + 1).map_or(u64::MAX, |&(_, after)| after),
         };
         if self.0.is_empty() {
             return Report(vec![Span { epoch: NONE, after: 0, last: u64::MAX }]);
         }
+
         let recent = self.0.len().saturating_sub(RECENT);
-        let asked = self.0.partition_point(|&(_, after)| after < asked).checked_sub(1);
-        let older = asked.filter(|&at| at < recent);
+        let requested = self.0.partition_point(|&(_, after)| after < requested).checked_sub(1);
+        let older = requested.filter(|&index| index < recent);
         Report(older.into_iter().chain(recent..self.0.len()).map(span).collect())
     }
 }
@@ -81,7 +84,8 @@ impl Report {
         Mark { token, epoch: self.epoch_of(token).filter(|&epoch| epoch != MERGED).unwrap_or(NONE) }
     }
 
-    /// Whether the node has another record under the token of `mark`. `None`: the report does not cover that token.
+    /// Whether the node has a different record at the token of `mark`, or `None` if the report does
+    /// not cover that token.
     pub(super) fn contradicts(&self, mark: Mark) -> Option<bool> {
         if mark.epoch == NONE {
             return Some(false);
@@ -106,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_that_was_written_again_has_another_epoch() {
+    fn rewritten_token_has_different_epoch() {
         let mark = started(&[(7, 0), (8, 10)]).report(0).mark(15);
         let contradicts = |starts: &[(u64, u64)]| started(starts).report(15).contradicts(mark);
         assert_eq!(contradicts(&[(7, 0), (8, 10), (9, 15)]), Some(false), "a restart");
@@ -120,21 +124,23 @@ mod tests {
     }
 
     #[test]
-    fn a_start_without_records_leaves_no_trace() {
+    fn empty_epoch_is_dropped_at_restart() {
         let mark = started(&[(7, 0), (8, 10)]).report(0).mark(10);
         assert_eq!(started(&[(7, 0), (9, 10)]).report(0).contradicts(mark), Some(false));
         assert_eq!(started(&[(7, 0), (8, 10), (9, 10)]), started(&[(7, 0), (9, 10)]));
     }
 
     #[test]
-    fn an_old_epoch_is_reported_on_request_until_it_is_merged() {
+    fn old_epoch_is_reported_until_merged() {
         let mut epochs = started(&[(7, 0)]);
         let mark = epochs.report(0).mark(1);
         let other = Mark { epoch: 8, ..mark };
+
         (1..100).for_each(|start| epochs.begin(100 + start, start));
         assert_eq!(epochs.report(0).contradicts(mark), None);
         assert_eq!(epochs.report(1).contradicts(mark), Some(false));
         assert_eq!(epochs.report(1).contradicts(other), Some(true));
+
         epochs.0.extend((100..EPOCHS_MAX as u64).map(|start| (100 + start, start)));
         epochs.begin(9, 1 << 20);
         assert_eq!(epochs.0.len(), EPOCHS_MAX);

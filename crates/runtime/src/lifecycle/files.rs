@@ -1,4 +1,4 @@
-//! The small files of a data directory, and the changes that an operator makes to them offline.
+//! The metadata files of a data directory, and offline operations on them.
 //!
 //! The file `verdict` keeps a node from starting, so that a supervisor's restart cannot destroy
 //! the evidence for its exit. It is one line, with the reason for a human reader after the colon:
@@ -6,8 +6,8 @@
 //! | line | the node has exited because |
 //! |---|---|
 //! | `rolled-back PEER TOKEN: …` | it may have the last copy of writes that the peer has lost |
-//! | `second-cluster PEER: …` | it has founded a cluster, although it is a member of the peer's |
-//! | `lost-disk PEER: …` | the peer knows it with another data directory |
+//! | `second-cluster PEER: …` | it created a new cluster, although it is a member of the peer's cluster |
+//! | `lost-disk PEER: …` | the peer has recorded a different data directory for it |
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,20 +19,20 @@ use transport::{NodeId, Token};
 use super::storage_ids::StorageIds;
 use crate::Error;
 
-/// A file beside the write-ahead log.
+/// A metadata file, stored next to the write-ahead log.
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
 pub enum File {
     /// The state of the bootstrap by name.
     Member,
     /// The storage IDs of the node and its peers, and the cluster ID.
     Identity,
-    /// The cause of an exit that lasts until an operator deletes this file.
+    /// The cause of an exit. The node does not restart until an operator deletes this file.
     Verdict,
 }
 
 /// Blocking access to the files of a data directory.
 pub trait Files {
-    /// Reads a file. `None`: it does not exist.
+    /// Reads a file. `None` if it does not exist.
     ///
     /// # Errors
     ///
@@ -184,12 +184,12 @@ impl Verdict {
 
     fn parse(line: &[u8]) -> Option<Self> {
         let (head, _) = str::from_utf8(line).ok()?.split_once(':')?;
-        let mut words = head.split(' ');
-        let kind = words.next()?;
-        let peer = NodeId(words.next()?.parse().ok()?);
+        let mut fields = head.split(' ');
+        let kind = fields.next()?;
+        let peer = NodeId(fields.next()?.parse().ok()?);
         match kind {
             "rolled-back" => {
-                Some(Self::RolledBack { peer, lost: Token(words.next()?.parse().ok()?) })
+                Some(Self::RolledBack { peer, lost: Token(fields.next()?.parse().ok()?) })
             }
             "lost-disk" => Some(Self::LostDisk { peer }),
             "second-cluster" => Some(Self::SecondCluster { peer }),

@@ -4,12 +4,13 @@
 //! 2. The other node rejects it, or replies with its own credentials.
 //! 3. The dialling node accepts or rejects those. Then messages can travel both ways.
 //!
-//! The last step exists from link version 3 on, and an earlier release omits it if it dials its
-//! peer too. A handshake that is *deferred* has not failed: the next one will get further.
+//! The last step exists since link version 3, and an earlier release omits it if it also dials the
+//! peer. A *deferred* handshake does not count as a failure, because the next attempt will make
+//! progress.
 //!
-//! A greeting to a guessed address names a storage ID, or only the cluster ID if the two nodes have
-//! never met. Any other node rejects it without taking note of it. A conflict with the right node
-//! closes the connection, and makes neither node exit.
+//! A greeting to a guessed address carries the expected storage ID, or only the cluster ID if the
+//! two nodes have never connected. Any other node rejects it without changing its state. A conflict
+//! with the intended node closes the connection, but neither node exits.
 
 use transport::{FrameError, NodeId, Time};
 
@@ -20,11 +21,11 @@ use super::hello::{
     GUESS_FLAG, Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append,
     take,
 };
-use super::identity::{Identity, Judgement, foreign_warning};
+use super::identity::{Decision, Identity, foreign_warning};
 use super::{Action, ConnectionId, Lifecycle};
 
 impl Lifecycle {
-    /// Step 1.
+    /// Step 1: sends the greeting.
     pub(super) fn greet(&mut self, id: ConnectionId, peer: NodeId) {
         let flag = if self.links.is_guessing(peer) { GUESS_FLAG } else { 0 };
         let Some((identity, link)) = self.identity.as_ref().zip(self.links.get_mut(peer)) else {
@@ -60,7 +61,7 @@ impl Lifecycle {
         self.set_state(id, State::Greeted { peer, version, mark });
     }
 
-    /// Step 2.
+    /// Step 2: checks a greeting, and responds.
     pub(super) fn receive_greeting(
         &mut self,
         id: ConnectionId,
@@ -70,25 +71,25 @@ impl Lifecycle {
         let Hello { source: peer, version, .. } = greeting.hello;
         let newest = self.header(peer);
         let Some(identity) = &mut self.identity else {
-            self.hear_greeting_without_id(&greeting);
+            self.handle_greeting_without_id(&greeting);
             self.close_connection(id, "");
             return Ok(());
         };
 
         let ids = &identity.ids;
-        let mut judgement = match greeting.mismatch(&self.settings, ids.node, ids.rules.begun) {
+        let mut decision = match greeting.mismatch(&self.settings, ids.node, ids.rules.begun) {
             Some(mismatch) => mismatch.into(),
-            None if greeting.is_guess => judge_guess(identity, &greeting, self.now),
-            None => identity.judge_greeting(peer, &greeting.credentials, self.now),
+            None if greeting.is_guess => check_guess(identity, &greeting, self.now),
+            None => identity.check_greeting(peer, &greeting.credentials, self.now),
         };
-        judgement.response = judgement.response.for_version(version);
+        decision.response = decision.response.for_version(version);
 
         let mut out = Vec::new();
-        append(&judgement.response, &mut out);
-        if judgement.response != Response::Welcome {
+        append(&decision.response, &mut out);
+        if decision.response != Response::Welcome {
             self.actions.push_back(Action::Send(id, out));
             self.close_connection(id, "");
-            self.enforce_on_peer(peer, judgement);
+            self.enforce_on_peer(peer, decision);
             return Ok(());
         }
 
@@ -107,7 +108,8 @@ impl Lifecycle {
         Ok(())
     }
 
-    /// Step 3. `mark` was known when the greeting left.
+    /// Step 3: checks the response. `mark` is the peer's newest known record at the time of the
+    /// greeting.
     pub(super) fn receive_response(
         &mut self,
         id: ConnectionId,
@@ -118,7 +120,7 @@ impl Lifecycle {
     ) -> Result<(), FrameError> {
         let response = take(bytes)?;
         if response != Response::Welcome {
-            self.hear_rejection(id, peer, version, response);
+            self.handle_rejection(id, peer, version, response);
             return Ok(());
         }
         let Welcome { credentials, offers_responses } = Welcome::take(version, bytes)?;
@@ -131,25 +133,25 @@ impl Lifecycle {
             return Ok(());
         }
 
-        let judgement = if offers_responses {
-            let mut judgement = identity.judge(peer, &credentials, mark, self.now);
+        let decision = if offers_responses {
+            let mut decision = identity.check_peer(peer, &credentials, mark, self.now);
             if self.links.is_guessing(peer) {
-                judgement = without_exits(judgement);
+                decision = without_exits(decision);
             }
             let mut out = Vec::new();
-            append(&judgement.response.clone().for_version(version), &mut out);
+            append(&decision.response.clone().for_version(version), &mut out);
             self.actions.push_back(Action::Send(id, out));
-            judgement
+            decision
         } else if version >= V5
-            && let Some(objection) = identity.object(peer, &credentials, mark, self.now)
+            && let Some(rejection) = identity.find_rejection(peer, &credentials, mark, self.now)
         {
-            // The peer hears of it when it dials, but this node may be the one that has to exit.
-            objection
+            // The peer learns of the conflict when it dials, but this node may have to exit now.
+            rejection
         } else {
             Response::Welcome.into()
         };
 
-        match &judgement.response {
+        match &decision.response {
             Response::Welcome => {
                 let is_duplex = offers_responses;
                 let session = Session { peer, version, credentials, is_inbound: false, is_duplex };
@@ -169,7 +171,7 @@ impl Lifecycle {
                 self.retry(id, Retry::Rarely, &reason);
             }
         }
-        self.enforce_on_peer(peer, judgement);
+        self.enforce_on_peer(peer, decision);
         Ok(())
     }
 
@@ -186,7 +188,7 @@ impl Lifecycle {
         };
         match response {
             Response::Welcome => self.open_session(id, session),
-            response => self.hear_rejection(id, session.peer, session.version, response),
+            response => self.handle_rejection(id, session.peer, session.version, response),
         }
         Ok(())
     }
@@ -194,38 +196,45 @@ impl Lifecycle {
     /// Opens a connection on which each node has accepted the other.
     fn open_session(&mut self, id: ConnectionId, session: Session) {
         if let Some(identity) = &mut self.identity {
-            identity.meet(session.peer, session.credentials.claim.as_ref());
+            identity.mark_reached(session.peer, session.credentials.claim.as_ref());
         }
         self.set_state(id, State::Open(session));
     }
 
     /// Closes a connection on which the peer has rejected this node.
-    fn hear_rejection(&mut self, id: ConnectionId, peer: NodeId, version: u32, response: Response) {
+    fn handle_rejection(
+        &mut self,
+        id: ConnectionId,
+        peer: NodeId,
+        version: u32,
+        response: Response,
+    ) {
         let Some(identity) = &mut self.identity else { return };
-        let judgement = identity.hear_rejection(peer, response, version);
+        let decision = identity.handle_rejection(peer, response, version);
 
         // Once a cluster version is in force, a link version that cannot report one is useless.
         let oldest = if identity.ids.rules.begun == 0 { V1 } else { V3 };
-        let retry = match judgement.response {
+        let retry = match decision.response {
             Response::OtherVersion { version: older } if (oldest..version).contains(&older) => {
-                // From version 4 on messages are encoded alike, so those that wait can still be sent.
+                // The message encoding is unchanged since version 4, so buffered messages can still
+                // be sent.
                 if older >= V4 {
                     Retry::Deferred { version: older }
                 } else {
                     Retry::Soon { version: older }
                 }
             }
-            _ if judgement.response.is_deferral() => Retry::Deferred { version },
+            _ if decision.response.is_deferral() => Retry::Deferred { version },
             _ => Retry::Rarely,
         };
         if let (Response::Confirm { nonce }, Some(link)) =
-            (&judgement.response, self.links.get_mut(peer))
+            (&decision.response, self.links.get_mut(peer))
         {
             link.nonce = *nonce;
         }
 
-        self.retry(id, retry, &judgement.response.to_string());
-        self.enforce(judgement);
+        self.retry(id, retry, &decision.response.to_string());
+        self.enforce(decision);
     }
 
     /// Closes a connection. If it is outbound, its link dials again.
@@ -234,46 +243,46 @@ impl Lifecycle {
         self.close_connection(id, reason);
     }
 
-    /// Acts on this node's judgement of a peer.
-    fn enforce_on_peer(&mut self, peer: NodeId, judgement: Judgement) {
+    /// Acts on this node's decision about a peer.
+    fn enforce_on_peer(&mut self, peer: NodeId, decision: Decision) {
         let node = self.identity.as_ref().map(|identity| identity.ids.node);
-        let peer_exit = node.and_then(|node| judgement.response.exit(peer, node));
+        let peer_exit = node.and_then(|node| decision.response.exit(peer, node));
         self.actions.extend(peer_exit.map(Action::Rejected));
-        self.enforce(judgement);
+        self.enforce(decision);
     }
 
-    fn enforce(&mut self, judgement: Judgement) {
-        if let Some(warning) = judgement.warning {
+    fn enforce(&mut self, decision: Decision) {
+        if let Some(warning) = decision.warning {
             self.warn(warning);
         }
-        if let Some(error) = judgement.exit {
+        if let Some(error) = decision.exit {
             self.exit(error);
         }
     }
 }
 
 /// Checks a peer that has guessed this node's address.
-fn judge_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Judgement {
+fn check_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Decision {
     let expected = greeting.credentials.proof.map(|proof| proof.known_storage_id);
-    // A member that joined while this node was down knows no storage ID of it.
+    // A member that joined while this node was down does not know its storage ID.
     let is_newcomer = expected == Some(0) && identity.is_member_with(&greeting.credentials);
     if expected != Some(identity.ids.own.storage_id) && !is_newcomer {
         // This node may have moved, lost its disk and founded a second cluster.
-        let warning = identity.is_sole_founder().then(|| foreign_warning(greeting.hello.source));
-        return Judgement { warning, ..Response::Apart.into() };
+        let warning = identity.is_sole_creator().then(|| foreign_warning(greeting.hello.source));
+        return Decision { warning, ..Response::Apart.into() };
     }
-    without_exits(identity.judge_greeting(greeting.hello.source, &greeting.credentials, now))
+    without_exits(identity.check_greeting(greeting.hello.source, &greeting.credentials, now))
 }
 
 /// Replaces any conflict by a plain rejection.
-fn without_exits(judgement: Judgement) -> Judgement {
-    match judgement.response {
-        Response::Welcome | Response::Later | Response::AskEpoch { .. } => judgement,
-        _ => Judgement { warning: judgement.warning, ..Response::Apart.into() },
+fn without_exits(decision: Decision) -> Decision {
+    match decision.response {
+        Response::Welcome | Response::Later | Response::AskEpoch { .. } => decision,
+        _ => Decision { warning: decision.warning, ..Response::Apart.into() },
     }
 }
 
-/// Appends this node's `Claim` and `Lineage`, as far as the version has them.
+/// Appends this node's `Claim` and `Lineage`, if the link version includes them.
 fn append_view(identity: &Identity, peer: NodeId, version: u32, newest: u64, out: &mut Vec<u8>) {
     if version >= V4 {
         append(&identity.claim(peer), out);

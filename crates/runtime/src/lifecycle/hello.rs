@@ -1,4 +1,4 @@
-//! The frames of a link: the handshake, and the parcels after it.
+//! Wire format of a link: the handshake frames, and the envelopes (`Parcel`) that follow them.
 //!
 //! | version | the dialling node sends | responses |
 //! |---|---|---|
@@ -9,12 +9,14 @@
 //! | 5 | the same, and `Lineage` | `Welcome` to `Duplicate`; `Welcome` is followed by `Reply`, `Claim` and `Lineage` |
 //! | 6 | the same, and `Proof` | the same, and `Confirm` |
 //!
-//! With TLS, all of this is encrypted. `Encrypted` alone is plain text, for a node that dials without TLS.
+//! With TLS, all frames are encrypted except the `Encrypted` response, which is sent to a node that
+//! dials without TLS.
 //!
-//! A node accepts all versions. One that is rejected for its version dials again with that of its
-//! peer, so a cluster can be upgraded node by node.
+//! A node accepts all versions. If its own version is rejected, it dials again with the peer's
+//! version, which allows rolling upgrades.
 //!
-//! Up to version 3, each frame after the handshake is a message. From version 4 on it is a `Parcel`.
+//! Up to version 3, each frame after the handshake is a message. Since version 4 it is an
+//! `Envelope`.
 
 use std::fmt;
 
@@ -34,16 +36,16 @@ pub(super) const V3: u32 = 3;
 pub(super) const V4: u32 = 4;
 pub(super) const V5: u32 = 5;
 pub(super) const V6: u32 = 6;
-/// The newest version of the links.
+/// The newest link version.
 pub(super) const VERSION: u32 = V6;
 
 /// Added to the version in a `Hello` to a guessed address. Releases that do not know this flag
 /// reject the version, and read no further.
 pub(super) const GUESS_FLAG: u32 = 1 << 16;
 
-/// The frames of a handshake, whatever the limit on messages is.
+/// The framing of the handshake, which is independent of the message size limit.
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
-/// So many bytes a parcel has besides its message.
+/// The maximum overhead of an envelope around its message.
 const PARCEL_BYTES: u32 = 16;
 
 /// The frames of the dialling node.
@@ -86,7 +88,7 @@ pub(super) struct Lineage {
     pub(super) introduction: Introduction,
     pub(super) cluster: Reported,
     pub(super) epochs: Report,
-    /// The receiver's token whose epoch the sender wants to know.
+    /// The receiver's token whose epoch the sender requests.
     pub(super) asks: u64,
     /// The random ID of the sender's process.
     pub(super) run: u64,
@@ -95,13 +97,13 @@ pub(super) struct Lineage {
 /// The frame that version 6 adds to a greeting. 0 stands for an absent value.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Proof {
-    /// The storage ID with which the sender knows the receiver.
+    /// The storage ID that the sender has recorded for the receiver.
     pub(super) known_storage_id: u64,
     /// From the receiver's last `Confirm`.
     pub(super) nonce: u64,
 }
 
-/// All that a peer has said about itself in a handshake, as far as its version has it.
+/// The identity that a peer reported in a handshake. Older link versions omit some fields.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Credentials {
     /// The newest cluster version that its process supports.
@@ -148,7 +150,7 @@ pub(super) enum Response {
     },
     /// The two nodes contradict each other, and the receiver need not exit.
     Apart,
-    /// The cluster is older than the receiver, which is no member.
+    /// The receiver is new, and is not a member of the existing cluster.
     Stranger,
     OtherHistory,
     Removed,
@@ -167,7 +169,7 @@ pub(super) enum Response {
     },
 }
 
-/// A frame after the handshake, from version 4 on.
+/// The envelope of each frame after the handshake, since version 4.
 #[derive(Deserialize, Serialize)]
 pub(crate) enum Parcel<M> {
     Message {
@@ -175,15 +177,15 @@ pub(crate) enum Parcel<M> {
         newest: u64,
         message: M,
     },
-    /// The pulse of version 4.
+    /// The heartbeat of version 4.
     Pulse(Pulse),
-    /// The pulse from version 5 on.
+    /// The heartbeat from version 5 on.
     IdentifiedPulse(IdentifiedPulse),
-    /// Follows each pulse from version 6 on.
+    /// Follows each heartbeat from version 6 on.
     Addresses(Addresses),
 }
 
-/// The state of the sender, each second.
+/// A heartbeat: the state of the sender, sent once a second.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(crate) struct Pulse {
     pub(super) newest: u64,
@@ -202,7 +204,7 @@ pub(crate) struct IdentifiedPulse {
 pub(crate) struct Addresses {
     /// The sender's own address in a bootstrap by name.
     pub(super) name: Option<String>,
-    /// The peer listeners of the sender, and of the nodes that it has dialled with success.
+    /// The listen addresses of the sender, and of the peers that it has dialled successfully.
     pub(super) listeners: Vec<(NodeId, String)>,
 }
 
@@ -213,7 +215,7 @@ pub(crate) struct MessageFormat {
     pub(super) message_bytes_max: u32,
 }
 
-/// The plain text with which a node with TLS rejects one without.
+/// The plain-text response with which a TLS node rejects a non-TLS connection.
 pub(crate) fn encryption_required() -> Vec<u8> {
     let mut bytes = Vec::new();
     append(&Response::Encrypted, &mut bytes);
@@ -233,7 +235,7 @@ pub(super) fn take<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, FrameErr
 }
 
 impl Greeting {
-    /// Decodes a greeting. Of an unknown version, only `Hello` is read.
+    /// Decodes a greeting. If the version is unknown, only `Hello` is read.
     pub(super) fn take(bytes: &mut &[u8]) -> Result<Self, FrameError> {
         let mut hello: Hello = take(bytes)?;
         let is_guess = hello.version & GUESS_FLAG != 0;
@@ -302,7 +304,7 @@ impl Credentials {
         self.epochs.as_ref().map_or(Mark { token, ..Mark::default() }, |epochs| epochs.mark(token))
     }
 
-    /// Decodes `Claim` and `Lineage`, as far as the version has them.
+    /// Decodes `Claim` and `Lineage`, if the link version includes them.
     fn take_view(&mut self, version: u32, bytes: &mut &[u8]) -> Result<(), FrameError> {
         if version < V4 {
             return Ok(());
@@ -375,12 +377,12 @@ impl Response {
         }
     }
 
-    /// Whether the next handshake is expected to get further.
+    /// Whether the next handshake is expected to make progress.
     pub(super) const fn is_deferral(&self) -> bool {
         matches!(self, Self::Later | Self::AskEpoch { .. } | Self::Confirm { .. })
     }
 
-    /// The same response for a node that speaks this version.
+    /// Converts the response to one that a node with this link version can decode.
     pub(super) fn for_version(self, version: u32) -> Self {
         let needs_v4 = matches!(
             self,
@@ -394,17 +396,17 @@ impl fmt::Display for Response {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Welcome => f.write_str("connected"),
-            Self::OtherVersion { version } => write!(f, "it speaks version {version} of the links"),
+            Self::OtherVersion { version } => write!(f, "it uses link version {version}"),
             Self::OtherCluster { cluster } => write!(f, "it belongs to cluster `{cluster}`"),
             Self::OtherNode { node } => write!(f, "it is node {node}"),
             Self::OtherLimit { message_bytes_max } => {
-                write!(f, "it takes messages of {message_bytes_max} bytes")
+                write!(f, "its message size limit is {message_bytes_max} bytes")
             }
             Self::Later => f.write_str("it stores the identity of this node first"),
             Self::OtherStorage => f.write_str("it knows this node with another data directory"),
-            Self::Excluded => f.write_str("it has given up this node"),
-            Self::Encrypted => f.write_str("it takes links with TLS only"),
-            Self::RolledBack => f.write_str("it knows later records of this node"),
+            Self::Excluded => f.write_str("its forced recovery has excluded this node"),
+            Self::Encrypted => f.write_str("it accepts only TLS links"),
+            Self::RolledBack => f.write_str("it has seen newer records of this node"),
             Self::OtherRules { needed } => {
                 write!(f, "it needs cluster version {needed}, which this build does not support")
             }
@@ -414,7 +416,9 @@ impl fmt::Display for Response {
             Self::Stranger => f.write_str("it belongs to a cluster without this node"),
             Self::OtherHistory => f.write_str("it has another log"),
             Self::Removed => f.write_str("this node was removed"),
-            Self::OtherSurvivor => f.write_str("both went on without each other"),
+            Self::OtherSurvivor => {
+                f.write_str("both nodes continued separately after a forced recovery")
+            }
             Self::AskEpoch { .. } => f.write_str("it checks an older record of this node first"),
             Self::Foreign => f.write_str("it belongs to another cluster of the same name"),
             Self::Duplicate => f.write_str("it is linked to another process with this node's ID"),

@@ -1,10 +1,9 @@
-//! Storage IDs: the durable knowledge by which a node detects a peer whose data directory was lost,
-//! replaced or rolled back.
+//! Storage IDs: detect a peer whose data directory was lost, replaced or rolled back.
 //!
-//! A node that returns without its records has forgotten votes and acknowledged writes, and its
-//! peers must not count it as the node that they knew. So a data directory gets a random storage ID
-//! when it is created. A node introduces itself with that ID, its newest durable token and its
-//! `epochs`, and each peer keeps them in the `file`.
+//! A node that restarts without its records has lost votes and acknowledged writes, so its peers
+//! must not treat it as the same node. Each data directory therefore gets a random storage ID when
+//! it is created. In the handshake, a node sends that ID, its newest durable token and its
+//! `epochs`. Each peer keeps them in its `identity` file.
 //!
 //! | change | is durable |
 //! |---|---|
@@ -30,11 +29,12 @@ use super::hello::{Credentials, Introduction};
 use super::{File, Files};
 use crate::Error;
 
-/// Between two writes of new tokens.
-const STORE_PAUSE: Duration = Duration::from_secs(1);
-/// A slow disk rests for this many times the duration of its last write.
+/// The minimum interval between writes that only update tokens.
+const STORE_INTERVAL: Duration = Duration::from_secs(1);
+/// On a slow disk, the next write is delayed by this multiple of the last write's duration.
 const SLOW_DISK_FACTOR: u32 = 20;
-/// More peers than any cluster has: links without TLS are not authenticated, and must not fill the disk.
+/// Larger than any cluster. Links without TLS are unauthenticated, and must not be able to fill the
+/// disk.
 pub(super) const PEERS_MAX: usize = 4_096;
 
 /// The content of the file `identity`, and the progress of writing it.
@@ -45,9 +45,9 @@ pub(super) struct StorageIds {
     pub(super) epochs: Epochs,
     /// The cluster versions that this data directory requires.
     pub(super) rules: Rules,
-    /// The node has founded a cluster alone, and was not imported, forked or rescued.
-    pub(super) has_founded_alone: bool,
-    /// The member that has told this node of its removal.
+    /// The node created a single-node cluster, and was not imported, forked or forcibly recovered.
+    pub(super) created_cluster_alone: bool,
+    /// The member that notified this node of its removal.
     removed_by: Option<NodeId>,
     cluster: ClusterId,
     peers: BTreeMap<NodeId, Peer>,
@@ -66,7 +66,7 @@ enum Peer {
     Excluded { storage_id: Option<u64>, exclusion: Exclusion },
 }
 
-/// Each change of the content has the next revision.
+/// Write progress. Each change to the content increments the revision.
 #[derive(Clone, Debug, Default)]
 struct Writes {
     revision: u64,
@@ -91,7 +91,7 @@ impl StorageIds {
             own: Introduction { storage_id: new_storage_id, newest: 0 },
             epochs: Epochs::default(),
             rules: Rules::default(),
-            has_founded_alone: false,
+            created_cluster_alone: false,
             removed_by: None,
             cluster: ClusterId::default(),
             peers: BTreeMap::new(),
@@ -137,7 +137,7 @@ impl StorageIds {
         }
         self.cluster.random = id.get();
         self.own.storage_id = new_storage_id;
-        self.has_founded_alone = false;
+        self.created_cluster_alone = false;
         self.peers.clear();
         self.writes.revision += 1;
     }
@@ -152,7 +152,7 @@ impl StorageIds {
             }
         }
         self.removed_by = None;
-        self.has_founded_alone = false;
+        self.created_cluster_alone = false;
         self.writes.revision += 1;
     }
 
@@ -198,8 +198,8 @@ impl StorageIds {
         self.cluster = cluster;
     }
 
-    /// Takes note of a peer that has passed the checks, and returns whether its storage ID is
-    /// durable. Until then it must not be accepted.
+    /// Records a peer that has passed the checks, and returns whether its storage ID is durable.
+    /// The peer must not be accepted until then.
     pub(super) fn remember(&mut self, peer: NodeId, storage_id: u64, storage: Storage) -> bool {
         let is_known = storage == Storage::Intact && self.peers.contains_key(&peer);
         if !is_known {
@@ -220,7 +220,7 @@ impl StorageIds {
         matches!(self.peers.get(&peer), Some(Peer::Known { since, .. }) if *since <= durable)
     }
 
-    /// Takes note of a record that the peer has had. A mark from an earlier release gains its epoch.
+    /// Advances the peer's mark. This also adds the epoch to a mark stored by an earlier release.
     pub(super) fn advance(&mut self, peer: NodeId, new: Mark) {
         if let Some(Peer::Known { mark, .. }) = self.peers.get_mut(&peer)
             && (mark.token, mark.epoch) < (new.token, new.epoch)
@@ -244,7 +244,7 @@ impl StorageIds {
     pub(super) fn begin_store(&mut self, now: Time) -> Option<Vec<u8>> {
         self.deadline().filter(|due| *due <= now)?;
         self.writes.in_progress = Some((self.writes.revision, now));
-        self.writes.due = now + STORE_PAUSE;
+        self.writes.due = now + STORE_INTERVAL;
         Some(self.encode())
     }
 
@@ -254,7 +254,7 @@ impl StorageIds {
             self.writes.durable = self.writes.durable.max(revision);
         }
 
-        // An urgent change has reset the time meanwhile, and waits for no slow disk.
+        // Back off on a slow disk, unless an urgent change has reset the due time meanwhile.
         if self.writes.due > since {
             self.writes.due = self.writes.due.max(now + SLOW_DISK_FACTOR * now.since(since));
         }
@@ -278,16 +278,22 @@ impl StorageIds {
     }
 
     /// Compares the data directory of a peer with the known one, which had the record `mark`.
-    /// `None`: the peer has not reported the epoch of that record.
-    pub(super) fn compare(&self, peer: NodeId, shown: &Credentials, mark: Mark) -> Option<Storage> {
-        let Some((known, introduction)) = self.storage_id(peer).zip(shown.introduction) else {
+    /// `None` if the peer has not reported the epoch of that record.
+    pub(super) fn compare(
+        &self,
+        peer: NodeId,
+        credentials: &Credentials,
+        mark: Mark,
+    ) -> Option<Storage> {
+        let Some((known, introduction)) = self.storage_id(peer).zip(credentials.introduction)
+        else {
             return Some(Storage::Intact);
         };
         if known != introduction.storage_id {
             return Some(Storage::Replaced);
         }
 
-        let has_lost_mark = match &shown.epochs {
+        let has_lost_mark = match &credentials.epochs {
             _ if introduction.newest < mark.token => true,
             Some(epochs) => epochs.contradicts(mark)?,
             None => false,
@@ -306,7 +312,7 @@ impl StorageIds {
         Reported { id: ClusterId { random, ..self.cluster }, is_storing }
     }
 
-    /// All peers that this node has met or excluded.
+    /// All peers that this node has recorded or excluded.
     fn known_peers(&self) -> Vec<NodeId> {
         self.peers.keys().copied().collect()
     }
@@ -323,7 +329,7 @@ impl StorageIds {
         }
     }
 
-    /// The storage ID with which this node has met a peer, also one that it has excluded since.
+    /// The recorded storage ID of a peer, even if the peer has since been excluded.
     pub(super) fn storage_id(&self, peer: NodeId) -> Option<u64> {
         match *self.peers.get(&peer)? {
             Peer::Known { storage_id, .. } => Some(storage_id),
@@ -342,7 +348,7 @@ impl StorageIds {
         self.exclusion(peer).is_some()
     }
 
-    /// The excluded peers without which this node has not served clients yet.
+    /// The peers that were excluded since this node last served clients.
     pub(super) fn newly_excluded(&self) -> impl Iterator<Item = NodeId> {
         let peers = self.peers.keys().copied();
         peers.filter(|peer| self.exclusion(*peer) == Some(Exclusion::BeforeClients))

@@ -1,4 +1,5 @@
-//! Scenarios of life cycles on a network without delays. The processes are scripted views.
+//! Life cycle tests on an in-memory network without delays. Each test scripts the views that the
+//! processes would report.
 
 mod founding;
 mod guesses;
@@ -20,17 +21,17 @@ struct Host {
     standing: Standing,
     founding: Founding,
     peers: Option<Peers>,
-    /// All actions that the network does not carry out.
+    /// The actions that the test network records instead of executing.
     actions: Vec<Action>,
 }
 
-type End = (String, ConnectionId);
+type Endpoint = (String, ConnectionId);
 
 #[derive(Default)]
 struct Network {
     hosts: BTreeMap<String, Host>,
-    wires: BTreeMap<End, End>,
-    /// All that was sent to each address.
+    connections: BTreeMap<Endpoint, Endpoint>,
+    /// All bytes sent, with their destination address.
     sent: Vec<(String, Vec<u8>)>,
     now: Time,
     starts: u64,
@@ -57,7 +58,7 @@ fn member(members: &[u32], leader: Option<NodeId>) -> Standing {
     }
 }
 
-/// Voters, each with the host at which the log places it.
+/// Builds the voters from `(node ID, host)` pairs, as recorded in the log.
 fn logged(members: &[(u32, u32)], leader: Option<NodeId>) -> Option<Peers> {
     let peer = |&(id, host): &(u32, u32)| Peer::new(NodeId(id), true, Some(address(host)));
     Some(Peers::new(members.iter().map(peer).collect(), leader, true))
@@ -130,11 +131,11 @@ impl Network {
 
     /// Breaks all connections of a host.
     fn cut(&mut self, host: u32) {
-        let ends: Vec<End> =
-            self.wires.keys().filter(|it| it.0 == address(host)).cloned().collect();
+        let ends: Vec<Endpoint> =
+            self.connections.keys().filter(|it| it.0 == address(host)).cloned().collect();
         for end in ends {
             self.host(host).lifecycle.closed(end.1, "cut");
-            self.hang_up(&end);
+            self.close_connection(&end);
         }
     }
 
@@ -167,7 +168,7 @@ impl Network {
                 host.lifecycle.begin(&mut host.files).unwrap();
             }
             while let Some((source, action)) = self.next_action() {
-                self.carry_out(source, action);
+                self.execute(source, action);
             }
         }
     }
@@ -177,23 +178,23 @@ impl Network {
         hosts.find_map(|(address, host)| Some((address.clone(), host.lifecycle.next_action()?)))
     }
 
-    fn carry_out(&mut self, source: String, action: Action) {
+    fn execute(&mut self, source: String, action: Action) {
         match action {
             Action::Dial(id, target) => {
                 let accepted = self.hosts.get_mut(&target).map(|host| host.lifecycle.accepted());
                 let lifecycle = &mut self.hosts.get_mut(&source).unwrap().lifecycle;
                 let Some(accepted) = accepted else { return lifecycle.closed(id, "refused") };
                 lifecycle.connected(id);
-                self.wires.insert((source.clone(), id), (target.clone(), accepted));
-                self.wires.insert((target, accepted), (source, id));
+                self.connections.insert((source.clone(), id), (target.clone(), accepted));
+                self.connections.insert((target, accepted), (source, id));
             }
             Action::Send(id, bytes) => {
-                if let Some((target, id)) = self.wires.get(&(source, id)) {
+                if let Some((target, id)) = self.connections.get(&(source, id)) {
                     self.hosts.get_mut(target).unwrap().lifecycle.received(*id, &bytes);
                     self.sent.push((target.clone(), bytes));
                 }
             }
-            Action::Close(id) => self.hang_up(&(source, id)),
+            Action::Close(id) => self.close_connection(&(source, id)),
             Action::Store(file, bytes) => {
                 let host = self.hosts.get_mut(&source).unwrap();
                 host.files.insert(file, bytes);
@@ -203,9 +204,9 @@ impl Network {
         }
     }
 
-    fn hang_up(&mut self, end: &End) {
-        if let Some(other) = self.wires.remove(end) {
-            self.wires.remove(&other);
+    fn close_connection(&mut self, end: &Endpoint) {
+        if let Some(other) = self.connections.remove(end) {
+            self.connections.remove(&other);
             self.hosts.get_mut(&other.0).unwrap().lifecycle.closed(other.1, "closed");
         }
     }
@@ -216,7 +217,8 @@ fn names(host: u32) -> Names {
     Names { address: address(host), initial_members, peer_address: str::to_owned }
 }
 
-/// Node 2 leads and has written ten records. Node 1 has heard of them, and has no leader now.
+/// Node 2 is the leader, and has written ten records. Node 1 has seen their token, and has no
+/// leader.
 fn witness_and_leader() -> Network {
     let mut network = Network::default();
     network.start_member(1, dialling(&[]), member(&[1, 2, 3], None));
@@ -228,7 +230,7 @@ fn witness_and_leader() -> Network {
 }
 
 #[test]
-fn delayed_greetings_make_no_node_exit() {
+fn delayed_greetings_cause_no_exit() {
     let mut network = witness_and_leader();
     let (_, greeting) = network.sent[0].clone();
     for _ in 0..3 {
@@ -244,7 +246,7 @@ fn delayed_greetings_make_no_node_exit() {
 }
 
 #[test]
-fn the_witness_of_a_rollback_does_not_start_until_its_verdict_is_deleted() {
+fn rollback_verdict_blocks_restart_until_cleared() {
     let mut network = witness_and_leader();
     let files = network.stop(2);
     network.start((2, TWO), dialling(&[1]), (files, 5), member(&[1, 2, 3], Some(TWO))).unwrap();
@@ -262,14 +264,14 @@ fn the_witness_of_a_rollback_does_not_start_until_its_verdict_is_deleted() {
     cleared.remove(&File::Verdict);
     assert_eq!(restart(&cleared), Ok(()));
 
-    let mut rescued = files;
-    give_up_peers(&mut rescued, ONE, &[], 0).unwrap();
-    assert_eq!(restart(&rescued), Ok(()));
+    let mut recovered = files;
+    give_up_peers(&mut recovered, ONE, &[], 0).unwrap();
+    assert_eq!(restart(&recovered), Ok(()));
 }
 
-/// An earlier release offers none to a peer that it dials.
+/// An earlier release does not offer a two-way connection to a peer that it also dials.
 #[test]
-fn a_peer_that_offers_no_responses_is_checked_too() {
+fn peer_on_one_way_link_is_checked() {
     let mut network = witness_and_leader();
     let files = network.stop(2);
     network.start((2, TWO), dialling(&[]), (files, 5), member(&[1, 2, 3], Some(TWO))).unwrap();
@@ -298,7 +300,7 @@ fn greet(lifecycle: &mut Lifecycle, peer: NodeId) -> ConnectionId {
 }
 
 #[test]
-fn no_message_reports_a_newer_token_than_an_unanswered_greeting() {
+fn header_token_never_exceeds_pending_greeting() {
     let mut network = witness_and_leader();
     let lifecycle = &mut network.host(1).lifecycle;
     let id = greet(lifecycle, TWO);
@@ -309,7 +311,8 @@ fn no_message_reports_a_newer_token_than_an_unanswered_greeting() {
     assert_eq!(lifecycle.header(TWO), 3);
 }
 
-/// Node 1 has lost its disk, and has founded a cluster alone. Then the leader of the original dials it.
+/// Node 1 loses its disk and creates a single-node cluster. Then the original cluster's leader
+/// dials it.
 fn second_cluster(settings: Settings, change: fn(&mut MemoryFiles)) -> Network {
     let mut network = Network::default();
     network.start_member(1, dialling(&[]), member(&[1, 2], Some(TWO)));
@@ -331,7 +334,7 @@ fn second_cluster(settings: Settings, change: fn(&mut MemoryFiles)) -> Network {
 }
 
 #[test]
-fn a_sole_founder_that_lost_its_disk_stops_for_good() {
+fn sole_member_with_lost_disk_stops_permanently() {
     let mut network = second_cluster(dialling(&[]), |_| {});
     let verdict = Error::OtherFolder { node: ONE, peer: TWO };
     assert_eq!(network.exit(1), Some(verdict.clone()));
@@ -343,7 +346,7 @@ fn a_sole_founder_that_lost_its_disk_stops_for_good() {
 }
 
 #[test]
-fn an_imported_forked_or_rescued_single_node_only_warns() {
+fn imported_forked_or_recovered_node_only_warns() {
     let networks = [
         second_cluster(Settings { origin: 9, ..dialling(&[]) }, |_| {}),
         second_cluster(dialling(&[]), |files| fork(files, ONE, NonZeroU64::MAX, 0).unwrap()),
@@ -358,32 +361,33 @@ fn an_imported_forked_or_rescued_single_node_only_warns() {
 }
 
 #[test]
-fn a_stated_cluster_id_prevents_founding_and_other_clusters() {
-    let stated = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[2]) };
+fn configured_id_rejects_new_and_foreign_clusters() {
+    let configured = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[2]) };
     let mut foreign = MemoryFiles::new();
     fork(&mut foreign, TWO, NonZeroU64::new(6).unwrap(), 0).unwrap();
 
     let mut network = Network::default();
     let listed = Standing { members: vec![ONE], ..Standing::default() };
-    let started = network.start((1, ONE), stated.clone(), (MemoryFiles::new(), 0), listed);
+    let started = network.start((1, ONE), configured.clone(), (MemoryFiles::new(), 0), listed);
     assert_eq!(started, Err(Error::WouldFound { node: ONE }));
-    let started = network.start((2, TWO), stated.clone(), (foreign.clone(), 1), member(&[2], None));
+    let started =
+        network.start((2, TWO), configured.clone(), (foreign.clone(), 1), member(&[2], None));
     assert_eq!(started, Err(Error::OtherCluster { stated: 5, found: 6 }));
 
-    // A node that waits to be added starts, but not with that cluster.
+    // A node that is waiting to be added starts, but does not connect to the foreign cluster.
     network.start((2, TWO), dialling(&[1]), (foreign, 1), member(&[1, 2], Some(TWO))).unwrap();
-    network.start_member(1, stated, Standing::default());
+    network.start_member(1, configured, Standing::default());
     network.run(2);
     assert!(!network.reaches(1, TWO) && !network.reaches(2, ONE));
 }
 
-/// The only node that had stored the ID is gone, and the next leader has never heard of it.
+/// The only node that had stored the ID is gone, and the next leader never received it.
 #[test]
-fn a_leader_draws_no_cluster_id_while_a_member_expects_one() {
-    let stated = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[1]) };
+fn leader_adopts_id_configured_on_member() {
+    let configured = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[1]) };
     let mut network = Network::default();
     network.start_member(1, dialling(&[2]), member(&[1, 2], Some(ONE)));
-    network.start_member(2, stated, member(&[1, 2], Some(ONE)));
+    network.start_member(2, configured, member(&[1, 2], Some(ONE)));
     network.run(4);
 
     assert_eq!([1, 2].map(|it| network.host(it).lifecycle.cluster_id()), [NonZeroU64::new(5); 2]);
@@ -391,7 +395,7 @@ fn a_leader_draws_no_cluster_id_while_a_member_expects_one() {
 }
 
 #[test]
-fn a_node_that_joins_a_copy_is_foreign_to_the_original_once_it_follows_a_leader() {
+fn joiner_of_fork_rejects_original_cluster() {
     let mut network = Network::default();
     for (host, cluster_id, peers) in [(1, 6, &[3][..]), (2, 5, &[])] {
         let (node, mut files) = (NodeId(host), MemoryFiles::new());
@@ -403,7 +407,7 @@ fn a_node_that_joins_a_copy_is_foreign_to_the_original_once_it_follows_a_leader(
     network.run(2);
     assert!(network.reaches(1, THREE));
 
-    // The log of the copy still places node 2 in the original.
+    // The fork's log still has node 2's address in the original cluster.
     network.host(3).standing = Standing { was_member: false, ..member(&[1, 2], Some(ONE)) };
     network.host(3).peers = logged(&[(1, 1), (2, 2)], Some(ONE));
     network.run(2);
@@ -414,7 +418,7 @@ fn a_node_that_joins_a_copy_is_foreign_to_the_original_once_it_follows_a_leader(
 }
 
 #[test]
-fn a_joiner_stores_nothing_of_a_stranger() {
+fn joiner_does_not_store_unrelated_peer() {
     let mut network = Network::default();
     network.start_member(1, dialling(&[]), member(&[1], Some(ONE)));
     network.start_member(3, dialling(&[1]), Standing::default());
@@ -429,7 +433,7 @@ fn a_joiner_stores_nothing_of_a_stranger() {
 }
 
 #[test]
-fn the_node_dials_the_members_that_its_process_names() {
+fn node_dials_members_reported_by_process() {
     let mut network = Network::default();
     network.start_member(1, dialling(&[2]), Standing::default());
     let mut dialled = |peers| {
@@ -440,13 +444,13 @@ fn the_node_dials_the_members_that_its_process_names() {
     };
 
     assert_eq!(dialled(None), [address(2)]);
-    assert_eq!(dialled(logged(&[(3, 3)], None)), [address(2), address(3)], "it is no member");
+    assert_eq!(dialled(logged(&[(3, 3)], None)), [address(2), address(3)], "not a member");
     assert_eq!(dialled(logged(&[(1, 1), (3, 7)], None)), [address(7)]);
-    assert_eq!(dialled(logged(&[(1, 1), (2, 8)], None)), [address(2)], "the configured one wins");
+    assert_eq!(dialled(logged(&[(1, 1), (2, 8)], None)), [address(2)], "configured address wins");
 }
 
 #[test]
-fn moved_nodes_get_responses_and_find_each_other_without_a_leader() {
+fn moved_nodes_reconnect_without_leader() {
     let mut network = Network::default();
     for id in 1..=3 {
         network.start_member(id, dialling(&[1, 2, 3]), member(&[1, 2, 3], None));
@@ -465,7 +469,7 @@ fn moved_nodes_get_responses_and_find_each_other_without_a_leader() {
 }
 
 #[test]
-fn a_peer_with_a_wrong_configured_address_gets_responses_on_its_own_connection() {
+fn wrong_address_falls_back_to_inbound_connection() {
     let mut network = Network::default();
     network.start_member(1, dialling(&[2]), member(&[1, 2], None));
     let moved = dialling(&[1]);
@@ -487,7 +491,7 @@ fn assigned(network: &mut Network) -> Vec<Option<u32>> {
 }
 
 #[test]
-fn empty_nodes_listen_before_they_found_a_cluster() {
+fn empty_nodes_wait_before_creating_cluster() {
     let mut network = Network::default();
     start_empty_initial_members(&mut network);
     network.run(1);
@@ -497,7 +501,7 @@ fn empty_nodes_listen_before_they_found_a_cluster() {
 }
 
 #[test]
-fn empty_nodes_join_through_an_unlisted_member_that_queries_them() {
+fn empty_nodes_join_through_unlisted_member() {
     let mut network = Network::default();
     network.start_leader_by_name(4, 5);
     start_empty_initial_members(&mut network);
@@ -512,14 +516,14 @@ fn empty_nodes_join_through_an_unlisted_member_that_queries_them() {
 }
 
 #[test]
-fn empty_nodes_that_a_member_has_queried_found_nothing_even_after_a_restart() {
+fn seen_cluster_prevents_creation_across_restarts() {
     let mut network = Network::default();
     network.start_leader_by_name(4, 5);
     start_empty_initial_members(&mut network);
     network.run(1);
     network.stop(4);
 
-    // They lose their volumes in turn, and the others remember for each.
+    // Nodes lose their volumes one at a time, and learn of the cluster again from the others.
     for host in 1..=3 {
         let files = network.stop(host);
         let files = if host == 3 { files } else { MemoryFiles::new() };
@@ -538,11 +542,11 @@ fn empty_nodes_that_a_member_has_queried_found_nothing_even_after_a_restart() {
 }
 
 #[test]
-fn one_stated_cluster_id_prevents_founding_by_name_until_it_is_removed() {
+fn one_configured_id_blocks_cluster_creation() {
     let mut network = Network::default();
     start_empty_initial_members(&mut network);
-    let stated = Settings { cluster_id: NonZeroU64::new(5), ..Settings::new("test") };
-    network.start_by_name(2, stated, MemoryFiles::new());
+    let configured = Settings { cluster_id: NonZeroU64::new(5), ..Settings::new("test") };
+    network.start_by_name(2, configured, MemoryFiles::new());
     network.run(4);
     assert_eq!(assigned(&mut network), [None; 3]);
 
@@ -553,7 +557,7 @@ fn one_stated_cluster_id_prevents_founding_by_name_until_it_is_removed() {
 }
 
 #[test]
-fn a_leader_executes_no_request_of_another_cluster() {
+fn leader_ignores_request_for_other_cluster() {
     let mut network = Network::default();
     network.start_leader_by_name(1, 5);
     network.start_by_name(2, Settings::new("test"), MemoryFiles::new());
@@ -562,12 +566,12 @@ fn a_leader_executes_no_request_of_another_cluster() {
     network.run(1);
     assert!(network.host(2).lifecycle.assignment().is_some());
 
-    // The address of the leader now leads into a copy.
+    // The leader's address now belongs to a fork of the cluster.
     network.stop(1);
     network.start_leader_by_name(1, 6);
     network.run(1);
 
-    // An earlier release names no recipient, so only the cluster ID protects the copy.
+    // An earlier release omits the recipient, so only the cluster ID protects the fork.
     let query = network.host(2).lifecycle.discovery.as_ref().unwrap().machine.query(false);
     let request = Query { stage: Some(Stage::Reserved(NodeId(8))), ..query };
     let leader = &mut network.host(1).lifecycle;
@@ -578,9 +582,9 @@ fn a_leader_executes_no_request_of_another_cluster() {
     assert_eq!(network.host(2).lifecycle.waiting(), Some(&Waiting::OtherCluster(address(1))));
 }
 
-/// The next leader may replace the entry that promotes it, and then it has to ask again.
+/// The next leader may overwrite the promotion entry, and the learner must then request it again.
 #[test]
-fn an_elected_learner_has_joined_only_once_it_has_committed_an_entry() {
+fn elected_learner_joins_only_after_commit() {
     let node = NodeId(4);
     let learner = State { stage: Stage::Learner(node), ..State::default() };
     let mut network = Network::default();

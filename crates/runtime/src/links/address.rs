@@ -1,14 +1,15 @@
 //! Peer addresses: fixed socket addresses, and host names that are resolved at each dial.
 //!
-//! The system's resolver blocks, so each lookup runs on a thread of its own. An address has one lookup
-//! at most, which is polled. If a name has several addresses, each failed dial moves on to the next.
+//! The system resolver blocks, so each lookup runs on its own thread and is polled. At most one
+//! lookup runs per address. If a name resolves to several addresses, each failed dial advances to
+//! the next one.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::thread::{self, JoinHandle};
 
-/// Returns the host of an address of the form `host:port`, without the brackets of an IPv6
-/// address. `None`: the text has another form, or the port is 0. It does not resolve the host.
+/// Returns the host part of a `host:port` address, without the brackets of an IPv6 address. Returns
+/// `None` if the address is malformed or the port is 0. The host is not resolved.
 ///
 /// ```
 /// assert_eq!(runtime::host_of("db1.example.com:7000"), Some("db1.example.com"));
@@ -36,14 +37,14 @@ pub(crate) struct Host {
 
 /// An address that is dialled, with the state of its resolution.
 pub(crate) struct Target {
-    /// `None`: it is an IP address.
+    /// `None` if it is an IP address.
     pub(crate) name: Option<String>,
     /// The socket address of the last dial. Unspecified until a name has been resolved.
     pub(crate) resolved: SocketAddr,
     lookup: Option<JoinHandle<io::Result<Vec<SocketAddr>>>>,
-    /// The position of `resolved` among the addresses of the name, and that for the next dial.
+    /// The index of `resolved` among the name's addresses, and the index for the next dial.
     position: usize,
-    turn: usize,
+    next_position: usize,
     resolve: fn(&str) -> io::Result<Vec<SocketAddr>>,
 }
 
@@ -55,12 +56,12 @@ impl Target {
             resolved: fixed.unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into()),
             lookup: None,
             position: 0,
-            turn: 0,
+            next_position: 0,
             resolve: |name| name.to_socket_addrs().map(Iterator::collect),
         }
     }
 
-    /// The socket address for a dial. `None`: a lookup is running, so call again soon.
+    /// Returns the socket address to dial, or `None` while a lookup is running.
     pub(crate) fn poll(&mut self) -> io::Result<Option<SocketAddr>> {
         let Some(name) = &self.name else {
             return Ok(Some(self.resolved));
@@ -75,22 +76,22 @@ impl Target {
             return Ok(None);
         };
 
-        let failed = |why: &str| io::Error::other(format!("cannot resolve {name}: {why}"));
+        let failed = |reason: &str| io::Error::other(format!("cannot resolve {name}: {reason}"));
         let found = lookup.join().map_err(|_| failed("the resolver panicked"))?;
         let mut found = found.map_err(|error| failed(&error.to_string()))?;
 
-        // Name servers rotate their answers.
+        // DNS servers rotate the order of their records.
         found.sort_unstable();
-        let position = self.turn.checked_rem(found.len());
+        let position = self.next_position.checked_rem(found.len());
         self.position = position.ok_or_else(|| failed("it has no address"))?;
-        self.turn = self.position + 1;
+        self.next_position = self.position + 1;
         self.resolved = found[self.position];
         Ok(Some(self.resolved))
     }
 
-    /// Makes the next dial begin with the address of the last one, which has succeeded.
+    /// Reuses the last address for the next dial. Called after a successful dial.
     pub(crate) const fn keep(&mut self) {
-        self.turn = self.position;
+        self.next_position = self.position;
     }
 
     /// The host for which the peer's certificate must be valid.
@@ -108,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_dial_resolves_the_name_again_without_blocking() {
+    fn each_dial_resolves_name_without_blocking() {
         static PORTS: Mutex<Vec<u16>> = Mutex::new(Vec::new());
         let resolve = |_: &str| {
             let ports = PORTS.lock().unwrap();
@@ -118,17 +119,21 @@ mod tests {
         let dial = |target: &mut Target| loop {
             match target.poll() {
                 Ok(None) => thread::yield_now(),
-                ended => return ended.map(|it| it.unwrap().port()).map_err(|it| it.to_string()),
+                result => return result.map(|it| it.unwrap().port()).map_err(|it| it.to_string()),
             }
         };
+
+        // Holding the lock makes the resolver hang.
         let hung = PORTS.lock().unwrap();
         assert!((0..10).all(|_| target.poll().unwrap().is_none()));
         drop(hung);
         assert_eq!(dial(&mut target), Err("cannot resolve peer:1: it has no address".into()));
+
         *PORTS.lock().unwrap() = vec![2, 1];
         assert_eq!([(); 3].map(|()| dial(&mut target).unwrap()), [1, 2, 1]);
         target.keep();
         assert_eq!(dial(&mut target), Ok(1));
+
         *PORTS.lock().unwrap() = vec![3];
         assert_eq!((dial(&mut target), target.host().name), (Ok(3), "peer".into()));
     }

@@ -16,12 +16,12 @@ use crate::lifecycle::{MessageFormat, Parcel, encryption_required};
 use crate::tls::notice_silence;
 use crate::{Stream, Tls};
 
-/// How long a silent network may keep a connection. Raft says something several times a second.
+/// A connection is closed after this long without traffic. Raft sends several messages a second.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 pub(crate) struct Connection {
     pub(crate) socket: Socket,
-    /// The address that is dialled. `None`: the connection is inbound.
+    /// The address that is dialled. `None` if the connection is inbound.
     pub(crate) address: Option<String>,
     /// Set when the handshake is complete.
     pub(crate) format: Option<MessageFormat>,
@@ -53,7 +53,7 @@ impl Connection {
         Ok(Self::new(Socket::Connected(Stream::accept_peer(socket, tls)?), None))
     }
 
-    /// Begins to connect, if the address is resolved.
+    /// Starts connecting, if the address is resolved.
     pub(crate) fn dial(
         &mut self,
         target: &mut Target,
@@ -74,7 +74,7 @@ impl Connection {
         }
     }
 
-    /// Completes a dial. `false`: it is still in progress.
+    /// Completes a dial. Returns `false` if it is still in progress.
     pub(crate) fn connect(&mut self, target: &Target, tls: Option<&Tls>) -> io::Result<bool> {
         let Socket::Connecting(socket) = &self.socket else { return Ok(false) };
         if let Some(error) = socket.take_error()? {
@@ -92,18 +92,18 @@ impl Connection {
         Ok(true)
     }
 
-    /// Sends a part of the handshake at once, or queues a pulse.
+    /// Sends handshake bytes immediately, or queues a heartbeat.
     pub(crate) fn send(&mut self, bytes: &[u8]) -> io::Result<()> {
         if self.format.is_some() {
-            self.queue.place(false, usize::MAX).into_iter().for_each(|it| it.extend(bytes));
+            self.queue.buffer_for(false, usize::MAX).into_iter().for_each(|it| it.extend(bytes));
         } else if let Socket::Connected(stream) = &mut self.socket {
-            // The buffer of a new socket has room for it.
+            // The send buffer of a new socket always has space for the handshake.
             stream.write_all(bytes)?;
         }
         Ok(())
     }
 
-    /// Writes as much of the queue as the socket takes.
+    /// Writes as much of the queue as the socket accepts.
     pub(crate) fn flush(&mut self) -> io::Result<()> {
         if let Socket::Connected(stream) = &mut self.socket
             && self.is_writable
@@ -114,8 +114,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Offers the bytes that have arrived to `consume`, which returns how many it has used. It also
-    /// learns whether the other side has closed the connection since. `false`: it needs more.
+    /// Calls `consume` with the received bytes and with whether the peer has closed the connection.
+    /// `consume` returns the number of bytes consumed. Returns `false` if more data is needed.
     pub(crate) fn offer(
         &mut self,
         scratch: &mut [u8],
@@ -160,14 +160,14 @@ impl Connection {
         }
     }
 
-    /// Reads without decoding, until `bytes_max` bytes wait.
+    /// Reads without decoding, until `bytes_max` bytes are buffered.
     pub(crate) fn read_ahead(&mut self, scratch: &mut [u8], bytes_max: usize) {
         if let (Socket::Connected(stream), Some(_)) = (&mut self.socket, self.format) {
             self.reader.read_ahead(stream, scratch, bytes_max);
         }
     }
 
-    /// Tells a node without TLS why it is rejected.
+    /// Sends a plain-text rejection to a node that connected without TLS.
     pub(crate) fn require_encryption(&mut self) {
         if let Socket::Connected(stream) = &mut self.socket {
             let _ = stream.write_plain(&encryption_required());

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::log::Folder;
+use crate::log::Dir;
 
-const CHECK_PAUSE: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A periodic search for the write-ahead log. It has a thread of its own, because the loop waits for no disk.
+/// A periodic check that the write-ahead log exists. It runs on its own thread, because the event
+/// loop must not block on disk I/O.
 #[derive(Debug)]
 pub(crate) struct DeletionCheck {
     due: Instant,
@@ -20,28 +21,28 @@ pub(crate) struct DeletionCheck {
 
 impl DeletionCheck {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { due: now + CHECK_PAUSE, running: None }
+        Self { due: now + CHECK_INTERVAL, running: None }
     }
 
-    /// Starts a search if one is due, and returns whether the last one has found the log to be gone.
-    pub(crate) fn poll(&mut self, folder: &Arc<dyn Folder>, now: Instant) -> bool {
+    /// Starts a check if one is due, and returns whether the last check found the log missing.
+    pub(crate) fn poll(&mut self, dir: &Arc<dyn Dir>, now: Instant) -> bool {
         if let Some(finished) = self.running.take_if(|running| running.is_finished()) {
             return finished.join().unwrap_or(false);
         }
         if self.running.is_none() && now >= self.due {
-            self.due = now + CHECK_PAUSE;
-            let folder = Arc::clone(folder);
+            self.due = now + CHECK_INTERVAL;
+            let dir = Arc::clone(dir);
             // A listing can miss a segment that is being renamed.
-            let search = move || lacks_log(&*folder) && lacks_log(&*folder);
+            let search = move || lacks_log(&*dir) && lacks_log(&*dir);
             self.running = thread::Builder::new().name("identity".into()).spawn(search).ok();
         }
         false
     }
 }
 
-/// Other errors, such as a lack of file descriptors, say nothing about the log.
-fn lacks_log(folder: &dyn Folder) -> bool {
-    match folder.names() {
+/// Errors other than `NotFound`, such as file descriptor exhaustion, do not count as a missing log.
+fn lacks_log(dir: &dyn Dir) -> bool {
+    match dir.names() {
         Ok(names) => !names.iter().any(|name| name.strip_suffix(".log").is_some()),
         Err(error) => error.kind() == ErrorKind::NotFound,
     }

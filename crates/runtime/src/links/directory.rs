@@ -1,5 +1,5 @@
-//! The small files of a data directory, on disk. Background writes have threads of their own,
-//! because the event loop waits for no disk.
+//! Disk access to the metadata files of a data directory. Background writes run on their own
+//! threads, because the event loop must not block on disk I/O.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -9,35 +9,35 @@ use std::time::Instant;
 
 use super::deletion::DeletionCheck;
 use crate::lifecycle::{File, Files};
-use crate::log::{Folder, OsFolder};
+use crate::log::{Dir, OsDir};
 
 pub(crate) struct Directory {
-    folder: Arc<dyn Folder>,
+    dir: Arc<dyn Dir>,
     writing: Vec<(File, JoinHandle<io::Result<()>>)>,
     written: Vec<(File, io::Result<()>)>,
-    /// `None`: no node runs on the data directory.
+    /// `None` if no node runs on the data directory.
     deletion: Option<DeletionCheck>,
 }
 
 impl Directory {
     pub(crate) fn new(path: &Path) -> Self {
-        let folder = Arc::new(OsFolder::new(path));
-        Self { folder, writing: Vec::new(), written: Vec::new(), deletion: None }
+        let dir = Arc::new(OsDir::new(path));
+        Self { dir, writing: Vec::new(), written: Vec::new(), deletion: None }
     }
 
-    /// Begins to check that the write-ahead log still exists.
+    /// Enables the periodic check that the write-ahead log still exists.
     pub(crate) fn watch_log(&mut self) {
         self.deletion = Some(DeletionCheck::new(Instant::now()));
     }
 
     pub(crate) fn is_deleted(&mut self, now: Instant) -> bool {
-        self.deletion.as_mut().is_some_and(|check| check.poll(&self.folder, now))
+        self.deletion.as_mut().is_some_and(|check| check.poll(&self.dir, now))
     }
 
     pub(crate) fn begin_write(&mut self, file: File, bytes: Vec<u8>) {
-        let folder = Arc::clone(&self.folder);
+        let dir = Arc::clone(&self.dir);
         let thread = thread::Builder::new().name(file.name().into());
-        match thread.spawn(move || replace(&*folder, file, &bytes)) {
+        match thread.spawn(move || replace(&*dir, file, &bytes)) {
             Ok(thread) => self.writing.push((file, thread)),
             Err(error) => self.written.push((file, Err(error))),
         }
@@ -65,43 +65,43 @@ impl Directory {
     }
 
     fn exists(&self, file: File) -> io::Result<bool> {
-        Ok(self.folder.names()?.iter().any(|name| name == file.name()))
+        Ok(self.dir.names()?.iter().any(|name| name == file.name()))
     }
 }
 
 impl Files for Directory {
     fn read(&mut self, file: File) -> io::Result<Option<Vec<u8>>> {
-        self.exists(file)?.then(|| self.folder.open(file.name())?.read_all()).transpose()
+        self.exists(file)?.then(|| self.dir.open(file.name())?.read_all()).transpose()
     }
 
     fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()> {
         self.finish_writes();
-        replace(&*self.folder, file, bytes)
+        replace(&*self.dir, file, bytes)
     }
 
     fn remove(&mut self, file: File) -> io::Result<()> {
         if self.exists(file)? {
-            self.folder.remove(file.name())?;
-            self.folder.sync()?;
+            self.dir.remove(file.name())?;
+            self.dir.sync()?;
         }
         Ok(())
     }
 }
 
 impl Drop for Directory {
-    /// The data directory may belong to another process afterwards.
+    /// Waits for pending writes, because another process may use the directory afterwards.
     fn drop(&mut self) {
         self.finish_writes();
     }
 }
 
-fn replace(folder: &dyn Folder, file: File, bytes: &[u8]) -> io::Result<()> {
+fn replace(dir: &dyn Dir, file: File, bytes: &[u8]) -> io::Result<()> {
     let partial = format!("{}.partial", file.name());
-    let mut storage = folder.open(&partial)?;
+    let mut storage = dir.open(&partial)?;
     storage.set_len(0)?;
     storage.write_at(0, bytes)?;
     storage.sync()?;
 
-    folder.rename(&partial, file.name())?;
-    folder.sync()
+    dir.rename(&partial, file.name())?;
+    dir.sync()
 }

@@ -1,8 +1,8 @@
 //! The send queue of a link, with two priorities.
 //!
-//! Bulk frames wait until no others do, so that a heartbeat is not stuck behind a snapshot. A
-//! partly written frame is finished first. One bulk frame is sent after each [`SHARE`] bytes of
-//! others, so bulk never starves.
+//! Bulk frames have the lower priority, so that a heartbeat is not stuck behind a snapshot. A
+//! partly written frame is always finished first. To prevent starvation, one bulk frame is sent
+//! after every [`OVERTAKE_BYTES_MAX`] bytes of ordinary frames.
 
 use std::io::{self, ErrorKind, Write};
 
@@ -11,7 +11,7 @@ use transport::{Bincode, Framing};
 use crate::Stream;
 
 const HEADER_BYTES: usize = Framing::<Bincode>::HEADER_BYTES;
-const SHARE: usize = 4 << 20;
+const OVERTAKE_BYTES_MAX: usize = 4 << 20;
 /// How much memory an empty queue keeps.
 const KEPT_BYTES: usize = 1 << 18;
 
@@ -20,22 +20,23 @@ const KEPT_BYTES: usize = 1 << 18;
 pub(crate) struct Queue {
     ordinary: Frames,
     bulk: Frames,
-    /// Bytes that overtook the first frame of bulk.
+    /// The number of bytes that have overtaken the first bulk frame.
     overtaken: usize,
 }
 
-/// Frames in their order, of which the first `sent` bytes are gone.
+/// A sequence of frames, of which the first `sent` bytes have been written.
 #[derive(Default)]
 struct Frames {
     bytes: Vec<u8>,
     sent: usize,
-    /// The first end of a frame that is not before `sent`.
+    /// The first frame boundary at or after `sent`.
     frame_end: usize,
 }
 
 impl Queue {
-    /// Where to append a frame; `None`: there is no room. Bulk leaves half of the room to others.
-    pub(crate) fn place(&mut self, is_bulk: bool, bytes_max: usize) -> Option<&mut Vec<u8>> {
+    /// The buffer to append a frame to, or `None` if the queue is full. Bulk frames may fill only
+    /// half of the queue.
+    pub(crate) fn buffer_for(&mut self, is_bulk: bool, bytes_max: usize) -> Option<&mut Vec<u8>> {
         let waiting = self.len();
         match is_bulk {
             true => (waiting < bytes_max / 2).then_some(&mut self.bulk.bytes),
@@ -57,7 +58,7 @@ impl Queue {
         self.len() == 0
     }
 
-    /// Writes as much as the socket takes. `false`: it takes no more for now.
+    /// Writes as much as the socket accepts. Returns `false` if it would block.
     pub(crate) fn write_to(&mut self, stream: &mut Stream) -> io::Result<bool> {
         loop {
             let written = match self.is_empty() {
@@ -68,7 +69,7 @@ impl Queue {
                 false => stream.write(self.next()),
             };
             match written {
-                Ok(count) => self.wrote(count),
+                Ok(count) => self.advance(count),
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     self.shrink();
@@ -79,46 +80,46 @@ impl Queue {
         }
     }
 
-    /// The bytes to write next. [`wrote`](Self::wrote) must follow.
+    /// The bytes to write next. Call [`advance`](Self::advance) afterwards.
     fn next(&self) -> &[u8] {
-        let (frames, is_awaited) = match self.is_bulk_next() {
+        let (frames, must_yield) = match self.is_bulk_next() {
             true => (&self.bulk, self.ordinary.len() > 0),
             false => (&self.ordinary, self.is_bulk_due()),
         };
         let rest = &frames.bytes[frames.sent..];
-        match is_awaited {
-            true if frames.is_begun() => &rest[..frames.frame_end - frames.sent],
+        match must_yield {
+            true if frames.is_mid_frame() => &rest[..frames.frame_end - frames.sent],
             true => &rest[..frame_len(rest)],
             false => rest,
         }
     }
 
-    /// Takes note of written bytes.
-    fn wrote(&mut self, count: usize) {
+    /// Marks `count` bytes as written.
+    fn advance(&mut self, count: usize) {
         if self.is_bulk_next() {
             self.overtaken = 0;
-            self.bulk.wrote(count);
+            self.bulk.advance(count);
         } else {
             self.overtaken += count * usize::from(self.bulk.len() > 0);
-            self.ordinary.wrote(count);
+            self.ordinary.advance(count);
         }
     }
 
-    /// Frees the memory of what is gone, at the price of moving the rest.
+    /// Discards the written bytes, at the cost of moving the rest.
     fn shrink(&mut self) {
         self.ordinary.shrink();
         self.bulk.shrink();
     }
 
     const fn is_bulk_next(&self) -> bool {
-        if self.bulk.len() == 0 || self.ordinary.is_begun() {
+        if self.bulk.len() == 0 || self.ordinary.is_mid_frame() {
             return false;
         }
-        self.ordinary.len() == 0 || self.bulk.is_begun() || self.is_bulk_due()
+        self.ordinary.len() == 0 || self.bulk.is_mid_frame() || self.is_bulk_due()
     }
 
     const fn is_bulk_due(&self) -> bool {
-        self.bulk.len() > 0 && self.overtaken >= SHARE
+        self.bulk.len() > 0 && self.overtaken >= OVERTAKE_BYTES_MAX
     }
 }
 
@@ -127,12 +128,12 @@ impl Frames {
         self.bytes.len() - self.sent
     }
 
-    /// Whether a part of the first frame is gone.
-    const fn is_begun(&self) -> bool {
+    /// Whether the first frame is partly written.
+    const fn is_mid_frame(&self) -> bool {
         self.sent < self.frame_end
     }
 
-    fn wrote(&mut self, count: usize) {
+    fn advance(&mut self, count: usize) {
         self.sent += count;
         while self.frame_end < self.sent {
             self.frame_end += frame_len(&self.bytes[self.frame_end..]);
@@ -144,7 +145,7 @@ impl Frames {
         }
     }
 
-    /// Moves at most as much as was sent since the last time.
+    /// Moves at most as many bytes as were sent since the last compaction.
     fn shrink(&mut self) {
         if self.sent >= self.bytes.len() / 2 {
             self.bytes.drain(..self.sent);
@@ -166,17 +167,17 @@ mod tests {
     const FRAMING: Framing<Bincode> = Framing::new(Bincode, 1 << 20);
 
     fn push(queue: &mut Queue, is_bulk: bool, number: u32, len: usize) {
-        let place = queue.place(is_bulk, usize::MAX).unwrap();
-        FRAMING.encode(&(number, vec![7_u8; len]), place).unwrap();
+        let buffer = queue.buffer_for(is_bulk, usize::MAX).unwrap();
+        FRAMING.encode(&(number, vec![7_u8; len]), buffer).unwrap();
     }
 
-    /// Writes `count` bytes at most.
+    /// Writes at most `count` bytes.
     fn write(queue: &mut Queue, written: &mut Vec<u8>, count: usize) {
         let next = queue.next();
         let next = &next[..next.len().min(count)];
         let count = next.len();
         written.extend_from_slice(next);
-        queue.wrote(count);
+        queue.advance(count);
     }
 
     fn numbers(mut written: &[u8]) -> Vec<u32> {
@@ -190,17 +191,19 @@ mod tests {
     }
 
     #[test]
-    fn frames_stay_whole_and_bulk_lets_others_pass_wherever_a_write_stops() {
+    fn ordinary_frames_overtake_bulk_at_frame_boundaries() {
         for stop in 1..200 {
             let (mut queue, mut written) = (Queue::default(), Vec::new());
             (10..13).for_each(|number| push(&mut queue, true, number, 50));
             write(&mut queue, &mut written, stop);
             (1..4).for_each(|number| push(&mut queue, false, number, 9));
+
             queue.shrink();
             while !queue.is_empty() {
                 write(&mut queue, &mut written, stop);
                 queue.shrink();
             }
+
             let numbers = numbers(&written);
             let begun = numbers.iter().position(|&number| number == 1).unwrap();
             assert_eq!(numbers[begun..begun + 3], [1, 2, 3], "after {stop} bytes");
@@ -210,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn bulk_does_not_wait_for_ever() {
+    fn bulk_frames_do_not_starve() {
         let (mut queue, mut written) = (Queue::default(), Vec::new());
         push(&mut queue, true, 1, 1_000);
         for number in 2..12 {
@@ -221,18 +224,19 @@ mod tests {
         while !queue.is_empty() {
             write(&mut queue, &mut written, 1 << 20);
         }
+
         let numbers = numbers(&written);
-        let place = numbers.iter().position(|&number| number == 1).unwrap();
-        assert!((8..11).contains(&place), "{numbers:?}");
+        let index = numbers.iter().position(|&number| number == 1).unwrap();
+        assert!((8..11).contains(&index), "{numbers:?}");
     }
 
     #[test]
-    fn bulk_leaves_room_for_others() {
+    fn bulk_fills_only_half_of_queue() {
         let mut queue = Queue::default();
-        while let Some(place) = queue.place(true, 10_000) {
-            FRAMING.encode(&vec![7_u8; 1_000], place).unwrap();
+        while let Some(buffer) = queue.buffer_for(true, 10_000) {
+            FRAMING.encode(&vec![7_u8; 1_000], buffer).unwrap();
         }
         assert!((5_000..6_100).contains(&queue.len()));
-        assert!(queue.place(false, 10_000).is_some());
+        assert!(queue.buffer_for(false, 10_000).is_some());
     }
 }

@@ -1,4 +1,4 @@
-//! The receive buffer of a connection, and its division into frames.
+//! The receive buffer of a connection, from which frames are decoded.
 
 use std::io;
 
@@ -6,33 +6,34 @@ use transport::FrameError;
 
 use crate::Stream;
 
-/// How much is read at once.
+/// The maximum size of one read.
 pub(crate) const CHUNK_BYTES: usize = 1 << 16;
 
-/// Bytes received, of which the first `taken` are used. It holds at most one unfinished frame and a chunk, and what
-/// was read ahead.
+/// Received bytes, of which the first `consumed` have been decoded. Apart from read-ahead data, it
+/// holds at most one incomplete frame and one chunk.
 #[derive(Default)]
 pub(crate) struct Reader {
     buffer: Vec<u8>,
-    taken: usize,
-    /// What ended reading ahead. It is reported after the frames before it.
+    consumed: usize,
+    /// An error that occurred during read-ahead. It is reported after the buffered frames.
     failure: Option<io::Error>,
 }
 
 impl Reader {
-    /// The next frames: `decode` returns the bytes that it leaves. `None`: they have not arrived yet.
+    /// Decodes the next value with `decode`, which also returns the remaining bytes. Returns `None`
+    /// if more data is needed.
     pub(crate) fn take<T>(
         &mut self,
         decode: impl FnOnce(&[u8]) -> Result<(T, &[u8]), FrameError>,
     ) -> Result<Option<T>, FrameError> {
-        let unread = &self.buffer[self.taken..];
-        // Every round asks all connections, and most of them have nothing.
+        let unread = &self.buffer[self.consumed..];
+        // Fast path: every round polls all connections, and most of them are idle.
         if unread.is_empty() {
             return Ok(None);
         }
         match decode(unread) {
             Ok((value, rest)) => {
-                self.taken = self.buffer.len() - rest.len();
+                self.consumed = self.buffer.len() - rest.len();
                 Ok(Some(value))
             }
             Err(FrameError::Truncated { .. }) => Ok(None),
@@ -42,17 +43,17 @@ impl Reader {
 
     /// Offers the unread bytes to `consume`, and returns how many it has used.
     pub(crate) fn offer(&mut self, consume: impl FnOnce(&[u8]) -> usize) -> usize {
-        let unread = &self.buffer[self.taken..];
+        let unread = &self.buffer[self.consumed..];
         let used = if unread.is_empty() { 0 } else { consume(unread) };
-        self.taken += used;
+        self.consumed += used;
         used
     }
 
-    /// Reads what has arrived, until `bytes_max` bytes wait.
+    /// Reads the available data, until `bytes_max` bytes are buffered.
     pub(crate) fn read_ahead(&mut self, stream: &mut Stream, scratch: &mut [u8], bytes_max: usize) {
         while self.failure.is_none()
             && stream.is_readable()
-            && self.buffer.len() - self.taken < bytes_max
+            && self.buffer.len() - self.consumed < bytes_max
         {
             self.failure = self.read(stream, scratch).err();
         }
@@ -63,8 +64,8 @@ impl Reader {
         if let Some(failure) = self.failure.take() {
             return Err(failure);
         }
-        self.buffer.drain(..self.taken);
-        self.taken = 0;
+        self.buffer.drain(..self.consumed);
+        self.consumed = 0;
         if self.buffer.is_empty() {
             self.buffer.shrink_to(4 * CHUNK_BYTES);
         }

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use crate::files::{self, Readers};
 
 /// The directory of a log.
-pub(crate) trait Folder: Send + Sync {
+pub(crate) trait Dir: Send + Sync {
     fn names(&self) -> io::Result<Vec<String>>;
-    /// Opens a file for reading and writing; makes it if it is absent.
+    /// Opens a file for reading and writing, and creates it if it does not exist.
     fn open(&self, name: &str) -> io::Result<Box<dyn Storage>>;
     fn rename(&self, source: &str, target: &str) -> io::Result<()>;
     fn remove(&self, name: &str) -> io::Result<()>;
@@ -27,18 +27,18 @@ pub(crate) trait Storage: Send {
     fn sync(&mut self) -> io::Result<()>;
 }
 
-/// A directory of the operating system.
-pub(crate) struct OsFolder {
+/// A directory in the real file system.
+pub(crate) struct OsDir {
     path: PathBuf,
 }
 
-impl OsFolder {
+impl OsDir {
     pub(crate) fn new(path: &Path) -> Self {
         Self { path: path.into() }
     }
 }
 
-impl Folder for OsFolder {
+impl Dir for OsDir {
     fn names(&self) -> io::Result<Vec<String>> {
         let entries = fs::read_dir(&self.path)?;
         let names = entries.map(|entry| Ok(entry?.file_name().into_string().unwrap_or_default()));

@@ -1,16 +1,17 @@
-//! The bytes of a segment. All numbers are little-endian; every checksum is the CRC-32 of IEEE 802.3.
+//! On-disk format of a log segment. Integers are little-endian, and checksums are CRC-32 (IEEE
+//! 802.3).
 //!
-//! # Header of a segment, 128 bytes
+//! # Segment header, 128 bytes
 //!
 //! | bytes | content |
 //! |---|---|
 //! | 0..8 | `concordL` |
 //! | 8..10 | version, 1 |
-//! | 10..14 | node |
-//! | 14..22 | sequence: 1 for the first segment, one more for each later one |
+//! | 10..14 | node ID |
+//! | 14..22 | sequence number, starting at 1 |
 //! | 22..30 | length of the file in bytes |
 //! | 30..38 | newest token of the segments before this one |
-//! | 38..46 | where the records of the segment before this one end |
+//! | 38..46 | end offset of the records in the previous segment |
 //! | 46..110 | length of the cluster's name, one byte, then the name, then zeros |
 //! | 110..124 | zeros |
 //! | 124..128 | checksum of all bytes before it |
@@ -24,11 +25,12 @@
 //! | 5..13 | token |
 //! | 13..17 | synced: everything before this offset was durable when the record was written |
 //! | 17..21 | checksum of the body |
-//! | 21..25 | checksum of the segment's sequence, the record's offset, and the bytes before this one |
-//! | 25.. | the body; a checkpoint's begins with its `keep_from`, 8 bytes |
+//! | 21..25 | checksum of the segment's sequence number, the record's offset, and the preceding bytes |
+//! | 25.. | body. In a checkpoint, the first 8 bytes are `keep_from` |
 //!
-//! The second checksum binds a record to its place: remains of an earlier use of a file are no records.
-//! A seal has no body. It stands after the last record of an idle log, and the next record overwrites it.
+//! The second checksum binds a record to its position, so stale data in a reused file is never
+//! valid. A seal is a marker without a body. It follows the last record of an idle log, and the
+//! next record overwrites it.
 
 use transport::{NodeId, Token};
 
@@ -38,7 +40,7 @@ pub(super) const VERSION: u16 = 1;
 pub(crate) const CLUSTER_BYTES_MAX: usize = 63;
 const MAGIC: &[u8; 8] = b"concordL";
 
-/// To whom a log belongs.
+/// The cluster and node that a log belongs to.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Owner {
     pub(crate) cluster: String,
@@ -54,7 +56,7 @@ pub(super) struct SegmentHeader {
     pub(super) previous_end: u64,
 }
 
-/// Why the first bytes of a file are no header.
+/// The reason why a segment header is invalid.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum HeaderError {
     Damaged,
@@ -71,10 +73,12 @@ impl SegmentHeader {
         bytes.extend_from_slice(&self.file_bytes.to_le_bytes());
         bytes.extend_from_slice(&self.previous_token.0.to_le_bytes());
         bytes.extend_from_slice(&self.previous_end.to_le_bytes());
+
         let name = self.owner.cluster.as_bytes();
         let name = &name[..name.len().min(CLUSTER_BYTES_MAX)];
         bytes.push(name.len() as u8);
         bytes.extend_from_slice(name);
+
         bytes.resize(SEGMENT_HEADER_BYTES - 4, 0);
         bytes.extend_from_slice(&crc32fast::hash(&bytes).to_le_bytes());
         let mut header = [0; SEGMENT_HEADER_BYTES];
@@ -92,6 +96,7 @@ impl SegmentHeader {
         if version != VERSION {
             return Err(HeaderError::Version(version));
         }
+
         let name_len = usize::from(content[46]).min(CLUSTER_BYTES_MAX);
         let name = String::from_utf8_lossy(&content[47..47 + name_len]);
         Ok(Self {
@@ -128,14 +133,15 @@ impl RecordHeader {
         out[5..13].copy_from_slice(&self.token.0.to_le_bytes());
         out[13..17].copy_from_slice(&(self.synced as u32).to_le_bytes());
         out[17..21].copy_from_slice(&self.body_checksum.to_le_bytes());
-        let checksum = place_checksum(sequence, offset, &out[..21]);
+        let checksum = header_checksum(sequence, offset, &out[..21]);
         out[21..25].copy_from_slice(&checksum.to_le_bytes());
     }
 
     /// Reads the header at `offset` of a segment; `None` if there is none.
     pub(super) fn read(sequence: u64, segment: &[u8], offset: usize) -> Option<Self> {
         let bytes = segment.get(offset..offset.checked_add(RECORD_HEADER_BYTES)?)?;
-        // The cheap checks come first: the search after a torn end asks at every byte.
+        // The cheap checks come first, because recovery calls this at every offset after a torn
+        // tail.
         let kind = match bytes[4] {
             1 => Kind::Record,
             2 => Kind::Checkpoint,
@@ -143,9 +149,10 @@ impl RecordHeader {
             _ => return None,
         };
         let synced = u32_at(bytes, 13) as usize;
-        if synced > offset || place_checksum(sequence, offset, &bytes[..21]) != u32_at(bytes, 21) {
+        if synced > offset || header_checksum(sequence, offset, &bytes[..21]) != u32_at(bytes, 21) {
             return None;
         }
+
         Some(Self {
             body_len: u32_at(bytes, 0) as usize,
             kind,
@@ -155,7 +162,7 @@ impl RecordHeader {
         })
     }
 
-    /// The body of the record at `offset`; `None` if it is cut off or damaged.
+    /// The body of the record at `offset`, or `None` if it is truncated or corrupt.
     pub(super) fn body<'a>(&self, segment: &'a [u8], offset: usize) -> Option<&'a [u8]> {
         let start = offset.checked_add(RECORD_HEADER_BYTES)?;
         let body = segment.get(start..start.checked_add(self.body_len)?)?;
@@ -163,22 +170,22 @@ impl RecordHeader {
     }
 }
 
-fn place_checksum(sequence: u64, offset: usize, content: &[u8]) -> u32 {
-    let mut place = [0; 37];
-    place[0..8].copy_from_slice(&sequence.to_le_bytes());
-    place[8..16].copy_from_slice(&(offset as u64).to_le_bytes());
-    place[16..].copy_from_slice(content);
-    crc32fast::hash(&place)
+fn header_checksum(sequence: u64, offset: usize, content: &[u8]) -> u32 {
+    let mut input = [0; 37];
+    input[0..8].copy_from_slice(&sequence.to_le_bytes());
+    input[8..16].copy_from_slice(&(offset as u64).to_le_bytes());
+    input[16..].copy_from_slice(content);
+    crc32fast::hash(&input)
 }
 
-fn u32_at(bytes: &[u8], at: usize) -> u32 {
+fn u32_at(bytes: &[u8], offset: usize) -> u32 {
     let mut word = [0; 4];
-    word.copy_from_slice(&bytes[at..at + 4]);
+    word.copy_from_slice(&bytes[offset..offset + 4]);
     u32::from_le_bytes(word)
 }
 
-pub(super) fn u64_at(bytes: &[u8], at: usize) -> u64 {
+pub(super) fn u64_at(bytes: &[u8], offset: usize) -> u64 {
     let mut word = [0; 8];
-    word.copy_from_slice(&bytes[at..at + 8]);
+    word.copy_from_slice(&bytes[offset..offset + 8]);
     u64::from_le_bytes(word)
 }

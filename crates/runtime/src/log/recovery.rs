@@ -2,9 +2,10 @@
 //!
 //! Only data that no fsync has covered may be torn. Three facts show where that begins:
 //!
-//! 1. A segment's header names the end of the previous segment, which was durable up to there.
-//! 2. Each record names the offset up to which its segment was durable when it was written.
-//! 3. A seal states the same after the last record, once the log has been idle for a moment.
+//! 1. A segment header stores the end offset of the previous segment, which was durable up to
+//!    there.
+//! 2. Each record stores the offset up to which its segment was durable when it was written.
+//! 3. A seal, written after the last record once the log is idle, stores the same information.
 //!
 //! An unreadable record before such an offset is corruption. After the last such offset it is the
 //! torn tail.
@@ -18,7 +19,7 @@ use std::ops::Range;
 
 use transport::Token;
 
-use super::files::{Folder, Storage};
+use super::files::{Dir, Storage};
 use super::format::{
     HeaderError, Kind, Owner, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES,
     SegmentHeader,
@@ -26,41 +27,39 @@ use super::format::{
 use super::{Closed, Tail, segment_name, segment_sequence};
 use crate::Error;
 
-/// Where the records that a process recovers from begin.
+/// The position from which a process replays the log.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Beginning {
+pub(super) struct ReplayStart {
     /// The segment and the offset of the newest checkpoint.
     pub(super) checkpoint: Option<(u64, usize)>,
-    /// No older record counts.
+    /// Older records are skipped.
     pub(super) keep_from: Token,
 }
 
-/// The parts of a log. `None`: there is no segment yet.
-pub(super) fn recover(
-    folder: &dyn Folder,
-    owner: &Owner,
-) -> Result<(Option<Tail>, Beginning), Error> {
-    let names = folder.names().map_err(Error::io("list the log"))?;
+/// Verifies the log and repairs its tail. The tail is `None` if there is no segment yet.
+pub(super) fn recover(dir: &dyn Dir, owner: &Owner) -> Result<(Option<Tail>, ReplayStart), Error> {
+    let names = dir.names().map_err(Error::io("list the log"))?;
     let mut sequences: Vec<u64> = names.iter().filter_map(|n| segment_sequence(n)).collect();
     sequences.sort_unstable();
-    // Segments are freed from the oldest on. A crash may undo that for some of them, so only the last run counts.
+
+    // Segments are freed oldest first. A crash may undo some of those deletions, so only the last
+    // contiguous run of segments is used.
     let gap = |pair: &[u64]| pair[0] + 1 != pair[1];
-    let first = sequences.windows(2).rposition(gap).map_or(0, |at| at + 1);
+    let first = sequences.windows(2).rposition(gap).map_or(0, |index| index + 1);
     let (stray, run) = sequences.split_at(first);
 
     let mut scan = Scan::default();
     let mut closed: Vec<Closed> = Vec::new();
     let mut before_first = Token::NONE;
     let mut tail = None;
-    let mut next =
-        run.first().map(|&sequence| Segment::open(folder, owner, sequence)).transpose()?;
+    let mut next = run.first().map(|&sequence| Segment::open(dir, owner, sequence)).transpose()?;
     let mut later = run.iter().skip(1);
     while let Some(segment) = next.take() {
         if closed.is_empty() {
             before_first = segment.header.previous_token;
             scan.newest = before_first;
         }
-        next = later.next().map(|&sequence| Segment::open(folder, owner, sequence)).transpose()?;
+        next = later.next().map(|&sequence| Segment::open(dir, owner, sequence)).transpose()?;
         let sequence = segment.header.sequence;
         match &next {
             Some(successor) => {
@@ -74,33 +73,35 @@ pub(super) fn recover(
             }
             None => {
                 let end = segment.scan(&mut scan, None)?;
-                tail = Some(segment.into_tail(folder, end)?);
+                tail = Some(segment.into_tail(dir, end)?);
             }
         }
     }
+
     if before_first >= scan.keep_from && before_first > Token::NONE {
         let sequence = run.first().map_or(1, |first| first - 1);
         let file = segment_name(sequence);
         return Err(Error::Missing { file });
     }
+
     for &sequence in stray {
         let name = segment_name(sequence);
         let action = format!("remove {name}");
-        folder.remove(&name).map_err(Error::io(action))?;
+        dir.remove(&name).map_err(Error::io(action))?;
     }
-    let Scan { newest, keep_from, beginning } = scan;
-    Ok((tail.map(|tail| Tail { closed: closed.into(), newest, keep_from, ..tail }), beginning))
+    let Scan { newest, keep_from, replay_start } = scan;
+    Ok((tail.map(|tail| Tail { closed: closed.into(), newest, keep_from, ..tail }), replay_start))
 }
 
 /// The owner of the log in a data directory.
-pub(super) fn owner(folder: &dyn Folder) -> Result<Owner, Error> {
-    let names = folder.names().map_err(Error::io("list the log"))?;
+pub(super) fn owner(dir: &dyn Dir) -> Result<Owner, Error> {
+    let names = dir.names().map_err(Error::io("list the log"))?;
     let newest = names.iter().filter_map(|name| segment_sequence(name)).max();
     let name = segment_name(newest.unwrap_or(1));
     if newest.is_none() {
         return Err(Error::Missing { file: name });
     }
-    let bytes = folder.open(&name).and_then(|mut file| file.read_all());
+    let bytes = dir.open(&name).and_then(|mut file| file.read_all());
     let bytes = bytes.map_err(Error::io(format!("read {name}")))?;
     Ok(header(&name, &bytes)?.owner)
 }
@@ -113,21 +114,21 @@ fn header(name: &str, bytes: &[u8]) -> Result<SegmentHeader, Error> {
     })
 }
 
-const BLANK: [u8; 4_096] = [0; 4_096];
+const ZERO_PAGE: [u8; 4_096] = [0; 4_096];
 
 #[derive(Default)]
 struct Scan {
     newest: Token,
     keep_from: Token,
-    beginning: Beginning,
+    replay_start: ReplayStart,
 }
 
-/// A record whose checksums are right.
+/// A record with valid checksums.
 pub(super) struct Record {
     pub(super) token: Token,
     /// `Some` for a checkpoint.
     pub(super) keep_from: Option<Token>,
-    /// Where its encoding lies in the segment. The next record follows.
+    /// The range of its encoded value within the segment. The next record follows immediately.
     pub(super) content: Range<usize>,
 }
 
@@ -139,13 +140,14 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    pub(super) fn open(folder: &dyn Folder, owner: &Owner, sequence: u64) -> Result<Self, Error> {
+    pub(super) fn open(dir: &dyn Dir, owner: &Owner, sequence: u64) -> Result<Self, Error> {
         let name = segment_name(sequence);
         let read = Error::io(format!("read {name}"));
-        let (file, bytes) = folder
+        let (file, bytes) = dir
             .open(&name)
             .and_then(|mut file| file.read_all().map(|bytes| (file, bytes)))
             .map_err(read)?;
+
         let header = header(&name, &bytes)?;
         if header.owner != *owner {
             return Err(Error::Foreign {
@@ -154,24 +156,26 @@ impl Segment {
                 node: header.owner.node,
             });
         }
+
         let segment = Self { name, header, bytes, file };
         if segment.header.sequence != sequence {
             return Err(segment.damaged(0));
         }
-        // A segment has its full length before it has its name.
+        // A segment is fully allocated before it is renamed, so a shorter file is corrupt.
         if (segment.bytes.len() as u64) < segment.header.file_bytes {
             return Err(segment.damaged(segment.bytes.len()));
         }
         Ok(segment)
     }
 
-    /// The record at `offset`. `None`: there is a seal, or no whole record.
+    /// The record at `offset`, or `None` if there is a seal or no intact record.
     pub(super) fn record(&self, offset: usize) -> Result<Option<Record>, Error> {
         let header = RecordHeader::read(self.header.sequence, &self.bytes, offset);
         let Some((header, body)) = header.and_then(|it| Some((it, it.body(&self.bytes, offset)?)))
         else {
             return Ok(None);
         };
+
         let (keep_from, content) = match (header.kind, body.split_at_checked(8)) {
             (Kind::Seal, _) => return Ok(None),
             (Kind::Record, _) => (None, body),
@@ -181,11 +185,13 @@ impl Segment {
             }
             (Kind::Checkpoint, None) => return Err(self.damaged(offset)),
         };
+
         let end = offset + RECORD_HEADER_BYTES + body.len();
         Ok(Some(Record { token: header.token, keep_from, content: end - content.len()..end }))
     }
 
-    /// Verifies the records up to `end`, or up to the first one that is not whole. Returns where it stopped.
+    /// Verifies the records up to `end`, or up to the first one that is not intact. Returns the
+    /// offset at which it stopped.
     fn scan(&self, scan: &mut Scan, end: Option<usize>) -> Result<usize, Error> {
         let mut offset = SEGMENT_HEADER_BYTES;
         while end.is_none_or(|end| offset < end)
@@ -197,9 +203,9 @@ impl Segment {
             scan.newest = record.token;
             if let Some(keep_from) = record.keep_from {
                 scan.keep_from = keep_from;
-                scan.beginning = Beginning {
+                scan.replay_start = ReplayStart {
                     checkpoint: Some((self.header.sequence, offset)),
-                    keep_from: keep_from.max(scan.beginning.keep_from),
+                    keep_from: keep_from.max(scan.replay_start.keep_from),
                 };
             }
             offset = record.content.end;
@@ -207,8 +213,8 @@ impl Segment {
         Ok(offset)
     }
 
-    /// Makes everything before `end` durable, and what lies after it meaningless.
-    fn into_tail(mut self, folder: &dyn Folder, end: usize) -> Result<Tail, Error> {
+    /// Makes everything before `end` durable, and zeroes any leftover data after it.
+    fn into_tail(mut self, dir: &dyn Dir, end: usize) -> Result<Tail, Error> {
         let sequence = self.header.sequence;
         let mut later = self
             .used_from(end)
@@ -218,24 +224,25 @@ impl Segment {
         }
         drop(later);
 
-        let remains = self.remains(end);
+        let leftover = self.leftover(end);
         let action = format!("repair the end of {}", self.name);
         let file_bytes = self.header.file_bytes;
         let unproven = self.synced(end);
-        let mut mend = || {
-            if !remains.is_empty() {
-                // The length stays: a shorter file counts as damaged.
-                self.file.write_at(remains.start as u64, &vec![0; remains.len()])?;
+        let mut repair = || {
+            if !leftover.is_empty() {
+                // Zero the bytes instead of truncating, because a shorter file counts as corrupt.
+                self.file.write_at(leftover.start as u64, &vec![0; leftover.len()])?;
             }
-            if !remains.is_empty() || unproven < end {
+            if !leftover.is_empty() || unproven < end {
                 let bytes = &self.bytes[unproven..end];
                 self.file.write_at(unproven as u64, bytes)?;
                 self.file.sync()?;
             }
-            // The name itself may not be durable either.
-            folder.sync()
+            // The directory entry may not be durable either.
+            dir.sync()
         };
-        mend().map_err(Error::io(action))?;
+        repair().map_err(Error::io(action))?;
+
         Ok(Tail {
             file: self.file,
             sequence,
@@ -251,14 +258,15 @@ impl Segment {
     ///
     /// Any of them may belong to a torn write, even where no header is readable: a second torn write
     /// can supply the missing part of a header, and the old record would be read again.
-    fn remains(&self, end: usize) -> Range<usize> {
+    fn leftover(&self, end: usize) -> Range<usize> {
         let header = RecordHeader::read(self.header.sequence, &self.bytes, end);
         let is_sealed = header.is_some_and(|header| header.kind == Kind::Seal);
         let start = if is_sealed { end + RECORD_HEADER_BYTES } else { end };
 
-        let mut pages = self.bytes[start..].chunks(BLANK.len());
-        let used = pages.rposition(|page| *page != BLANK[..page.len()]).map_or(0, |last| last + 1);
-        start..self.bytes.len().min(start + used * BLANK.len())
+        let mut pages = self.bytes[start..].chunks(ZERO_PAGE.len());
+        let used =
+            pages.rposition(|page| *page != ZERO_PAGE[..page.len()]).map_or(0, |last| last + 1);
+        start..self.bytes.len().min(start + used * ZERO_PAGE.len())
     }
 
     /// The offsets from `end` on at which a record may begin. Most of a segment is zeros, and no record has a zero at its fifth byte.
@@ -266,14 +274,14 @@ impl Segment {
         let bytes = &self.bytes;
         let is_used = move |page: &usize| {
             let kinds = bytes.get(page + 4..).unwrap_or_default();
-            let kinds = &kinds[..kinds.len().min(BLANK.len())];
-            *kinds != BLANK[..kinds.len()]
+            let kinds = &kinds[..kinds.len().min(ZERO_PAGE.len())];
+            *kinds != ZERO_PAGE[..kinds.len()]
         };
-        let pages = (end..bytes.len()).step_by(BLANK.len()).filter(is_used);
-        pages.flat_map(move |page| page..(page + BLANK.len()).min(bytes.len()))
+        let pages = (end..bytes.len()).step_by(ZERO_PAGE.len()).filter(is_used);
+        pages.flat_map(move |page| page..(page + ZERO_PAGE.len()).min(bytes.len()))
     }
 
-    /// Up to which offset the segment is known to have been durable.
+    /// The offset up to which the segment is known to have been durable.
     fn synced(&self, end: usize) -> usize {
         let sequence = self.header.sequence;
         let mut synced = SEGMENT_HEADER_BYTES;

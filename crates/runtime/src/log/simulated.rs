@@ -1,20 +1,21 @@
-//! The real log on a simulated disk, checked against the model of the contract.
+//! The production write-ahead log on a simulated disk, checked against a reference model.
 //!
-//! A simulator passes on the records of a node, and says when they are synced and when the node
-//! crashes. The writer and the preparation of segments run without their threads.
+//! The simulator supplies the records of a node, and decides when they are synced and when the node
+//! crashes. The writer and segment preallocation run without their threads.
 //!
 //! A crash interrupts the write of the unsynced records between two file operations, or makes an
-//! fsync fail. Recovery follows at once, and is itself interrupted or followed by further crashes.
+//! fsync fail. Recovery follows immediately, and may itself be interrupted or followed by further
+//! crashes.
 //!
-//! Most writes of a run are one short record, and two crashes seldom meet one place of the log. So
-//! some crashes are followed by a *rehearsal*: a copy of the log takes large batches of made-up
-//! records, and crashes in each.
+//! Most writes in a run are a single short record, and two crashes rarely hit the same log offset.
+//! Some crashes are therefore followed by a stress test, which appends large batches of synthetic
+//! records to a copy of the log, and crashes during each batch.
 //!
 //! # Invariants
 //!
 //! - Recovery succeeds after any series of crashes.
 //! - It returns every record that the writer has acknowledged or an earlier recovery has returned,
-//!   and then a prefix of the records of the interrupted write. Nothing else ever returns.
+//!   and then a prefix of the records of the interrupted write. It never returns anything else.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -30,14 +31,14 @@ use crate::simulated::SimulatedDisk;
 const SECTOR_BYTES: [usize; 3] = [512, 64, 16];
 const SEGMENT_BYTES: [u64; 3] = [4_096, 1_024, 512];
 
-/// About the number of file operations of an append that begins a segment, and of a recovery.
+/// The approximate number of file operations in an append that starts a segment, and in a recovery.
 const APPEND_OPERATIONS: u64 = 14;
 const RECOVERY_OPERATIONS: u64 = 8;
 
 const RECOVERIES_MAX: u32 = 4;
 
-const CRASHES_PER_REHEARSAL: u64 = 4;
-const REHEARSAL_CRASHES: u32 = 6;
+const CRASHES_PER_STRESS_TEST: u64 = 4;
+const STRESS_TEST_CRASHES: u32 = 6;
 const BATCH_RECORDS_MAX: u64 = 8;
 
 /// The write-ahead log of one simulated node. An error describes a violated invariant.
@@ -92,8 +93,8 @@ impl SimulatedLog {
     /// Crashes and recovers. Returns how many of the buffered records are lost.
     pub fn crash(&mut self, choices: &mut dyn Choose) -> Result<usize, String> {
         let lost = self.interrupt(choices)?;
-        if choices.choose(CRASHES_PER_REHEARSAL) == 1 {
-            self.rehearse(&mut Seeded::new(choices.choose(u32::MAX.into())))?;
+        if choices.choose(CRASHES_PER_STRESS_TEST) == 1 {
+            self.stress_test(&mut Seeded::new(choices.choose(u32::MAX.into())))?;
         }
         Ok(lost.len())
     }
@@ -108,7 +109,7 @@ impl SimulatedLog {
         Ok(())
     }
 
-    /// Returns the records that are lost.
+    /// Crashes during a write of the buffered records, and recovers. Returns the lost records.
     fn interrupt(&mut self, choices: &mut dyn Choose) -> Result<Vec<Record>, String> {
         self.start(choices)?;
         if let Some(last) = self.unsynced.back().map(|record| record.token) {
@@ -118,14 +119,14 @@ impl SimulatedLog {
                 1 => self.disk.fail_sync_after(choices.choose(3)),
                 _ => self.disk.cut_after(Some(choices.choose(APPEND_OPERATIONS))),
             }
-            // Whether it fails or not, only what the writer has acknowledged counts.
+            // The result is irrelevant: only acknowledged records must survive.
             let _ = self.write(last);
         }
         self.disk.restart(choices);
         self.recover(choices)
     }
 
-    fn rehearse(&self, choices: &mut dyn Choose) -> Result<(), String> {
+    fn stress_test(&self, choices: &mut dyn Choose) -> Result<(), String> {
         let mut copy = Self {
             disk: self.disk.copy(),
             segment_bytes: self.segment_bytes,
@@ -134,15 +135,15 @@ impl SimulatedLog {
             unsynced: VecDeque::new(),
         };
 
-        // A checkpoint never asks for more than an earlier one has kept.
+        // A checkpoint never needs records that an earlier checkpoint has discarded.
         let mut keep_from = self.acknowledged.durable_to();
         let mut lost: Vec<Record> = Vec::new();
-        for round in 0..REHEARSAL_CRASHES {
+        for round in 0..STRESS_TEST_CRASHES {
             let mut token = copy.acknowledged.durable_to();
-            for at in 0..=choices.choose(BATCH_RECORDS_MAX) as usize {
+            for index in 0..=choices.choose(BATCH_RECORDS_MAX) as usize {
                 token = token.next();
-                // The replacement of a lost record has its shape, as a new leader's entry can.
-                let (is_checkpoint, len) = match lost.get(at) {
+                // Replace a lost record with one of the same kind and length, as a new leader may.
+                let (is_checkpoint, len) = match lost.get(index) {
                     Some(old) => (old.keep_from.is_some(), old.content.len() as u64),
                     None if choices.choose(16) == 0 => (false, self.segment_bytes),
                     None => (choices.choose(4) == 0, choices.choose(self.segment_bytes / 4)),
@@ -162,7 +163,7 @@ impl SimulatedLog {
         let mut frames = Frames::default();
         for record in self.unsynced.iter().take_while(|record| record.token <= last) {
             let encode = |out: &mut Vec<u8>| Bincode.encode(&record.content, out, usize::MAX);
-            frames.push(record.token, record.keep_from, encode).expect("bytes have an encoding");
+            frames.push(record.token, record.keep_from, encode).expect("bytes always encode");
         }
 
         let (log, writer) = self.running.as_mut().expect("the log was started");
@@ -176,7 +177,7 @@ impl SimulatedLog {
     fn acknowledge(&mut self, last: Token) {
         let count = self.unsynced.partition_point(|record| record.token <= last);
         for Record { token, keep_from, content } in self.unsynced.drain(..count) {
-            self.acknowledged.append(token, content, keep_from).expect("tokens grow");
+            self.acknowledged.append(token, content, keep_from).expect("tokens are increasing");
             self.acknowledged.sync_next();
         }
     }
@@ -210,7 +211,7 @@ impl SimulatedLog {
         let (mut log, stream) = Log::open(Arc::new(self.disk.clone()), owner, self.segment_bytes)?;
         let records = stream.read(|records| records.collect())?;
 
-        log.spare.forgo_thread();
+        log.spare.disable_thread();
         let newest = log.newest();
         let writer = Writer::without_thread(&log, || {});
         self.running = Some((log, writer));

@@ -8,134 +8,139 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use super::files::{Folder, Storage};
+use super::files::{Dir, Storage};
 
 pub(super) const NAME: &str = "spare";
 
-/// How long a full disk is left alone.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// The delay before an allocation is retried on a full disk.
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Spare {
-    folder: Arc<dyn Folder>,
+    dir: Arc<dyn Dir>,
     bytes: u64,
     state: State,
-    /// When there was no room for the file, until there is.
+    /// When an allocation last failed for lack of space. Cleared once there is space.
     full_since: Option<Instant>,
     has_thread: bool,
 }
 
 enum State {
     Absent,
-    Making(JoinHandle<io::Result<()>>),
+    Allocating(JoinHandle<io::Result<()>>),
     Ready,
 }
 
 impl Spare {
-    pub(super) fn new(folder: Arc<dyn Folder>, bytes: u64) -> Self {
-        Self { folder, bytes, state: State::Absent, full_since: None, has_thread: true }
+    pub(super) fn new(dir: Arc<dyn Dir>, bytes: u64) -> Self {
+        Self { dir, bytes, state: State::Absent, full_since: None, has_thread: true }
     }
 
-    /// Makes `prepare` do its work at once, so that a simulation is deterministic.
-    pub(super) const fn forgo_thread(&mut self) {
+    /// Makes `prepare` synchronous, so that a simulation is deterministic.
+    pub(super) const fn disable_thread(&mut self) {
         self.has_thread = false;
     }
 
-    /// Begins to make the file, unless it is there.
+    /// Starts to allocate the file, unless it already exists.
     pub(super) fn prepare(&mut self) {
-        let is_early = self.full_since.is_some_and(|at| at.elapsed() < PATIENCE);
+        let is_early = self.full_since.is_some_and(|at| at.elapsed() < RETRY_INTERVAL);
         if is_early || !matches!(self.state, State::Absent) {
             return;
         }
         if !self.has_thread {
-            return self.note(fill(&*self.folder, self.bytes));
+            return self.record_outcome(fill(&*self.dir, self.bytes));
         }
 
-        let (folder, bytes) = (Arc::clone(&self.folder), self.bytes);
-        let making = thread::Builder::new().name("log spare".into());
-        // Without a thread the file is made when it is needed.
-        if let Ok(making) = making.spawn(move || fill(&*folder, bytes)) {
-            self.state = State::Making(making);
+        let (dir, bytes) = (Arc::clone(&self.dir), self.bytes);
+        let builder = thread::Builder::new().name("log spare".into());
+        // If no thread can be spawned, the file is allocated on demand.
+        if let Ok(handle) = builder.spawn(move || fill(&*dir, bytes)) {
+            self.state = State::Allocating(handle);
         }
     }
 
-    /// The file, of full length. An error of a full disk may be tried again.
+    /// Returns the fully allocated file. The call can be retried after a disk-full error.
     pub(super) fn take(&mut self) -> io::Result<Box<dyn Storage>> {
-        self.settle(true);
+        self.join_allocation(true);
         let outcome = match self.state {
             State::Ready => Ok(()),
-            _ => fill(&*self.folder, self.bytes),
+            _ => fill(&*self.dir, self.bytes),
         };
         if let Err(error) = outcome {
-            self.failed(&error);
+            self.record_error(&error);
             return Err(error);
         }
+
         self.state = State::Absent;
         self.full_since = None;
-        self.folder.open(NAME)
+        self.dir.open(NAME)
     }
 
-    /// Takes over the file of a segment that is not needed any more, or removes it.
+    /// Reuses the file of an obsolete segment as the spare, or removes it.
     pub(super) fn recycle(&mut self, name: &str) -> io::Result<()> {
-        self.settle(false);
-        let fits = self.folder.open(name)?.len()? == self.bytes;
+        self.join_allocation(false);
+        let fits = self.dir.open(name)?.len()? == self.bytes;
         match self.state {
             State::Absent if fits => {
-                self.folder.rename(name, NAME)?;
+                self.dir.rename(name, NAME)?;
                 self.full_since = None;
             }
-            _ => self.folder.remove(name)?,
+            _ => self.dir.remove(name)?,
         }
         Ok(())
     }
 
     pub(super) fn is_disk_full(&mut self) -> bool {
-        self.settle(false);
+        self.join_allocation(false);
         self.full_since.is_some()
     }
 
-    /// Takes note of a file that is finished; waits for it if `wait`.
-    fn settle(&mut self, wait: bool) {
-        let is_done = matches!(&self.state, State::Making(making) if wait || making.is_finished());
+    /// Collects the result of a finished background allocation. Blocks for it if `wait` is set.
+    fn join_allocation(&mut self, wait: bool) {
+        let is_done =
+            matches!(&self.state, State::Allocating(handle) if wait || handle.is_finished());
         if !is_done {
             return;
         }
-        if let State::Making(making) = std::mem::replace(&mut self.state, State::Absent)
-            && let Ok(outcome) = making.join()
+        if let State::Allocating(handle) = std::mem::replace(&mut self.state, State::Absent)
+            && let Ok(outcome) = handle.join()
         {
-            self.note(outcome);
+            self.record_outcome(outcome);
         }
     }
 
-    fn note(&mut self, outcome: io::Result<()>) {
+    fn record_outcome(&mut self, outcome: io::Result<()>) {
         match outcome {
             Ok(()) => {
                 self.state = State::Ready;
                 self.full_since = None;
             }
-            Err(error) => self.failed(&error),
+            Err(error) => self.record_error(&error),
         }
     }
 
-    /// Other errors come again when the file is needed, and end the log there.
-    fn failed(&mut self, error: &io::Error) {
+    /// Records a disk-full error. Other errors recur when the file is needed, and close the log
+    /// then.
+    fn record_error(&mut self, error: &io::Error) {
         if is_full(error) {
             self.full_since = Some(Instant::now());
         }
     }
 }
 
-/// Whether an error goes away when somebody makes room.
+/// Whether an error can be resolved by freeing disk space.
 pub(super) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
-fn fill(folder: &dyn Folder, bytes: u64) -> io::Result<()> {
+fn fill(dir: &dyn Dir, bytes: u64) -> io::Result<()> {
     const ZEROS: &[u8] = &[0; 1 << 16];
-    let mut file = folder.open(NAME)?;
+    let mut file = dir.open(NAME)?;
     if file.len()? == bytes {
-        // It was a segment. After a loss of power that name must not return to a file with the header of a later one.
-        return folder.sync();
+        // This is a recycled segment. Make the rename durable, or a power loss could restore the
+        // old name on a file that has a newer segment's header.
+        return dir.sync();
     }
+
     file.set_len(0)?;
     let mut offset = 0;
     while offset < bytes {

@@ -3,15 +3,15 @@
 //! | stage | yields |
 //! |---|---|
 //! | checkpoint | the newest checkpoint, if there is one |
-//! | segments | the records from `keep_from` on that are no checkpoints, in log order |
+//! | segments | the records from `keep_from` onwards, except checkpoints, in log order |
 //!
 //! # Invariants
 //!
 //! 1. `recovery` has verified the whole log before the first record is read.
-//! 2. The stream holds one segment, and decodes a record when it is asked for.
+//! 2. The stream holds one segment in memory, and decodes records on demand.
 //! 3. The stream ends at the record at which `recovery` ended, or with an error. So a file that
 //!    changes between the two passes never looks like a shorter log.
-//! 4. Whatever was built from a stream that ended with an error is discarded.
+//! 4. If the stream ends with an error, the consumer's result is discarded.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,16 +20,16 @@ use serde::de::DeserializeOwned;
 use transport::{Bincode, Codec, Stored, Token};
 
 use super::format::SEGMENT_HEADER_BYTES;
-use super::recovery::{Beginning, Record, Segment};
-use super::{Closed, Folder, Log, Owner};
+use super::recovery::{Record, ReplayStart, Segment};
+use super::{Closed, Dir, Log, Owner};
 use crate::Error;
 
 pub(crate) struct Stream {
-    folder: Arc<dyn Folder>,
+    dir: Arc<dyn Dir>,
     owner: Owner,
-    /// Its checkpoint is taken when it is read.
-    beginning: Beginning,
-    /// The segments that are not read to their end.
+    /// Its `checkpoint` is cleared once it has been read.
+    replay_start: ReplayStart,
+    /// The segments that have not been fully read.
     rest: VecDeque<Closed>,
     /// The segment that was read last.
     segment: Option<Segment>,
@@ -46,12 +46,12 @@ pub(super) struct Encoded<'a> {
 }
 
 impl Stream {
-    pub(super) fn new(log: &Log, beginning: Beginning) -> Self {
+    pub(super) fn new(log: &Log, replay_start: ReplayStart) -> Self {
         let tail = &log.tail;
         let mut rest = tail.closed.clone();
         rest.push_back(Closed { sequence: tail.sequence, newest: tail.newest });
-        let (folder, owner) = (Arc::clone(&log.folder), log.owner.clone());
-        Self { folder, owner, beginning, rest, segment: None, offset: SEGMENT_HEADER_BYTES }
+        let (dir, owner) = (Arc::clone(&log.dir), log.owner.clone());
+        Self { dir, owner, replay_start, rest, segment: None, offset: SEGMENT_HEADER_BYTES }
     }
 
     /// Passes the decoded records to `consume`, and returns its result unless one was unreadable.
@@ -78,7 +78,7 @@ impl Stream {
     }
 
     pub(super) fn next(&mut self) -> Result<Option<Encoded<'_>>, Error> {
-        let found = match self.beginning.checkpoint.take() {
+        let found = match self.replay_start.checkpoint.take() {
             Some((sequence, offset)) => Some((self.record(sequence, offset)?, offset)),
             None => self.next_in_order()?,
         };
@@ -90,7 +90,7 @@ impl Stream {
         }))
     }
 
-    /// The next record that is no checkpoint and is still needed, with its offset.
+    /// The next record that is still needed and is not a checkpoint, with its offset.
     fn next_in_order(&mut self) -> Result<Option<(Record, usize)>, Error> {
         while let Some(&Closed { sequence, newest }) = self.rest.front() {
             let offset = self.offset;
@@ -103,7 +103,8 @@ impl Stream {
                     self.offset = SEGMENT_HEADER_BYTES;
                 }
             }
-            let keep_from = self.beginning.keep_from;
+
+            let keep_from = self.replay_start.keep_from;
             if let Some(record) =
                 record.filter(|it| it.keep_from.is_none() && it.token >= keep_from)
             {
@@ -113,7 +114,7 @@ impl Stream {
         Ok(None)
     }
 
-    /// A record that `recovery` has seen.
+    /// Reads a record that `recovery` has verified.
     fn record(&mut self, sequence: u64, offset: usize) -> Result<Record, Error> {
         let segment = self.load(sequence)?;
         segment.record(offset)?.ok_or_else(|| segment.damaged(offset))
@@ -122,7 +123,7 @@ impl Stream {
     fn load(&mut self, sequence: u64) -> Result<&Segment, Error> {
         let segment = match self.segment.take().filter(|it| it.header.sequence == sequence) {
             Some(segment) => segment,
-            None => Segment::open(&*self.folder, &self.owner, sequence)?,
+            None => Segment::open(&*self.dir, &self.owner, sequence)?,
         };
         Ok(self.segment.insert(segment))
     }

@@ -1,4 +1,4 @@
-//! The write-ahead log under lost writes, I/O errors, a full disk and corruption.
+//! Tests of the write-ahead log under lost writes, I/O errors, a full disk and corruption.
 
 mod power;
 mod stream;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use transport::{NodeId, Token};
 
-use super::files::Folder;
+use super::files::Dir;
 use super::{Frames, Log, Owner, RECORD_HEADER_BYTES, Writer};
 use crate::Error;
 use crate::simulated::{SimulatedDisk as Disk, Unsynced};
@@ -20,7 +20,7 @@ fn new_disk() -> Disk {
 }
 
 impl Disk {
-    /// A copy after a loss of power, which keeps the unsynced bytes at the selected offsets.
+    /// A copy after a power loss, which keeps the unsynced bytes at the selected offsets.
     fn torn(&self, is_kept: impl Fn(usize) -> bool) -> Self {
         self.after_power_loss(&mut |part, changes| match part {
             Unsynced::Sector(offset) if !is_kept(offset) => 0,
@@ -28,7 +28,7 @@ impl Disk {
         })
     }
 
-    /// The same for the unsynced bytes before `kept` in each file.
+    /// A copy after a power loss, which keeps the unsynced bytes before offset `kept` in each file.
     fn lose_power(&self, kept: usize) -> Self {
         self.torn(|offset| offset < kept)
     }
@@ -46,12 +46,12 @@ fn owner() -> Owner {
     Owner { cluster: "test".into(), node: NodeId(1) }
 }
 
-type Read = Vec<(u64, Vec<u8>)>;
+type Records = Vec<(u64, Vec<u8>)>;
 
 /// Opens the log, and returns the records that a process would receive, in the order of the log.
-fn open(disk: &Disk) -> Result<(Log, Read), Error> {
+fn open(disk: &Disk) -> Result<(Log, Records), Error> {
     let (log, mut stream) = Log::open(Arc::new(disk.clone()), owner(), SEGMENT_BYTES)?;
-    let mut records: Read = Vec::new();
+    let mut records: Records = Vec::new();
     while let Some(read) = stream.next()? {
         records.push((read.token.0, read.content.to_vec()));
     }
@@ -79,21 +79,21 @@ fn frames(tokens: impl IntoIterator<Item = u64>, keep_from: Option<u64>) -> Fram
     frames
 }
 
-fn expected(tokens: impl IntoIterator<Item = u64>) -> Read {
+fn expected(tokens: impl IntoIterator<Item = u64>) -> Records {
     tokens.into_iter().map(|t| (t, body(t))).collect()
 }
 
-/// Waits for another thread, but not for ever.
+/// Polls until `condition` holds, and panics after 20 seconds.
 fn wait(condition: impl Fn() -> bool) {
     let begin = std::time::Instant::now();
     while !condition() {
-        assert!(begin.elapsed().as_secs() < 20, "waited too long");
+        assert!(begin.elapsed().as_secs() < 20, "timed out");
         std::thread::sleep(std::time::Duration::from_micros(50));
     }
 }
 
 #[test]
-fn records_return_in_order_over_many_segments_and_starts() {
+fn records_survive_restarts_in_order() {
     let disk = new_disk();
     for start in 0..10 {
         let (mut log, records) = open(&disk).unwrap();
@@ -108,7 +108,7 @@ fn records_return_in_order_over_many_segments_and_starts() {
 }
 
 #[test]
-fn a_checkpoint_frees_segments_and_their_files_are_used_again() {
+fn checkpoint_frees_segments_for_reuse() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     for token in 1..=500 {
@@ -117,13 +117,14 @@ fn a_checkpoint_frees_segments_and_their_files_are_used_again() {
         assert!(disk.segments().len() <= 5, "{:?}", disk.segments());
     }
     drop(log);
+
     let (_, records) = open(&disk).unwrap();
     assert_eq!(records, expected(497..=500));
     assert!(disk.names().unwrap().len() <= 6);
 }
 
 #[test]
-fn a_record_longer_than_a_segment_gets_one_of_its_own() {
+fn oversized_record_gets_own_segment() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     let mut long = frames([1], None);
@@ -135,13 +136,14 @@ fn a_record_longer_than_a_segment_gets_one_of_its_own() {
     log.append(&mut long).unwrap();
     log.append(&mut frames([3], None)).unwrap();
     drop(log);
+
     let (_, records) = open(&disk).unwrap();
     let lens: Vec<usize> = records.iter().map(|record| record.1.len()).collect();
     assert_eq!(lens, [body(1).len(), 5_000, body(3).len()]);
 }
 
-/// A log of three segments, idle, so that everything in it is proved to be durable.
-fn sealed() -> (Disk, Read) {
+/// A log of three segments, whose seal proves that all records are durable.
+fn sealed() -> (Disk, Records) {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     for token in 1..=40 {
@@ -153,29 +155,30 @@ fn sealed() -> (Disk, Read) {
 }
 
 #[test]
-fn a_flip_at_any_byte_of_an_idle_log_is_refused_or_harmless() {
+fn bit_flip_is_detected_or_harmless() {
     let (disk, all) = sealed();
-    let mut refused = 0;
+    let mut detected = 0;
     for name in disk.segments() {
-        for at in 0..disk.bytes(&name).len() {
+        for offset in 0..disk.bytes(&name).len() {
             let copy = disk.copy();
-            copy.edit(&name, |bytes| bytes[at] ^= 1 << (at % 8));
+            copy.edit(&name, |bytes| bytes[offset] ^= 1 << (offset % 8));
             match open(&copy) {
-                Ok((_, records)) => assert!(records == all, "{name} lost records at {at}"),
+                Ok((_, records)) => assert!(records == all, "{name} lost records at {offset}"),
                 Err(Error::Damaged { file, .. }) => {
-                    assert_eq!(file, name, "the file is named, flip at {at}");
-                    refused += 1;
+                    assert_eq!(file, name, "wrong file reported for flip at {offset}");
+                    detected += 1;
                 }
-                Err(other) => panic!("{name} at {at}: {other}"),
+                Err(other) => panic!("{name} at {offset}: {other}"),
             }
         }
     }
+
     let payload: usize = all.iter().map(|record| record.1.len() + 25).sum();
-    assert!(refused >= payload, "{refused} of {payload}");
+    assert!(detected >= payload, "{detected} of {payload}");
 }
 
 #[test]
-fn a_log_is_sealed_once_it_is_idle_or_ends() {
+fn log_is_sealed_when_idle_or_closed() {
     for is_closed in [false, true] {
         let disk = new_disk();
         let (log, _) = open(&disk).unwrap();
@@ -186,6 +189,7 @@ fn a_log_is_sealed_once_it_is_idle_or_ends() {
         if is_closed {
             writer.close().unwrap();
         }
+
         // Only the seal proves that the last record was durable.
         wait(|| {
             let copy = disk.copy();
@@ -196,7 +200,7 @@ fn a_log_is_sealed_once_it_is_idle_or_ends() {
 }
 
 #[test]
-fn a_segment_cut_at_any_byte_is_refused() {
+fn truncated_segment_is_rejected() {
     let (disk, _) = sealed();
     for name in disk.segments() {
         for len in 0..disk.bytes(&name).len() {
@@ -208,7 +212,7 @@ fn a_segment_cut_at_any_byte_is_refused() {
 }
 
 #[test]
-fn a_write_torn_at_any_byte_loses_only_unsynced_records() {
+fn torn_write_loses_only_unsynced_records() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     log.append(&mut frames(1..=5, None)).unwrap();
@@ -216,6 +220,7 @@ fn a_write_torn_at_any_byte_loses_only_unsynced_records() {
     log.seal().unwrap();
     disk.fail_sync_after(0);
     assert!(log.append(&mut frames(9..=12, None)).is_err());
+
     let name = &disk.segments()[0];
     let mut seen = std::collections::BTreeSet::new();
     for kept in 0..disk.bytes(name).len() {
@@ -225,7 +230,8 @@ fn a_write_torn_at_any_byte_loses_only_unsynced_records() {
         assert!((8..=12).contains(&last), "kept {kept} bytes, {last} records");
         assert_eq!(records, expected(1..=last));
         seen.insert(last);
-        // The next records replace the torn ones, and nothing of those comes back.
+
+        // New records overwrite the torn ones, which must not reappear.
         log.append(&mut frames([last + 1], None)).unwrap();
         let (_, records) = open(&torn.lose_power(0)).unwrap();
         assert_eq!(records, expected(1..=last + 1));
@@ -234,35 +240,37 @@ fn a_write_torn_at_any_byte_loses_only_unsynced_records() {
 }
 
 #[test]
-fn later_parts_of_a_torn_write_never_come_back() {
+fn records_after_torn_record_never_reappear() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     log.append(&mut frames([1], None)).unwrap();
     let start = log.tail.end;
     disk.fail_sync_after(0);
     assert!(log.append(&mut frames([2, 3, 4], None)).is_err());
-    // The page with the first record of the write was lost, those with the others were not.
+
+    // Only the page with the first record of the write is lost.
     disk.edit(&disk.segments()[0], |bytes| bytes[start..start + 25].fill(0));
     let (mut log, records) = open(&disk).unwrap();
     assert_eq!(records, expected([1]));
-    // A record of the same length stands in its place now.
+
+    // Overwrite the lost record with one of the same length.
     log.append(&mut frames([2], None)).unwrap();
     let (_, records) = open(&disk).unwrap();
     assert_eq!(records, expected([1, 2]));
 }
 
 #[test]
-fn two_torn_writes_never_add_up_to_a_record_that_was_lost() {
+fn two_torn_writes_cannot_resurrect_record() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     log.append(&mut frames([1], None)).unwrap();
-    // A sector ends after the length in the next header.
+    // A sector boundary follows the length field of the next header.
     let boundary = log.tail.end + 4;
     disk.fail_sync_after(0);
     assert!(log.append(&mut frames([2], None)).is_err());
     let disk = disk.torn(|offset| offset >= boundary);
 
-    // Another record of the same length is torn at the same place, the other way round.
+    // Tear another record of the same length at the same offset, but keep the first part.
     let (mut log, records) = open(&disk).unwrap();
     assert_eq!(records, expected([1]));
     disk.fail_sync_after(0);
@@ -271,12 +279,13 @@ fn two_torn_writes_never_add_up_to_a_record_that_was_lost() {
 }
 
 #[test]
-fn what_only_the_cache_holds_is_written_again_before_it_counts() {
+fn recovery_rewrites_unsynced_cached_records() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     log.append(&mut frames([1], None)).unwrap();
     disk.fail_sync_after(0);
     assert!(log.append(&mut frames([2], None)).is_err());
+
     // The process starts again, reads record 2 from the cache, and then the power fails.
     let (_, records) = open(&disk).unwrap();
     assert_eq!(records, expected([1, 2]));
@@ -285,7 +294,7 @@ fn what_only_the_cache_holds_is_written_again_before_it_counts() {
 }
 
 #[test]
-fn the_first_failed_sync_ends_the_log() {
+fn failed_fsync_closes_log() {
     let disk = new_disk();
     let (log, _) = open(&disk).unwrap();
     disk.fail_sync_after(1);
@@ -301,26 +310,30 @@ fn the_first_failed_sync_ends_the_log() {
 }
 
 #[test]
-fn a_full_disk_is_noticed_before_it_happens_and_acknowledges_nothing() {
+fn full_disk_is_reported_and_blocks_acknowledgements() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
-    // A thread that makes the next segment would race with the writes that fill the present one.
-    log.spare.forgo_thread();
+    // A preallocation thread would race with the writes that fill the current segment.
+    log.spare.disable_thread();
     disk.set_bytes_max(Some(SEGMENT_BYTES as usize + 100));
     let mut writer = Writer::start(log, || {}).unwrap();
+
     let mut token = 0;
     while !writer.progress().is_disk_full() {
         token += 1;
         writer.push(&mut frames([token], None));
         wait(|| writer.progress().durable() >= Token(token));
     }
-    // The present segment has room for more.
+
+    // The full disk is reported while the current segment still has space.
     writer.push(&mut frames([token + 1], None));
     wait(|| writer.progress().durable() >= Token(token + 1));
-    // Not for this many.
+
+    // This batch does not fit.
     writer.push(&mut frames(token + 2..token + 50, None));
     std::thread::sleep(std::time::Duration::from_millis(250));
     assert_eq!(writer.progress().durable(), Token(token + 1));
+
     disk.set_bytes_max(None);
     wait(|| writer.progress().durable() >= Token(token + 49));
     writer.close().unwrap();
@@ -328,11 +341,11 @@ fn a_full_disk_is_noticed_before_it_happens_and_acknowledges_nothing() {
 }
 
 #[test]
-fn another_owner_another_version_and_a_missing_segment_are_refused() {
+fn wrong_owner_version_or_missing_segment_fails() {
     let (disk, _) = sealed();
-    let stranger = Owner { cluster: "other".into(), node: NodeId(1) };
-    let folder = Arc::new(disk.clone());
-    let error = Log::open(folder, stranger, SEGMENT_BYTES).err();
+    let other_owner = Owner { cluster: "other".into(), node: NodeId(1) };
+    let dir = Arc::new(disk.clone());
+    let error = Log::open(dir, other_owner, SEGMENT_BYTES).err();
     assert!(matches!(error, Some(Error::Foreign { cluster, .. }) if cluster == "test"));
 
     let names = disk.segments();

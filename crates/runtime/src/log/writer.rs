@@ -1,4 +1,4 @@
-//! The writer thread, with group commit: while one fsync runs, records gather for the next.
+//! The writer thread, with group commit: while one fsync runs, records accumulate for the next.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -10,19 +10,21 @@ use transport::Token;
 use super::{Frames, Log};
 use crate::Error;
 
-/// The greatest bound of the times of syncs is 8,192 ms, as in etcd.
-pub(crate) const SYNC_BOUNDS: usize = 14;
+/// The number of buckets in the fsync latency histogram. The largest bound is 8,192 ms, as in etcd.
+pub(crate) const SYNC_BUCKETS: usize = 14;
 
-/// A log that is idle for so long gets its seal. Under a steady load the next record would overwrite it at once.
-const SEAL_PAUSE: Duration = Duration::from_millis(10);
-/// How often a full disk is looked at again.
-const FULL_DISK_PAUSE: Duration = Duration::from_millis(100);
+/// The idle time after which the log is sealed. Under steady load, the next record would
+/// immediately overwrite a seal.
+const SEAL_DELAY: Duration = Duration::from_millis(10);
+/// How often a full disk is checked again.
+const FULL_DISK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The log as the loop sees it: records go in, and [`Progress`] says what is durable.
+/// The event loop's handle to the log. It queues records, and [`Progress`] reports which are
+/// durable.
 pub(crate) struct Writer {
     shared: Arc<Shared>,
     thread: Option<JoinHandle<()>>,
-    /// Bytes handed over so far.
+    /// The total number of bytes queued so far.
     pushed: u64,
 }
 
@@ -30,7 +32,7 @@ struct Shared {
     queue: Mutex<Queue>,
     filled: Condvar,
     progress: Arc<Progress>,
-    /// Tells the loop that `progress` has changed.
+    /// Wakes the event loop when `progress` changes.
     notify: Box<dyn Fn() + Send + Sync>,
 }
 
@@ -40,22 +42,22 @@ struct Queue {
     is_closed: bool,
 }
 
-/// Counts of the log since it was opened.
+/// The state of the log, and its counters since it was opened.
 #[derive(Default)]
 pub(crate) struct Progress {
     durable: AtomicU64,
     bytes: AtomicU64,
     syncs: AtomicU64,
     sync_nanos: AtomicU64,
-    /// How many syncs took 1 ms at most, 2 ms, 4 ms, and so on.
-    syncs_within: [AtomicU64; SYNC_BOUNDS],
+    /// Histogram of fsync latencies, with upper bounds of 1 ms, 2 ms, 4 ms, and so on.
+    syncs_within: [AtomicU64; SYNC_BUCKETS],
     is_disk_full: AtomicBool,
     has_failed: AtomicBool,
     failure: Mutex<Option<Error>>,
 }
 
 impl Progress {
-    /// Up to which token everything is durable.
+    /// The token up to which all records are durable.
     pub(crate) fn durable(&self) -> Token {
         Token(self.durable.load(Ordering::Acquire))
     }
@@ -69,21 +71,21 @@ impl Progress {
         self.syncs.load(Ordering::Relaxed)
     }
 
-    /// How long all syncs took together.
+    /// The total duration of all fsyncs.
     pub(crate) fn sync_time(&self) -> Duration {
         Duration::from_nanos(self.sync_nanos.load(Ordering::Relaxed))
     }
 
-    /// How many syncs took so many milliseconds at most: 1, 2, 4, and so on.
-    pub(crate) fn syncs_within(&self) -> [u64; SYNC_BOUNDS] {
+    /// The cumulative histogram: how many fsyncs took at most 1 ms, 2 ms, 4 ms, and so on.
+    pub(crate) fn syncs_within(&self) -> [u64; SYNC_BUCKETS] {
         let mut sum = 0;
-        std::array::from_fn(|at| {
-            sum += self.syncs_within[at].load(Ordering::Relaxed);
+        std::array::from_fn(|bucket| {
+            sum += self.syncs_within[bucket].load(Ordering::Relaxed);
             sum
         })
     }
 
-    fn synced_in(&self, time: Duration) {
+    fn record_sync(&self, time: Duration) {
         self.sync_nanos.fetch_add(time.as_nanos() as u64, Ordering::Relaxed);
         self.syncs.fetch_add(1, Ordering::Relaxed);
         let ms = time.as_nanos().div_ceil(1_000_000).max(1) as u64;
@@ -101,7 +103,7 @@ impl Progress {
         self.has_failed.load(Ordering::Acquire)
     }
 
-    /// Why the log has ended.
+    /// The error that closed the log, if any.
     pub(crate) fn failure(&self) -> Option<Error> {
         locked(&self.failure).clone()
     }
@@ -134,17 +136,18 @@ impl Writer {
         Self { shared, thread: None, pushed: 0 }
     }
 
-    /// Writes the records that were handed over, as one turn of the thread does.
+    /// Writes the queued records, like one iteration of the writer thread.
     pub(super) fn write_queued(&self, log: &mut Log) -> Result<(), Error> {
         let mut frames = std::mem::take(&mut locked(&self.shared.queue).frames);
         self.shared.write_batch(log, &mut frames).map(drop)
     }
 
-    /// Hands over records. `frames` is empty afterwards.
+    /// Queues records for writing, and leaves `frames` empty.
     pub(crate) fn push(&mut self, frames: &mut Frames) {
         if frames.is_empty() {
             return;
         }
+
         self.pushed += frames.len() as u64;
         let mut queue = locked(&self.shared.queue);
         if queue.frames.is_empty() {
@@ -160,12 +163,12 @@ impl Writer {
         &self.shared.progress
     }
 
-    /// How many bytes are handed over and not durable.
+    /// The number of queued bytes that are not durable yet.
     pub(crate) fn waiting_bytes(&self) -> u64 {
         self.pushed.saturating_sub(self.progress().bytes())
     }
 
-    /// Writes what waits, and ends the thread.
+    /// Writes the queued records, and stops the thread.
     pub(crate) fn close(&mut self) -> Result<(), Error> {
         locked(&self.shared.queue).is_closed = true;
         self.shared.filled.notify_one();
@@ -197,7 +200,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Makes records durable, and then reports them. `false`: the log was closed on a full disk.
+    /// Makes records durable, and then reports them. Returns `false` if the log was closed while
+    /// the disk was full.
     fn write_batch(&self, log: &mut Log, frames: &mut Frames) -> Result<bool, Error> {
         let begin = Instant::now();
         let bytes = frames.len() as u64;
@@ -206,19 +210,19 @@ impl Shared {
         };
 
         let progress = &self.progress;
-        progress.synced_in(begin.elapsed());
-        self.look_at_disk(log);
+        progress.record_sync(begin.elapsed());
+        self.check_disk_space(log);
         progress.bytes.fetch_add(bytes, Ordering::Release);
         progress.durable.store(newest.0, Ordering::Release);
         (self.notify)();
         Ok(true)
     }
 
-    /// Waits for records; `false` when the log is closed and all are written.
+    /// Waits for records. Returns `false` once the log is closed and all records are written.
     fn next(&self, frames: &mut Frames, log: &mut Log) -> Result<bool, Error> {
         let mut queue = locked(&self.queue);
         if queue.frames.is_empty() && !queue.is_closed {
-            let waited = self.filled.wait_timeout(queue, SEAL_PAUSE);
+            let waited = self.filled.wait_timeout(queue, SEAL_DELAY);
             queue = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
         if queue.frames.is_empty() {
@@ -226,39 +230,41 @@ impl Shared {
             log.seal().map_err(Error::io("write the log"))?;
             queue = locked(&self.queue);
         }
+
         while queue.frames.is_empty() {
             if queue.is_closed {
                 return Ok(false);
             }
             if self.progress.is_disk_full() {
-                let waited = self.filled.wait_timeout(queue, FULL_DISK_PAUSE);
+                let waited = self.filled.wait_timeout(queue, FULL_DISK_RETRY_INTERVAL);
                 drop(waited);
-                self.look_at_disk(log);
+                self.check_disk_space(log);
                 queue = locked(&self.queue);
                 continue;
             }
             queue = self.filled.wait(queue).unwrap_or_else(PoisonError::into_inner);
         }
+
         std::mem::swap(&mut queue.frames, frames);
         Ok(true)
     }
 
-    fn look_at_disk(&self, log: &mut Log) {
+    fn check_disk_space(&self, log: &mut Log) {
         let is_full = log.is_disk_full();
         if self.progress.is_disk_full.swap(is_full, Ordering::Relaxed) != is_full {
             (self.notify)();
         }
     }
 
-    /// Appends until there is room on the disk; `None`: the log was closed before there was.
+    /// Appends, retrying while the disk is full. Returns `None` if the log is closed first.
     fn append(&self, log: &mut Log, frames: &mut Frames) -> Result<Option<Token>, Error> {
         loop {
             let newest = log.append(frames).map_err(Error::io("write the log"))?;
             if newest.is_some() || locked(&self.queue).is_closed {
                 return Ok(newest);
             }
-            self.look_at_disk(log);
-            thread::sleep(FULL_DISK_PAUSE);
+            self.check_disk_space(log);
+            thread::sleep(FULL_DISK_RETRY_INTERVAL);
         }
     }
 }

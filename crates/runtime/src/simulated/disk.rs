@@ -1,13 +1,13 @@
-//! A disk in memory that guarantees no more than POSIX does.
+//! An in-memory disk that provides only the durability guarantees of POSIX.
 //!
-//! | event | what remains |
+//! | event | effect |
 //! |---|---|
-//! | the process is killed | everything, in the cache; what was not synced is still not durable |
-//! | the power fails | what was synced; of the rest, each sector in any of its versions, each length, and each creation, rename and deletion, all independently |
-//! | the fsync of a file fails | everything in the cache, but no later fsync writes those bytes |
+//! | process kill | all data stays in the page cache, and unsynced data is still not durable |
+//! | power loss | synced data survives. Each unsynced sector persists in any of its versions, and each length change, creation, rename and deletion persists or not, all independently |
+//! | failed fsync of a file | all data stays in the page cache, but no later fsync writes those bytes |
 //!
-//! The fsync of a file does not cover its name, and that of a directory covers only its own names.
-//! A rename is atomic.
+//! An fsync of a file does not cover its directory entry, and an fsync of a directory covers only
+//! its direct entries. A rename is atomic.
 //!
 //! A *cut* is a crash between two operations: from then on, every operation fails until the
 //! [`restart`](SimulatedDisk::restart).
@@ -20,11 +20,11 @@ use std::{fmt, mem};
 use transport::Choose;
 
 use super::inodes::{Change, Directory, File, Inode, Rename, Survivors};
-use crate::log::{Folder, Storage};
+use crate::log::{Dir, Storage};
 
 const ROOT: Inode = 0;
 
-/// A simulated disk. Clones share it. A path has slashes between its names, and the root is `""`.
+/// A simulated disk. Clones share its state. Paths are slash-separated, and the root is `""`.
 #[derive(Clone)]
 pub struct SimulatedDisk(Arc<Mutex<State>>);
 
@@ -39,14 +39,14 @@ struct State {
     is_cut: bool,
     /// How many fsyncs of files succeed before one fails.
     syncs_left: Option<u64>,
-    /// How many bytes all named files may have together.
+    /// The capacity: the maximum total size of all linked files.
     bytes_max: Option<usize>,
     /// A copy of the disk before each operation, if they are recorded.
     history: Option<Vec<SimulatedDisk>>,
 }
 
 impl SimulatedDisk {
-    /// An empty disk that writes so many bytes atomically.
+    /// Creates an empty disk that writes sectors of `sector_bytes` atomically.
     #[must_use]
     pub fn new(sector_bytes: usize) -> Self {
         let directories = BTreeMap::from([(ROOT, Directory::default())]);
@@ -59,7 +59,7 @@ impl SimulatedDisk {
         self.state().copy()
     }
 
-    /// Schedules a cut after so many changes and fsyncs, or cancels it.
+    /// Schedules a cut after the given number of changes and fsyncs. `None` cancels it.
     pub fn cut_after(&self, operations: Option<u64>) {
         self.state().cut_after = operations;
     }
@@ -70,15 +70,15 @@ impl SimulatedDisk {
         self.state().is_cut
     }
 
-    /// Ends all faults after a crash, in which the power may have failed. It has not if all choices
-    /// are zero.
+    /// Clears all faults after a crash, and randomly simulates a power loss. There is no power loss
+    /// if all choices are zero.
     pub fn restart(&self, choices: &mut dyn Choose) {
         let mut state = self.state();
         state.is_cut = false;
         state.cut_after = None;
         state.syncs_left = None;
 
-        // One in so many unsynced parts is out of date.
+        // One in `period` unsynced parts loses changes.
         let period = match choices.choose(5) {
             0 | 1 => return,
             2 => 1,
@@ -152,11 +152,11 @@ impl SimulatedDisk {
     pub fn sync_directory(&self, path: &str) -> io::Result<()> {
         let mut state = self.operation()?;
         state.directory(path)?.sync();
-        state.free_unnamed();
+        state.free_unreachable();
         Ok(())
     }
 
-    /// Makes the fsync of a file fail, after so many that succeed.
+    /// Makes one fsync of a file fail, after `syncs` successful ones.
     pub(crate) fn fail_sync_after(&self, syncs: u64) {
         self.state().syncs_left = Some(syncs);
     }
@@ -219,14 +219,14 @@ impl State {
         for directory in self.directories.values_mut() {
             directory.lose_power(survivors);
         }
-        self.free_unnamed();
+        self.free_unreachable();
         for file in self.files.values_mut() {
             file.lose_power(self.sector_bytes, survivors);
         }
     }
 
-    /// Frees what no loss of power can bring back.
-    fn free_unnamed(&mut self) {
+    /// Frees the inodes that are unreachable, and would remain so after any power loss.
+    fn free_unreachable(&mut self) {
         let mut named = BTreeSet::new();
         let mut unvisited = vec![ROOT];
         while let Some(inode) = unvisited.pop() {
@@ -253,7 +253,7 @@ impl State {
         self.files.get_mut(&inode).ok_or(ErrorKind::NotFound.into())
     }
 
-    /// Gives a new inode its name.
+    /// Allocates an inode, and links it at `path`.
     fn create(&mut self, path: &str) -> io::Result<Inode> {
         if self.find(path).is_ok() {
             return Err(ErrorKind::AlreadyExists.into());
@@ -272,18 +272,18 @@ impl State {
     }
 }
 
-/// The directory and the last name of a path.
+/// Splits a path into its parent directory and its last component.
 fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
-/// Whether a countdown was at zero, which ends it.
+/// Decrements a countdown. If it was already zero, clears it and returns `true`.
 fn counts_down(left: &mut Option<u64>) -> bool {
     let next = left.and_then(|left| left.checked_sub(1));
     mem::replace(left, next) == Some(0)
 }
 
-impl Folder for SimulatedDisk {
+impl Dir for SimulatedDisk {
     fn names(&self) -> io::Result<Vec<String>> {
         self.list("")
     }
@@ -350,17 +350,17 @@ impl Storage for OpenFile {
     }
 }
 
-/// Faults that tests place exactly.
+/// Precise fault injection, for tests.
 #[cfg(test)]
 impl SimulatedDisk {
-    /// A copy of the disk after a loss of power.
+    /// A copy of the disk after a power loss.
     pub(crate) fn after_power_loss(&self, survivors: Survivors<'_>) -> Self {
         let copy = self.copy();
         copy.state().lose_power(survivors);
         copy
     }
 
-    /// The number of changes of names that are not durable.
+    /// The number of directory changes that are not durable.
     pub(crate) fn unsynced_names(&self) -> usize {
         self.state().directories.values().map(|directory| directory.changes.len()).sum()
     }
@@ -377,7 +377,7 @@ impl SimulatedDisk {
         self.state().bytes_max = bytes_max;
     }
 
-    /// Damages a file, on the medium too.
+    /// Corrupts a file, both in the cache and on the medium.
     pub(crate) fn edit(&self, path: &str, edit: impl FnOnce(&mut Vec<u8>)) {
         let mut bytes = self.read(path).unwrap();
         edit(&mut bytes);
@@ -416,7 +416,7 @@ mod tests {
     }
 
     #[test]
-    fn sectors_persist_in_any_order_until_an_fsync() {
+    fn unsynced_sectors_persist_in_any_order() {
         let (disk, mut file) = with_file();
         file.write_at(1, b"xyz").unwrap();
         assert_eq!(outcomes(&disk, content), ["....", "..yz", ".x..", ".xyz"]);
@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn names_persist_in_any_order_until_an_fsync_of_their_directory() {
+    fn unsynced_directory_entries_persist_in_any_order() {
         let (disk, _) = with_file();
         let names = |disk: &SimulatedDisk| disk.list("").unwrap().concat();
         disk.rename("a", "b").unwrap();
@@ -436,7 +436,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_fsync_does_not_write_what_a_failed_one_has_lost() {
+    fn retried_fsync_does_not_persist_lost_writes() {
         let (disk, mut file) = with_file();
         file.write_at(0, b"xy").unwrap();
         disk.fail_sync_after(0);
@@ -445,7 +445,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_ends_every_operation_until_the_restart() {
+    fn operations_fail_from_crash_until_restart() {
         let (disk, mut file) = with_file();
         disk.cut_after(Some(1));
         file.write_at(0, b"xy").unwrap();

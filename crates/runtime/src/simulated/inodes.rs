@@ -1,5 +1,5 @@
-//! The files and directories of a simulated disk: what is cached, what is durable, and the changes
-//! in between.
+//! The files and directories of a simulated disk, each with its cached state, its durable state and
+//! its unsynced changes.
 
 use std::collections::BTreeMap;
 
@@ -14,8 +14,8 @@ pub(crate) enum Unsynced {
     Name,
 }
 
-/// Decides how many of a file's changes a part has received when the power fails, given their
-/// number. A name has one change.
+/// Given a part and its number of unsynced changes, returns how many of them survive a power loss.
+/// A `Name` always has one change.
 pub(super) type Survivors<'a> = &'a mut dyn FnMut(Unsynced, usize) -> usize;
 
 #[derive(Clone, Default)]
@@ -23,7 +23,8 @@ pub(super) struct File {
     pub(super) cached: Vec<u8>,
     durable: Vec<u8>,
     changes: Vec<Change>,
-    /// How many of the first changes a failed fsync has marked as clean. No later one writes them.
+    /// The number of leading changes that a failed fsync marked as clean. No later fsync writes
+    /// them.
     abandoned: usize,
 }
 
@@ -64,6 +65,7 @@ impl File {
         if self.changes.is_empty() && self.cached == self.durable {
             return;
         }
+
         let count = self.changes.len();
         let length_changes = survivors(Unsynced::Length, count);
         let mut sector_changes = BTreeMap::new();
@@ -156,7 +158,7 @@ impl Directory {
         self.cached.clone_from(&self.durable);
     }
 
-    /// The inodes that have a name here, or may have one after a loss of power.
+    /// The inodes that have a name here, or may have one after a power loss.
     pub(super) fn inodes(&self) -> impl Iterator<Item = Inode> {
         self.durable.values().copied().chain(self.changes.iter().map(|rename| rename.inode))
     }

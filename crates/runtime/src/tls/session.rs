@@ -22,24 +22,25 @@ use crate::Error;
 
 type Chain = Vec<CertificateDer<'static>>;
 
-/// The first byte of a connection of TLS.
+/// The first byte of a TLS connection.
 const HANDSHAKE: u8 = 0x16;
-/// That of a server's response, if it rejects the handshake.
+/// The first byte of the response of a server that rejects the handshake.
 const ALERT: u8 = 0x15;
 
-/// The first second of the year 10000: the last date of a certificate is before it (RFC 5280, section 4.1.2.5).
-const LATE: Duration = Duration::from_secs(253_402_300_800);
+/// The start of the year 10000, which is later than any certificate's expiry (RFC 5280, section
+/// 4.1.2.5).
+const FAR_FUTURE: Duration = Duration::from_secs(253_402_300_800);
 
 /// The accepting side.
 #[derive(Clone, Debug)]
 pub(super) struct Server {
     config: Arc<ServerConfig>,
-    own: Arc<Own>,
+    own: Arc<LocalCertificate>,
 }
 
-/// The certificate of this node, to check it as others do.
+/// This node's certificate, with a verifier that checks it as a peer would.
 #[derive(Debug)]
-struct Own {
+struct LocalCertificate {
     file: String,
     chain: Chain,
     verifier: Arc<WebPkiServerVerifier>,
@@ -56,13 +57,13 @@ pub(super) struct Client {
 
 /// Accepts the certificates that the standard verifier accepts, and some others.
 #[derive(Debug)]
-struct Lenient(Arc<WebPkiServerVerifier>, AlsoAccepted);
+struct LenientVerifier(Arc<WebPkiServerVerifier>, AlsoAccepted);
 
 #[derive(Debug)]
 enum AlsoAccepted {
-    /// One for the IP address of the dialled name.
+    /// A certificate for the IP address of the dialled name.
     Ip(IpAddr),
-    /// These very certificates, whatever their issuers and names, until they expire.
+    /// Exactly these certificates, regardless of issuer and name, until they expire.
     Pinned(Chain),
 }
 
@@ -70,46 +71,50 @@ enum AlsoAccepted {
 #[derive(Debug)]
 pub(super) struct Session {
     connection: Connection,
-    has_heard: bool,
+    has_received: bool,
     has_ended: bool,
 }
 
-/// The servers for peers and for clients, and the client for peers.
+/// Loads the server configurations for peers and for clients, and the client configuration for
+/// peers.
 pub(super) fn read(
     [authority, certificate, key]: [&Path; 3],
 ) -> Result<(Server, Server, Client), Error> {
     let provider = provider();
     let roots = Arc::new(roots(authority)?);
     let chain = certificates(certificate)?;
-    let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| unread(key, "key", &error))?;
-    let refuse = |error: rustls::Error| match error {
+    let secret =
+        PrivateKeyDer::from_pem_file(key).map_err(|error| pem_error(key, "key", &error))?;
+    let reject = |error: rustls::Error| match error {
         rustls::Error::InconsistentKeys(_) => {
-            fault(key, format!("it is not the key of {}", certificate.display()))
+            file_error(key, format!("it is not the key of {}", certificate.display()))
         }
-        error => fault(certificate, explain(&error)),
+        error => file_error(certificate, explain(&error)),
     };
 
     let peers =
         WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
-    let peers = peers.build().map_err(|error| fault(authority, error))?;
+    let peers = peers.build().map_err(|error| file_error(authority, error))?;
     let verifier =
         WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), Arc::clone(&provider));
-    let verifier = verifier.build().map_err(|error| fault(authority, error))?;
+    let verifier = verifier.build().map_err(|error| file_error(authority, error))?;
 
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider));
-    let builder = builder.with_safe_default_protocol_versions().map_err(refuse)?;
+    let builder = builder.with_safe_default_protocol_versions().map_err(reject)?;
     let for_clients = builder.clone().with_no_client_auth();
     let for_clients = for_clients.with_single_cert(chain.clone(), secret.clone_key());
     let for_peers = builder.with_client_cert_verifier(Arc::clone(&peers));
     let for_peers = for_peers.with_single_cert(chain.clone(), secret.clone_key());
     let client = dialling(provider, &roots)
         .and_then(|builder| builder.with_client_auth_cert(chain.clone(), secret));
-    let client = Client::new(client.map_err(refuse)?, Some(Arc::clone(&verifier)));
+    let client = Client::new(client.map_err(reject)?, Some(Arc::clone(&verifier)));
 
-    let shown = peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
-    shown.map_err(refuse)?;
+    let verified = peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
+    verified.map_err(reject)?;
+
     // rustls reveals a certificate's expiry only in the error for a verification at a later time.
-    let late = peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::since_unix_epoch(LATE));
+    let late =
+        peers.verify_client_cert(&chain[0], &chain[1..], UnixTime::since_unix_epoch(FAR_FUTURE));
     let expires = match late {
         Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
             not_after,
@@ -117,20 +122,26 @@ pub(super) fn read(
         })) => Some(SystemTime::UNIX_EPOCH + Duration::from_secs(not_after.as_secs())),
         _ => None,
     };
-    let own = Arc::new(Own { file: certificate.display().to_string(), chain, verifier, expires });
+
+    let own = Arc::new(LocalCertificate {
+        file: certificate.display().to_string(),
+        chain,
+        verifier,
+        expires,
+    });
     let server = |mut config: ServerConfig| {
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         let (config, own) = (Arc::new(config), Arc::clone(&own));
         Server { config, own }
     };
-    let for_peers = server(for_peers.map_err(refuse)?);
-    Ok((for_peers, server(for_clients.map_err(refuse)?), client))
+    let for_peers = server(for_peers.map_err(reject)?);
+    Ok((for_peers, server(for_clients.map_err(reject)?), client))
 }
 
 #[allow(
     deprecated,
-    reason = "it has no post-quantum key exchange; the one that has is much larger"
+    reason = "ring lacks post-quantum key exchange, but the alternative is much larger"
 )]
 fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
@@ -150,56 +161,57 @@ fn dialling(
 fn roots(authority: &Path) -> Result<RootCertStore, Error> {
     let mut roots = RootCertStore::empty();
     for root in certificates(authority)? {
-        roots.add(root).map_err(|error| fault(authority, explain(&error)))?;
+        roots.add(root).map_err(|error| file_error(authority, explain(&error)))?;
     }
     Ok(roots)
 }
 
-/// One certificate at least.
+/// Reads the certificates in a PEM file. Fails if there are none.
 fn certificates(file: &Path) -> Result<Chain, Error> {
-    let unread = |error: pem::Error| unread(file, "certificate", &error);
-    let found = CertificateDer::pem_file_iter(file).map_err(unread)?;
-    let found: Chain = found.collect::<Result<_, _>>().map_err(unread)?;
+    let pem_error = |error: pem::Error| pem_error(file, "certificate", &error);
+    let found = CertificateDer::pem_file_iter(file).map_err(pem_error)?;
+    let found: Chain = found.collect::<Result<_, _>>().map_err(pem_error)?;
     match found.is_empty() {
-        true => Err(unread(pem::Error::NoItemsFound)),
+        true => Err(pem_error(pem::Error::NoItemsFound)),
         false => Ok(found),
     }
 }
 
-fn unread(file: &Path, content: &str, error: &pem::Error) -> Error {
+fn pem_error(file: &Path, content: &str, error: &pem::Error) -> Error {
     match error {
-        pem::Error::Io(error) => fault(file, error),
-        pem::Error::NoItemsFound => {
-            fault(file, format!("it holds no {content} in the PEM format, or an encrypted one"))
-        }
-        error => fault(file, error),
+        pem::Error::Io(error) => file_error(file, error),
+        pem::Error::NoItemsFound => file_error(
+            file,
+            format!("it holds no {content} in the PEM format, or an encrypted one"),
+        ),
+        error => file_error(file, error),
     }
 }
 
-fn fault(file: &Path, reason: impl ToString) -> Error {
+fn file_error(file: &Path, reason: impl ToString) -> Error {
     Error::Certificate { file: file.display().to_string(), reason: reason.to_string() }
 }
 
-/// An error of the other side, or with its certificate, in the words of an operator.
+/// Describes a peer or certificate error in terms that an operator can act on.
 fn explain(error: &rustls::Error) -> String {
-    use CertificateError as Fault;
+    use CertificateError as Cause;
     match error {
-        rustls::Error::InvalidCertificate(fault) => match fault {
-            Fault::UnknownIssuer | Fault::BadSignature => {
+        rustls::Error::InvalidCertificate(cause) => match cause {
+            Cause::UnknownIssuer | Cause::BadSignature => {
                 "the certificate was not signed by this authority".into()
             }
-            Fault::Expired | Fault::ExpiredContext { .. } => "the certificate has expired".into(),
-            Fault::NotValidYet | Fault::NotValidYetContext { .. } => {
+            Cause::Expired | Cause::ExpiredContext { .. } => "the certificate has expired".into(),
+            Cause::NotValidYet | Cause::NotValidYetContext { .. } => {
                 "the certificate is not valid yet".into()
             }
-            // rustls passes these on in a type of its own dependency.
-            Fault::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
+            // rustls wraps these errors in a type from one of its dependencies.
+            Cause::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
                 "the certificate is that of an authority, as a self-signed one usually is".into()
             }
-            Fault::Other(other) if format!("{other:?}").contains("UnsupportedCertVersion") => {
+            Cause::Other(other) if format!("{other:?}").contains("UnsupportedCertVersion") => {
                 "the certificate has X.509 version 1: create one with a subjectAltName".into()
             }
-            fault => fault.to_string(),
+            cause => cause.to_string(),
         },
         rustls::Error::AlertReceived(
             alert @ (Alert::BadCertificate
@@ -233,18 +245,18 @@ const fn is_outdated(error: &rustls::Error) -> bool {
     )
 }
 
-fn refused(error: &rustls::Error) -> io::Error {
+fn invalid_data(error: &rustls::Error) -> io::Error {
     io::Error::new(ErrorKind::InvalidData, explain(error))
 }
 
 impl Server {
     pub(super) fn check_host(&self, host: &str) -> Result<(), Error> {
-        let Own { file, chain, verifier, .. } = &*self.own;
-        let fault = |reason| Error::Certificate { file: file.clone(), reason };
-        let name = ServerName::try_from(host).map_err(|error| fault(error.to_string()))?;
+        let LocalCertificate { file, chain, verifier, .. } = &*self.own;
+        let file_error = |reason| Error::Certificate { file: file.clone(), reason };
+        let name = ServerName::try_from(host).map_err(|error| file_error(error.to_string()))?;
         let now = UnixTime::now();
         let checked = verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], now);
-        checked.map(|_| ()).map_err(|error| fault(explain(&error)))
+        checked.map(|_| ()).map_err(|error| file_error(explain(&error)))
     }
 
     pub(super) fn expires(&self) -> Option<SystemTime> {
@@ -253,7 +265,7 @@ impl Server {
 
     pub(super) fn accept(&self) -> io::Result<Session> {
         let connection = ServerConnection::new(Arc::clone(&self.config));
-        let connection = connection.map_err(|error| refused(&error))?;
+        let connection = connection.map_err(|error| invalid_data(&error))?;
         Ok(Session::new(Connection::Server(connection)))
     }
 }
@@ -262,15 +274,16 @@ impl Client {
     pub(super) fn read(authority: &Path) -> Result<Self, Error> {
         let roots = Arc::new(roots(authority)?);
         let builder = dialling(provider(), &roots);
-        let builder = builder.map_err(|error| fault(authority, error))?;
+        let builder = builder.map_err(|error| file_error(authority, error))?;
         Ok(Self::new(builder.with_no_client_auth(), None))
     }
 
     pub(super) fn read_pinned(file: &Path) -> Result<Self, Error> {
         let roots = Arc::new(roots(file)?);
         let standard = WebPkiServerVerifier::builder_with_provider(roots, provider()).build();
-        let standard = standard.map_err(|error| fault(file, error))?;
-        let verifier = Arc::new(Lenient(standard, AlsoAccepted::Pinned(certificates(file)?)));
+        let standard = standard.map_err(|error| file_error(file, error))?;
+        let verifier =
+            Arc::new(LenientVerifier(standard, AlsoAccepted::Pinned(certificates(file)?)));
 
         let mut client = Self::read(file)?;
         Arc::make_mut(&mut client.config).dangerous().set_certificate_verifier(verifier);
@@ -287,16 +300,17 @@ impl Client {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let mut config = Arc::clone(&self.config);
         if let Some((verifier, ip)) = self.verifier.clone().zip(ip) {
-            let verifier = Arc::new(Lenient(verifier, AlsoAccepted::Ip(ip)));
+            let verifier = Arc::new(LenientVerifier(verifier, AlsoAccepted::Ip(ip)));
             Arc::make_mut(&mut config).dangerous().set_certificate_verifier(verifier);
         }
+
         let connection = ClientConnection::new(config, name);
-        let connection = connection.map_err(|error| refused(&error))?;
+        let connection = connection.map_err(|error| invalid_data(&error))?;
         Ok(Session::new(Connection::Client(connection)))
     }
 }
 
-impl ServerCertVerifier for Lenient {
+impl ServerCertVerifier for LenientVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -344,7 +358,7 @@ impl ServerCertVerifier for Lenient {
 
 impl Session {
     const fn new(connection: Connection) -> Self {
-        Self { connection, has_heard: false, has_ended: false }
+        Self { connection, has_received: false, has_ended: false }
     }
 
     /// Whether the handshake is done.
@@ -352,7 +366,7 @@ impl Session {
         !self.connection.is_handshaking()
     }
 
-    /// Whether the other side has said that it sends nothing more.
+    /// Whether the peer has sent its closing alert.
     pub(super) const fn has_ended(&self) -> bool {
         self.has_ended
     }
@@ -362,19 +376,21 @@ impl Session {
         self.connection.wants_write()
     }
 
-    /// Appends what these bytes contain, all of it: only an unfinished record stays here.
+    /// Decrypts `bytes`, and appends all plain text to `out`. Only an incomplete record stays
+    /// buffered.
     pub(super) fn take(&mut self, mut bytes: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
-        let is_first = !std::mem::replace(&mut self.has_heard, true);
+        let is_first = !std::mem::replace(&mut self.has_received, true);
         let is_client = matches!(self.connection, Connection::Client(_));
         let is_tls = |first: u8| first == HANDSHAKE || is_client && first == ALERT;
         if is_first && bytes.first().is_some_and(|&first| !is_tls(first)) {
-            // Not InvalidData: the caller can answer in plain text.
+            // Not `InvalidData`, so that the caller can respond in plain text.
             return Err(io::Error::new(ErrorKind::Unsupported, "it does not speak TLS"));
         }
+
         // After the end of the session nothing more is read.
         while !bytes.is_empty() && self.connection.read_tls(&mut bytes)? > 0 {
             let processed = self.connection.process_new_packets();
-            self.has_ended = processed.map_err(|error| refused(&error))?.peer_has_closed();
+            self.has_ended = processed.map_err(|error| invalid_data(&error))?.peer_has_closed();
             let mut reader = self.connection.reader();
             while let Ok(text) = reader.fill_buf()
                 && !text.is_empty()

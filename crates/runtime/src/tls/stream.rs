@@ -9,7 +9,8 @@ use super::session::Session;
 use super::{Tls, TlsClient};
 use crate::links::Host;
 
-/// So many bytes are encrypted at once, and may then wait for the socket beside the caller's own buffer.
+/// The maximum number of bytes encrypted at once. They may be buffered here, in addition to the
+/// caller's buffer.
 const BATCH_BYTES: usize = 1 << 16;
 
 /// A socket with or without TLS, for links and for a server's client connections. It blocks only if
@@ -41,7 +42,7 @@ impl<S: Read + Write> Stream<S> {
     ///
     /// # Errors
     ///
-    /// The system has no random numbers.
+    /// The system's random number generator fails.
     pub fn accept(socket: S, tls: Option<&Tls>) -> io::Result<Self> {
         let session = tls.map(|tls| tls.parts().clients.accept());
         Self::new(socket, session)
@@ -87,38 +88,41 @@ impl<S: Read + Write> Stream<S> {
     ///
     /// # Errors
     ///
-    /// Those of the socket, including `WouldBlock`. `InvalidData`: the other side violates TLS, or
-    /// has no certificate from the authority. `Unsupported`: it does not use TLS, and `write_plain`
-    /// can tell it so.
+    /// Any socket error, including `WouldBlock`. `InvalidData` if the peer violates TLS or has no
+    /// certificate from the authority. `Unsupported` if the peer does not use TLS, in which case
+    /// `write_plain` can send it an error message.
     pub fn receive(&mut self, scratch: &mut [u8], out: &mut Vec<u8>) -> io::Result<usize> {
         let Some(session) = &mut self.session else {
             let count = self.socket.read(scratch)?;
             out.extend_from_slice(&scratch[..count]);
             return Ok(count);
         };
+
         let read = match session.has_ended() {
             true => Ok(0),
             false => self.socket.read(scratch),
         };
         let count = match read {
-            // A server without TLS does this when it has read the first bytes.
-            Ok(0) if !session.is_open() => return Err(lost()),
+            // A server without TLS closes the connection after reading the first bytes.
+            Ok(0) if !session.is_open() => return Err(handshake_aborted()),
             Err(error) if error.kind() == ErrorKind::ConnectionReset && !session.is_open() => {
-                return Err(lost());
+                return Err(handshake_aborted());
             }
             read => read?,
         };
-        let taken = session.take(&scratch[..count], out);
-        // The other side waits for the next step of the handshake, or learns why it was rejected.
+
+        let decrypted = session.take(&scratch[..count], out);
+        // Flush even after an error, to send either the next handshake message or the alert.
         let flushed = session.flush(&mut self.socket);
-        taken?;
+        decrypted?;
         match flushed {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error),
             _ => Ok(count),
         }
     }
 
-    /// Whether bytes that were written wait for [`flush`](Write::flush): at most 64 KiB, and what encryption adds.
+    /// Whether written bytes are waiting for [`flush`](Write::flush): at most 64 KiB, plus the TLS
+    /// overhead.
     pub fn has_unsent(&self) -> bool {
         self.session.as_ref().is_some_and(|it| it.has_unsent())
     }
@@ -127,7 +131,7 @@ impl<S: Read + Write> Stream<S> {
     ///
     /// # Errors
     ///
-    /// Those of the socket.
+    /// Any socket error.
     pub fn write_plain(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.socket.write_all(bytes)
     }
@@ -136,7 +140,7 @@ impl<S: Read + Write> Stream<S> {
     pub fn close(&mut self) {
         if let Some(session) = &mut self.session {
             session.close();
-            // The socket closes next, whatever the other side has heard.
+            // The socket is about to be closed, whether or not the alert is delivered.
             let _ = session.flush(&mut self.socket);
         }
     }
@@ -192,12 +196,13 @@ impl Stream {
         keep_alive(&self.socket, after)
     }
 
-    /// Whether [`read_chunk`](Self::read_chunk) may find something. If not, an event follows.
+    /// Whether [`read_chunk`](Self::read_chunk) may return data. If not, wait for a readiness
+    /// event.
     pub const fn is_readable(&self) -> bool {
         self.is_readable
     }
 
-    /// As [`receive`](Self::receive), and updates [`is_readable`](Self::is_readable) for an event
+    /// Like [`receive`](Self::receive), and updates [`is_readable`](Self::is_readable) for an event
     /// loop.
     ///
     /// ```
@@ -233,7 +238,8 @@ impl Stream {
     ///
     /// # Errors
     ///
-    /// Those of `receive`, without `WouldBlock` and `Interrupted`. `UnexpectedEof`: the other side sends nothing more.
+    /// The same as `receive`, except `WouldBlock` and `Interrupted`. `UnexpectedEof` at the end of
+    /// the stream.
     pub fn read_chunk(&mut self, scratch: &mut [u8], out: &mut Vec<u8>) -> io::Result<()> {
         match self.receive(scratch, out) {
             Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
@@ -257,7 +263,7 @@ impl<S: Read + Write> Write for Stream<S> {
         let Some(session) = &mut self.session else {
             return self.socket.write(bytes);
         };
-        // So no more than one batch waits here.
+        // Flush first, so that at most one batch is buffered.
         session.flush(&mut self.socket)?;
         let count = session.write(&bytes[..bytes.len().min(BATCH_BYTES)])?;
         match session.flush(&mut self.socket) {
@@ -276,13 +282,13 @@ impl<S: Read + Write> Write for Stream<S> {
 
 pub(crate) fn notice_silence(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
     keep_alive(socket, after)?;
-    // Elsewhere, only a connection on which nothing is sent ends early.
+    // On other systems, only an idle connection times out early.
     #[cfg(any(target_os = "android", target_os = "linux"))]
     SockRef::from(socket).set_tcp_user_timeout(Some(after))?;
     Ok(())
 }
 
-/// Waits for half of the time, and then sends a probe every second.
+/// Configures TCP keepalive to start after half of `after`, with one probe per second.
 fn keep_alive(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
     let second = Duration::from_secs(1);
     let idle = (after / 2).max(second);
@@ -296,7 +302,7 @@ fn keep_alive(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
     SockRef::from(socket).set_tcp_keepalive(&probes)
 }
 
-fn lost() -> io::Error {
+fn handshake_aborted() -> io::Error {
     let text = "it closed the connection during the TLS handshake: perhaps it does not speak TLS";
     io::Error::new(ErrorKind::UnexpectedEof, text)
 }

@@ -1,21 +1,22 @@
 //! Cluster selection: decides which reports of a round come from this node's cluster.
 //!
-//! Another cluster may have taken over any address, and a cluster has no ID in its first seconds.
-//! So the best report with one of these kinds of evidence is the *anchor*:
+//! Another cluster may have taken over any address, and a cluster has no ID for its first few
+//! seconds. The report with the strongest evidence is therefore chosen as the *anchor*:
 //!
-//! | the reporting member has | counts |
+//! | the reporting member has | valid evidence |
 //! |---|---|
 //! | this node's list, or the stored list of its cluster | always |
-//! | the cluster ID that this node stores, states or has found | always |
+//! | this node's stored, configured or discovered cluster ID | always |
 //! | a listed address | only while this node knows neither the list nor the ID of its cluster |
 //!
-//! The other members have the anchor's cluster ID or one of its two lists, or they and the anchor
-//! name each other as peers. A report with a different cluster ID never counts.
+//! Another node is in the same cluster if it has the anchor's cluster ID or one of its two lists,
+//! or if it and the anchor list each other as peers. A report with a different cluster ID is always
+//! ignored.
 
 use super::{Machine, Report, Stage};
 use crate::lifecycle::differ;
 
-/// The reason to take a report for one of this node's cluster, the strongest first.
+/// Evidence that a report comes from this node's cluster, strongest first.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 enum Evidence {
     List,
@@ -44,7 +45,7 @@ impl Machine {
         let has_same_id = id != 0 && [anchor.state.cluster_id, self.cluster_id()].contains(&id);
         let lists = [anchor.state.list_checksum(), anchor.state.cluster_list];
         let has_same_list = lists.contains(&report.state.list_checksum());
-        has_same_id || has_same_list || (names(report, anchor) && names(anchor, report))
+        has_same_id || has_same_list || (has_peer(report, anchor) && has_peer(anchor, report))
     }
 
     fn evidence(&self, report: &Report) -> Option<Evidence> {
@@ -61,14 +62,14 @@ impl Machine {
             return Some(Evidence::ClusterId);
         }
 
-        // An empty node has its unlisted addresses from other nodes, and they may be stale.
+        // An empty node learns unlisted addresses from other nodes, so they may be stale.
         let is_configured =
             self.state.stage != Stage::Empty || self.state.list.contains(&report.address);
         (is_configured && self.is_undecided()).then_some(Evidence::Address)
     }
 }
 
-/// Whether a member has the ID and the address of another among its peers.
-fn names(member: &Report, other: &Report) -> bool {
+/// Whether the peers of `member` include the ID and address of `other`.
+fn has_peer(member: &Report, other: &Report) -> bool {
     other.state.stage.id().and_then(|id| member.state.address_of(id)) == Some(&other.address)
 }

@@ -1,18 +1,20 @@
-//! The file `identity`: one frame of `transport::Framing` with the codec `Bincode`, replaced as a whole.
+//! Encoding of the `identity` file: one `transport::Framing` frame in `Bincode`, replaced
+//! atomically.
 //!
 //! | format | content |
 //! |---|---|
 //! | 0 | the storage ID of this data directory, and for each peer its node ID, storage ID and its newest known token |
-//! | 1 | the same, and two numbers of `transport::Rules`: stated, begun |
-//! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the origin; then the ID and the starting token of each own epoch |
-//! | 3 | as 2, for a node that has founded its cluster alone |
+//! | 1 | as 0, plus the two cluster versions of `Rules`: `stated` and `begun` |
+//! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the origin; then the ID and the starting token of each local epoch |
+//! | 3 | as 2, for a node that created a single-node cluster, and was not imported, forked or forcibly recovered |
 //!
-//! The token of an excluded peer is [`EXCLUDED`]. Its storage ID is then 0, and 1 once this node has
-//! served clients without it; from format 2 on, its former storage ID takes the place of the epoch.
-//! A node that was removed has such an entry for itself, with the member that said so as the
-//! storage ID.
+//! An excluded peer has the token [`EXCLUDED`]. Its storage ID field is 0, or 1 once this node has
+//! served clients without it. Since format 2, its epoch field holds its former storage ID. A
+//! removed node has such an entry for itself, whose storage ID field holds the member that reported
+//! the removal.
 //!
-//! All formats are read, and 2 or 3 is written. A release without epochs must not open these.
+//! All formats are read, but only 2 and 3 are written. A release without epochs must not open
+//! those.
 
 use serde::{Deserialize, Serialize};
 use transport::environment::Rules;
@@ -22,10 +24,10 @@ use super::{ClusterId, Epochs, Exclusion, File, Mark, Peer, StorageIds};
 use crate::Error;
 
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 1 << 20);
-/// No node has records after this token.
+/// A sentinel that is greater than any real token.
 const EXCLUDED: u64 = u64::MAX;
 
-/// Later formats are later variants.
+/// The variant index is the format number, so new formats must be appended.
 #[derive(Deserialize, Serialize)]
 enum Stored {
     First { own: u64, peers: Vec<(NodeId, u64, u64)> },
@@ -50,7 +52,7 @@ impl StorageIds {
             offset: 0,
             reason: error.to_string(),
         })?;
-        self.has_founded_alone = matches!(stored, Stored::FoundedAlone(_));
+        self.created_cluster_alone = matches!(stored, Stored::FoundedAlone(_));
         let content = match stored {
             Stored::First { own, peers } => Content::without_epochs(own, peers, Rules::default()),
             Stored::WithRules { own, peers, rules } => Content::without_epochs(own, peers, rules),
@@ -83,7 +85,7 @@ impl StorageIds {
             cluster: self.cluster,
             epochs: self.epochs.clone(),
         };
-        let stored = match self.has_founded_alone {
+        let stored = match self.created_cluster_alone {
             true => Stored::FoundedAlone(content),
             false => Stored::WithEpochs(content),
         };

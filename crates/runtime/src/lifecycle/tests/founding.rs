@@ -1,9 +1,10 @@
-//! Founding across restarts: lost disks, backups, and callers of other clusters.
+//! Tests of cluster creation with restarts, lost disks, backups and connections from other
+//! clusters.
 
 use super::*;
 
-const MONDAY: u64 = 1 << 40;
-const TUESDAY: u64 = 2 << 40;
+const BACKUP_A: u64 = 1 << 40;
+const BACKUP_B: u64 = 2 << 40;
 
 impl Network {
     /// Starts or restarts one of three initial members, without a log.
@@ -32,7 +33,7 @@ impl Network {
         self.host(host).lifecycle.awaited().contains(&peer)
     }
 
-    fn is_asked_to_admit(&mut self, leader: u32, host: u32) -> bool {
+    fn has_join_request(&mut self, leader: u32, host: u32) -> bool {
         self.host(leader).actions.contains(&Action::Change(Change::Reserve(address(host))))
     }
 }
@@ -41,8 +42,8 @@ fn new() -> Standing {
     Standing { members: vec![ONE, TWO, THREE], ..Standing::default() }
 }
 
-/// All three have begun, but only node 3 has a log. It has restarted, and dials the others.
-fn founded(backup: u64) -> Network {
+/// All three nodes have started, but only node 3 has a log. It has restarted, and dials the others.
+fn created_cluster(backup: u64) -> Network {
     let mut network = Network::default();
     (1..=3).for_each(|id| network.start_new(id, backup));
     network.run(1);
@@ -52,14 +53,14 @@ fn founded(backup: u64) -> Network {
 }
 
 #[test]
-fn rejection_for_a_lost_disk_survives_restarts() {
-    let mut network = founded(0);
+fn lost_disk_rejection_survives_restart() {
+    let mut network = created_cluster(0);
     network.stop(1);
     network.stop(2);
     network.start((1, ONE), dialling(&[]), (MemoryFiles::new(), 0), new()).unwrap();
     network.run(1);
     let identity = network.host(1).lifecycle.identity.as_ref().unwrap();
-    assert_eq!(identity.unmet(), [TWO, THREE]);
+    assert_eq!(identity.unreached(), [TWO, THREE]);
 
     let mut files = network.stop(1);
     network.stop(3);
@@ -73,9 +74,9 @@ fn rejection_for_a_lost_disk_survives_restarts() {
 }
 
 #[test]
-fn late_initial_member_needs_the_same_backup() {
-    for (origin, backup) in [(MONDAY, TUESDAY), (MONDAY, 0), (0, MONDAY)] {
-        let mut network = founded(origin);
+fn late_initial_member_needs_same_backup() {
+    for (origin, backup) in [(BACKUP_A, BACKUP_B), (BACKUP_A, 0), (0, BACKUP_A)] {
+        let mut network = created_cluster(origin);
         network.stop(2);
         network.start_new(1, backup);
         network.run(3);
@@ -89,23 +90,24 @@ fn late_initial_member_needs_the_same_backup() {
 }
 
 #[test]
-fn empty_follower_takes_the_origin_at_once() {
-    let mut network = founded(MONDAY);
+fn empty_follower_adopts_origin_immediately() {
+    let mut network = created_cluster(BACKUP_A);
     network.host(3).standing = member(&[1, 2, 3], Some(THREE));
     network.start_new(1, 0);
     network.run(2);
 
     let lifecycle = &mut network.host(1).lifecycle;
     lifecycle.observe(member(&[1, 2, 3], Some(THREE)), Founding::default(), None);
-    assert_eq!(lifecycle.origin(), MONDAY);
+    assert_eq!(lifecycle.origin(), BACKUP_A);
 }
 
 #[test]
 fn logs_of_different_backups_never_link() {
-    let mut network = founded(MONDAY);
-    network.start_new(1, TUESDAY);
+    let mut network = created_cluster(BACKUP_A);
+    network.start_new(1, BACKUP_B);
 
-    // As by name, it begins without a link. The origin is durable before the first record.
+    // Start without a link, as in a bootstrap by name. The origin is durable before the first
+    // record.
     let Host { lifecycle, founding, files, .. } = network.host(1);
     founding.waits_for_all = false;
     lifecycle.observe(new(), founding.clone(), None);
@@ -119,13 +121,13 @@ fn logs_of_different_backups_never_link() {
 }
 
 #[test]
-fn by_name_another_backup_forfeits_the_initial_id() {
+fn changed_backup_forfeits_initial_id() {
     let mut network = Network::default();
     start_empty_initial_members(&mut network);
     let empty = network.host(1).files.clone();
     network.run(3);
 
-    for (origin, id) in [(MONDAY, None), (0, Some(1))] {
+    for (origin, id) in [(BACKUP_A, None), (0, Some(1))] {
         network.stop(1);
         network.start_by_name(1, Settings { origin, ..Settings::new("test") }, empty.clone());
         network.run(3);
@@ -134,20 +136,20 @@ fn by_name_another_backup_forfeits_the_initial_id() {
 }
 
 #[test]
-fn single_node_with_stated_id_never_exits() {
+fn single_node_with_configured_id_never_exits() {
     let mut network = second_cluster(dialling(&[]), |_| {});
     let cluster_id = network.host(1).lifecycle.cluster_id();
     let mut files = network.stop(1);
     files.remove(&File::Verdict);
 
-    let stated = Settings { cluster_id, ..dialling(&[]) };
-    network.start((1, ONE), stated, (files, 1), member(&[1], Some(ONE))).unwrap();
+    let configured = Settings { cluster_id, ..dialling(&[]) };
+    network.start((1, ONE), configured, (files, 1), member(&[1], Some(ONE))).unwrap();
     network.run(3);
     assert!(network.exit(1).is_none() && network.has_warned(1, "foreign-cluster"));
 }
 
 #[test]
-fn foreign_caller_only_delays_founding() {
+fn foreign_caller_only_delays_cluster_creation() {
     for caller in [address(4), "node 4".to_owned()] {
         let mut network = Network::default();
         if caller == address(4) {
@@ -172,19 +174,19 @@ fn foreign_caller_only_delays_founding() {
 }
 
 #[test]
-fn unlisted_silent_member_is_called_and_rejoins() {
+fn unlisted_empty_member_is_queried_and_rejoins() {
     for (list, cluster_id) in [([3, 2, 1], None), ([7, 8, 9], NonZeroU64::new(5))] {
         let mut network = Network::default();
         network.start_leader_by_name(4, 5);
         network.host(4).peers = logged(&[(4, 4), (6, 6)], Some(NodeId(4)));
         network.start_with_list(6, &list, Settings { cluster_id, ..Settings::new("test") });
         network.run(4);
-        assert!(network.is_asked_to_admit(4, 6));
+        assert!(network.has_join_request(4, 6));
     }
 }
 
 #[test]
-fn earlier_release_is_asked_for_its_list() {
+fn legacy_caller_is_queried_for_its_list() {
     for (list, joins) in [([1, 2, 3], true), ([6, 7, 8], false)] {
         let mut network = Network::default();
         network.start_leader_by_name(4, 5);
@@ -196,12 +198,12 @@ fn earlier_release_is_asked_for_its_list() {
         let id = lifecycle.accepted();
         lifecycle.received(id, line.as_bytes());
         network.run(4);
-        assert_eq!(network.is_asked_to_admit(4, 6), joins);
+        assert_eq!(network.has_join_request(4, 6), joins);
     }
 }
 
 #[test]
-fn own_list_outranks_a_listed_foreign_node() {
+fn matching_list_outranks_listed_foreign_node() {
     let mut network = Network::default();
     network.start_leader_by_name(1, 6);
     network.host(1).lifecycle.discovery.as_mut().unwrap().machine.state.list = vec![address(1)];
@@ -210,13 +212,13 @@ fn own_list_outranks_a_listed_foreign_node() {
     network.run(1);
     network.start_leader_by_name(4, 5);
     network.run(3);
-    assert!(network.is_asked_to_admit(4, 2) && !network.is_asked_to_admit(1, 2));
+    assert!(network.has_join_request(4, 2) && !network.has_join_request(1, 2));
 }
 
 #[test]
-fn grown_sole_member_warns_without_stated_id() {
-    let stated = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[]) };
-    for (settings, warns) in [(dialling(&[]), true), (stated, false), (dialling(&[2]), false)] {
+fn expanded_cluster_warns_without_configured_id() {
+    let configured = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[]) };
+    for (settings, warns) in [(dialling(&[]), true), (configured, false), (dialling(&[2]), false)] {
         let mut network = Network::default();
         network.start_member(1, settings, member(&[1], Some(ONE)));
         network.host(1).founding.configured_members = vec![ONE];

@@ -1,10 +1,10 @@
-//! Guessed addresses: nodes that have moved find each other, and a wrong guess changes nothing.
+//! Tests of address guessing: moved nodes reconnect, and a wrong guess has no side effects.
 
 use super::*;
 
 const ALL: [u32; 3] = [1, 2, 3];
 
-/// Three members that have heard of ten records of each other.
+/// Three connected members with ten records each.
 fn cluster() -> Network {
     let mut network = Network::default();
     for id in ALL {
@@ -32,13 +32,13 @@ fn dialled(network: &mut Network, host: u32, peer: NodeId) -> Option<String> {
 }
 
 #[test]
-fn nodes_moved_in_turn_stay_linked() {
+fn sequentially_moved_nodes_stay_connected() {
     let mut network = cluster();
     move_node(&mut network, THREE, 3, 8);
     move_node(&mut network, TWO, 2, 7);
     assert_eq!(dialled(&mut network, 7, THREE), Some(address(8)));
 
-    // Without the node that has reported the addresses, one of the two restarts.
+    // Stop the node that reported the new addresses, and restart one of the moved nodes.
     network.stop(1);
     let files = network.stop(7);
     network.run(10);
@@ -48,7 +48,7 @@ fn nodes_moved_in_turn_stay_linked() {
 }
 
 #[test]
-fn rotated_volumes_find_each_other() {
+fn nodes_reconnect_after_volume_rotation() {
     let mut network = cluster();
     let host_of = |id: u32| id % 3 + 1;
     for (id, files) in ALL.map(|id| (id, network.stop(id))) {
@@ -62,7 +62,7 @@ fn rotated_volumes_find_each_other() {
 }
 
 #[test]
-fn wrong_guess_leaves_a_stranger_unchanged() {
+fn wrong_guess_leaves_unrelated_node_unchanged() {
     let mut network = cluster();
     network.stop(2);
     network.stop(3);
@@ -83,11 +83,11 @@ fn wrong_guess_leaves_a_stranger_unchanged() {
 }
 
 #[test]
-fn rollback_behind_a_guess_stops_no_node() {
+fn rollback_at_guessed_address_causes_no_exit() {
     let mut network = cluster();
     network.stop(1);
 
-    // Both have moved to another listed address, so each can only guess that of the other.
+    // The two nodes swap addresses, so each can reach the other only by guessing.
     let (second, third) = (network.stop(2), network.stop(3));
     start_at(&mut network, 3, TWO, (second, 5));
     start_at(&mut network, 2, THREE, (third, 10));
@@ -98,7 +98,7 @@ fn rollback_behind_a_guess_stops_no_node() {
 }
 
 #[test]
-fn guess_warns_a_second_single_cluster() {
+fn guess_triggers_warning_on_second_cluster() {
     let mut network = cluster();
     move_node(&mut network, ONE, 1, 6);
     network.stop(6);

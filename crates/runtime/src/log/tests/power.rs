@@ -1,29 +1,31 @@
-//! Power loss at any moment: an intact log is never corrupted, and nothing acknowledged is lost.
+//! Power loss tests: a power loss at any point neither corrupts the log nor loses acknowledged
+//! records.
 //!
-//! The disk forgets bytes, lengths and names that no sync has covered, each kind for itself, and any subset of the names.
+//! The disk independently loses unsynced data, unsynced file lengths, and any subset of the
+//! unsynced directory entries.
 
 use super::*;
 
-/// Each tenth record is a checkpoint, which keeps the three before it.
-const CHECKPOINT: u64 = 10;
+/// Every tenth record is a checkpoint, which keeps the three records before it.
+const CHECKPOINT_INTERVAL: u64 = 10;
 
 fn append(log: &mut Log, token: u64) {
-    let keep_from = token.is_multiple_of(CHECKPOINT).then(|| token - 3);
+    let keep_from = token.is_multiple_of(CHECKPOINT_INTERVAL).then(|| token - 3);
     log.append(&mut frames([token], keep_from)).unwrap();
 }
 
-/// The first record that a log has to hold whose last one is `last`.
-fn first(last: u64) -> u64 {
-    (last / CHECKPOINT * CHECKPOINT).saturating_sub(3).max(1)
+/// The first record that the log must contain if its last record is `last`.
+fn first_needed(last: u64) -> u64 {
+    (last / CHECKPOINT_INTERVAL * CHECKPOINT_INTERVAL).saturating_sub(3).max(1)
 }
 
-/// The states in which a loss of power can leave a disk.
-fn losses(disk: &Disk) -> Vec<Disk> {
-    let mut losses = Vec::new();
+/// The states in which a power loss can leave a disk.
+fn crash_states(disk: &Disk) -> Vec<Disk> {
+    let mut crash_states = Vec::new();
     for names in 0..1_u32 << disk.unsynced_names() {
         for (bytes, lengths) in [(false, false), (false, true), (true, false), (true, true)] {
             let mut names = (0..u32::BITS).map(|bit| names >> bit & 1 == 1);
-            losses.push(disk.after_power_loss(&mut |part, changes| {
+            crash_states.push(disk.after_power_loss(&mut |part, changes| {
                 let is_kept = match part {
                     Unsynced::Sector(_) => bytes,
                     Unsynced::Length => lengths,
@@ -33,32 +35,34 @@ fn losses(disk: &Disk) -> Vec<Disk> {
             }));
         }
     }
-    losses
+    crash_states
 }
 
-/// Opens every state that a loss of power can have left since the last call, and returns how many
-/// there were.
+/// Opens every state that a power loss since the last call could have produced. Returns the number
+/// of states.
 fn check(disk: &Disk, acknowledged: u64) -> usize {
-    let losses: Vec<Disk> = disk.take_history().iter().flat_map(losses).collect();
-    for (at, left) in losses.iter().enumerate() {
-        let names = left.segments();
-        let (_, records) = open(left).unwrap_or_else(|error| panic!("{at}: {error}, {names:?}"));
+    let crash_states: Vec<Disk> = disk.take_history().iter().flat_map(crash_states).collect();
+    for (index, crashed) in crash_states.iter().enumerate() {
+        let names = crashed.segments();
+        let (_, records) =
+            open(crashed).unwrap_or_else(|error| panic!("{index}: {error}, {names:?}"));
         let last = records.last().map_or(0, |record| record.0);
-        assert!(last >= acknowledged, "{at}: {acknowledged} was lost, {names:?}");
-        let expected = if last == 0 { Vec::new() } else { expected(first(last)..=last) };
-        assert!(records == expected, "{at}: {} records up to {last}", records.len());
+        assert!(last >= acknowledged, "{index}: {acknowledged} was lost, {names:?}");
+        let expected = if last == 0 { Vec::new() } else { expected(first_needed(last)..=last) };
+        assert!(records == expected, "{index}: {} records up to {last}", records.len());
     }
-    losses.len()
+    crash_states.len()
 }
 
 #[test]
-fn a_log_is_sound_after_a_loss_of_power_at_any_moment() {
+fn log_survives_power_loss_at_any_point() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     for token in 1..=60 {
         append(&mut log, token);
     }
-    // Files are used again by now.
+
+    // By now, segment files are being recycled.
     disk.take_history();
     let mut count = 0;
     for token in 61..=120 {
@@ -69,16 +73,18 @@ fn a_log_is_sound_after_a_loss_of_power_at_any_moment() {
 }
 
 #[test]
-fn a_repair_that_is_interrupted_leaves_a_sound_log() {
+fn log_survives_power_loss_during_repair() {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     for token in 1..=5 {
         append(&mut log, token);
     }
+
     let end = log.tail.end;
     disk.fail_sync_after(0);
     assert!(log.append(&mut frames([6, 7, 8], None)).is_err());
-    // Of the torn write, the first record is gone, and the others are there.
+
+    // The torn write loses its first record, but keeps the others.
     let torn = disk.torn(|offset| offset >= end + RECORD_HEADER_BYTES);
     torn.take_history();
     let (_, records) = open(&torn).unwrap();

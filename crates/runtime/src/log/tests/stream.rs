@@ -1,12 +1,12 @@
-//! The stream of records: its order, its laziness, and damage before and while it is read.
+//! Tests of the record stream: ordering, lazy reading, and corruption before and during a read.
 
 use transport::{Bincode, Codec, Stored};
 
 use super::*;
 use crate::log::Stream;
 
-/// A log of several segments whose records are their tokens. Checkpoints are `(token, keep_from)`.
-fn numbers(last: u64, checkpoints: &[(u64, u64)]) -> Disk {
+/// A log in which each record contains its own token. Checkpoints are `(token, keep_from)`.
+fn numbered_log(last: u64, checkpoints: &[(u64, u64)]) -> Disk {
     let disk = new_disk();
     let (mut log, _) = open(&disk).unwrap();
     for token in 1..=last {
@@ -32,20 +32,21 @@ fn tokens(stream: Stream) -> Result<Vec<u64>, Error> {
 }
 
 #[test]
-fn the_newest_checkpoint_comes_first_and_no_other_one_follows() {
-    let read = |last, checkpoints| tokens(stream(&numbers(last, checkpoints)).unwrap()).unwrap();
+fn stream_yields_only_newest_checkpoint_first() {
+    let read =
+        |last, checkpoints| tokens(stream(&numbered_log(last, checkpoints)).unwrap()).unwrap();
     assert_eq!(read(0, &[]), [0_u64; 0]);
     assert_eq!(read(1, &[(1, 1)]), [1]);
     assert_eq!(read(200, &[]), Vec::from_iter(1..=200));
     let kept = (50..=200).filter(|token| ![60, 150].contains(token));
     assert_eq!(read(200, &[(60, 20), (150, 50)]), Vec::from_iter([150].into_iter().chain(kept)));
-    // A later checkpoint cannot bring back what an earlier one has given up.
+    // A later checkpoint cannot restore records that an earlier one has discarded.
     assert_eq!(read(9, &[(6, 5), (8, 2)]), [8, 5, 7, 9]);
 }
 
 #[test]
-fn damage_in_the_last_record_is_found_before_the_first_is_read() {
-    let disk = numbers(200, &[]);
+fn corruption_is_detected_before_first_record() {
+    let disk = numbered_log(200, &[]);
     let last = disk.segments().pop().unwrap();
     let end = open(&disk).unwrap().0.tail.end;
     disk.edit(&last, |bytes| bytes[end - 1] ^= 1);
@@ -53,10 +54,10 @@ fn damage_in_the_last_record_is_found_before_the_first_is_read() {
 }
 
 #[test]
-fn damage_after_the_verification_is_an_error_and_not_a_shorter_log() {
-    let sound = numbers(200, &[]);
-    for name in sound.segments() {
-        let disk = sound.copy();
+fn corruption_after_verification_is_an_error() {
+    let intact = numbered_log(200, &[]);
+    for name in intact.segments() {
+        let disk = intact.copy();
         let stream = stream(&disk).unwrap();
         disk.edit(&name, |bytes| bytes[128 + RECORD_HEADER_BYTES] ^= 1);
         assert_eq!(tokens(stream), Err(Error::Damaged { file: name, offset: 128 }));
@@ -64,8 +65,8 @@ fn damage_after_the_verification_is_an_error_and_not_a_shorter_log() {
 }
 
 #[test]
-fn a_segment_is_read_only_when_its_records_are_asked_for() {
-    let disk = numbers(200, &[]);
+fn segments_are_read_lazily() {
+    let disk = numbered_log(200, &[]);
     let last = disk.segments().pop().unwrap();
     let read = stream(&disk).unwrap().read::<u64, _>(|records| {
         assert_eq!(records.take(100).count(), 100);
@@ -77,16 +78,16 @@ fn a_segment_is_read_only_when_its_records_are_asked_for() {
 }
 
 #[test]
-fn a_record_of_another_type_is_named_and_the_result_is_discarded() {
-    let disk = numbers(3, &[]);
+fn undecodable_record_fails_with_its_offset() {
+    let disk = numbered_log(3, &[]);
     let read = stream(&disk).unwrap().read::<bool, _>(|records| records.count());
     let second = 128 + RECORD_HEADER_BYTES as u64 + 1;
     assert!(matches!(read, Err(Error::Undecodable { offset, .. }) if offset == second), "{read:?}");
 }
 
 #[test]
-fn a_segment_without_records_is_skipped() {
-    let disk = numbers(3, &[]);
+fn empty_segment_is_skipped() {
+    let disk = numbered_log(3, &[]);
     let (mut log, _) = open(&disk).unwrap();
     log.begin_next(0).unwrap();
     assert_eq!(tokens(stream(&disk).unwrap()).unwrap(), [1, 2, 3]);
