@@ -98,6 +98,7 @@ impl Cap {
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let reports = self.protocol.protocols().iter().map(|&protocol| self.measure(protocol));
         let reports: Vec<Report> = reports.collect::<Result<_, _>>()?;
+
         if self.json {
             for report in &reports {
                 say!("{}", report.json(self.explain));
@@ -111,6 +112,7 @@ impl Cap {
                 }
             }
         }
+
         let endings = reports.iter().map(Report::ending);
         Ok(endings.max().unwrap_or(Ending::Holds))
     }

@@ -2,7 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `arguments`, `choices`, `options` | flags and help text; the plain options that they become |
+//! | `arguments`, `choices`, `options` | flags and help text; the parsed options |
 //! | `directory`, `input`, `encoding` | the histories in a directory; files and format detection; UTF-16 |
 //! | `models` | object models by name, and their detection |
 //! | `budget`, `memory`, `footprint` | limits on time, memory and threads; estimates of memory |
@@ -69,6 +69,7 @@ impl Check {
         let page = self.report.as_deref();
         let page = page.map(|path| Page::prepare(path, &candidates));
         let mut page = page.transpose()?;
+
         let mut rows = Vec::new();
         for candidate in &candidates {
             let row = decide(options, candidate, part.as_mut());
@@ -84,10 +85,12 @@ impl Check {
             }
             rows.push(row.map(|finding| finding.summary()));
         }
+
         if candidates.len() > 1 && !options.json {
             show::summary(&candidates, &rows);
         }
         page.map_or(Ok(()), Page::write)?;
+
         let unusable = rows.iter().filter(|row| row.is_err()).count();
         if unusable > 0 {
             let count = rows.len();
@@ -104,26 +107,28 @@ fn decide(
     candidate: &Candidate,
     mut part: Option<&mut Part>,
 ) -> Result<Finding, BadInput> {
-    let place = candidate.path.display();
+    let path_text = candidate.path.display();
     let start = Instant::now();
     let memory = Memory::of(options.memory);
     let read = |part: Option<&mut Part>| {
         input::read(&candidate.path, options.format, options, memory.bytes_max, part)
     };
+
     let mut input = read(part.as_deref_mut())?;
     if let (Some(log), Some(first), None) = (&candidate.log, &mut input, &part) {
         input::prefer_log(first, log, options, memory.bytes_max);
     }
     if let Some(part) = &mut part
-        && part.begin_again(&candidate.path)?
+        && part.needs_second_pass(&candidate.path)?
     {
         input = read(Some(part))?;
     }
-    let reading = start.elapsed().as_secs_f64();
+    let read_seconds = start.elapsed().as_secs_f64();
+
     let annotations = input.as_mut().map(|input| std::mem::take(&mut input.annotations));
-    let mut finding = file::decide(options, &place.to_string(), input, memory, part.as_deref())
-        .map_err(|error| BadInput::at(place, error))?;
-    finding.seconds += reading;
+    let mut finding = file::decide(options, &path_text.to_string(), input, memory, part.as_deref())
+        .map_err(|error| BadInput::at(path_text, error))?;
+    finding.seconds += read_seconds;
     finding.report.annotate(annotations.unwrap_or_default());
     Ok(finding)
 }

@@ -37,7 +37,7 @@ enum Command {
     Manual(manual::Manual),
 }
 
-/// Runs the command that the arguments of this process name.
+/// Parses the arguments of this process, and runs the subcommand.
 pub fn main(version: &'static str) -> ExitCode {
     let ending = match concord_server::parse(version) {
         Command::Sim(sim) => sim.run(),

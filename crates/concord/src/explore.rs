@@ -14,7 +14,7 @@ use concord_models::explore::System;
 use crate::exit::{BadInput, Ending};
 use crate::say::log;
 use bounds::BoundFlags;
-use limits::{Limits, Watch};
+use limits::{Limits, Watchdog};
 use page::Page;
 use report::{Report, ending_of, print};
 use search::Search;
@@ -43,8 +43,8 @@ Exit codes: 0 the search was exhaustive and all invariants hold, 1 a violation,
 2 bad usage, 3 the search was incomplete.")]
 pub(crate) struct Explore {
     /// The protocol, or `all`.
-    #[arg(long, value_name = "NAME", default_value = "all", value_parser = named)]
-    protocol: Chosen,
+    #[arg(long, value_name = "NAME", default_value = "all", value_parser = parse_protocol)]
+    protocol: Selection,
     #[command(flatten)]
     bounds: BoundFlags,
     #[command(flatten)]
@@ -64,14 +64,14 @@ pub(crate) struct Explore {
 
 /// One protocol, or all.
 #[derive(Clone, Copy, Debug)]
-struct Chosen(Option<System>);
+struct Selection(Option<System>);
 
-fn named(name: &str) -> Result<Chosen, String> {
+fn parse_protocol(name: &str) -> Result<Selection, String> {
     if name == "all" {
-        return Ok(Chosen(None));
+        return Ok(Selection(None));
     }
     let known = System::ALL.iter().find(|system| system.name() == name);
-    known.map(|system| Chosen(Some(*system))).ok_or_else(|| {
+    known.map(|system| Selection(Some(*system))).ok_or_else(|| {
         let names = System::ALL.map(System::name).join(", ");
         format!("expected {names} or all")
     })
@@ -80,7 +80,7 @@ fn named(name: &str) -> Result<Chosen, String> {
 impl Explore {
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let mut page = self.report.as_deref().map(Page::prepare).transpose()?;
-        let mut watch = Watch::new(self.limits)?;
+        let mut watchdog = Watchdog::new(self.limits)?;
         let search = Search {
             protocol: self.protocol.0,
             bounds: self.bounds,
@@ -88,19 +88,21 @@ impl Explore {
             json: self.json,
         };
         if let Some(name) = &self.weaken {
-            return weaken::run(&search, name.as_deref(), page, &mut watch);
+            return weaken::run(&search, name.as_deref(), page, &mut watchdog);
         }
+
         let mut worst = Ending::Holds;
         for system in search.systems()? {
             let runs = search.runs(system);
             let mut report = Report::new(system);
             for run in &runs {
-                if watch.reason.is_some() {
+                if watchdog.reason.is_some() {
                     log!("{}: a run of {} was left out", system.name(), run.requests);
                     worst = worst.max(Ending::Unknown);
                     continue;
                 }
-                let found = search.explore(system, run, &mut watch)?;
+
+                let found = search.explore(system, run, &mut watchdog)?;
                 worst = worst.max(ending_of(&found));
                 if !self.json {
                     print(&mut report, run, &found);
@@ -114,6 +116,7 @@ impl Explore {
                 report.print_json();
             }
         }
+
         page.map_or(Ok(()), Page::write)?;
         Ok(worst)
     }

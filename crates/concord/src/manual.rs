@@ -21,20 +21,20 @@ Examples:
 pub(crate) struct Manual {
     /// Output directory, created if it is missing.
     #[arg(value_name = "DIR")]
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 const SHELLS: [Shell; 4] = [Shell::Bash, Shell::Zsh, Shell::Fish, Shell::PowerShell];
 
 impl Manual {
-    /// `program` is the whole command line.
+    /// `program` is the definition of the top-level command.
     pub(crate) fn run(&self, mut program: clap::Command) -> Result<Ending, BadInput> {
-        let pages = made(self.folder.join("man1"))?;
+        let pages = create_dir(self.dir.join("man1"))?;
         let mut documented = program.clone().disable_help_subcommand(true);
         documented.build();
         write_pages(&documented, &pages)?;
 
-        let completions = made(self.folder.join("completions"))?;
+        let completions = create_dir(self.dir.join("completions"))?;
         for shell in SHELLS {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut program, "concord", &mut script);
@@ -62,8 +62,8 @@ fn write(path: &Path, content: &[u8]) -> Result<(), BadInput> {
     runtime::files::write_result(path, content).map_err(|error| BadInput::at(path.display(), error))
 }
 
-fn made(folder: PathBuf) -> Result<PathBuf, BadInput> {
-    let refused = |folder: &Path, error| BadInput::at(folder.display(), error);
-    fs::create_dir_all(&folder).map_err(|error| refused(&folder, error))?;
-    Ok(folder)
+fn create_dir(dir: PathBuf) -> Result<PathBuf, BadInput> {
+    let failed = |dir: &Path, error| BadInput::at(dir.display(), error);
+    fs::create_dir_all(&dir).map_err(|error| failed(&dir, error))?;
+    Ok(dir)
 }

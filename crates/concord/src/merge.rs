@@ -12,7 +12,8 @@ use crate::exit::{BadInput, Ending};
 use crate::say::say;
 use crate::sim::{Report, Shard, Shards, Table};
 
-/// A shard of a campaign has at most 2,000 seeds with their reasons, and one of a history a line number for each operation.
+/// The maximum length of an input line. A campaign shard lists at most 2,000 seeds with their
+/// reasons, but a history shard has a line number for each operation.
 const LINE_BYTES_MAX: u64 = 4 << 30;
 
 /// Merges the shards of a simulation campaign or of a history check.
@@ -58,20 +59,20 @@ struct Kind {
 }
 
 /// The shards of one protocol, and the files of its failing runs.
-struct Found {
+struct ProtocolShards {
     shards: Shards,
     artefacts: Vec<String>,
 }
 
 /// The shards of all files.
 #[derive(Default)]
-struct AllFound {
+struct Collected {
     /// By protocol, in the order of the files.
-    campaigns: Vec<(String, Found)>,
+    campaigns: Vec<(String, ProtocolShards)>,
     history: Option<check::Shards>,
 }
 
-impl AllFound {
+impl Collected {
     /// Adds the shard of one line.
     fn add(&mut self, text: &[u8]) -> Result<(), String> {
         let kind: Kind = read(text)?;
@@ -94,14 +95,14 @@ impl AllFound {
     }
 
     fn add_campaign(&mut self, line: Line) -> Result<(), String> {
-        let named = |(protocol, _): &&mut (String, Found)| *protocol == line.protocol;
+        let named = |(protocol, _): &&mut (String, ProtocolShards)| *protocol == line.protocol;
         if let Some((_, known)) = self.campaigns.iter_mut().find(named) {
             known.shards.add(line.shard)?;
             known.artefacts.extend(line.artefact);
         } else {
             let shards = Shards::of(line.shard);
             let artefacts = line.artefact.into_iter().collect();
-            let found = Found { shards, artefacts };
+            let found = ProtocolShards { shards, artefacts };
             self.campaigns.push((line.protocol, found));
         }
         Ok(())
@@ -116,26 +117,27 @@ fn read<'a, T: Deserialize<'a>>(text: &'a [u8]) -> Result<T, String> {
 
 impl Merge {
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
-        let mut found = AllFound::default();
+        let mut found = Collected::default();
         for file in &self.files {
             let opened = File::open(file);
             let opened = opened.map_err(|error| BadInput::at(file.display(), error))?;
             let mut lines = BufReader::new(opened);
             for number in 1.. {
-                let there = |why: &dyn std::fmt::Display| {
-                    BadInput::at(format_args!("{}: line {number}", file.display()), why)
+                let at_line = |reason: &dyn std::fmt::Display| {
+                    BadInput::at(format_args!("{}: line {number}", file.display()), reason)
                 };
                 let mut text = Vec::new();
                 let read = lines.by_ref().take(LINE_BYTES_MAX);
                 let len = { read }.read_until(b'\n', &mut text);
-                if len.map_err(|error| there(&error))? == 0 {
+                if len.map_err(|error| at_line(&error))? == 0 {
                     break;
                 }
                 if !text.trim_ascii().is_empty() {
-                    found.add(&text).map_err(|why| there(&why))?;
+                    found.add(&text).map_err(|reason| at_line(&reason))?;
                 }
             }
         }
+
         if let Some(shards) = found.history {
             return Ok(self.print_history(&shards));
         }
@@ -156,14 +158,15 @@ impl Merge {
         whole.ending
     }
 
-    fn print(&self, found: Vec<Found>) -> Ending {
+    fn print(&self, found: Vec<ProtocolShards>) -> Ending {
         let mut worst = Ending::Holds;
         let mut reports = Vec::new();
         let table = Table::new(self.verbose);
         if !self.json {
             table.print_header();
         }
-        for Found { shards, mut artefacts } in found {
+
+        for ProtocolShards { shards, mut artefacts } in found {
             let report = Report::merged(&shards);
             worst = worst.max(report.ending());
             let missing = shards.missing();
@@ -179,6 +182,7 @@ impl Merge {
                 reports.push((report, missing, artefacts));
             }
         }
+
         // The cause of an unknown verdict belongs next to the table.
         for (report, missing, _) in reports.iter().filter(|(_, missing, _)| !missing.is_empty()) {
             say!("{}: missing shards: {}", report.scenario().protocol.name(), missing.join(", "));

@@ -1,10 +1,10 @@
 //! `concord plan`: comparison of replication schemes.
 
+mod flags;
 mod object;
 mod page;
 mod run;
 mod show;
-mod small;
 mod table;
 mod validation;
 
@@ -14,11 +14,11 @@ use crate::check::positive_seconds;
 use crate::exit::{BadInput, Ending};
 use crate::say::say;
 use concord_models::plan::{Simulated, simulate};
+use flags::PlanFlags;
 use object::Object;
 use page::Page;
 use planner::Plan;
-use show::Depth;
-use small::Small;
+use show::Verbosity;
 
 /// Compares replication schemes: load, latency, staleness, fault tolerance.
 ///
@@ -51,7 +51,7 @@ pub(crate) struct Command {
     #[arg(long, exclusive = true)]
     format_help: bool,
     #[command(flatten)]
-    small: Small,
+    flags: PlanFlags,
     /// Print one JSON object per candidate.
     #[arg(long)]
     json: bool,
@@ -81,13 +81,13 @@ pub(crate) struct Command {
 }
 
 impl Command {
-    const fn depth(&self) -> Depth {
+    const fn verbosity(&self) -> Verbosity {
         match (self.brief, self.explain, self.all) {
-            (true, ..) => Depth::Brief,
-            (_, true, _) => Depth::Explained,
-            (_, _, true) => Depth::All,
-            _ if self.small.is_table() => Depth::Table,
-            _ => Depth::Usual,
+            (true, ..) => Verbosity::Brief,
+            (_, true, _) => Verbosity::Explained,
+            (_, _, true) => Verbosity::All,
+            _ if self.flags.is_table() => Verbosity::Table,
+            _ => Verbosity::Normal,
         }
     }
 
@@ -97,7 +97,8 @@ impl Command {
             say!("{}", include_str!("../docs/plan-format.md").trim_end());
             return Ok(Ending::Holds);
         }
-        let mut plan = match (&self.file, self.small.plan()?) {
+
+        let mut plan = match (&self.file, self.flags.plan()?) {
             (Some(file), _) => Plan::open(file)?,
             (None, Some(plan)) => plan,
             (None, None) => {
@@ -109,12 +110,14 @@ impl Command {
         let page = self.report.as_deref();
         let page = page.map(|path| Page::prepare(path, self.file.as_deref()));
         let page = page.transpose()?;
+
         // Simulating the partitions takes longest, and the default output does not show the
         // results.
-        let is_explained = matches!(self.depth(), Depth::All | Depth::Explained);
+        let is_explained = matches!(self.verbosity(), Verbosity::All | Verbosity::Explained);
         plan.is_pictured = self.json || page.is_some();
         let is_measured = is_explained || plan.is_pictured;
         let mut outcomes = run::run(&mut plan, is_measured, self.jobs, self.timeout)?;
+
         let mut simulated: Vec<Option<Simulated>> = outcomes.iter().map(|_| None).collect();
         if self.simulate {
             let each = outcomes.iter_mut().zip(&mut simulated);
@@ -125,17 +128,19 @@ impl Command {
                 }
             }
         }
+
         let objects = || {
             let each = outcomes.iter().zip(&simulated);
             each.map(|(outcome, simulated)| Object::new(outcome, simulated.as_ref()))
         };
         if let Some(page) = page {
-            let answers = outcomes.iter().map(|outcome| show::answers(outcome, plan.given));
-            let objects = objects().zip(answers);
-            let objects = objects.map(|(object, answers)| object.with_answers(answers));
-            let title = self.small.title().unwrap_or_else(|| plan.title().to_owned());
+            let summaries = outcomes.iter().map(|outcome| show::summary(outcome, plan.given));
+            let objects = objects().zip(summaries);
+            let objects = objects.map(|(object, summary)| object.with_summary(summary));
+            let title = self.flags.title().unwrap_or_else(|| plan.title().to_owned());
             page.write(&title, &plan.about(true), &objects.collect::<Vec<Object<'_>>>())?;
         }
+
         if self.json {
             let objects: Result<Vec<String>, _> =
                 objects().map(|object| serde_json::to_string(&object)).collect();
@@ -143,13 +148,14 @@ impl Command {
                 say!("{object}");
             }
         } else {
-            let depth = self.depth();
-            let about = plan.about(depth != Depth::Usual);
-            show::show(&about, &outcomes, plan.given, depth);
+            let verbosity = self.verbosity();
+            let about = plan.about(verbosity != Verbosity::Normal);
+            show::show(&about, &outcomes, plan.given, verbosity);
             if self.simulate {
                 validation::show(&outcomes, &simulated);
             }
         }
+
         if !simulated.iter().flatten().all(Simulated::is_met) {
             return Ok(Ending::Violated);
         }

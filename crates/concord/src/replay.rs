@@ -10,7 +10,7 @@ use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};
 use crate::report_file::ReportFile;
 use crate::say::say;
-use crate::sim::Shown;
+use crate::sim::TraceOutput;
 
 /// Reproduces a failing run from the file that `concord sim` wrote.
 ///
@@ -45,11 +45,12 @@ impl Replay {
     pub(crate) fn run(&self) -> Result<Ending, BadInput> {
         let artefact = Artefact::read(&self.file)?;
         let page = self.report.as_ref().map(|path| ReportFile::prepare(path, [&*self.file]));
-        let shown = Shown { is_printed: self.trace, page: page.transpose()?, from_ms: 0 };
-        let replayed = replay_of(&artefact, shown.drawn())
+        let output = TraceOutput { is_printed: self.trace, page: page.transpose()?, from_ms: 0 };
+        let replayed = replay_of(&artefact, output.drawn())
             .map_err(|error| BadInput::at(self.file.display(), error))?;
         let (run, hash, reproduced) = (replayed.run, replayed.hash, replayed.is_same);
         let found = run.outcome.violation.as_ref();
+
         if self.json {
             say!(
                 "{}",
@@ -77,6 +78,7 @@ impl Replay {
             }
             say!("State of each node at the end:");
             final_states(&run).iter().for_each(|line| say!("  {line}"));
+
             match found {
                 Some(violation) => say!("{} {violation}", paint(Tone::Bad, "violated")),
                 None => say!("{}", paint(Tone::Doubtful, "nothing was violated")),
@@ -93,9 +95,10 @@ impl Replay {
                 say!("  now:      hash {hash}");
             }
         }
+
         let bug = artefact.case.weaken.as_ref().map(|name| format!(", with the bug {name}"));
         let title = format!("replay of {}{}", self.file.display(), bug.unwrap_or_default());
-        shown.write(&title, &run)?;
+        output.write(&title, &run)?;
         Ok(if reproduced { Ending::Violated } else { Ending::Unknown })
     }
 }

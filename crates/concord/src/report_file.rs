@@ -7,7 +7,7 @@ use runtime::files::{self, Output, Readers};
 
 use crate::exit::BadInput;
 
-/// A file that could be written when the command began.
+/// A file that was writable when the command started.
 #[derive(Debug)]
 pub(crate) struct ReportFile(PathBuf);
 
@@ -19,9 +19,9 @@ impl ReportFile {
         inputs: impl IntoIterator<Item = &'a Path>,
     ) -> Result<Self, BadInput> {
         let failed = |error: std::io::Error| BadInput::at(path.display(), error);
-        if let Ok(there) = path.canonicalize() {
-            let is_there = |input: &Path| input.canonicalize().is_ok_and(|input| input == there);
-            if inputs.into_iter().any(is_there) {
+        if let Ok(target) = path.canonicalize() {
+            let is_target = |input: &Path| input.canonicalize().is_ok_and(|input| input == target);
+            if inputs.into_iter().any(is_target) {
                 let message = "the report would replace this file, which is read: name another";
                 return Err(BadInput::at(path.display(), message));
             }

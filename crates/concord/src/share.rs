@@ -8,17 +8,17 @@ use serde::{Deserialize, Serialize};
 
 const SHARDS_MAX: u64 = 1_000_000;
 
-/// `--shard 3/40`.
+/// One shard out of several, as in `--shard 3/40`.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(into = "String", try_from = "String")]
-pub(crate) struct Share {
+pub(crate) struct ShardSpec {
     /// Starts at 1.
     pub(crate) number: u64,
     pub(crate) count: u64,
 }
 
-impl Share {
-    /// The part of `0..seeds` that it runs.
+impl ShardSpec {
+    /// The part of `0..seeds` that this shard runs.
     pub(crate) fn seeds(self, seeds: u64) -> Range<u64> {
         let end = |number: u64| {
             let product = u128::from(seeds) * u128::from(number);
@@ -35,7 +35,7 @@ impl Share {
     }
 }
 
-/// The numbers from 1 to `count` that are not among these ascending ones, as ranges.
+/// The numbers from 1 to `count` that are not in `present`, as ranges. `present` must be sorted.
 pub(crate) fn missing(present: impl Iterator<Item = u64>, count: u64) -> Vec<String> {
     let mut missing = Vec::new();
     let mut next = 1;
@@ -50,7 +50,7 @@ pub(crate) fn missing(present: impl Iterator<Item = u64>, count: u64) -> Vec<Str
     missing
 }
 
-impl FromStr for Share {
+impl FromStr for ShardSpec {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
@@ -65,7 +65,7 @@ impl FromStr for Share {
     }
 }
 
-impl TryFrom<String> for Share {
+impl TryFrom<String> for ShardSpec {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -73,13 +73,13 @@ impl TryFrom<String> for Share {
     }
 }
 
-impl From<Share> for String {
-    fn from(share: Share) -> Self {
+impl From<ShardSpec> for String {
+    fn from(share: ShardSpec) -> Self {
         share.to_string()
     }
 }
 
-impl fmt::Display for Share {
+impl fmt::Display for ShardSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.number, self.count)
     }

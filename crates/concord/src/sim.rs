@@ -27,18 +27,18 @@ use simulator::FaultSet;
 pub(crate) use report::Report;
 pub(crate) use shard::{Shard, Shards};
 pub(crate) use summary::Table;
-pub(crate) use trace::Shown;
+pub(crate) use trace::TraceOutput;
 
 use crate::exit::{BadInput, Ending};
 use crate::report_file::ReportFile;
 use crate::say::{log, say};
-use crate::share::Share;
+use crate::share::ShardSpec;
 
 const NODES: u32 = 5;
 const CLIENTS: u32 = 5;
 const OPERATIONS: u64 = 200;
 
-/// From this number of runs on, a campaign can take a minute without optimization.
+/// A campaign with at least this many runs can take a minute in an unoptimized build.
 const LONG_CAMPAIGN_RUNS: u64 = 1_000;
 
 /// Tests protocols by deterministic simulation with fault injection.
@@ -88,7 +88,7 @@ results.
 Exit codes: 0 everything holds, 1 a violation, 2 bad usage, 3 unknown.")]
 pub(crate) struct Sim {
     /// The protocol to run. `core` is the first five; `default` and `all` are all of them.
-    #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_named())]
+    #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_parser())]
     protocol: Protocols,
     /// Cluster size.
     #[arg(long, value_name = "N", default_value_t = NODES, value_parser = clap::value_parser!(u32).range(1..=64))]
@@ -110,12 +110,12 @@ pub(crate) struct Sim {
     first_seed: u64,
     /// Run only shard I of N of the seeds; `concord merge` combines the results. Requires --json.
     #[arg(long, value_name = "I/N", conflicts_with = "seed", requires = "json")]
-    shard: Option<Share>,
+    shard: Option<ShardSpec>,
     /// Run only this seed.
     #[arg(long, value_name = "S", group = "one-run", conflicts_with = "seeds", value_parser = clap::value_parser!(u64).range(..u64::MAX))]
     seed: Option<u64>,
     /// Faults to inject: `all`, `none`, or a comma-separated list.
-    #[arg(long, value_name = "LIST", default_value = "all", value_parser = faults_named)]
+    #[arg(long, value_name = "LIST", default_value = "all", value_parser = parse_faults)]
     faults: FaultSet,
     /// Make some steps of each node slow in every seed, instead of in some. Only for raft.
     #[arg(long, conflicts_with = "scenario")]
@@ -150,7 +150,7 @@ pub(crate) struct Sim {
     from_ms: u64,
     /// Play a scripted run that explains a protocol in chapters.
     #[arg(long, value_name = "NAME", group = "one-run", conflicts_with_all = ["seeds", "json", "history", "artefact"])]
-    #[arg(value_parser = lessons_named())]
+    #[arg(value_parser = lesson_parser())]
     scenario: Option<Lesson>,
     /// Also print the client operations, the injected faults, coverage counters and trace hashes.
     #[arg(long)]
@@ -183,7 +183,7 @@ impl Protocols {
     }
 }
 
-fn protocols_named() -> impl TypedValueParser<Value = Protocols> {
+fn protocols_parser() -> impl TypedValueParser<Value = Protocols> {
     let names = Protocol::ALL.iter().map(|protocol| protocol.name());
     PossibleValuesParser::new(names.chain(["core", "default", "all"])).map(|name| {
         let group = match name.as_str() {
@@ -196,7 +196,7 @@ fn protocols_named() -> impl TypedValueParser<Value = Protocols> {
     })
 }
 
-fn lessons_named() -> impl TypedValueParser<Value = Lesson> {
+fn lesson_parser() -> impl TypedValueParser<Value = Lesson> {
     let values = Lesson::ALL.map(Lesson::name_and_summary);
     let values = values.map(|(name, summary)| PossibleValue::new(name).help(summary));
     PossibleValuesParser::new(values).try_map(|name| {
@@ -205,7 +205,7 @@ fn lessons_named() -> impl TypedValueParser<Value = Lesson> {
     })
 }
 
-fn faults_named(list: &str) -> Result<FaultSet, String> {
+fn parse_faults(list: &str) -> Result<FaultSet, String> {
     list.parse().map_err(|error: simulator::SimulatorError| error.to_string())
 }
 
@@ -231,14 +231,16 @@ impl Sim {
 
         let is_printed = self.trace || (self.scenario.is_some() && self.report.is_none());
         let page = self.report.as_ref().map(|path| ReportFile::prepare(path, None)).transpose()?;
-        let shown = Shown { is_printed, page, from_ms: self.from_ms };
+        let output = TraceOutput { is_printed, page, from_ms: self.from_ms };
         let ending = match (self.scenario, self.seed) {
             (Some(lesson), _) => {
                 self.warn_of_ignored_flags();
-                shown.lesson(lesson)?
+                output.lesson(lesson)?
             }
-            (None, Some(seed)) if self.trace => shown.seed(&self.setting(protocols[0]), seed)?,
-            (None, _) => self.run_campaigns(&protocols, &shown)?,
+            (None, Some(seed)) if self.trace => {
+                output.seed(&self.scenario_for(protocols[0]), seed)?
+            }
+            (None, _) => self.run_campaigns(&protocols, &output)?,
         };
 
         if let Some(path) = self.report.as_ref().filter(|_| !self.json && !self.trace) {
@@ -247,11 +249,15 @@ impl Sim {
         Ok(ending)
     }
 
-    fn run_campaigns(&self, protocols: &[Protocol], shown: &Shown) -> Result<Ending, BadInput> {
+    fn run_campaigns(
+        &self,
+        protocols: &[Protocol],
+        output: &TraceOutput,
+    ) -> Result<Ending, BadInput> {
         let table = Table::new(self.verbose);
         let mut reports = Vec::new();
         for &protocol in protocols {
-            let scenario = self.setting(protocol);
+            let scenario = self.scenario_for(protocol);
             let seeds = self.seeds_of(protocol);
 
             // An invalid list of faults is reported before anything is printed.
@@ -290,9 +296,9 @@ impl Sim {
             summary::print_closing(&reports);
         }
 
-        // After the verdict: a file that cannot be written must not hide it.
+        // Write the files after the verdict, so that a write error cannot hide it.
         if let (true, Some(report)) = (self.report.is_some(), reports.first()) {
-            shown.seed(report.scenario(), self.seed.unwrap_or(0))?;
+            output.seed(report.scenario(), self.seed.unwrap_or(0))?;
         }
         if let (Some(file), Some(report)) = (&self.history, reports.first()) {
             campaign::write_history(report.scenario(), self.seed.unwrap_or(0), file)?;
@@ -366,7 +372,7 @@ impl Sim {
         Ok(())
     }
 
-    fn setting(&self, protocol: Protocol) -> Scenario {
+    fn scenario_for(&self, protocol: Protocol) -> Scenario {
         let mut faults = self.faults;
         if !matches!(self.protocol, Protocols::One(_))
             && self.weaken.is_none()

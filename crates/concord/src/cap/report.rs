@@ -37,8 +37,9 @@ impl Tally {
         let unanswered = operations.iter().zip(unavailable);
         let unanswered: Vec<String> = unanswered
             .filter(|(_, count)| *count > 0)
-            .map(|(word, count)| format!("{word} in {count}"))
+            .map(|(operation_name, count)| format!("{operation_name} in {count}"))
             .collect();
+
         let mut reasons = Vec::new();
         if !unanswered.is_empty() {
             let seconds = Duration::from_nanos(Settings::default().horizon_ns).as_secs();
@@ -49,6 +50,7 @@ impl Tally {
             let unanswered = unanswered.join(", ");
             reasons.push(format!("no answer within {seconds} s: {unanswered}{proved}"));
         }
+
         if self.not_linearizable > 0 {
             let count = self.not_linearizable;
             reasons.push(format!("both answered, not linearizable: in {count}"));
@@ -96,12 +98,13 @@ impl Report {
                 Found::Unknown { .. } => tally.unknown += 1,
             }
         }
+
         tally.splits_refuted = sides.values().filter(|&&is_refuted| is_refuted).count();
         tally
     }
 
     /// The protocol's name for an operation.
-    pub(super) fn word(&self, operation: Operation) -> &'static str {
+    pub(super) fn operation_name(&self, operation: Operation) -> &'static str {
         let [update, observe] = self.results.operations;
         match operation {
             Operation::Update => update,
@@ -117,6 +120,7 @@ impl Report {
         let bad_controls =
             self.results.controls.iter().filter(|control| control.found.is_witness());
         let bad_controls: Vec<Value> = bad_controls.map(control_json).collect();
+
         let mut object = json!({
             "protocol": self.name,
             "verdict": name_of(self.ending()),
@@ -137,6 +141,7 @@ impl Report {
             "failures": self.results.failures,
             "cells": self.results.cells.iter().map(|row| cell_json(row, self)).collect::<Vec<_>>(),
         });
+
         if explain && let Some(object) = object.as_object_mut() {
             let cases: Vec<Value> = self.results.cases.iter().map(case_json).collect();
             let controls: Vec<Value> = self.results.controls.iter().map(control_json).collect();
@@ -153,6 +158,7 @@ impl Report {
     pub(super) fn print_verdict(&self) {
         let tally = self.tally();
         say!("\n{}: {}", self.name, self.verdict());
+
         let refuted = self.results.cases.iter().filter(|case| case.found.is_witness());
         say!(
             "  {:<9} {} of {} splits, {} of {} placements of two clients",
@@ -165,6 +171,7 @@ impl Report {
         for reason in tally.reasons(self.results.operations) {
             say!("  {:<9} {reason}", "");
         }
+
         let witnesses = self.results.controls.iter().filter(|row| row.found.is_witness());
         say!(
             "  {:<9} {}, witnesses {}",
@@ -176,6 +183,7 @@ impl Report {
         for operation in Operation::BOTH {
             say!("  {}", self.pacelc(operation));
         }
+
         let bad_cases = self.results.cases.iter().filter(|case| !case.found.is_witness());
         for case in bad_cases {
             say!("  {} {case}", paint(Tone::Bad, "unrefuted"));
@@ -215,13 +223,13 @@ impl Report {
     fn control_kinds(&self) -> String {
         let mut kinds: BTreeMap<u8, (usize, &str)> = BTreeMap::new();
         for control in &self.results.controls {
-            let (place, kind) = match control.kind {
+            let (rank, kind) = match control.kind {
                 ControlKind::OneNode => (0, "with one node"),
                 ControlKind::NoPartition => (1, "without a partition"),
                 ControlKind::ServedSide(_) => (2, "on a served side"),
                 ControlKind::BoundedDelay(_) => (3, "with bounded delays"),
             };
-            kinds.entry(place).or_insert((0, kind)).0 += 1;
+            kinds.entry(rank).or_insert((0, kind)).0 += 1;
         }
         let kinds = kinds.values().map(|(count, kind)| format!("{count} {kind}"));
         kinds.collect::<Vec<_>>().join(", ")
@@ -245,6 +253,7 @@ impl Report {
         } else {
             "answered on both sides of every split (PA)"
         };
+
         let whole = cells().find(|row| row.family == Family::Whole);
         let latency = whole.and_then(|row| row.cell.latency);
         let otherwise = match latency.map(|(_, slowest)| slowest) {
@@ -252,7 +261,7 @@ impl Report {
             Some(Latency { link_delays: Some(0), .. }) => "otherwise local (EL)".to_owned(),
             Some(slowest) => format!("otherwise {slowest} (EC)"),
         };
-        format!("{:<9} {partition}; {otherwise}", self.word(operation))
+        format!("{:<9} {partition}; {otherwise}", self.operation_name(operation))
     }
 }
 
@@ -268,13 +277,13 @@ pub(super) const fn availability_name(availability: Availability) -> &'static st
     }
 }
 
-fn numbers(side: Side) -> Vec<u32> {
+fn node_ids(side: Side) -> Vec<u32> {
     side.nodes().map(|node| node.0).collect()
 }
 
 fn case_json(row: &CaseRow) -> Value {
     json!({
-        "side": numbers(row.side),
+        "side": node_ids(row.side),
         "update_at": row.update_at.0,
         "observe_at": row.observe_at.0,
         "evidence": row.found.text(),
@@ -294,17 +303,17 @@ fn cell_json(row: &CellRow, report: &Report) -> Value {
     let cell = &row.cell;
     let delays = |latency: Latency| json!({"ns": latency.ns, "link_delays": latency.link_delays});
     json!({
-        "operation": report.word(cell.operation),
+        "operation": report.operation_name(cell.operation),
         "shape": row.family.name(),
         "links": row.shape,
-        "side": numbers(cell.side),
+        "side": node_ids(cell.side),
         "availability": availability_name(cell.availability),
         "via": match cell.availability {
             Availability::None => Vec::new(),
             Availability::LeaderBound(node) => vec![node.0],
-            Availability::Partly(nodes) => numbers(nodes),
+            Availability::Partly(nodes) => node_ids(nodes),
             Availability::Side(_) | Availability::Sticky | Availability::Total => {
-                numbers(cell.side)
+                node_ids(cell.side)
             }
         },
         "fastest": cell.latency.map(|(fastest, _)| delays(fastest)),
@@ -355,7 +364,7 @@ mod tests {
     }
 
     #[test]
-    fn the_reasons_name_what_occurred_and_tell_what_is_proved() {
+    fn reasons_list_witness_kinds_and_proofs() {
         let mut tally = Tally::default();
         assert_eq!(tally.reasons(["write", "read"]), [""; 0]);
         (tally.updates_unavailable, tally.observes_unavailable) = (6, 5);
@@ -372,17 +381,17 @@ mod tests {
     }
 
     #[test]
-    fn only_a_witness_for_every_case_and_for_no_control_holds() {
+    fn holds_requires_refuted_cases_and_unrefuted_controls() {
         let holds = ending(vec![case(witness())], vec![control(nothing())]);
         assert_eq!(holds, Ending::Holds);
         let unrefuted = vec![case(witness()), case(nothing())];
         assert_eq!(ending(unrefuted, vec![control(nothing())]), Ending::Violated);
-        let proves_too_much = vec![control(nothing()), control(witness())];
-        assert_eq!(ending(vec![case(witness())], proves_too_much), Ending::Violated);
+        let refuted_control = vec![control(nothing()), control(witness())];
+        assert_eq!(ending(vec![case(witness())], refuted_control), Ending::Violated);
     }
 
     #[test]
-    fn what_has_no_verdict_is_never_success() {
+    fn missing_verdict_makes_report_unknown() {
         let unknown_case = vec![case(witness()), case(unknown())];
         assert_eq!(ending(unknown_case, vec![control(nothing())]), Ending::Unknown);
         let unknown_control = vec![control(unknown())];

@@ -27,6 +27,7 @@ const LEGEND: &str = "sees -: no update and observation were both answered\n\
 pub(super) fn print_table(reports: &[Report], nodes: u32) {
     let head = ["protocol", "operation", "shape", "clients", "availability", "latency", "sees"];
     print_row(head);
+
     for report in reports {
         let mut rows: BTreeMap<RowKey, Range> = BTreeMap::new();
         for row in &report.results.cells {
@@ -40,13 +41,15 @@ pub(super) fn print_table(reports: &[Report], nodes: u32) {
             let latency = rows.entry(key).or_default();
             *latency = widest(*latency, row.cell.latency);
         }
+
         for (key, latency) in rows {
             let sees = key.consistency.map_or("-".to_owned(), |seen| seen.to_string());
             let (family, latency) = (key.family.to_string(), latency_text(latency));
-            let (name, operation) = (report.name, report.word(key.operation));
+            let (name, operation) = (report.name, report.operation_name(key.operation));
             print_row([name, operation, &family, &key.side, key.availability, &latency, &sees]);
         }
     }
+
     say!("\n{LEGEND}");
 }
 
@@ -83,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn latencies_are_told_as_a_range() {
+    fn latencies_are_formatted_as_range() {
         let settings = cap_model::Settings::default();
         let delays = |count| Latency::new(count * settings.link_delay_ns, &settings);
         let range = widest(Some((delays(2), delays(2))), Some((delays(0), delays(1))));

@@ -7,7 +7,7 @@ use consistency::{Consistency, Format};
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;
 use super::options::{Options, Property};
-use crate::share::Share;
+use crate::share::ShardSpec;
 
 /// Checks recorded histories against consistency models.
 #[derive(clap::Args, Debug)]
@@ -78,7 +78,7 @@ Consistency models of single operations (--consistency), strongest first:
 Other properties:
   convergence          the replicas agree in the end: after the last write, all
                        processes read one value of each key. If each process
-                       reads at one replica, the answer names those that differ
+                       reads at one replica, the output names those that differ
   staleness            the smallest k for which each read returned one of the k
                        latest writes; violated if no k suffices
 
@@ -148,10 +148,10 @@ pub(crate) struct Check {
     #[arg(long, value_enum)]
     model: Option<ModelName>,
     /// The consistency model to check; `all` finds the strongest that holds. Default: the strongest.
-    #[arg(long, alias = "consistency-models", value_name = "LEVEL", value_parser = property_named)]
+    #[arg(long, alias = "consistency-models", value_name = "LEVEL", value_parser = parse_property)]
     consistency: Option<Property>,
     /// Format of the files. Default: detected from their content.
-    #[arg(long, value_name = "FORMAT", value_parser = format_named)]
+    #[arg(long, value_name = "FORMAT", value_parser = parse_format)]
     format: Option<Format>,
     /// Value before the first write: nil, a number or text; for a bank, its balances as a=10,b=10.
     /// With `unknown`, each key may start with any value that explains its reads, as on a server
@@ -186,7 +186,7 @@ pub(crate) struct Check {
     /// Check only shard I of N of the keys; `concord merge` combines the results. Supports only
     /// linearizability, and one file of single operations.
     #[arg(long, value_name = "I/N")]
-    shard: Option<Share>,
+    shard: Option<ShardSpec>,
     /// Print the violated rule, the operations that violate it and the longest valid order; or, if
     /// the history holds, an order of all operations.
     #[arg(long)]
@@ -235,7 +235,7 @@ const SYNONYMS: [(&str, &str); 9] = [
     ("PL-1", "read-uncommitted"),
 ];
 
-fn property_named(name: &str) -> Result<Property, String> {
+fn parse_property(name: &str) -> Result<Property, String> {
     let synonym = SYNONYMS.iter().find(|(synonym, _)| synonym.eq_ignore_ascii_case(name));
     let name = synonym.map_or(name, |(_, name)| name);
     for other in [Property::All, Property::Convergence, Property::Staleness] {
@@ -252,7 +252,7 @@ fn property_named(name: &str) -> Result<Property, String> {
     })
 }
 
-fn format_named(name: &str) -> Result<Format, String> {
+fn parse_format(name: &str) -> Result<Format, String> {
     Format::from_name(name).ok_or_else(|| {
         let names: Vec<&str> = Format::ALL.iter().map(|format| format.name()).collect();
         format!("the formats are {}", names.join(", "))

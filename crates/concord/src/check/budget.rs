@@ -10,30 +10,30 @@ use consistency::{
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 
-use super::memory::{Memory, Watch};
+use super::memory::{Memory, Watchdog};
 use crate::exit::BadInput;
 use crate::progress::animate;
 
 /// A key's budget in the first round, in calls of the search's progress callback: about 250,000
 /// steps.
-const FIRST_TURN: u64 = 1 << 12;
+const FIRST_ROUND_BUDGET: u64 = 1 << 12;
 
 /// The factor by which that budget grows in each round.
-const TURN_GROWTH: u64 = 8;
+const BUDGET_GROWTH: u64 = 8;
 
 /// The round in which a key runs alone, after all others.
-const TURN_ALONE: u8 = u8::MAX;
+const SOLO_ROUND: u8 = u8::MAX;
 
 /// The last check of a key.
-pub(super) struct Tried {
+pub(super) struct Attempt {
     /// The round of that check. Earlier rounds did not decide the key.
-    pub(super) turn: u8,
+    pub(super) round: u8,
     pub(super) checked: Checked<Option<Value>>,
 }
 
-impl Default for Tried {
+impl Default for Attempt {
     fn default() -> Self {
-        Self { turn: 0, checked: Checked::combine([]) }
+        Self { round: 0, checked: Checked::combine([]) }
     }
 }
 
@@ -43,9 +43,9 @@ pub(super) struct Budget {
     deadline: Instant,
     seconds: f64,
     memory: Memory,
-    /// The memory that nothing has been charged for.
+    /// The memory that is not yet reserved.
     bytes_left: usize,
-    watch: Arc<Watch>,
+    watchdog: Arc<Watchdog>,
     /// `None` for a single job, which runs on the calling thread.
     workers: Option<Arc<rayon::ThreadPool>>,
 }
@@ -62,18 +62,18 @@ impl Budget {
             seconds,
             memory,
             bytes_left: memory.bytes_max,
-            watch: Arc::new(Watch::new(memory)),
+            watchdog: Arc::new(Watchdog::new(memory)),
             workers: workers.map(Arc::new),
         })
     }
 
-    /// The budget that remains beside data of this size; `None` if that does not fit.
-    pub(super) fn beside(&self, bytes: usize) -> Option<Self> {
+    /// The budget that remains after reserving `bytes`, or `None` if they do not fit.
+    pub(super) fn reserve(&self, bytes: usize) -> Option<Self> {
         Some(Self { bytes_left: self.bytes_left.checked_sub(bytes)?, ..self.clone() })
     }
 
     /// A budget with the same memory and threads, and a new time limit.
-    pub(super) fn again(&self, seconds: f64) -> Self {
+    pub(super) fn restarted(&self, seconds: f64) -> Self {
         Self {
             deadline: Instant::now() + Duration::from_secs_f64(seconds),
             seconds,
@@ -81,13 +81,13 @@ impl Budget {
         }
     }
 
-    /// The same budget, with no more than this time from now on.
+    /// The same budget, with a deadline at most `seconds` from now.
     pub(super) fn at_most(&self, seconds: f64) -> Self {
-        let shorter = self.again(seconds);
+        let shorter = self.restarted(seconds);
         Self { deadline: shorter.deadline.min(self.deadline), ..shorter }
     }
 
-    /// The number of keys that are checked at once.
+    /// The number of keys that are checked in parallel.
     pub(super) fn jobs(&self) -> usize {
         self.workers.as_ref().map_or(1, |workers| workers.current_num_threads())
     }
@@ -103,13 +103,13 @@ impl Budget {
 
     fn may_continue_until(&self, deadline: Instant) -> bool {
         let now = Instant::now();
-        now < deadline && self.watch.allows(now)
+        now < deadline && self.watchdog.allows(now)
     }
 
     /// Describes the limit that was reached in terms of the command line.
     pub(super) fn reason(&self, reason: UnknownReason) -> String {
         match reason {
-            UnknownReason::Interrupted if self.watch.has_stopped() => self.memory.reason(),
+            UnknownReason::Interrupted if self.watchdog.has_stopped() => self.memory.reason(),
             UnknownReason::Interrupted => format!("timed out after {} s", self.seconds),
             UnknownReason::MemoryBound if self.search_bytes() < self.bytes_left => {
                 self.memory.reason_of_search()
@@ -119,13 +119,16 @@ impl Budget {
         }
     }
 
-    /// The reason for data that does not fit.
-    pub(super) fn lack_of_memory(&self) -> String {
+    /// The message for data that exceeds the memory limit.
+    pub(super) fn out_of_memory_reason(&self) -> String {
         self.memory.reason()
     }
 
     /// Runs a single-threaded check.
-    pub(super) fn alone<T>(&self, check: impl FnOnce(&Limits, &mut dyn FnMut() -> bool) -> T) -> T {
+    pub(super) fn run_single<T>(
+        &self,
+        check: impl FnOnce(&Limits, &mut dyn FnMut() -> bool) -> T,
+    ) -> T {
         let spinner = ProgressBar::new_spinner().with_message("checking");
         animate(&spinner);
         let limits = Limits { bytes_max: self.search_bytes(), ..Limits::default() };
@@ -135,13 +138,13 @@ impl Budget {
     }
 
     /// Runs single-threaded checks that share the time limit.
-    pub(super) fn shared<T>(&self, checks: impl FnOnce(&Limits, &mut dyn Timeout) -> T) -> T {
+    pub(super) fn run_shared<T>(&self, checks: impl FnOnce(&Limits, &mut dyn Timeout) -> T) -> T {
         let mut shares = Shares { budget: self, end_of_share: self.deadline };
-        self.alone(|limits, _| checks(limits, &mut shares))
+        self.run_single(|limits, _| checks(limits, &mut shares))
     }
 
-    /// Why a judgement is neither holds nor violated.
-    pub(super) fn why_not<W>(&self, judgement: &Judgement<W>) -> Option<String> {
+    /// The reason for an undecided result, or `None` if it was decided.
+    pub(super) fn unknown_reason<W>(&self, judgement: &Judgement<W>) -> Option<String> {
         match judgement {
             Judgement::Unknown(reason) => Some(self.reason(*reason)),
             Judgement::NotCheckable(reason) => Some(format!("not checkable: {reason}")),
@@ -160,41 +163,45 @@ impl Budget {
     ///
     /// A history with one key needs no rounds. A shard with one key does, because its round is
     /// compared with those of other shards.
-    pub(super) fn linearizable(&self, keys: &HistoryKeys<'_>, is_shard: bool) -> Vec<Tried> {
+    pub(super) fn linearizable(&self, keys: &HistoryKeys<'_>, is_shard: bool) -> Vec<Attempt> {
         let bar = progress(keys.len());
         let share = Limits {
             bytes_max: self.search_bytes() / self.jobs().min(keys.len()).max(1),
             ..Limits::default()
         };
-        let mut results: Vec<Tried> = Vec::new();
-        results.resize_with(keys.len(), Tried::default);
-        let mut open: Vec<usize> = (0..keys.len()).collect();
-        let mut questions = if is_shard || open.len() > 1 { FIRST_TURN } else { u64::MAX };
+
+        let mut results: Vec<Attempt> = Vec::new();
+        results.resize_with(keys.len(), Attempt::default);
+        let mut pending: Vec<usize> = (0..keys.len()).collect();
+        let mut calls_max =
+            if is_shard || pending.len() > 1 { FIRST_ROUND_BUDGET } else { u64::MAX };
         let mut refuted = None;
-        for turn in 0.. {
-            let checked = self.turn(keys, &open, questions, &share);
-            for (index, checked) in open.iter().zip(checked) {
-                results[*index] = Tried { turn, checked };
+        for round in 0.. {
+            let checked = self.run_round(keys, &pending, calls_max, &share);
+            for (index, checked) in pending.iter().zip(checked) {
+                results[*index] = Attempt { round, checked };
             }
+
             let is_violated = |index: &&usize| is_violated(&results[**index].checked.verdict);
-            refuted = open.iter().find(is_violated).copied();
-            let before = open.len();
-            open.retain(|index| is_interrupted(&results[*index].checked.verdict));
-            bar.inc((before - open.len()) as u64);
-            let is_done = refuted.is_some() || open.is_empty();
-            if is_done || !self.may_continue() || questions == u64::MAX {
+            refuted = pending.iter().find(is_violated).copied();
+            let before = pending.len();
+            pending.retain(|index| is_interrupted(&results[*index].checked.verdict));
+            bar.inc((before - pending.len()) as u64);
+            let is_done = refuted.is_some() || pending.is_empty();
+            if is_done || !self.may_continue() || calls_max == u64::MAX {
                 break;
             }
-            questions = questions.saturating_mul(TURN_GROWTH);
+            calls_max = calls_max.saturating_mul(BUDGET_GROWTH);
         }
+
         let all = Limits { bytes_max: self.search_bytes(), ..share };
-        let alone = |index| keys.check(index, &all, &mut || self.may_continue());
+        let check_alone = |index| keys.check(index, &all, &mut || self.may_continue());
         match refuted {
             // The round may have ended while the evidence was being minimized.
             Some(index) if !is_minimal(&results[index].checked.verdict) => {
-                let again = alone(index);
-                if is_violated(&again.verdict) {
-                    results[index].checked = again;
+                let rechecked = check_alone(index);
+                if is_violated(&rechecked.verdict) {
+                    results[index].checked = rechecked;
                 }
             }
             Some(_) => {}
@@ -202,9 +209,9 @@ impl Budget {
                 let has_more = share.bytes_max < self.search_bytes();
                 for (index, result) in results.iter_mut().enumerate() {
                     if has_more && is_short_of_memory(&result.checked.verdict) {
-                        let checked = alone(index);
-                        let turn = TURN_ALONE;
-                        *result = Tried { turn, checked };
+                        let checked = check_alone(index);
+                        let round = SOLO_ROUND;
+                        *result = Attempt { round, checked };
                         if is_violated(&result.checked.verdict) {
                             break;
                         }
@@ -212,34 +219,36 @@ impl Budget {
                 }
             }
         }
+
         bar.finish_and_clear();
         results
     }
 
     /// Runs one round on these keys. Keys after the first violated one need no result.
-    fn turn(
+    fn run_round(
         &self,
         keys: &HistoryKeys<'_>,
-        open: &[usize],
-        questions: u64,
+        pending: &[usize],
+        calls_max: u64,
         limits: &Limits,
     ) -> Vec<Checked<Option<Value>>> {
         let refuted = AtomicUsize::new(usize::MAX);
         let check = |index: &usize| {
-            let mut left = questions;
-            let mut wanted = || {
+            let mut left = calls_max;
+            let mut should_continue = || {
                 left = left.saturating_sub(1);
                 left > 0 && self.may_continue() && *index <= refuted.load(Ordering::Relaxed)
             };
-            let checked = keys.check(*index, limits, &mut wanted);
+            let checked = keys.check(*index, limits, &mut should_continue);
             if is_violated(&checked.verdict) {
                 refuted.fetch_min(*index, Ordering::Relaxed);
             }
             checked
         };
+
         match &self.workers {
-            Some(workers) => workers.install(|| open.par_iter().map(check).collect()),
-            None => open.iter().map(check).collect(),
+            Some(workers) => workers.install(|| pending.par_iter().map(check).collect()),
+            None => pending.iter().map(check).collect(),
         }
     }
 }

@@ -36,12 +36,12 @@ pub(super) enum Order {
 }
 
 impl Keys {
-    /// Whether the values contain the key. `place` detects that from the invocations.
-    pub(super) fn are_in_values(self, model: ModelName, place: impl FnOnce() -> KeyPlace) -> bool {
+    /// Whether the values contain the key. `detect` detects that from the invocations.
+    pub(super) fn are_in_values(self, model: ModelName, detect: impl FnOnce() -> KeyPlace) -> bool {
         match self {
             Self::Field => false,
             Self::Value => true,
-            Self::Auto => match place() {
+            Self::Auto => match detect() {
                 KeyPlace::Value => true,
                 // This model has no operation without a key.
                 KeyPlace::Unclear => model == ModelName::Kv,

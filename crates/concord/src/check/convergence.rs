@@ -29,25 +29,26 @@ pub(super) fn decide(
     lines: &dyn Fn(u64) -> Option<u64>,
 ) -> Finding {
     let start = Instant::now();
-    let answers = final_answers(flat);
+    let final_reads = final_answers(flat);
     let mut judgement =
-        budget.alone(|limits, keep_going| convergence(flat, None, limits, keep_going));
+        budget.run_single(|limits, keep_going| convergence(flat, None, limits, keep_going));
     let mut note = None;
-    if judgement.anomaly().is_some() && agree(&answers) {
-        judgement =
-            budget.alone(|limits, keep_going| convergence_of_last_reads(flat, limits, keep_going));
+    if judgement.anomaly().is_some() && agree(&final_reads) {
+        judgement = budget
+            .run_single(|limits, keep_going| convergence_of_last_reads(flat, limits, keep_going));
         if judgement.holds() {
-            let since = answers.iter().map(|answer| answer.since).max();
+            let since = final_reads.iter().map(|read| read.since).max();
             let line = since.and_then(|since| lines(operations[since.0].call.position));
             let line = line.map_or_else(String::new, |line| format!(" since line {line}"));
             note = Some(format!("they agree{line}; until then some answers were older"));
         }
     }
     let seconds = start.elapsed().as_secs_f64();
-    let report = Report::convergence(title, model, operations, &judgement, &answers, lines);
+
+    let report = Report::convergence(title, model, operations, &judgement, &final_reads, lines);
     let mut finding = Finding {
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
-        reason: budget.why_not(&judgement),
+        reason: budget.unknown_reason(&judgement),
         ..Finding::new(
             Some(consistency::Notation::name(model)),
             Property::Convergence.name(),
@@ -56,25 +57,26 @@ pub(super) fn decide(
             report,
         )
     };
+
     finding.notes.extend(note);
     if finding.verdict == Ending::Unknown && matches!(judgement, Judgement::NotCheckable(_)) {
         let advice =
             "end a run with reads of each key by each client, after the last write has returned";
         finding.notes.push(advice.to_owned());
     }
-    if finding.verdict == Ending::Holds && is_of_one_process(&judgement, &answers) {
-        let alone = "one process read at the end, so this says nothing about other replicas";
-        finding.notes.push(alone.to_owned());
+    if finding.verdict == Ending::Holds && has_single_reader(&judgement, &final_reads) {
+        let caveat = "one process read at the end, so this says nothing about other replicas";
+        finding.notes.push(caveat.to_owned());
     }
     finding
 }
 
 /// Whether the last reads of each key returned one value.
-fn agree(answers: &[FinalAnswer]) -> bool {
-    answers.windows(2).all(|pair| pair[0].key != pair[1].key || pair[0].value == pair[1].value)
+fn agree(final_reads: &[FinalAnswer]) -> bool {
+    final_reads.windows(2).all(|pair| pair[0].key != pair[1].key || pair[0].value == pair[1].value)
 }
 
-fn is_of_one_process(judgement: &Judgement<Converged>, answers: &[FinalAnswer]) -> bool {
-    let first = answers.first().map(|answer| answer.process);
-    judgement.holds() && answers.iter().all(|answer| Some(answer.process) == first)
+fn has_single_reader(judgement: &Judgement<Converged>, final_reads: &[FinalAnswer]) -> bool {
+    let first = final_reads.first().map(|read| read.process);
+    judgement.holds() && final_reads.iter().all(|read| Some(read.process) == first)
 }

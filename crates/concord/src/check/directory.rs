@@ -9,7 +9,7 @@
 //! | a subdirectory | searched, unless it is a link or too deep |
 //! | a hidden entry | skipped |
 //!
-//! Invariant: every entry is checked, searched, or counted in the line on skipped entries.
+//! Invariant: every entry is checked, searched, or reported as skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -23,17 +23,17 @@ use crate::say::log;
 /// How deep to search. The layout of Jepsen's runs is `store/TEST/TIME`.
 const DEPTH_MAX: usize = 8;
 
-/// The most entries that are named for one cause.
-const NAMED_MAX: usize = 10;
+/// The maximum number of skipped entries that are listed per cause.
+const LISTED_MAX: usize = 10;
 
-/// The histories that a run of Jepsen writes, the best first.
+/// The history files of a Jepsen run, in order of preference.
 const HISTORIES: [&str; 3] = ["history.edn", "history.edn.gz", LOG];
 
 /// The history as a log. It has no times and no `final?`, but Maelstrom writes the results of its last polls only there.
 const LOG: &str = "history.txt";
 
 /// The other entries of a run. Most of them repeat its history, or parts of it.
-const OF_RUN: [&str; 9] = [
+const OTHER_RUN_FILES: [&str; 9] = [
     "history.txt.gz",
     "history.fressian",
     "independent",
@@ -48,7 +48,7 @@ const OF_RUN: [&str; 9] = [
 /// A file to be checked.
 pub(super) struct Candidate {
     pub(super) path: PathBuf,
-    /// The same run as a log, if a directory was named that has both.
+    /// The log of the same run, if the file was found in a directory that has both.
     pub(super) log: Option<PathBuf>,
 }
 
@@ -60,7 +60,7 @@ pub(super) fn candidates(
     let mut candidates = Vec::new();
     for path in files {
         if path.is_dir() {
-            candidates.extend(of_directory(path, format)?);
+            candidates.extend(scan_directory(path, format)?);
         } else {
             candidates.push(Candidate { path: path.clone(), log: None });
         }
@@ -68,11 +68,11 @@ pub(super) fn candidates(
     Ok(candidates)
 }
 
-fn of_directory(root: &Path, format: Option<Format>) -> Result<Vec<Candidate>, BadInput> {
+fn scan_directory(root: &Path, format: Option<Format>) -> Result<Vec<Candidate>, BadInput> {
     let mut search = Search { root, format, runs: 0, found: Vec::new(), skipped: BTreeMap::new() };
     search.visit(root, 0, false)?;
 
-    // A plain directory of histories: a file that is none is an error, not an omission.
+    // In a plain directory of histories, any other file is an error instead of being skipped.
     if search.runs == 0
         && let Some(others) = search.skipped.get_mut(&Cause::NoHistory)
     {
@@ -142,7 +142,8 @@ impl Search<'_> {
                 let log = Some(directory.join(LOG)).filter(|log| *log != path && log.is_file());
                 self.found.push(Candidate { path, log });
                 self.runs += 1;
-            } else if is_run && HISTORIES.iter().chain(&OF_RUN).any(|known| *known == name) {
+            } else if is_run && HISTORIES.iter().chain(&OTHER_RUN_FILES).any(|known| *known == name)
+            {
                 self.skip(Cause::PartOfRun, path);
             } else if name.starts_with('.') {
                 self.skip(Cause::Hidden, path);
@@ -160,13 +161,13 @@ impl Search<'_> {
     }
 
     fn add_file(&mut self, path: PathBuf, is_in_run: bool) {
-        // A history with an error in its first line must not pass for another kind of file. The
-        // logs of a run's servers may have the same extension.
-        let is_named_so = !is_in_run && path.extension().is_some_and(|it| it == "jsonl");
+        // Trust the extension, so that a history with an error in its first line is not skipped.
+        // Inside a run, server logs may have the same extension.
+        let has_history_extension = !is_in_run && path.extension().is_some_and(|it| it == "jsonl");
 
         // Reading a pipe would block, or consume it. A broken link is an error, and not skipped.
         let is_special = path.metadata().is_ok_and(|metadata| !metadata.is_file());
-        if !is_special && (is_named_so || input::is_history(&path, self.format)) {
+        if !is_special && (has_history_extension || input::is_history(&path, self.format)) {
             self.found.push(Candidate { path, log: None });
         } else {
             self.skip(Cause::NoHistory, path);
@@ -194,8 +195,8 @@ impl Search<'_> {
         // The entries nearest to the root come first: those are the likeliest to be the user's own.
         let names: BTreeSet<(usize, String)> = paths.iter().map(name).collect();
 
-        let named: Vec<&str> = names.iter().take(NAMED_MAX).map(|(_, it)| it.as_str()).collect();
-        let more = match names.len().saturating_sub(NAMED_MAX) {
+        let named: Vec<&str> = names.iter().take(LISTED_MAX).map(|(_, it)| it.as_str()).collect();
+        let more = match names.len().saturating_sub(LISTED_MAX) {
             0 => String::new(),
             more => format!(" and {more} more"),
         };

@@ -5,8 +5,8 @@
 
 use std::io::{Cursor, Error, ErrorKind, Read};
 
-/// How much is decoded at once, in bytes.
-const PIECE_BYTES: usize = 1 << 16;
+/// The number of bytes decoded at a time.
+const CHUNK_BYTES: usize = 1 << 16;
 
 /// The byte order of UTF-16.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +47,7 @@ impl Utf16 {
 pub(super) struct Decoded<R> {
     source: R,
     order: Utf16,
-    /// Bytes that are not decoded yet: half a character.
+    /// The bytes of an incomplete character, carried over to the next chunk.
     rest: Vec<u8>,
     text: Cursor<Vec<u8>>,
 }
@@ -59,27 +59,31 @@ impl<R: Read> Decoded<R> {
 
     /// Decodes the next chunk, which is empty at the end of the input.
     fn advance(&mut self) -> std::io::Result<()> {
-        let mut piece = std::mem::take(&mut self.rest);
-        let limit = (PIECE_BYTES - piece.len()) as u64;
-        let is_at_end = self.source.by_ref().take(limit).read_to_end(&mut piece)? == 0;
+        let mut chunk = std::mem::take(&mut self.rest);
+        let limit = (CHUNK_BYTES - chunk.len()) as u64;
+        let is_at_end = self.source.by_ref().take(limit).read_to_end(&mut chunk)? == 0;
         let mut units: Vec<u16> =
-            piece.chunks_exact(2).map(|pair| self.order.unit([pair[0], pair[1]])).collect();
-        // A character may need a second unit, which is in the next piece.
-        let is_half = units.last().is_some_and(|unit| (0xd800..0xdc00).contains(unit));
-        if is_half && !is_at_end {
+            chunk.chunks_exact(2).map(|pair| self.order.unit([pair[0], pair[1]])).collect();
+
+        // The second half of a surrogate pair may be in the next chunk.
+        let ends_in_high_surrogate =
+            units.last().is_some_and(|unit| (0xd800..0xdc00).contains(unit));
+        if ends_in_high_surrogate && !is_at_end {
             units.pop();
         }
-        self.rest = piece.split_off(2 * units.len());
+        self.rest = chunk.split_off(2 * units.len());
         if is_at_end && !self.rest.is_empty() {
-            return Err(broken("it ends within a character"));
+            return Err(invalid_utf16("it ends within a character"));
         }
-        let text = String::from_utf16(&units).map_err(|_| broken("it has half a character"))?;
+
+        let text =
+            String::from_utf16(&units).map_err(|_| invalid_utf16("it has half a character"))?;
         self.text = Cursor::new(text.into_bytes());
         Ok(())
     }
 }
 
-fn broken(why: &str) -> Error {
+fn invalid_utf16(why: &str) -> Error {
     Error::new(ErrorKind::InvalidData, format!("the text is UTF-16, and {why}"))
 }
 
@@ -100,8 +104,8 @@ pub(super) fn has_bare_returns(head: &[u8]) -> bool {
 }
 
 /// Replaces bare carriage returns with line feeds.
-pub(super) fn end_lines(piece: &mut [u8]) {
-    for byte in piece.iter_mut().filter(|byte| **byte == b'\r') {
+pub(super) fn normalize_line_endings(chunk: &mut [u8]) {
+    for byte in chunk.iter_mut().filter(|byte| **byte == b'\r') {
         *byte = b'\n';
     }
 }
@@ -110,7 +114,7 @@ pub(super) fn end_lines(piece: &mut [u8]) {
 mod tests {
     use super::*;
 
-    /// Gives one byte at a time.
+    /// A reader that returns one byte at a time.
     struct Slow<'a>(&'a [u8]);
 
     impl Read for Slow<'_> {
@@ -123,8 +127,8 @@ mod tests {
     }
 
     #[test]
-    fn text_of_either_byte_order_is_decoded_whole() {
-        let text = "a é 漢 🙂\n".repeat(PIECE_BYTES / 7);
+    fn decodes_both_byte_orders_across_chunks() {
+        let text = "a é 漢 🙂\n".repeat(CHUNK_BYTES / 7);
         for (order, bytes) in [
             (Utf16::Little, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()),
             (Utf16::Big, text.encode_utf16().flat_map(u16::to_be_bytes).collect()),

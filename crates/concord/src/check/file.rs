@@ -11,7 +11,7 @@ use consistency::{
 
 use super::budget::Budget;
 use super::choices::NilReads;
-use super::finding::{Finding, witness_fault};
+use super::finding::{Finding, invalid_witness_reason};
 use super::input::Input;
 use super::job::Job;
 use super::map;
@@ -19,7 +19,7 @@ use super::memory::Memory;
 use super::models::{self, ModelName};
 use super::options::{Options, Property};
 use super::part::Part;
-use super::successes::{Functions, Shown};
+use super::successes::{Functions, Successes};
 use super::{
     footprint, initial_state, interpretation, isolation_hints, set_full, vacuity, workload,
 };
@@ -32,7 +32,7 @@ struct Context<'a> {
     title: &'a str,
     format: Format,
     budget: &'a Budget,
-    /// The memory of the file's content.
+    /// The memory used by the parsed history.
     history_bytes: usize,
     part: Option<&'a Part>,
 }
@@ -61,13 +61,13 @@ pub(super) fn decide(
         finding.assumed.retain(|assumed| assumed != interpretation::SORTED);
     }
     finding.assumed.splice(0..0, assumed);
-    finding.assumed.extend(about_ignored(&ignored, &finding));
+    finding.assumed.extend(ignored_fields_note(&ignored, &finding));
     Ok(finding)
 }
 
 /// Names the ignored fields, if the verdict may depend on one of them.
-fn about_ignored(fields: &[String], finding: &Finding) -> Option<String> {
-    // Without a misspelled key, all objects look like one.
+fn ignored_fields_note(fields: &[String], finding: &Finding) -> Option<String> {
+    // If the name of the key field is misspelled, all objects appear to be one.
     let may_be_key = finding.verdict == Ending::Violated;
     let may_be_result =
         finding.lacks_a_result || fields.iter().any(|name| name == "result" || name == "output");
@@ -95,11 +95,11 @@ fn decide_content(
                 let reason = "It contains no operation, so there is nothing to check.";
                 return Ok(unchecked(options, title, 0, reason));
             }
-            if options.model.is_some_and(ModelName::is_of_transactions) {
+            if options.model.is_some_and(ModelName::is_transactional_workload) {
                 let message = "it is a workload of transactions, and these are single operations";
                 return Err(BadInput::at("--model", message));
             }
-            return of_operations(context, history);
+            return check_operations(context, history);
         }
         Recorded::Transactions(history) => history,
         _ => return Err(BadInput::new("this kind of history is not supported")),
@@ -112,7 +112,7 @@ fn decide_content(
         let of_check = footprint::of_transactions(&history, history_bytes);
         history_bytes + of_check.max(footprint::of_report(history.len()))
     };
-    let Some(budget) = &budget.beside(needed) else {
+    let Some(budget) = &budget.reserve(needed) else {
         let level = Property::One(strongest(input.format));
         let consistency = options.consistency.unwrap_or(level).name();
         let finding = Finding::unchecked(title, None, consistency, history.len(), &memory.reason());
@@ -122,14 +122,14 @@ fn decide_content(
     let context = Context { budget, ..context };
     if is_converted {
         let operations = history.as_operations().map_err(BadInput::new)?;
-        let mut finding = of_operations(Context { part: None, ..context }, operations)?;
+        let mut finding = check_operations(Context { part: None, ..context }, operations)?;
         vacuity::of_steps(&mut finding, &history);
         return Ok(finding);
     }
-    of_all_transactions(context, history)
+    check_transactions(context, history)
 }
 
-fn of_all_transactions(
+fn check_transactions(
     context: Context<'_>,
     mut history: Transactions,
 ) -> Result<Finding, BadInput> {
@@ -139,13 +139,14 @@ fn of_all_transactions(
         assumed.push(interpretation::SORTED.to_owned());
     }
     if let Some(model) = options.model {
-        assumed.push(if model.is_of_transactions() {
+        assumed.push(if model.is_transactional_workload() {
             "the steps show the kind of these transactions, so they need no --model".to_owned()
         } else {
             let model = model.name();
             format!("these are transactions, checked for their isolation and not as a {model}")
         });
     }
+
     match options.initial.as_deref() {
         Some(interpretation::UNKNOWN) => history = history.with_initial_unknown(),
         Some(initial) => {
@@ -154,11 +155,12 @@ fn of_all_transactions(
         }
         None => {}
     }
+
     let property = Property::One(strongest(format));
     let mut finding = match options.consistency.unwrap_or(property) {
-        Property::All => all_of_transactions(title, &history, format, budget),
+        Property::All => check_all_levels(title, &history, format, budget),
         Property::One(level) if level.is_transactional() => {
-            let mut finding = of_transactions(title, level, &history, budget);
+            let mut finding = check_level(title, level, &history, budget);
             if finding.verdict == Ending::Violated && options.initial.is_none() {
                 finding.hint = isolation_hints::hint(&history, level, budget, &finding);
             }
@@ -168,39 +170,40 @@ fn of_all_transactions(
                 .extend(isolation_hints::sessions(&history, level, format, budget, &finding));
             finding
         }
-        question @ (Property::Convergence | Property::Staleness) => {
+        other @ (Property::Convergence | Property::Staleness) => {
             let message = "is about single operations, and these are transactions";
-            return Err(BadInput::new(format!("{} {message}", question.name())));
+            return Err(BadInput::new(format!("{} {message}", other.name())));
         }
         Property::One(level) => {
             let message = "applies to single operations, and these are transactions";
             return Err(BadInput::new(format!("{level} {message}")));
         }
     };
+
     vacuity::of_transactions(&mut finding, &history);
     Ok(Finding { assumed, ..finding })
 }
 
-/// The finding on a file that was not checked.
+/// The result for a file that was not checked.
 fn unchecked(options: &Options, title: &str, operations: usize, reason: &str) -> Finding {
     let consistency = options.consistency.map_or("linearizable", Property::name);
     let model = options.model.map(ModelName::name);
     Finding::unchecked(title, model.as_deref(), consistency, operations, reason)
 }
 
-/// The memory of a history of single operations, and of what every check of it builds.
+/// The memory used by a history of single operations, and by the data that every check builds.
 fn bytes_needed(context: Context<'_>, model: ModelName, history: &History) -> usize {
     let Context { options, history_bytes, .. } = context;
     let count = history.operations_count();
     let is_unknown = options.initial.as_deref() == Some(interpretation::UNKNOWN);
-    let is_rewritten = is_unknown && !model.is_of_reads_and_writes() || history.has_drains();
+    let is_rewritten = is_unknown && !model.is_register_like() || history.has_drains();
     let rewrite = if is_rewritten { count * footprint::REWRITE_BYTES } else { 0 };
 
     let operations = count * footprint::OPERATION_BYTES;
     history_bytes + operations + footprint::of_model(model, count, history_bytes) + rewrite
 }
 
-fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, BadInput> {
+fn check_operations(context: Context<'_>, mut history: History) -> Result<Finding, BadInput> {
     let Context { options, part, .. } = context;
     let property = Property::One(Consistency::Linearizable);
     let property = options.consistency.unwrap_or(property);
@@ -209,6 +212,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
         let message = "applies to transactions, and these are single operations";
         return Err(BadInput::new(format!("{} {message}", property.name())));
     }
+
     let name = match options.model {
         Some(name) => name,
         None => {
@@ -217,6 +221,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
             name
         }
     };
+
     history.require_results(|function| name == ModelName::Map && *function != Function::Cas);
     if !name.can_read_nil() && options.nil_reads == NilReads::Value {
         history.reject_nil_results();
@@ -224,19 +229,25 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
     let functions = Functions::of(&history);
 
     let count = history.operations_count();
-    let budget = context.budget.beside(bytes_needed(context, name, &history));
-    let Some(budget) = budget.filter(|it| it.beside(footprint::of_report(count)).is_some()) else {
-        return Ok(unchecked(options, context.title, count, &context.budget.lack_of_memory()));
+    let budget = context.budget.reserve(bytes_needed(context, name, &history));
+    let Some(budget) = budget.filter(|it| it.reserve(footprint::of_report(count)).is_some()) else {
+        return Ok(unchecked(
+            options,
+            context.title,
+            count,
+            &context.budget.out_of_memory_reason(),
+        ));
     };
-    let found = of_object(Context { budget: &budget, ..context }, name, property, history);
+    let found = check_object(Context { budget: &budget, ..context }, name, property, history);
     let mut finding = found.map_err(|error| match &suggested {
         Some(suggested) => BadInput::new(format!("{error}; {suggested}")),
         None => error,
     })?;
+
     finding.assumed.splice(0..0, suggested);
     finding.lacks_a_result = functions.lack_a_result();
     if part.is_some() {
-        // Other parts may have succeeded.
+        // Operations may have succeeded in other shards.
         finding.functions = Some(functions);
     } else {
         vacuity::of_functions(&mut finding, &functions);
@@ -244,7 +255,7 @@ fn of_operations(context: Context<'_>, mut history: History) -> Result<Finding, 
     Ok(finding)
 }
 
-fn of_object(
+fn check_object(
     context: Context<'_>,
     name: ModelName,
     property: Property,
@@ -259,42 +270,46 @@ fn of_object(
             let message = "it checks an eventually consistent set, and takes no --consistency";
             return Err(BadInput::at("--model set-full", message));
         }
-        let (history, assumed) = interpretation::settle(options, name, history, None)?;
+        let (history, assumed) = interpretation::normalize(options, name, history, None)?;
         let finding = set_full::decide(title, &history)?;
         return Ok(Finding { assumed, ..finding });
     }
+
     let is_unknown = options.initial.as_deref() == Some(interpretation::UNKNOWN);
     let initial = match &options.initial {
         Some(text) if !is_unknown => Some(models::value_of(text)),
         _ => format.initial_value(),
     };
-    let mut model = name.beginning_with(initial, options.overdraft)?;
-    let place = part.map(Part::key_place);
-    let (mut history, assumed) = interpretation::settle(options, name, history, place)?;
+    let mut model = name.with_initial_value(initial, options.overdraft)?;
+    let key_position = part.map(Part::key_place);
+    let (mut history, assumed) = interpretation::normalize(options, name, history, key_position)?;
     let whole = (is_unknown && model.in_use().is_some()).then(|| history.clone());
     if is_unknown {
-        (model, history) = initial_state::begun(name, model, history)?;
+        (model, history) = initial_state::infer(name, model, history)?;
     }
+
     let job =
         Job { title, property, history: &history, budget, is_order_wanted: options.json, part };
     let mut finding = if is_unknown {
-        let (begun, finding) = initial_state::decide(job, model, whole.as_ref())?;
-        model = begun;
+        let (initialized, finding) = initial_state::decide(job, model, whole.as_ref())?;
+        model = initialized;
         finding
     } else {
         job.decide(&model)?
     };
     finding.assumed = assumed;
+
     // A hint is tried on a copy of the history.
     let copy_bytes = history_bytes + history.operations_count() * footprint::REWRITE_BYTES;
     if finding.verdict == Ending::Violated
-        && let Some(budget) = &budget.beside(copy_bytes)
+        && let Some(budget) = &budget.reserve(copy_bytes)
     {
         finding.hint = hint(options, name, &model, Job { budget, ..job }, &finding);
     }
+
     if part.is_some() {
-        // Other parts may have succeeded.
-        finding.shown = Shown::by(&history);
+        // Operations may have succeeded in other shards.
+        finding.shown = Successes::by(&history);
     } else {
         vacuity::of_operations(&mut finding, &history, options.nil_reads);
     }
@@ -309,10 +324,10 @@ fn hint(
     job: Job<'_>,
     finding: &Finding,
 ) -> Option<String> {
-    // The verdict does not wait for the hint.
+    // Limit the time, so that the hint hardly delays the verdict.
     let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0).min(options.timeout);
-    let budget = &job.budget.again(seconds);
-    for other in interpretation::others(options, name, job.history, &finding.core) {
+    let budget = &job.budget.restarted(seconds);
+    for other in interpretation::alternatives(options, name, job.history, &finding.core) {
         let Some((model, history)) = other.apply(name, model, job.history) else {
             continue;
         };
@@ -322,9 +337,11 @@ fn hint(
             return Some(format!("{}: it holds with {}", other.because, other.flag));
         }
     }
+
     if name == ModelName::Counter && options.initial.is_none() {
         return workload::hint_for_counter(job.history);
     }
+
     // An element whose add failed should not be there at all.
     let has_failed = || job.history.iter().any(|event| event.kind == EventKind::Fail);
     let is_late = name == ModelName::Set
@@ -344,23 +361,24 @@ const fn strongest(format: Format) -> Consistency {
     }
 }
 
-fn of_transactions(
+fn check_level(
     title: &str,
     level: Consistency,
     history: &Transactions,
     budget: &Budget,
 ) -> Finding {
     let start = Instant::now();
-    let mut judgement =
-        budget.alone(|limits, keep_going| transactions::check(history, level, limits, keep_going));
+    let mut judgement = budget
+        .run_single(|limits, keep_going| transactions::check(history, level, limits, keep_going));
     let mut reason = None;
     if let Judgement::Holds(order) = &judgement
         && let Err(error) = transactions::verify(history, level, order)
     {
-        reason = Some(witness_fault(&error));
+        reason = Some(invalid_witness_reason(&error));
         judgement = Judgement::Unknown(UnknownReason::Interrupted);
     }
     let seconds = start.elapsed().as_secs_f64();
+
     let report = Report::transactions(title, history, level, &judgement);
     let order = match &judgement {
         Judgement::Holds(ids) => vec![ids.iter().map(|id| history.line(*id)).collect()],
@@ -370,12 +388,12 @@ fn of_transactions(
         order,
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         core: judgement.anomaly().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
-        reason: reason.or_else(|| budget.why_not(&judgement)),
+        reason: reason.or_else(|| budget.unknown_reason(&judgement)),
         ..Finding::new(None, level.name(), history.len(), seconds, report)
     }
 }
 
-fn all_of_transactions(
+fn check_all_levels(
     title: &str,
     history: &Transactions,
     format: Format,
@@ -383,18 +401,20 @@ fn all_of_transactions(
 ) -> Finding {
     let start = Instant::now();
     let more = if format.has_times() { &Consistency::REAL_TIME_FORMS[..] } else { &[] };
-    let mut map = budget
-        .shared(|limits, timeout| check_all_transactions_within(history, more, limits, timeout));
+    let mut map = budget.run_shared(|limits, timeout| {
+        check_all_transactions_within(history, more, limits, timeout)
+    });
     if !format.has_times() {
         // Without timestamps, strict serializability adds nothing to session order.
         map.rows.retain(|row| row.level != Consistency::StrictSerializable);
     }
     let seconds = start.elapsed().as_secs_f64();
+
     let line = |id| history.line(id);
     let mut finding =
         map::finding(&map, budget, None, history.len(), seconds, &line, |level, judgement| {
             Report::transactions(title, history, level, judgement)
         });
-    finding.notes.extend(isolation_hints::beside_strongest(&map));
+    finding.notes.extend(isolation_hints::notes_for_all_levels(&map));
     finding
 }

@@ -6,27 +6,27 @@ use consistency::report::{Finding as Verdict, Report};
 use consistency::{Method, OperationId, Value};
 use serde::{Deserialize, Serialize};
 
-use super::successes::{Functions, Shown};
+use super::successes::{Functions, Successes};
 use crate::exit::{Ending, name_of};
 
-/// The verdict on one file, and what is printed of it.
+/// The verdict on one file, with the details to print.
 pub(super) struct Finding {
     pub(super) verdict: Ending,
     /// The first word of the output, if it is not the verdict: the strongest model that holds.
-    pub(super) word: Option<String>,
+    pub(super) label: Option<String>,
     /// `None` for transactions, and for a file that was not read far enough to know.
     pub(super) model: Option<String>,
     /// The unit of `operations`, in the singular.
     pub(super) noun: &'static str,
     pub(super) consistency: &'static str,
     /// Replaces `consistency` in the text output, where that would read as a verdict.
-    pub(super) question: Option<&'static str>,
+    pub(super) property_label: Option<&'static str>,
     pub(super) operations: usize,
     pub(super) seconds: f64,
     /// The assumptions made about ambiguous notation.
     pub(super) assumed: Vec<String>,
     /// Which kinds of operations succeeded.
-    pub(super) shown: Shown,
+    pub(super) shown: Successes,
     /// Whether an operation completed without a recorded result.
     pub(super) lacks_a_result: bool,
     /// For a shard: the outcomes of each function.
@@ -43,14 +43,14 @@ pub(super) struct Finding {
     pub(super) hint: Option<String>,
     /// For a violation: whether the evidence is minimal.
     pub(super) is_minimal: bool,
-    /// Why nothing was decided.
+    /// The reason for an unknown verdict.
     pub(super) reason: Option<String>,
-    /// How many keys were decided in which way.
+    /// The number of keys that each method decided.
     pub(super) methods: BTreeMap<String, usize>,
     /// For a shard: the outcome of each key.
     pub(super) keys: Vec<KeyOutcome>,
     /// For `--consistency all`: the verdict of each model.
-    pub(super) answers: Option<Answers>,
+    pub(super) verdicts: Option<ModelVerdicts>,
     /// For `set-full`: percentiles of the time until an element is visible to all reads.
     pub(super) delays_ms: BTreeMap<&'static str, f64>,
     /// For a workload checker: the number of anomalies of each kind.
@@ -70,7 +70,7 @@ pub(super) struct Summary {
 }
 
 impl Finding {
-    /// The verdict of a report: no violation, no reason and no method yet.
+    /// Creates a finding with the verdict of `report` and no further details.
     pub(super) fn new(
         model: Option<&str>,
         consistency: &'static str,
@@ -84,15 +84,15 @@ impl Finding {
                 Verdict::Violated => Ending::Violated,
                 Verdict::Unknown => Ending::Unknown,
             },
-            word: None,
+            label: None,
             model: model.map(str::to_owned),
             noun: if model.is_some() { "operation" } else { "transaction" },
             consistency,
-            question: None,
+            property_label: None,
             operations,
             seconds,
             assumed: Vec::new(),
-            shown: Shown::default(),
+            shown: Successes::default(),
             lacks_a_result: false,
             functions: None,
             staleness: None,
@@ -104,14 +104,14 @@ impl Finding {
             reason: None,
             methods: BTreeMap::new(),
             keys: Vec::new(),
-            answers: None,
+            verdicts: None,
             delays_ms: BTreeMap::new(),
             faults: BTreeMap::new(),
             report,
         }
     }
 
-    /// The finding on single operations that were not checked, for this reason.
+    /// The result for a history of single operations that was not checked.
     pub(super) fn unchecked(
         title: &str,
         model: Option<&str>,
@@ -128,20 +128,20 @@ impl Finding {
     }
 
     /// Makes the verdict unknown, because the history holds vacuously.
-    pub(super) fn shows_nothing(&mut self, reason: &str) {
-        self.becomes_unknown(reason, "Nothing to check");
-        if let Some(answers) = &mut self.answers {
-            answers.table.clear();
-            answers.strongest.clear();
-            let held = answers.models.values_mut().filter(|it| **it == name_of(Ending::Holds));
-            held.for_each(|answer| *answer = name_of(Ending::Unknown));
+    pub(super) fn mark_vacuous(&mut self, reason: &str) {
+        self.mark_unknown(reason, "Nothing to check");
+        if let Some(verdicts) = &mut self.verdicts {
+            verdicts.table.clear();
+            verdicts.strongest.clear();
+            let held = verdicts.models.values_mut().filter(|it| **it == name_of(Ending::Holds));
+            held.for_each(|verdict_name| *verdict_name = name_of(Ending::Unknown));
         }
     }
 
     /// Makes the verdict unknown, for this reason.
-    pub(super) fn becomes_unknown(&mut self, reason: &str, heading: &str) {
+    pub(super) fn mark_unknown(&mut self, reason: &str, heading: &str) {
         self.verdict = Ending::Unknown;
-        self.word = None;
+        self.label = None;
         self.staleness = None;
         self.order.clear();
         self.core.clear();
@@ -155,13 +155,13 @@ impl Finding {
 }
 
 /// The verdicts of all models, without their certificates.
-pub(super) struct Answers {
+pub(super) struct ModelVerdicts {
     pub(super) table: Vec<String>,
     pub(super) strongest: Vec<&'static str>,
     pub(super) models: BTreeMap<&'static str, &'static str>,
 }
 
 /// A witness that fails verification means a bug in the checker, so nothing was decided.
-pub(super) fn witness_fault(error: &consistency::Error) -> String {
+pub(super) fn invalid_witness_reason(error: &consistency::Error) -> String {
     format!("the checker's witness does not replay: {error}")
 }

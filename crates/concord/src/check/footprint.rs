@@ -9,25 +9,25 @@ use consistency::{ObjectInput, ObjectOutput, Operation, RecordedReader};
 use super::models::ModelName;
 use super::options::Property;
 
-/// An operation in the types of its model.
+/// The size of an operation after conversion to the types of its model.
 pub(super) const OPERATION_BYTES: usize = size_of::<Operation<ObjectInput, ObjectOutput>>();
 
-/// An operation while a history is rewritten: to expand drains, or for a hint.
+/// The bytes per operation while a history is rewritten, to expand drains or to try a hint.
 pub(super) const REWRITE_BYTES: usize = 400;
 
-/// An operation in the diagram of a report, and the most that it has.
+/// The bytes per operation in a report's diagram, which has at most `BARS_MAX` bars.
 const BAR_BYTES: usize = 400;
 const BARS_MAX: usize = 50_000;
 
-/// The least that a history needs, judged by its beginning: room to parse another event as long as
-/// the longest, and later room for its operations.
+/// A lower bound on the memory for a partly read history: enough to parse another event as long as
+/// the longest so far, and later to hold its operations.
 pub(super) fn of_reader(reader: &RecordedReader) -> usize {
     let parsing = reader.longest_element() * 32;
     let operations = reader.events_count() / 2 * OPERATION_BYTES;
     reader.bytes() + parsing.max(operations)
 }
 
-/// The report on this many operations.
+/// The memory for a report on this many operations.
 pub(super) fn of_report(operations: usize) -> usize {
     operations.min(BARS_MAX) * BAR_BYTES
 }
@@ -49,33 +49,34 @@ pub(super) fn of_model(model: ModelName, operations: usize, history_bytes: usize
     copies + if has_own_checker { operations * 250 } else { 0 }
 }
 
-/// Linearizability, of which `jobs` keys are checked at once.
+/// The memory for checking linearizability, with `jobs` keys in parallel.
 pub(super) fn of_keys(operations: usize, keys: usize, jobs: usize) -> usize {
     let at_once = operations / keys.max(1) * jobs.min(keys);
     at_once * 150 + keys * 512
 }
 
-/// Any other property of single operations.
+/// The memory for checking any other property of single operations.
 pub(super) fn of_property(property: Property, operations: usize) -> usize {
     operations * if property == Property::All { 350 } else { 200 }
 }
 
-/// The tables of the keys in checks of reads and writes.
+/// The memory for the per-key tables in checks of reads and writes.
 pub(super) fn of_flat_keys(flat: &Transactions) -> usize {
     flat.keys_count() * 500
 }
 
-/// The verifier of a causal model, which runs after the search.
+/// The memory for the verifier of a causal model, which runs after the search.
 pub(super) const fn of_causal_verifier(operations: usize) -> usize {
     operations * 150
 }
 
-/// A check of transactions, with a copy of the history for a level without sessions or for a hint.
+/// The memory for checking transactions. It includes a copy of the history, which a hint or a level
+/// without sessions needs.
 pub(super) fn of_transactions(history: &Transactions, history_bytes: usize) -> usize {
     history_bytes + history.len() * 100 + history.steps_count() * 50 + history.keys_count() * 100
 }
 
-/// The conversion of transactions to operations of a multi-register.
+/// The memory for converting transactions to operations of a multi-register.
 pub(super) const fn of_conversion(history: &Transactions) -> usize {
     history.len() * 400 + history.steps_count() * 600
 }

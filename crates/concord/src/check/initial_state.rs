@@ -16,13 +16,13 @@ use super::options::Property;
 use crate::exit::{BadInput, Ending};
 
 /// The maximum number of initial states for which the whole history is checked.
-const BEGINNINGS_MAX: usize = 64;
+const INITIAL_STATES_MAX: usize = 64;
 
 /// How often all models are rechecked with an initial state that satisfies more of them.
-const TURNS_MAX: usize = 2;
+const RECHECKS_MAX: usize = 2;
 
 /// The object in a plausible initial state, and its history without preexisting values.
-pub(super) fn begun(
+pub(super) fn infer(
     name: ModelName,
     model: Object,
     history: History,
@@ -66,32 +66,35 @@ fn decide_one(
     if finding.verdict != Ending::Violated {
         return Ok((model, finding));
     }
-    let (mut tried, mut open, mut undecided) = (vec![model], Vec::new(), None);
+
+    let (mut tried, mut pending, mut undecided) = (vec![model], Vec::new(), None);
     loop {
         let others = refuted.begun_otherwise(job.history, &finding.core, level);
         let Some(others) = others.map_err(BadInput::new)? else {
-            return Ok((refuted, unclear(finding)));
+            return Ok((refuted, inconclusive(finding)));
         };
         // This evidence is a violation for every initial state.
         if others.is_empty() {
             return Ok((refuted, finding));
         }
+
         for other in others {
             if tried.contains(&other) {
                 continue;
             }
-            if tried.len() == BEGINNINGS_MAX {
-                return Ok((refuted, unclear(finding)));
+            if tried.len() == INITIAL_STATES_MAX {
+                return Ok((refuted, inconclusive(finding)));
             }
             tried.push(other.clone());
             let found = job.decide(&other)?;
             match found.verdict {
                 Ending::Holds => return Ok((other, found)),
-                Ending::Violated => open.push((other, found)),
+                Ending::Violated => pending.push((other, found)),
                 _ => undecided = Some((other, found)),
             }
         }
-        let Some(next) = open.pop() else {
+
+        let Some(next) = pending.pop() else {
             return Ok(undecided.unwrap_or((refuted, finding)));
         };
         (refuted, finding) = next;
@@ -108,28 +111,30 @@ fn decide_all(job: Job<'_>, model: Object) -> Result<(Object, Finding), BadInput
     if found.verdict == Ending::Violated {
         refuted.push(Consistency::Linearizable);
     }
+
     let operations = job.history.operations(&model).map_err(BadInput::new)?;
-    let mut turns = 0..TURNS_MAX;
+    let mut rechecks = 0..RECHECKS_MAX;
     loop {
         let mut better = None;
         let finding = job.all(&model, &operations, |map| {
-            map::leave_open(map, |row| {
+            map::downgrade_violations(map, |row| {
                 let follows = |it: &Consistency| row.source == Source::FollowsFrom(*it);
                 if refuted.iter().any(|it| *it == row.level || follows(it)) {
                     return false;
                 }
                 let found = decide_one(one(row.level), row.level, model.clone());
-                match found.map(|(begun, found)| (begun, found.verdict)) {
+                match found.map(|(initialized, found)| (initialized, found.verdict)) {
                     Ok((_, Ending::Violated)) => refuted.push(row.level),
                     // The rows come from the weakest to the strongest.
-                    Ok((begun, Ending::Holds)) => better = Some(begun),
+                    Ok((initialized, Ending::Holds)) => better = Some(initialized),
                     _ => {}
                 }
                 !refuted.contains(&row.level)
             });
         });
-        match better.filter(|_| turns.next().is_some()) {
-            Some(begun) => model = begun,
+
+        match better.filter(|_| rechecks.next().is_some()) {
+            Some(initialized) => model = initialized,
             None => return Ok((model, finding)),
         }
     }
@@ -144,41 +149,43 @@ fn decide_queue(
     in_use: Object,
     history: &History,
 ) -> Result<(Object, Finding), BadInput> {
-    let certain =
+    let check_exactly =
         |property, budget: &Budget| Job { property, history, budget, ..job }.decide(&in_use);
     if job.property == Property::All {
         let operations = job.history.operations(&model).map_err(BadInput::new)?;
         let finding = job.all(&model, &operations, |map| {
-            map::leave_open(map, |row| {
-                let found = certain(Property::One(row.level), job.budget);
+            map::downgrade_violations(map, |row| {
+                let found = check_exactly(Property::One(row.level), job.budget);
                 !found.is_ok_and(|found| found.verdict == Ending::Violated)
             });
         });
         return Ok((model, finding));
     }
+
     let mut finding = job.decide(&model)?;
     let found = match finding.verdict {
-        Ending::Violated => certain(job.property, job.budget)?,
+        Ending::Violated => check_exactly(job.property, job.budget)?,
         Ending::Holds => {
             let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0);
-            certain(job.property, &job.budget.again(seconds))?
+            check_exactly(job.property, &job.budget.restarted(seconds))?
         }
         _ => return Ok((model, finding)),
     };
+
     if found.verdict == Ending::Violated {
         return Ok((in_use, found));
     }
     if finding.verdict == Ending::Violated {
         let reason = "It holds only if a value that was put in had been there before too, and no answer shows whether it had. Put in \
                       new values, or begin with an empty object.";
-        finding.becomes_unknown(reason, "Initial state");
+        finding.mark_unknown(reason, "Initial state");
     }
     Ok((model, finding))
 }
 
-fn unclear(mut finding: Finding) -> Finding {
+fn inconclusive(mut finding: Finding) -> Finding {
     let reason = "The reads do not show how the objects began, and they may have begun in too many ways to try. Name the value \
                   with --initial.";
-    finding.becomes_unknown(reason, "Initial state");
+    finding.mark_unknown(reason, "Initial state");
     finding
 }

@@ -16,37 +16,38 @@ use super::{footprint, memory};
 use crate::exit::BadInput;
 use crate::say::log;
 
-/// How much of a file is read first, to find out its format.
+/// The number of bytes that are read to detect the format.
 const HEAD_BYTES: usize = 1 << 20;
-/// How much of a file is in memory as text. Most processors have a fast cache of this size.
-const PIECE_BYTES: usize = 1 << 18;
+/// The number of bytes that are read at a time. Most processors have a fast cache of this size.
+const CHUNK_BYTES: usize = 1 << 18;
 
 /// The content of a file.
 pub(super) struct Input {
     pub(super) recorded: Recorded,
-    /// The memory that it uses.
+    /// The memory used by `recorded`.
     pub(super) bytes: usize,
     pub(super) format: Format,
     /// Fields of the events that the format does not define.
     pub(super) other_fields: Vec<String>,
     /// The assumptions made about ambiguous notation.
     pub(super) assumed: Vec<String>,
-    /// Whether each line is an operation, so that the order of the lines says nothing.
+    /// Whether each line is a whole operation, so that the order of the lines is irrelevant.
     pub(super) has_whole_operations: bool,
     /// Faults and nodes; collected only for an HTML report.
     pub(super) annotations: Annotations,
 }
 
-/// Replaces a history that lacks results by the log of its run, if that has all operations and more results.
+/// Replaces a history that lacks results with the log of its run, if the log has all operations and
+/// more results.
 pub(super) fn prefer_log(input: &mut Input, log: &Path, options: &Options, bytes_max: usize) {
     let (operations, unrecorded) = counts(&input.recorded);
     if unrecorded == 0 {
         return;
     }
     let has_more = |other: &Input| {
-        let (its_operations, its_unrecorded) = counts(&other.recorded);
-        its_operations >= operations
-            && its_unrecorded < unrecorded
+        let (log_operations, log_unrecorded) = counts(&other.recorded);
+        log_operations >= operations
+            && log_unrecorded < unrecorded
             && !has_nil_for_missing(&input.recorded, &other.recorded)
     };
     match read(log, None, options, bytes_max.saturating_sub(input.bytes), None) {
@@ -112,7 +113,7 @@ impl Opened {
 
         let has_bare_returns = encoding::has_bare_returns(&head);
         if has_bare_returns {
-            encoding::end_lines(&mut head);
+            encoding::normalize_line_endings(&mut head);
         }
         Ok(Self { head, rest, bytes, has_bare_returns })
     }
@@ -147,22 +148,24 @@ pub(super) fn read(
     bytes_max: usize,
     mut part: Option<&mut Part>,
 ) -> Result<Option<Input>, BadInput> {
-    let place = path.display();
-    let at = |error: std::io::Error| BadInput::at(&place, error);
-    let Opened { head: mut piece, rest: mut source, bytes, has_bare_returns } =
+    let path_text = path.display();
+    let at = |error: std::io::Error| BadInput::at(&path_text, error);
+    let Opened { head: mut chunk, rest: mut source, bytes, has_bare_returns } =
         Opened::new(path).map_err(at)?;
     let bar = progress(bytes);
-    let mut read = piece.len();
+    let mut read = chunk.len();
     if read == 0 {
-        return Err(BadInput::at(&place, "the file is empty"));
+        return Err(BadInput::at(&path_text, "the file is empty"));
     }
-    let head = &piece[..read];
+
+    let head = &chunk[..read];
     if let Some(cause) = preamble(head, format) {
-        return Err(BadInput::at(&place, cause));
+        return Err(BadInput::at(&path_text, cause));
     }
     let format = format
         .or_else(|| Format::detect(head))
-        .ok_or_else(|| BadInput::at(&place, unknown(head)))?;
+        .ok_or_else(|| BadInput::at(&path_text, unknown_format(head)))?;
+
     let event_bytes_max = memory::event_bytes_max(bytes_max);
     let mut reader =
         RecordedReader::new(format).counting_steps().with_element_limit(event_bytes_max);
@@ -172,37 +175,42 @@ pub(super) fn read(
     if options.has_report {
         reader = reader.annotating();
     }
+
     while read > 0 {
-        let bytes = &piece[..read];
+        let bytes = &chunk[..read];
         let fed = match &mut part {
             None => reader.feed(bytes).map_err(|error| rejection(&error, event_bytes_max)),
             Some(part) => part.feed(&mut reader, bytes, format),
         };
-        fed.map_err(|error| BadInput::at(&place, error))?;
+        fed.map_err(|error| BadInput::at(&path_text, error))?;
+
         if footprint::of_reader(&reader) > bytes_max {
-            // The shards of a file are known by its fingerprint.
+            // Read on, because shards are matched by the fingerprint of the whole file.
             while let Some(part) = &mut part
                 && read > 0
             {
-                read = fill(&mut source, &mut piece).map_err(at)?;
-                part.note(&piece[..read]);
+                read = fill(&mut source, &mut chunk).map_err(at)?;
+                part.update_fingerprint(&chunk[..read]);
             }
             bar.finish_and_clear();
             return Ok(None);
         }
+
         bar.inc(read as u64);
-        piece.resize(PIECE_BYTES, 0);
-        read = fill(&mut source, &mut piece).map_err(at)?;
+        chunk.resize(CHUNK_BYTES, 0);
+        read = fill(&mut source, &mut chunk).map_err(at)?;
         if has_bare_returns {
-            encoding::end_lines(&mut piece[..read]);
+            encoding::normalize_line_endings(&mut chunk[..read]);
         }
     }
     bar.finish_and_clear();
+
     if options.order == Order::Lines && reader.has_whole_operations() {
         let message =
             "each line is a whole operation, and only its timestamps show which were concurrent";
-        return Err(BadInput::at(format_args!("--order lines: {place}"), message));
+        return Err(BadInput::at(format_args!("--order lines: {path_text}"), message));
     }
+
     let assumed = clients(reader.clients());
     let has_whole_operations = reader.has_whole_operations();
     let bytes = reader.bytes();
@@ -211,7 +219,7 @@ pub(super) fn read(
         None => reader.finish_annotated().map_err(BadInput::new),
         Some(part) => part.finish(reader).map(|recorded| (recorded, Annotations::default())),
     };
-    let (recorded, annotations) = finished.map_err(|error| BadInput::at(&place, error))?;
+    let (recorded, annotations) = finished.map_err(|error| BadInput::at(&path_text, error))?;
     Ok(Some(Input {
         recorded,
         bytes,
@@ -223,7 +231,8 @@ pub(super) fn read(
     }))
 }
 
-/// The error of the reader. It names `--memory` if that is what limits an event.
+/// Converts an error of the reader. Mentions `--memory` if that option limited the size of an
+/// event.
 fn rejection(error: &Error, event_bytes_max: usize) -> BadInput {
     match error {
         Error::ElementTooLong { bytes_max, .. } if *bytes_max == event_bytes_max => {
@@ -233,10 +242,10 @@ fn rejection(error: &Error, event_bytes_max: usize) -> BadInput {
     }
 }
 
-/// The most clients whose names are printed.
+/// The maximum number of client names to print.
 const CLIENTS_MAX: usize = 8;
 
-/// The numbers of clients that have names.
+/// A note that maps process numbers to client names.
 fn clients(names: &[String]) -> Vec<String> {
     if names.is_empty() {
         return Vec::new();
@@ -257,9 +266,10 @@ fn open(path: &Path) -> std::io::Result<(Source, u64)> {
         (Box::new(std::io::stdin()), 0)
     } else {
         let file = File::open(path)?;
-        let bytes = file.metadata().map_or(0, |about| about.len());
+        let bytes = file.metadata().map_or(0, |metadata| metadata.len());
         (Box::new(file), bytes)
     };
+
     let mut magic = vec![0; 2];
     let count = fill(&mut raw, &mut magic)?;
     magic.truncate(count);
@@ -273,10 +283,10 @@ fn open(path: &Path) -> std::io::Result<(Source, u64)> {
 }
 
 /// Fills the buffer, or reads to the end of the source. Returns the number of bytes read.
-fn fill(source: &mut impl Read, piece: &mut [u8]) -> std::io::Result<usize> {
+fn fill(source: &mut impl Read, chunk: &mut [u8]) -> std::io::Result<usize> {
     let mut filled = 0;
-    while filled < piece.len() {
-        match source.read(&mut piece[filled..]) {
+    while filled < chunk.len() {
+        match source.read(&mut chunk[filled..]) {
             Ok(0) => break,
             Ok(count) => filled += count,
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
@@ -299,21 +309,23 @@ fn preamble(head: &[u8], named: Option<Format>) -> Option<String> {
     let skipped = lines()
         .take_while(|line| is_blank(line) || starts(line, &FENCES) || starts(line, &COMMENTS));
     let (first, number) = skipped.clone().zip(1_usize..).find(|(line, _)| !is_blank(line))?;
-    let behind = Format::detect(head.get(skipped.map(<[u8]>::len).sum()..)?)?;
+    let actual = Format::detect(head.get(skipped.map(<[u8]>::len).sum()..)?)?;
+
     // EDN has comments and tags, a log may have any line, and dashes are part of the format `sessions`.
     let read_as = named.or_else(|| Format::detect(head));
-    if behind != Format::JsonLines && read_as.is_some() || named.is_some_and(|it| it != behind) {
+    if actual != Format::JsonLines && read_as.is_some() || named.is_some_and(|it| it != actual) {
         return None;
     }
+
     let what = if starts(first, &FENCES) { "a Markdown fence" } else { "a comment" };
     Some(format!(
         "line {number} is {what}, which the format {} does not have; remove such lines",
-        behind.name()
+        actual.name()
     ))
 }
 
 /// The error for content in none of the formats.
-fn unknown(head: &[u8]) -> String {
+fn unknown_format(head: &[u8]) -> String {
     let formats: Vec<&str> = Format::ALL.iter().map(|format| format.name()).collect();
     let formats = formats.join(", ");
     if is_table(head) {
@@ -326,7 +338,7 @@ fn unknown(head: &[u8]) -> String {
     )
 }
 
-/// Whether the first two lines have as many columns, and more than one.
+/// Whether the first two lines have the same number of columns, and more than one.
 fn is_table(head: &[u8]) -> bool {
     let mut lines = head.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
     let (Some(first), Some(second)) = (lines.next(), lines.next()) else {

@@ -11,26 +11,28 @@ use super::models::ModelName;
 use super::options::Options;
 use crate::exit::BadInput;
 
-/// Normalizes the history for its model, and returns the assumptions made. For a shard, `place` is
+/// Normalizes the history for its model, and returns the assumptions made. For a shard, `position` is
 /// the key position in the whole history.
-pub(super) fn settle(
+pub(super) fn normalize(
     options: &Options,
     model: ModelName,
     mut history: History,
-    place: Option<KeyPlace>,
+    position: Option<KeyPlace>,
 ) -> Result<(History, Vec<String>), BadInput> {
     let mut assumed = Vec::new();
     if history.is_sorted_by_time() {
         assumed.push(SORTED.to_owned());
     }
-    let place = || place.unwrap_or_else(|| history.key_place());
-    let is_keyed = options.keys.are_in_values(model, place);
+
+    let position = || position.unwrap_or_else(|| history.key_place());
+    let is_keyed = options.keys.are_in_values(model, position);
     if is_keyed {
         history = history.with_keys_from_values().map_err(BadInput::new)?;
         if options.keys == Keys::Auto {
             assumed.push("values are pairs [key value] (--keys field: they are not)".to_owned());
         }
     }
+
     if let Some(take) = model.take()
         && history.has_drains()
     {
@@ -51,29 +53,29 @@ pub(super) fn settle(
 pub(super) const SORTED: &str = "the timestamps decrease, so the events of several clients were sorted by time (--order lines: the lines are \
                                  in order)";
 
-/// The word for `--initial` if the object was in use before.
+/// The value of `--initial` for an object that was in use before the history.
 pub(super) const UNKNOWN: &str = "unknown";
 
 /// An alternative interpretation of a violated history.
-pub(super) struct Other {
+pub(super) struct Alternative {
     /// The flag that selects it.
     pub(super) flag: String,
-    /// Why the violation may rest on this.
+    /// Why this interpretation may explain the violation.
     pub(super) because: &'static str,
-    readings: Vec<Reading>,
+    assumptions: Vec<Assumption>,
 }
 
 #[derive(Clone)]
-enum Reading {
+enum Assumption {
     NilIsUnknown,
     Lines,
     InUseBefore,
     Initial(Value),
 }
 
-impl Other {
-    fn new(flag: impl Into<String>, because: &'static str, reading: Reading) -> Self {
-        Self { flag: flag.into(), because, readings: vec![reading] }
+impl Alternative {
+    fn new(flag: impl Into<String>, because: &'static str, assumption: Assumption) -> Self {
+        Self { flag: flag.into(), because, assumptions: vec![assumption] }
     }
 
     /// The object and the history under this interpretation, if it applies to them.
@@ -84,13 +86,15 @@ impl Other {
         history: &History,
     ) -> Option<(Object, History)> {
         let (mut model, mut history) = (model.clone(), history.clone());
-        for reading in &self.readings {
-            match reading {
-                Reading::NilIsUnknown => history = history.with_nil_reads_unknown(),
-                Reading::Lines => history = history.in_order_of_lines()?,
-                Reading::InUseBefore => (model, history) = model.in_use_before(history).ok()??,
-                Reading::Initial(value) => {
-                    model = name.beginning_with(Some(value.clone()), false).ok()?;
+        for assumption in &self.assumptions {
+            match assumption {
+                Assumption::NilIsUnknown => history = history.with_nil_reads_unknown(),
+                Assumption::Lines => history = history.in_order_of_lines()?,
+                Assumption::InUseBefore => {
+                    (model, history) = model.in_use_before(history).ok()??
+                }
+                Assumption::Initial(value) => {
+                    model = name.with_initial_value(Some(value.clone()), false).ok()?;
                 }
             }
         }
@@ -100,104 +104,124 @@ impl Other {
 
 /// The interpretations that may remove the violation: unsynchronized clocks, nil as an unknown
 /// result, and never-written values as the initial state.
-pub(super) fn others(
+pub(super) fn alternatives(
     options: &Options,
     name: ModelName,
     history: &History,
     core: &[OperationId],
-) -> Vec<Other> {
-    let mut others = Vec::new();
+) -> Vec<Alternative> {
+    let mut alternatives = Vec::new();
     if history.is_sorted_by_time() {
         let because = "the clocks of the clients may differ";
-        others.push(Other::new("--order lines", because, Reading::Lines));
+        alternatives.push(Alternative::new("--order lines", because, Assumption::Lines));
     }
-    let answers = answers(name, history, core);
+
+    let observed_values = observed_values(name, history, core);
     // After a delete, nil is a real result.
-    let has_nil = answers.iter().any(|(_, value)| *value == Value::Nil);
+    let has_nil = observed_values.iter().any(|(_, value)| *value == Value::Nil);
     let has_nil = has_nil && !history.has_success(|it| *it == Function::Delete);
     if has_nil {
         let because = "a read of the evidence answered nil";
-        others.push(Other::new("--nil-reads unknown", because, Reading::NilIsUnknown));
+        alternatives.push(Alternative::new(
+            "--nil-reads unknown",
+            because,
+            Assumption::NilIsUnknown,
+        ));
     }
+
     if options.initial.is_some() {
-        return others;
+        return alternatives;
     }
-    let Some(value) = foreign_value(history, answers) else {
-        let early = name.is_of_reads_and_writes().then(|| seen_before_written(history, core));
+    let Some(value) = unwritten_value(history, observed_values) else {
+        let early = name.is_register_like().then(|| seen_before_written(history, core));
         if let Some(value) = early.flatten()
-            && let Some(text) = on_command_line(&value)
+            && let Some(text) = as_argument(&value)
         {
             let because = "a value of the evidence was seen before any operation wrote it";
-            others.push(Other::new(format!("--initial {text}"), because, Reading::Initial(value)));
+            alternatives.push(Alternative::new(
+                format!("--initial {text}"),
+                because,
+                Assumption::Initial(value),
+            ));
         }
-        return others;
+        return alternatives;
     };
-    if let Some(text) = on_command_line(&value).filter(|_| name.is_of_reads_and_writes()) {
+
+    if let Some(text) = as_argument(&value).filter(|_| name.is_register_like()) {
         let because = "no operation wrote the value that a read of the evidence saw";
-        let initial = Reading::Initial(value);
-        others.push(Other::new(format!("--initial {text}"), because, initial.clone()));
+        let initial = Assumption::Initial(value);
+        alternatives.push(Alternative::new(format!("--initial {text}"), because, initial.clone()));
         if has_nil {
-            others.push(Other {
+            alternatives.push(Alternative {
                 flag: format!("--nil-reads unknown --initial {text}"),
                 because: "reads of the evidence saw nil, and a value that no operation wrote",
-                readings: vec![Reading::NilIsUnknown, initial],
+                assumptions: vec![Assumption::NilIsUnknown, initial],
             });
         }
     }
+
     let because =
         "values were read that no operation put there, as if the object had been in use before";
-    others.push(Other::new(format!("--initial {UNKNOWN}"), because, Reading::InUseBefore));
-    others
+    alternatives.push(Alternative::new(
+        format!("--initial {UNKNOWN}"),
+        because,
+        Assumption::InUseBefore,
+    ));
+    alternatives
 }
 
-/// The keys and values that operations of the evidence saw. A set that is read whole has several.
-fn answers(
+/// The keys and values that the operations of the evidence observed. A read of a whole set yields
+/// one pair per element.
+fn observed_values(
     name: ModelName,
     history: &History,
     core: &[OperationId],
 ) -> BTreeSet<(Option<Value>, Value)> {
-    let mut answers = BTreeSet::new();
+    let mut observed_values = BTreeSet::new();
     for (call, end) in core.iter().filter_map(|id| history.call_and_end(*id)) {
-        let Some(end) = end.filter(|end| asks(&call.function) && end.kind == EventKind::Ok) else {
+        let Some(end) =
+            end.filter(|end| returns_value(&call.function) && end.kind == EventKind::Ok)
+        else {
             continue;
         };
         match &end.value {
             Value::List(elements) if name == ModelName::Set => {
-                answers.extend(elements.iter().map(|it| (call.key.clone(), it.clone())));
+                observed_values.extend(elements.iter().map(|it| (call.key.clone(), it.clone())));
             }
-            value => drop(answers.insert((call.key, value.clone()))),
+            value => drop(observed_values.insert((call.key, value.clone()))),
         }
     }
-    answers
+    observed_values
 }
 
 /// One of these values that no operation wrote.
-fn foreign_value(
+fn unwritten_value(
     history: &History,
-    mut answers: BTreeSet<(Option<Value>, Value)>,
+    mut observed_values: BTreeSet<(Option<Value>, Value)>,
 ) -> Option<Value> {
-    answers.retain(|(_, value)| *value != Value::Nil);
+    observed_values.retain(|(_, value)| *value != Value::Nil);
     for call in history.iter().filter(|event| event.kind == EventKind::Invoke) {
-        if answers.is_empty() {
+        if observed_values.is_empty() {
             return None;
         }
+
         let put = match (&call.function, call.value) {
             (Function::Cas, Value::List(pair)) => pair.last().cloned().unwrap_or_default(),
             (_, value) => value,
         };
-        // Written as a number and read as text, or the other way round: the recorder mixed them up.
-        if let Some(twin) = put.in_another_type() {
-            answers.remove(&(call.key.clone(), twin));
+        // The recorder may have written a number and read it as text, or vice versa.
+        if let Some(converted) = put.in_another_type() {
+            observed_values.remove(&(call.key.clone(), converted));
         }
-        answers.remove(&(call.key, put));
+        observed_values.remove(&(call.key, put));
     }
-    answers.into_iter().next().map(|(_, value)| value)
+    observed_values.into_iter().next().map(|(_, value)| value)
 }
 
 /// A value that the evidence saw, and that some operation saw before its first write was called.
 fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value> {
     #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-    struct When {
+    struct Moment {
         time: u64,
         index: u64,
         process: ProcessId,
@@ -205,22 +229,22 @@ fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value>
 
     /// The first return of an operation that saw a value, and the first call of one that wrote it.
     #[derive(Default)]
-    struct Firsts {
-        seen: Option<When>,
-        written: Option<When>,
+    struct Earliest {
+        seen: Option<Moment>,
+        written: Option<Moment>,
     }
 
     let evidence = core.iter().filter_map(|id| history.call_and_end(*id));
     let seen = evidence.filter_map(|(call, end)| Some((call.key.clone(), seen_by(&call, &end?)?)));
-    let mut values: BTreeMap<_, _> = seen.map(|value| (value, Firsts::default())).collect();
+    let mut values: BTreeMap<_, _> = seen.map(|value| (value, Earliest::default())).collect();
 
     let mut calls = BTreeMap::new();
-    let lower = |first: &mut Option<When>, moment: When| {
+    let keep_earliest = |first: &mut Option<Moment>, moment: Moment| {
         *first = Some(first.map_or(moment, |first| first.min(moment)));
     };
     for (index, event) in (0..).zip(history.iter()) {
         let time = event.time_ns.filter(|_| history.is_sorted_by_time()).unwrap_or(index);
-        let moment = When { time, index, process: event.process };
+        let moment = Moment { time, index, process: event.process };
         if event.kind == EventKind::Invoke {
             calls.insert(event.process, (moment, event));
             continue;
@@ -229,24 +253,24 @@ fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value>
             continue;
         };
         if let Some(value) = seen_by(&call, &event)
-            && let Some(firsts) = values.get_mut(&(call.key.clone(), value))
+            && let Some(earliest) = values.get_mut(&(call.key.clone(), value))
         {
-            lower(&mut firsts.seen, moment);
+            keep_earliest(&mut earliest.seen, moment);
         }
         if let Some(value) = written_by(&call, &event)
-            && let Some(firsts) = values.get_mut(&(call.key, value))
+            && let Some(earliest) = values.get_mut(&(call.key, value))
         {
-            lower(&mut firsts.written, called);
+            keep_earliest(&mut earliest.written, called);
         }
     }
 
-    let precedes = |one: When, other: When| {
+    let precedes = |one: Moment, other: Moment| {
         one.time < other.time || (one.process == other.process && one.index < other.index)
     };
-    let is_early = |it: &Firsts| {
+    let is_early = |it: &Earliest| {
         it.seen.is_some_and(|seen| it.written.is_none_or(|call| precedes(seen, call)))
     };
-    values.into_iter().find(|(_, firsts)| is_early(firsts)).map(|((_, value), _)| value)
+    values.into_iter().find(|(_, earliest)| is_early(earliest)).map(|((_, value), _)| value)
 }
 
 /// The value other than nil that a read returned, or that a successful compare-and-set found.
@@ -254,7 +278,7 @@ fn seen_by(call: &Event, end: &Event) -> Option<Value> {
     let value = match (&call.function, &call.value) {
         _ if end.kind != EventKind::Ok => return None,
         (Function::Cas, Value::List(pair)) if end.value != Value::Bool(false) => pair.first()?,
-        (function, _) if asks(function) => &end.value,
+        (function, _) if returns_value(function) => &end.value,
         _ => return None,
     };
     (*value != Value::Nil).then(|| value.clone())
@@ -274,15 +298,15 @@ fn written_by(call: &Event, end: &Event) -> Option<Value> {
 }
 
 /// Whether this function returns a value.
-const fn asks(function: &Function) -> bool {
+const fn returns_value(function: &Function) -> bool {
     matches!(
         function,
         Function::Read | Function::Get | Function::Dequeue | Function::Pop | Function::TakeMax
     )
 }
 
-/// A value as `--initial` takes it, if it can.
-pub(super) fn on_command_line(value: &Value) -> Option<String> {
+/// Formats a value as an argument of `--initial`, if that is possible.
+pub(super) fn as_argument(value: &Value) -> Option<String> {
     let text = match value {
         Value::Int(number) => number.to_string(),
         Value::Text(text) => text.to_string(),

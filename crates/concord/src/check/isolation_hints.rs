@@ -6,15 +6,16 @@ use consistency::{Consistency, Format, ModelMap, OperationId, Value};
 
 use super::budget::Budget;
 use super::finding::Finding;
-use super::interpretation::{UNKNOWN, on_command_line};
+use super::interpretation::{UNKNOWN, as_argument};
 use crate::exit::Ending;
 
 /// The time limit of an additional check, based on the duration of the first.
-fn beside(budget: &Budget, finding: &Finding) -> Budget {
-    budget.again((2.0 * finding.seconds).clamp(0.5, 5.0))
+fn follow_up_budget(budget: &Budget, finding: &Finding) -> Budget {
+    budget.restarted((2.0 * finding.seconds).clamp(0.5, 5.0))
 }
 
-/// The cause of a violation that lies in the recording, with the option under which the history holds if there is one.
+/// A hint for a violation that is caused by how the history was recorded. Names the option with
+/// which the history holds, if there is one.
 pub(super) fn hint(
     history: &Transactions,
     level: Consistency,
@@ -22,11 +23,13 @@ pub(super) fn hint(
     finding: &Finding,
 ) -> Option<String> {
     let foreign_value = foreign_value(history, &finding.core)?;
-    let budget = &beside(budget, finding);
+    let budget = &follow_up_budget(budget, finding);
     let holds = |history: &Transactions| {
-        let found = budget.alone(|limits, keep_going| check(history, level, limits, keep_going));
+        let found =
+            budget.run_single(|limits, keep_going| check(history, level, limits, keep_going));
         found.holds()
     };
+
     match foreign_value {
         ForeignValue::OfAnotherType { read, written } => {
             let [read_kind, written_kind] = [&read, &written].map(|value| match value {
@@ -45,9 +48,9 @@ pub(super) fn hint(
             ))
         }
         ForeignValue::Unwritten(value) => {
-            let named = on_command_line(&value).filter(|_| {
-                let begun = history.clone().with_initial(value.clone());
-                begun.is_ok_and(|history| holds(&history))
+            let named = as_argument(&value).filter(|_| {
+                let initialized = history.clone().with_initial(value.clone());
+                initialized.is_ok_and(|history| holds(&history))
             });
             if let Some(text) = named {
                 return Some(format!(
@@ -84,7 +87,8 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
             _ => {}
         }
     }
-    let (mut aborted, mut alike) = (Vec::new(), Vec::new());
+
+    let (mut aborted, mut mistyped) = (Vec::new(), Vec::new());
     for id in (0..history.len()).map(OperationId) {
         if seen.is_empty() {
             return None;
@@ -102,15 +106,16 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
                 continue;
             }
             seen.retain(|(read_key, read)| *read_key != key || *read != value);
-            if let Some(twin) = value.in_another_type()
-                && seen.iter().any(|(read_key, read)| *read_key == key && *read == twin)
+            if let Some(converted) = value.in_another_type()
+                && seen.iter().any(|(read_key, read)| *read_key == key && *read == converted)
             {
-                alike.push((twin, value));
+                mistyped.push((converted, value));
             }
         }
     }
+
     let (key, value) = seen.into_iter().next()?;
-    if let Some((read, written)) = alike.into_iter().find(|(read, _)| *read == value) {
+    if let Some((read, written)) = mistyped.into_iter().find(|(read, _)| *read == value) {
         return Some(ForeignValue::OfAnotherType { read, written });
     }
     let failed = aborted.into_iter().find(|(in_key, it, _)| *in_key == key && *it == value);
@@ -120,8 +125,8 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
     })
 }
 
-/// A note on the session variant of this level, which the tools that write these formats mean by
-/// its name.
+/// A note on the session variant of this level. The tools that write these formats use the level's
+/// name for that variant.
 pub(super) fn sessions(
     history: &Transactions,
     level: Consistency,
@@ -129,29 +134,31 @@ pub(super) fn sessions(
     budget: &Budget,
     finding: &Finding,
 ) -> Option<String> {
-    let meant = match level {
+    let intended = match level {
         Consistency::ReadCommitted => Consistency::StrongSessionMonotonicAtomicView,
         level => level.with_sessions(),
     };
-    if format.has_times() || meant == level || finding.verdict != Ending::Holds {
+    if format.has_times() || intended == level || finding.verdict != Ending::Holds {
         return None;
     }
-    let budget = beside(budget, finding);
-    let found = budget.alone(|limits, keep_going| check(history, meant, limits, keep_going));
+
+    let budget = follow_up_budget(budget, finding);
+    let found =
+        budget.run_single(|limits, keep_going| check(history, intended, limits, keep_going));
     let verdict = match (found.holds(), found.anomaly()) {
         (true, _) => "holds too",
         (_, Some(_)) => "is violated",
         _ => "was not decided",
     };
     Some(format!(
-        "Plume, DBCop and IsoVista also keep the order of sessions by this name, and that {verdict}: {meant}"
+        "Plume, DBCop and IsoVista also keep the order of sessions by this name, and that {verdict}: {intended}"
     ))
 }
 
 /// The note for a history that has snapshot isolation but not repeatable read.
 const POSTGRESQL: &str = "snapshot-isolation holds, and that is what PostgreSQL means by REPEATABLE READ; repeatable-read here is Adya's";
 
-/// The longest time for the check behind that note, in seconds, unless the verdict took longer.
+/// The time limit of the check for that note, in seconds. It grows if the main check was slow.
 const POSTGRESQL_SECONDS: f64 = 10.0;
 
 /// The note on a violation of repeatable read that PostgreSQL's level of this name allows.
@@ -165,13 +172,15 @@ pub(super) fn postgresql(
         return None;
     }
     let budget = budget.at_most(POSTGRESQL_SECONDS.max(2.0 * finding.seconds));
-    let meant = Consistency::SnapshotIsolation;
-    let found = budget.alone(|limits, keep_going| check(history, meant, limits, keep_going));
+    let intended = Consistency::SnapshotIsolation;
+    let found =
+        budget.run_single(|limits, keep_going| check(history, intended, limits, keep_going));
     found.holds().then(|| POSTGRESQL.to_owned())
 }
 
-/// The notes on a map of levels: what PostgreSQL means, and a real-time form that the strongest levels do not imply.
-pub(super) fn beside_strongest(map: &ModelMap) -> Vec<String> {
+/// The notes for `--consistency all`: PostgreSQL's meaning of repeatable read, and a real-time
+/// level that the strongest levels do not imply.
+pub(super) fn notes_for_all_levels(map: &ModelMap) -> Vec<String> {
     let holds = |level| map.row(level).is_some_and(|row| row.judgement.holds());
     let mut notes = Vec::new();
     let repeatable = map.row(Consistency::RepeatableRead);

@@ -13,7 +13,7 @@ pub(super) struct Job<'a> {
     pub(super) property: Property,
     pub(super) history: &'a History,
     pub(super) budget: &'a Budget,
-    /// Whether the finding has the order of a history that holds.
+    /// Whether to include the order of operations in the finding, if the history holds.
     pub(super) is_order_wanted: bool,
     /// The shard, if this is part of a history.
     pub(super) part: Option<&'a Part>,

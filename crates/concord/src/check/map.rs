@@ -7,7 +7,7 @@ use consistency::{
 };
 
 use super::budget::Budget;
-use super::finding::{Answers, Finding};
+use super::finding::{Finding, ModelVerdicts};
 
 /// The finding for all models. Its report explains the most informative one: the weakest violated
 /// model, which refutes all stronger ones, or else the strongest that holds.
@@ -21,9 +21,10 @@ pub(super) fn finding(
     explain: impl FnOnce(Consistency, &Judgement<Vec<OperationId>>) -> Report,
 ) -> Finding {
     let strongest: Vec<&'static str> = map.strongest().into_iter().map(|it| it.name()).collect();
-    let undecided = map.rows.iter().filter(|row| answer(row) == UNKNOWN);
-    let undecided = undecided.count() + map.rows.iter().filter(|row| answer(row) == OPEN).count();
-    let (said, headline) = match (strongest.as_slice(), undecided) {
+    let undecided = map.rows.iter().filter(|row| verdict_name(row) == UNKNOWN);
+    let undecided = undecided.count()
+        + map.rows.iter().filter(|row| verdict_name(row) == NOT_CHECKABLE).count();
+    let (verdict, headline) = match (strongest.as_slice(), undecided) {
         ([], 0) => (Verdict::Violated, "It satisfies none of these models.".to_owned()),
         ([], _) => (
             Verdict::Unknown,
@@ -35,29 +36,31 @@ pub(super) fn finding(
             format!("It satisfies {}; {count} models are not decided.", names.join(", ")),
         ),
     };
+
     let table: Vec<String> =
         map.with_lines(line).lines().map(|row| with_limit(row, budget)).collect();
-    let telling = telling(map);
-    let (mut report, is_minimal) = match telling {
+    let most_informative = most_informative(map);
+    let (mut report, is_minimal) = match most_informative {
         Some(row) => (
             explain(row.level, &row.judgement.clone().map(order_of)),
             row.judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         ),
         None => (explain(Consistency::Linearizable, &Judgement::Holds(Vec::new())), false),
     };
-    let about = telling.map(|row| match answer(row) {
+    let intro = most_informative.map(|row| match verdict_name(row) {
         HOLDS => format!("Below: why {} holds.", row.level),
-        answer => format!("Below: why {} is {answer}.", row.level),
+        verdict_name => format!("Below: why {} is {verdict_name}.", row.level),
     });
-    report.lead(said, &headline, "All models", about.as_slice(), &table);
+    report.lead(verdict, &headline, "All models", intro.as_slice(), &table);
+
     let models = map.rows.iter();
-    let models = models.map(|row| (row.level.name(), answer(row)));
-    let word = (said == Verdict::Holds).then(|| strongest.join("+"));
+    let models = models.map(|row| (row.level.name(), verdict_name(row)));
+    let label = (verdict == Verdict::Holds).then(|| strongest.join("+"));
     let mut finding = Finding {
-        word,
+        label,
         is_minimal,
-        reason: (said == Verdict::Unknown).then_some(headline),
-        answers: Some(Answers { table, strongest, models: models.collect() }),
+        reason: (verdict == Verdict::Unknown).then_some(headline),
+        verdicts: Some(ModelVerdicts { table, strongest, models: models.collect() }),
         ..Finding::new(model, "all", operations, seconds, report)
     };
 
@@ -81,18 +84,21 @@ fn with_limit(row: &str, budget: &Budget) -> String {
     row.to_owned()
 }
 
-/// Makes each violation unknown that another initial state may explain (`is_open`). The weakest
-/// models come first.
-pub(super) fn leave_open(map: &mut ModelMap, mut is_open: impl FnMut(&MapRow) -> bool) {
-    let mut left = Vec::new();
+/// Downgrades a violation to unknown if another initial state may explain it (`is_uncertain`).
+/// Visits the weakest models first.
+pub(super) fn downgrade_violations(
+    map: &mut ModelMap,
+    mut is_uncertain: impl FnMut(&MapRow) -> bool,
+) {
+    let mut downgraded = Vec::new();
     for row in map.rows.iter_mut().rev() {
         if row.judgement.anomaly().is_none() {
             continue;
         }
-        if is_open(row) {
+        if is_uncertain(row) {
             row.judgement = Judgement::Unknown(UnknownReason::BeginningOpen);
-            left.push(row.level);
-        } else if left.iter().any(|level| row.source == Source::FollowsFrom(*level)) {
+            downgraded.push(row.level);
+        } else if downgraded.iter().any(|level| row.source == Source::FollowsFrom(*level)) {
             row.source = Source::Check;
         }
     }
@@ -103,18 +109,18 @@ const TIES: &str = "linearizable holds for each key, but only because timestamps
 
 const HOLDS: &str = "holds";
 const UNKNOWN: &str = "unknown";
-const OPEN: &str = "not checkable";
+const NOT_CHECKABLE: &str = "not checkable";
 
-const fn answer(row: &MapRow) -> &'static str {
+const fn verdict_name(row: &MapRow) -> &'static str {
     match row.judgement {
         Judgement::Holds(_) => HOLDS,
         Judgement::Violated(_) => "violated",
         Judgement::Unknown(_) => UNKNOWN,
-        Judgement::NotCheckable(_) => OPEN,
+        Judgement::NotCheckable(_) => NOT_CHECKABLE,
     }
 }
 
-fn telling(map: &ModelMap) -> Option<&MapRow> {
+fn most_informative(map: &ModelMap) -> Option<&MapRow> {
     let checked = || map.rows.iter().filter(|row| row.source == Source::Check);
     let violated = checked().rfind(|row| row.judgement.anomaly().is_some());
     violated.or_else(|| checked().find(|row| row.judgement.holds())).or_else(|| map.rows.first())

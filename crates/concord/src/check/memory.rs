@@ -1,39 +1,40 @@
 //! Memory limit for reading and checking one file.
 //!
-//! Three mechanisms keep it. Data whose size is known is charged before it is built (`footprint`).
-//! A search counts its own memory against the rest. The [`Watch`] stops what both underestimate.
+//! Three mechanisms enforce the limit. Data of known size is charged before it is built
+//! (`footprint`). A search counts its own memory against the remainder. The [`Watchdog`] stops the
+//! check if these two underestimate.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Instant;
 
-use crate::memory::Ceiling;
+use crate::memory::MemoryLimit;
 
-/// The memory of a search unless `--memory` says otherwise. A search that needs more seldom ends in time.
+/// The default memory limit of a search. A search that needs more seldom finishes in time.
 const SEARCH_BYTES: usize = 1 << 30;
 
 /// While an event is parsed, it takes up to this many times the memory of its text.
 const EVENT_GROWTH: usize = 48;
 const EVENT_BYTES_MIN: usize = 1 << 20;
 
-/// The watch ignores a lower limit, which the program alone may exceed.
+/// The watchdog ignores lower limits, which the program alone may exceed.
 const WATCHED_BYTES_MIN: u64 = 100 << 20;
 /// The interval between two measurements.
 const POLL_MICROSECONDS: u64 = 2_000;
 
-/// How much memory may be used.
+/// The memory limits for one file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Memory {
     /// For the history and the search together.
     pub(super) bytes_max: usize,
     /// For the search alone.
     pub(super) search_bytes_max: usize,
-    pub(super) ceiling: Ceiling,
+    pub(super) ceiling: MemoryLimit,
 }
 
 impl Memory {
-    /// `megabytes` is that of `--memory`.
+    /// `megabytes` is the value of `--memory`.
     pub(super) fn of(megabytes: Option<u32>) -> Self {
-        let ceiling = Ceiling::of(megabytes.map(u64::from));
+        let ceiling = MemoryLimit::of(megabytes.map(u64::from));
         let bytes_max = usize::try_from(ceiling.bytes).unwrap_or(usize::MAX);
         let search_bytes_max = if megabytes.is_some() { bytes_max } else { SEARCH_BYTES };
         Self { bytes_max, search_bytes_max, ceiling }
@@ -59,15 +60,15 @@ pub(super) fn event_bytes_max(bytes_max: usize) -> usize {
 }
 
 /// Measures the memory of the process while searches run. All threads share it.
-pub(super) struct Watch {
-    ceiling: Ceiling,
+pub(super) struct Watchdog {
+    ceiling: MemoryLimit,
     start: Instant,
     /// In microseconds since the start.
     next_poll: AtomicU64,
     has_stopped: AtomicBool,
 }
 
-impl Watch {
+impl Watchdog {
     pub(super) fn new(memory: Memory) -> Self {
         Self {
             ceiling: memory.ceiling,
@@ -77,7 +78,7 @@ impl Watch {
         }
     }
 
-    /// Whether a search may continue. Once it is `false`, it stays so.
+    /// Whether a search may continue. After returning `false` once, it always does.
     pub(super) fn allows(&self, now: Instant) -> bool {
         let elapsed = now.saturating_duration_since(self.start).as_micros() as u64;
         if elapsed >= self.next_poll.load(Ordering::Relaxed) {

@@ -54,7 +54,7 @@ pub(crate) enum ModelName {
     Kafka,
     /// echo: each reply repeats its request.
     Echo,
-    /// The workloads of transactions in elle-cli. They need no model, but its users name one.
+    /// The transactional workloads of elle-cli. They need no model, but users of elle-cli pass one.
     #[value(hide = true, aliases = ["rw-register", "long-fork"])]
     ListAppend,
 }
@@ -79,7 +79,7 @@ impl ModelName {
     }
 
     /// The object in this initial state, or in its default state for `None`.
-    pub(super) fn beginning_with(
+    pub(super) fn with_initial_value(
         self,
         initial: Option<Value>,
         is_overdraft_allowed: bool,
@@ -96,13 +96,13 @@ impl ModelName {
         })
     }
 
-    /// Whether it names transactions, and no object.
-    pub(super) const fn is_of_transactions(self) -> bool {
+    /// Whether this is a transactional workload instead of an object.
+    pub(super) const fn is_transactional_workload(self) -> bool {
         matches!(self, Self::ListAppend)
     }
 
-    /// Whether it holds the last value written.
-    pub(super) const fn is_of_reads_and_writes(self) -> bool {
+    /// Whether the object stores the last value written.
+    pub(super) const fn is_register_like(self) -> bool {
         matches!(self, Self::Register | Self::CasRegister | Self::Kv | Self::Map)
     }
 
@@ -112,7 +112,7 @@ impl ModelName {
         !is_counter && !matches!(self, Self::Set | Self::SetFull | Self::Bank)
     }
 
-    /// The function that takes a value, for an object that can be drained.
+    /// The function that removes a value, for an object that can be drained.
     pub(super) const fn take(self) -> Option<Function> {
         match self {
             Self::Queue | Self::UnorderedQueue => Some(Function::Dequeue),
@@ -122,7 +122,7 @@ impl ModelName {
         }
     }
 
-    /// The functions it has.
+    /// The functions of this model.
     const fn functions(self) -> &'static [Function] {
         match self {
             Self::Register => &[Function::Read, Function::Write],
@@ -148,8 +148,8 @@ impl ModelName {
         }
     }
 
-    /// Whether it can read the values of this history.
-    fn reads(self, history: &History) -> bool {
+    /// Whether this model can parse the values of the history.
+    fn can_parse(self, history: &History) -> bool {
         let name = match self {
             Self::SetFull => Self::Set,
             Self::PnCounter | Self::CounterBounds => Self::Counter,
@@ -171,20 +171,20 @@ impl ModelName {
     }
 }
 
-/// Detects the model from the functions and values of a history. Also returns a note that says so.
+/// Detects the model from the functions and values of a history. Also returns a note on the choice.
 ///
 /// # Errors
 ///
-/// None fits, or several whose verdicts may differ. The error names these.
+/// No model fits, or several fit whose verdicts may differ. The error lists the candidates.
 pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInput> {
     let (mut used, mut has_keys) = (BTreeSet::new(), true);
-    let (mut called, mut answered) = (0, 0);
+    let (mut argument_depth, mut result_depth) = (0, 0);
     for event in history.iter() {
         if event.kind != EventKind::Invoke {
-            answered = depth(&event.value).max(answered);
+            result_depth = depth(&event.value).max(result_depth);
             continue;
         }
-        called = depth(&event.value).max(called);
+        argument_depth = depth(&event.value).max(argument_depth);
         has_keys &= event.key.is_some();
         if !used.contains(&event.function) {
             used.insert(event.function);
@@ -193,28 +193,33 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
     has_keys |= history.key_place() != KeyPlace::Field;
     let names: Vec<&str> = used.iter().map(Function::name).collect();
     let names = names.join(", ");
-    // Without keys, a get and a put are those of a register.
+
+    // Without keys, get and put are the read and write of a register.
     let plain = |function: &Function| match function {
         Function::Get if !has_keys => Function::Read,
         Function::Put if !has_keys => Function::Write,
         function => function.clone(),
     };
     let used: BTreeSet<Function> = used.iter().map(plain).collect();
-    let objects = ModelName::value_variants().iter().filter(|model| !model.is_of_transactions());
+    let objects =
+        ModelName::value_variants().iter().filter(|model| !model.is_transactional_workload());
     let all: &[ModelName] = &objects.copied().collect::<Vec<_>>();
     let fits = |model: &ModelName| used.iter().all(|function| model.has(function));
     let mut fitting: Vec<ModelName> = all.iter().copied().filter(fits).collect();
-    // These check reads, writes and compare-and-sets alike, and the first one has the fewest functions.
-    let is_register = |it: &ModelName| it.is_of_reads_and_writes();
-    let has_more = fitting.iter().any(is_register) && answered > called;
-    if has_more {
-        fitting.retain(|model| !model.is_of_reads_and_writes());
+
+    // The register-like models check reads, writes and compare-and-sets in the same way, so keep
+    // only the first, which has the fewest functions.
+    let is_register = |it: &ModelName| it.is_register_like();
+    let reads_return_lists = fitting.iter().any(is_register) && result_depth > argument_depth;
+    if reads_return_lists {
+        fitting.retain(|model| !model.is_register_like());
     }
     if fitting.iter().all(is_register) {
         fitting.truncate(1);
     } else if fitting.len() > 1 {
-        fitting.retain(|model| model.reads(history));
+        fitting.retain(|model| model.can_parse(history));
     }
+
     // Maelstrom's counters and sets are eventually consistent, and their runs end with marked reads.
     let eventual =
         [ModelName::PnCounter, ModelName::SetFull].into_iter().find(|it| fitting.contains(it));
@@ -227,6 +232,7 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
         );
         return Ok((model, sentence));
     }
+
     let named = |models: &[ModelName]| {
         let names: Vec<String> = models.iter().map(|model| model.name()).collect();
         names.join(", ")
@@ -242,10 +248,10 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
         fitting => {
             let any = format!("Name it with --model: {}", named(all));
             let advice = match fitting {
-                [] if has_more => {
+                [] if reads_return_lists => {
                     format!(", and reads answer with lists of what was written. {any}")
                 }
-                [] => format!("{}. {any}", meant(&used).unwrap_or_default()),
+                [] => format!("{}. {any}", equivalent_model_hint(&used).unwrap_or_default()),
                 several => format!(", which fit {}. Name it with --model", named(several)),
             };
             Err(BadInput::new(format!(
@@ -265,7 +271,7 @@ fn depth(value: &Value) -> usize {
 }
 
 /// A hint that names the model with equivalent functions.
-fn meant(used: &BTreeSet<Function>) -> Option<String> {
+fn equivalent_model_hint(used: &BTreeSet<Function>) -> Option<String> {
     let name = |function: &Function| {
         let called = function.name().to_lowercase().replace('_', "-");
         let known = match called.as_str() {
@@ -278,6 +284,7 @@ fn meant(used: &BTreeSet<Function>) -> Option<String> {
         };
         known.to_owned()
     };
+
     let names: BTreeSet<String> = used.iter().map(name).collect();
     let has = |model: &&ModelName| {
         names.iter().all(|name| model.functions().iter().any(|known| known.name() == name))
@@ -291,8 +298,8 @@ fn meant(used: &BTreeSet<Function>) -> Option<String> {
 pub(super) fn value_of(text: &str) -> Value {
     let list = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     if let Some(list) = list {
-        let is_between = |letter: char| letter == ',' || letter.is_whitespace();
-        let elements = list.split(is_between).filter(|word| !word.is_empty());
+        let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
+        let elements = list.split(is_separator).filter(|word| !word.is_empty());
         Value::list(elements.map(simple_value_of))
     } else {
         simple_value_of(text)

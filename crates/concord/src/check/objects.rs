@@ -11,14 +11,15 @@ use consistency::{
     Operations, UnknownReason, Verdict, replay_sequential,
 };
 
-use super::finding::{Finding, witness_fault};
+use super::finding::{Finding, invalid_witness_reason};
 use super::job::Job;
 use super::options::Property;
 use super::{convergence, footprint, map, shard, staleness};
 use crate::exit::BadInput;
 
-/// The most operations for which a session guarantee is verified. It has no certificate, so the
-/// verifier applies the definition to each read, in quadratic time and without a deadline.
+/// The maximum number of operations for which a session guarantee is verified. It has no
+/// certificate, so the verifier applies the definition to each read, in quadratic time and without
+/// a deadline.
 const READ_BY_READ_MAX: usize = 3_000;
 
 impl Job<'_> {
@@ -28,24 +29,24 @@ impl Job<'_> {
         if self.property == Property::One(Consistency::Linearizable) {
             let keys = model.split(self.history).map_err(BadInput::new)?;
             let bytes = footprint::of_keys(count, keys.len(), self.budget.jobs());
-            return self.beside(bytes, model, |job| Ok(job.linearizable(model, &keys)));
+            return self.with_reserved(bytes, model, |job| Ok(job.linearizable(model, &keys)));
         }
-        self.beside(footprint::of_property(self.property, count), model, |job| {
+        self.with_reserved(footprint::of_property(self.property, count), model, |job| {
             let operations = job.history.operations(model).map_err(BadInput::new)?;
             job.decide_operations(model, &operations)
         })
     }
 
-    /// Runs a check with the memory that remains beside these bytes. If they do not fit, the verdict is unknown.
-    fn beside(
+    /// Runs a check with `bytes` of memory reserved. If they do not fit, the verdict is unknown.
+    fn with_reserved(
         &self,
         bytes: usize,
         model: &Object,
         check: impl FnOnce(Job<'_>) -> Result<Finding, BadInput>,
     ) -> Result<Finding, BadInput> {
-        let Some(budget) = &self.budget.beside(bytes) else {
+        let Some(budget) = &self.budget.reserve(bytes) else {
             let count = self.history.operations_count();
-            let reason = self.budget.lack_of_memory();
+            let reason = self.budget.out_of_memory_reason();
             let (name, property) = (Some(model.name()), self.property.name());
             return Ok(Finding::unchecked(self.title, name, property, count, &reason));
         };
@@ -61,11 +62,11 @@ impl Job<'_> {
             Property::One(Consistency::Sequential) => Ok(self.sequential(model, operations)),
             Property::One(level) if model.has_reads_and_writes() => {
                 let start = Instant::now();
-                let (judgement, fault) = match model.reads_and_writes(operations) {
+                let (judgement, failure) = match model.reads_and_writes(operations) {
                     Ok(flat) => self.causal(&flat, level),
                     Err(reason) => (Judgement::NotCheckable(reason), None),
                 };
-                Ok(self.weaker(model, operations, level, &judgement, fault, start))
+                Ok(self.finding_for_level(model, operations, level, &judgement, failure, start))
             }
             Property::One(level) => {
                 let message = "applies to reads and writes; this object supports linearizable, sequential, or all";
@@ -88,44 +89,45 @@ impl Job<'_> {
         }
     }
 
-    /// One of the causal models, its certificate verified by separate code.
+    /// Checks a causal model, and verifies its certificate with separate code.
     fn causal(
         &self,
         flat: &Transactions,
         level: Consistency,
     ) -> (Judgement<Vec<OperationId>>, Option<String>) {
-        let budget = self.budget.beside(footprint::of_flat_keys(flat));
+        let budget = self.budget.reserve(footprint::of_flat_keys(flat));
         let verifier_bytes = footprint::of_causal_verifier(flat.len());
-        let Some(budget) = budget.filter(|budget| budget.beside(verifier_bytes).is_some()) else {
-            let reason = Some(self.budget.lack_of_memory());
+        let Some(budget) = budget.filter(|budget| budget.reserve(verifier_bytes).is_some()) else {
+            let reason = Some(self.budget.out_of_memory_reason());
             return (Judgement::Unknown(UnknownReason::MemoryBound), reason);
         };
 
         let judgement =
-            budget.alone(|limits, keep_going| causal::check(flat, level, limits, keep_going));
+            budget.run_single(|limits, keep_going| causal::check(flat, level, limits, keep_going));
         if let Judgement::Holds(certificate) = &judgement
             && (*certificate != Certificate::ReadByRead || flat.len() <= READ_BY_READ_MAX)
             && let Err(error) = causal::verify(flat, level, certificate)
         {
-            let fault = Some(witness_fault(&error));
-            return (Judgement::Unknown(UnknownReason::Interrupted), fault);
+            let failure = Some(invalid_witness_reason(&error));
+            return (Judgement::Unknown(UnknownReason::Interrupted), failure);
         }
         (judgement.map(order_of), None)
     }
 
-    /// Checks all models. `settle` may revise their verdicts.
+    /// Checks all models. `revise` may revise their verdicts.
     pub(super) fn all(
         &self,
         model: &Object,
         operations: &Operations<Object>,
-        settle: impl FnOnce(&mut ModelMap),
+        revise: impl FnOnce(&mut ModelMap),
     ) -> Finding {
         let start = Instant::now();
         let mut map = self
             .budget
-            .shared(|limits, timeout| model.check_all_within(operations, limits, timeout));
-        settle(&mut map);
+            .run_shared(|limits, timeout| model.check_all_within(operations, limits, timeout));
+        revise(&mut map);
         let seconds = start.elapsed().as_secs_f64();
+
         let lines = |position| self.history.line(position);
         let name = Some(model.name());
         let line = |id: OperationId| lines(operations.get(id.0)?.call.position);
@@ -144,9 +146,10 @@ impl Job<'_> {
 
     fn linearizable(&self, model: &Object, keys: &HistoryKeys<'_>) -> Finding {
         let start = Instant::now();
-        let tried = self.budget.linearizable(keys, self.part.is_some());
-        let outcomes = self.part.map_or_else(Vec::new, |_| shard::outcomes(&tried));
-        let checked = Checked::combine(tried.into_iter().map(|tried| tried.checked));
+        let attempts = self.budget.linearizable(keys, self.part.is_some());
+        let outcomes = self.part.map_or_else(Vec::new, |_| shard::outcomes(&attempts));
+        let checked = Checked::combine(attempts.into_iter().map(|attempt| attempt.checked));
+
         let mut verdict = checked.verdict;
         let mut reason = match &verdict {
             Verdict::Unknown { reason, .. } => Some(self.budget.reason(*reason)),
@@ -156,11 +159,12 @@ impl Job<'_> {
             && let Err(error) = keys.replay(order)
             && let Some((key, _)) = order.orders.first()
         {
-            reason = Some(witness_fault(&error));
+            reason = Some(invalid_witness_reason(&error));
             let (key, why) = (key.clone(), UnknownReason::Interrupted);
             verdict = Verdict::Unknown { key, reason: why };
         }
         let seconds = start.elapsed().as_secs_f64();
+
         let mut methods = BTreeMap::new();
         for (_, method) in &checked.methods {
             *methods.entry(method.to_string()).or_default() += 1;
@@ -173,6 +177,7 @@ impl Job<'_> {
             }
             _ => Vec::new(),
         };
+
         let mut report = keys.report(self.title, &verdict);
         if let Some(part) = self.part {
             report = report.within(part.operations());
@@ -195,21 +200,22 @@ impl Job<'_> {
 
     fn sequential(&self, model: &Object, operations: &Operations<Object>) -> Finding {
         let start = Instant::now();
-        let mut judgement = self
-            .budget
-            .alone(|limits, keep_going| model.check_sequential(operations, limits, keep_going));
+        let mut judgement = self.budget.run_single(|limits, keep_going| {
+            model.check_sequential(operations, limits, keep_going)
+        });
         let mut reason = None;
         if let Judgement::Holds(order) = &judgement
             && let Err(error) = replay_sequential(model, operations, order)
         {
-            reason = Some(witness_fault(&error));
+            reason = Some(invalid_witness_reason(&error));
             judgement = Judgement::Unknown(UnknownReason::Interrupted);
         }
+
         let level = Consistency::Sequential;
-        self.weaker(model, operations, level, &judgement, reason, start)
+        self.finding_for_level(model, operations, level, &judgement, reason, start)
     }
 
-    fn weaker(
+    fn finding_for_level(
         &self,
         model: &Object,
         operations: &Operations<Object>,
@@ -222,6 +228,7 @@ impl Job<'_> {
         let lines = |position| self.history.line(position);
         let report = Report::judged(self.title, model, operations, level, judgement, &lines);
         let (name, level) = (Some(model.name()), level.name());
+
         let anomaly = judgement.anomaly();
         let line = |id: &OperationId| lines(operations.get(id.0)?.call.position);
         let order = match judgement {
@@ -232,7 +239,7 @@ impl Job<'_> {
             order,
             is_minimal: anomaly.is_some_and(|anomaly| anomaly.is_minimal),
             core: anomaly.map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
-            reason: reason.or_else(|| self.budget.why_not(judgement)),
+            reason: reason.or_else(|| self.budget.unknown_reason(judgement)),
             ..Finding::new(name, level, operations.len(), seconds, report)
         }
     }

@@ -4,7 +4,7 @@ use consistency::{Consistency, Format};
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;
-use crate::share::Share;
+use crate::share::ShardSpec;
 
 /// How each file is read, checked and printed. The flag of the same name documents each field.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub(super) struct Options {
     /// In megabytes.
     pub(super) memory: Option<u32>,
     pub(super) jobs: Option<u16>,
-    pub(super) shard: Option<Share>,
+    pub(super) shard: Option<ShardSpec>,
     pub(super) explain: bool,
     pub(super) json: bool,
     /// Whether an HTML report is written.

@@ -10,8 +10,8 @@ use crate::report_file::ReportFile;
 /// Renders a finding, with the assumptions under which the file was read.
 fn html(finding: &Finding) -> String {
     let mut report = finding.report.clone();
-    if let Some(word) = &finding.word {
-        report.call(word);
+    if let Some(label) = &finding.label {
+        report.call(label);
     }
     let assumed = finding.assumed.iter().map(|assumed| format!("Assumed: {assumed}."));
     let others = finding.hint.iter().chain(&finding.notes).map(|note| format!("{note}."));

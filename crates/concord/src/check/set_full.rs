@@ -17,6 +17,7 @@ pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput
     let operations = history.operations(&Set).map_err(BadInput::new)?;
     let found = visibility_in_history(history, &operations).map_err(BadInput::new)?;
     let seconds = start.elapsed().as_secs_f64();
+
     let lines = |position| history.line(position);
     let report = Report::visibility(title, &operations, &found, &lines);
     let delays_ms = found.delays_ns([50, 95, 99, 100]).map(|delays| {
@@ -27,7 +28,7 @@ pub(super) fn decide(title: &str, history: &History) -> Result<Finding, BadInput
     let name = ModelName::SetFull.name();
     Ok(Finding {
         reason,
-        question: Some("eventual visibility"),
+        property_label: Some("eventual visibility"),
         delays_ms: delays_ms.unwrap_or_default(),
         ..Finding::new(Some(&name), PROPERTY, operations.len(), seconds, report)
     })

@@ -1,8 +1,8 @@
 //! Merging of the results of `concord check --shard`.
 //!
-//! A history is linearizable if and only if its part on each key is (Herlihy and Wing 1990, theorem 1). The field `shard`
-//! of the JSON object has the outcome of each key, so that the result names the key, the methods and the order that one
-//! check of the whole history would name.
+//! A history is linearizable if and only if its subhistory on each key is (Herlihy and Wing 1990,
+//! theorem 1). The field `shard` of the JSON object holds the outcome of each key, so that the
+//! merged result has the same key, methods and order as a check of the whole history.
 
 use std::collections::BTreeMap;
 
@@ -10,33 +10,33 @@ use consistency::{Value, Verdict};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 
-use super::budget::{Tried, is_violated};
+use super::budget::{Attempt, is_violated};
 use super::finding::{Finding, KeyOutcome};
 use super::options::Options;
 use super::part::Part;
-use super::successes::{Functions, Shown};
+use super::successes::{Functions, Successes};
 use super::vacuity;
 use crate::exit::{Ending, name_of};
-use crate::share::{self, Share};
+use crate::share::{self, ShardSpec};
 
-/// The format of the field `shard`, and the assignment of keys to shards.
+/// The version of the field `shard` and of the assignment of keys to shards.
 const VERSION: u32 = 1;
 
 /// The outcomes in key order. Those after a violated key depend on thread timing and are omitted,
 /// so the violated key is the last one of the last round.
-pub(super) fn outcomes(tried: &[Tried]) -> Vec<KeyOutcome> {
-    let places = || tried.iter().zip(0_usize..);
-    let violated = places().filter(|(tried, _)| is_violated(&tried.checked.verdict));
-    let refuted = violated.map(|(tried, place)| (tried.turn, place)).min();
-    places()
-        .filter(|(tried, place)| refuted.is_none_or(|last| (tried.turn, *place) <= last))
-        .filter_map(|(tried, _)| {
-            let (key, method) = match (&tried.checked.verdict, tried.checked.methods.first()) {
+pub(super) fn outcomes(attempts: &[Attempt]) -> Vec<KeyOutcome> {
+    let indexed = || attempts.iter().zip(0_usize..);
+    let violated = indexed().filter(|(attempt, _)| is_violated(&attempt.checked.verdict));
+    let refuted = violated.map(|(attempt, index)| (attempt.round, index)).min();
+    indexed()
+        .filter(|(attempt, index)| refuted.is_none_or(|last| (attempt.round, *index) <= last))
+        .filter_map(|(attempt, _)| {
+            let (key, method) = match (&attempt.checked.verdict, attempt.checked.methods.first()) {
                 (_, Some((key, method))) => (key, Some(*method)),
                 (Verdict::Unknown { key, .. }, None) => (key, None),
                 _ => return None,
             };
-            Some(KeyOutcome(key.clone(), tried.turn, method))
+            Some(KeyOutcome(key.clone(), attempt.round, method))
         })
         .collect()
 }
@@ -45,13 +45,13 @@ pub(super) fn outcomes(tried: &[Tried]) -> Vec<KeyOutcome> {
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub(super) struct Field {
     version: u32,
-    share: Share,
+    share: ShardSpec,
     bytes: u64,
     crc32: u32,
     options: String,
     keys: Vec<KeyOutcome>,
     #[serde(default)]
-    shown: Shown,
+    shown: Successes,
     /// `None` if an earlier version wrote the shard.
     #[serde(default)]
     functions: Option<Functions>,
@@ -77,19 +77,19 @@ impl Field {
 #[derive(Clone, Debug, Deserialize, PartialEq)]
 pub(crate) struct Shard {
     file: String,
-    #[serde(deserialize_with = "ending_named")]
+    #[serde(deserialize_with = "parse_ending")]
     verdict: Ending,
     operations: u64,
     seconds: f64,
     #[serde(default)]
     order: Vec<Vec<Option<u64>>>,
     shard: Field,
-    /// The fields that are those of the whole history if this shard decides.
+    /// The remaining fields, which the merged result inherits if this shard decides the verdict.
     #[serde(flatten)]
     others: Map<String, serde_json::Value>,
 }
 
-fn ending_named<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Ending, D::Error> {
+fn parse_ending<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Ending, D::Error> {
     let name = String::deserialize(from)?;
     let endings = [Ending::Holds, Ending::Unknown, Ending::Violated];
     let ending = endings.into_iter().find(|ending| name_of(*ending) == name);
@@ -102,7 +102,7 @@ impl Shard {
     fn deciding(&self) -> Option<(u8, &Option<Value>)> {
         let keys = self.shard.keys.iter();
         match self.verdict {
-            Ending::Violated => keys.map(|KeyOutcome(key, turn, _)| (*turn, key)).max(),
+            Ending::Violated => keys.map(|KeyOutcome(key, round, _)| (*round, key)).max(),
             _ => keys
                 .filter(|KeyOutcome(.., method)| method.is_none())
                 .map(|KeyOutcome(key, ..)| (0, key))
@@ -110,7 +110,7 @@ impl Shard {
         }
     }
 
-    /// A decided run counts for more than an undecided one, which had less time or memory.
+    /// A decided run is preferred to an undecided one, which had less time or memory.
     fn is_better_than(&self, other: &Self) -> bool {
         let rank = |shard: &Self| (shard.verdict == Ending::Unknown, shard.seconds.to_bits());
         rank(self) < rank(other)
@@ -120,18 +120,18 @@ impl Shard {
 /// The shards of one history. Adding one is commutative, associative and idempotent.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Shards {
-    /// By number; at least one.
+    /// The shards by number. Never empty.
     parts: BTreeMap<u64, Shard>,
     first: Field,
 }
 
-/// The result of a history.
-pub(crate) struct Whole {
+/// The merged result of all shards of a history.
+pub(crate) struct Merged {
     pub(crate) ending: Ending,
     pub(crate) object: serde_json::Value,
     pub(crate) missing: Vec<String>,
     /// The shard that has the evidence.
-    pub(crate) decided_by: Option<Share>,
+    pub(crate) decided_by: Option<ShardSpec>,
 }
 
 impl Shards {
@@ -145,7 +145,7 @@ impl Shards {
         Ok(shards)
     }
 
-    /// Adds a shard, unless it is there already.
+    /// Adds a shard. A duplicate counts once.
     ///
     /// # Errors
     ///
@@ -175,6 +175,7 @@ impl Shards {
             let count = first.share.count;
             return Err(format!("shard {share} does not belong to {count} shards"));
         }
+
         if let Some(known) = self.parts.get(&share.number) {
             let verdicts = [known.verdict, shard.verdict];
             if verdicts[0] != verdicts[1] && !verdicts.contains(&Ending::Unknown) {
@@ -189,23 +190,25 @@ impl Shards {
     }
 
     /// The result as if one machine had checked the history.
-    pub(crate) fn whole(&self) -> Whole {
+    pub(crate) fn whole(&self) -> Merged {
         let missing = share::missing(self.parts.keys().copied(), self.first.share.count);
         let parts = || self.parts.values();
         let worst = parts().map(|part| part.verdict).max();
         let worst = worst.unwrap_or(Ending::Unknown);
         let deciding = parts().filter(|part| part.verdict == worst);
         let deciding = deciding.min_by_key(|part| part.deciding());
+
         let mut others = deciding.map_or_else(Map::new, |part| part.others.clone());
-        // It is about the keys of its shard alone.
+        // The explanation covers only the keys of its own shard.
         others.remove("explanation");
-        if !self.hint_counts(&others) {
+        if !self.is_hint_valid(&others) {
             others.remove("hint");
         }
         let assumed = self.assumed(&others);
         if !assumed.is_empty() {
             others.insert("assumed".to_owned(), json!(assumed));
         }
+
         let mut ending = worst;
         if !missing.is_empty() && worst == Ending::Holds {
             ending = Ending::Unknown;
@@ -213,6 +216,7 @@ impl Shards {
             others.insert("reason".to_owned(), reason.into());
         }
         ending = self.qualify(ending, missing.is_empty(), &mut others);
+
         let last = deciding.filter(|_| worst == Ending::Violated);
         others.insert("methods".to_owned(), json!(self.methods(last.and_then(Shard::deciding))));
         if ending == Ending::Holds {
@@ -221,13 +225,14 @@ impl Shards {
                 others.insert("order".to_owned(), json!(order));
             }
         }
+
         let mut object = serde_json::Value::Object(others);
         object["file"] = json!(parts().map(|part| &part.file).min());
         object["verdict"] = json!(name_of(ending));
         object["operations"] = json!(parts().map(|part| part.operations).sum::<u64>());
         object["seconds"] = json!(parts().map(|part| part.seconds).sum::<f64>());
         object["missing_shards"] = json!(missing);
-        Whole { ending, object, missing, decided_by: last.map(|part| part.shard.share) }
+        Merged { ending, object, missing, decided_by: last.map(|part| part.shard.share) }
     }
 
     /// Makes a vacuous verdict unknown, given what succeeded in all shards. Adds the reason and the
@@ -243,8 +248,9 @@ impl Shards {
         let functions = fields()
             .try_fold(Functions::default(), |all, field| Some(all.and(field.functions.as_ref()?)));
         let functions = functions.filter(|_| is_complete).unwrap_or_default();
+
         let reason = match shown {
-            Some(Shown::Nothing) => Some(vacuity::NOTHING),
+            Some(Successes::Nothing) => Some(vacuity::NOTHING),
             Some(_) => vacuity::reason_of(&functions),
             None => None,
         };
@@ -252,7 +258,8 @@ impl Shards {
             ending = Ending::Unknown;
             object.insert("reason".to_owned(), reason.into());
         }
-        let notes = shown.and_then(Shown::note).map(str::to_owned).into_iter();
+
+        let notes = shown.and_then(Successes::note).map(str::to_owned).into_iter();
         let notes: Vec<String> = notes.chain(functions.notes(ending)).collect();
         if !notes.is_empty() {
             object.insert("notes".to_owned(), json!(notes));
@@ -260,8 +267,8 @@ impl Shards {
         ending
     }
 
-    /// The assumptions in `deciding`, and then those of other shards: only one that lacks a result
-    /// names the ignored fields.
+    /// The assumptions in `deciding`, followed by those of the other shards. They can differ,
+    /// because only a shard that lacks a result names the ignored fields.
     fn assumed(&self, deciding: &Map<String, serde_json::Value>) -> Vec<serde_json::Value> {
         let objects = [deciding].into_iter().chain(self.parts.values().map(|part| &part.others));
         let mut assumed = Vec::new();
@@ -273,12 +280,12 @@ impl Shards {
         assumed
     }
 
-    /// How many keys were decided in which way, up to the violated one.
+    /// The number of keys that each method decided, up to the violated key.
     fn methods(&self, last: Option<(u8, &Option<Value>)>) -> BTreeMap<String, usize> {
         let mut methods = BTreeMap::new();
         let keys = self.parts.values().flat_map(|part| &part.shard.keys);
-        for KeyOutcome(key, turn, method) in keys {
-            let counts = last.is_none_or(|(last_turn, last)| *turn <= last_turn && key <= last);
+        for KeyOutcome(key, round, method) in keys {
+            let counts = last.is_none_or(|(last_round, last)| *round <= last_round && key <= last);
             if let Some(method) = method.filter(|_| counts) {
                 *methods.entry(method.to_string()).or_default() += 1;
             }
@@ -297,7 +304,7 @@ impl Shards {
 
     /// Whether the whole history is known to hold with the hinted option. Every violated shard must
     /// give that hint. A shard that holds might not hold with another initial value.
-    fn hint_counts(&self, others: &Map<String, serde_json::Value>) -> bool {
+    fn is_hint_valid(&self, others: &Map<String, serde_json::Value>) -> bool {
         let Some(hint) = others.get("hint") else {
             return false;
         };

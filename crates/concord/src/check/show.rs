@@ -6,12 +6,12 @@ use super::directory::Candidate;
 use super::finding::{Finding, Summary};
 use super::options::Options;
 use super::part::Part;
-use super::shard::{Field, Whole};
+use super::shard::{Field, Merged};
 use crate::exit::{BadInput, Ending, name_of};
 use crate::paint::{Tone, paint};
 use crate::say::say;
 
-/// The verdict on one file.
+/// Prints the verdict on one file.
 pub(super) fn finding(
     options: &Options,
     candidate: &Candidate,
@@ -21,14 +21,15 @@ pub(super) fn finding(
     if options.json {
         return as_json(options, candidate, finding, part);
     }
-    let word = finding.word.as_deref();
-    let verdict = format!("{:<8}", word.unwrap_or(name_of(finding.verdict)));
+
+    let label = finding.label.as_deref();
+    let verdict = format!("{:<8}", label.unwrap_or(name_of(finding.verdict)));
     let plural = if finding.operations == 1 { "" } else { "s" };
-    let question = finding.question.unwrap_or(finding.consistency);
+    let property_label = finding.property_label.unwrap_or(finding.consistency);
     let noun = finding.noun;
     let of_model = match &finding.model {
-        Some(model) => format!("{noun}{plural}, model {model}, {question}"),
-        None => format!("{noun}{plural}, {question}"),
+        Some(model) => format!("{noun}{plural}, model {model}, {property_label}"),
+        None => format!("{noun}{plural}, {property_label}"),
     };
     say!(
         "{}  {}  ({} {of_model}, {:.3} s)",
@@ -37,6 +38,7 @@ pub(super) fn finding(
         finding.operations,
         finding.seconds,
     );
+
     if let Some(part) = part {
         let (share, all) = (part.share, part.operations());
         say!("  shard {share} of a history of {all} operations");
@@ -53,8 +55,9 @@ pub(super) fn finding(
     for note in &finding.notes {
         say!("  {note}");
     }
-    if let Some(answers) = finding.answers.as_ref().filter(|_| !options.explain) {
-        for line in &answers.table {
+
+    if let Some(verdicts) = finding.verdicts.as_ref().filter(|_| !options.explain) {
+        for line in &verdicts.table {
             say!("  {line}");
         }
         return;
@@ -78,13 +81,14 @@ pub(super) fn finding(
 }
 
 /// Prints the merged result of shards.
-pub(crate) fn merged(whole: &Whole) {
+pub(crate) fn merged(whole: &Merged) {
     let object = &whole.object;
     let text = |name: &str| object[name].as_str().unwrap_or_default();
     let lines = |name: &str| {
         let lines = object[name].as_array().into_iter().flatten();
         lines.filter_map(|line| line.as_str()).collect::<Vec<_>>()
     };
+
     let verdict = format!("{:<8}", name_of(whole.ending));
     let operations = object["operations"].as_u64().unwrap_or_default();
     let plural = if operations == 1 { "" } else { "s" };
@@ -96,6 +100,7 @@ pub(crate) fn merged(whole: &Whole) {
         text("consistency"),
         object["seconds"].as_f64().unwrap_or_default(),
     );
+
     for assumed in lines("assumed") {
         say!("  assumed: {assumed}");
     }
@@ -110,9 +115,10 @@ pub(crate) fn merged(whole: &Whole) {
     for line in lines("evidence") {
         say!("    {line}");
     }
+
     if let Some(share) = whole.decided_by {
-        let about = format!("(concord check with --shard {share} --explain tells more)");
-        say!("  {}", paint(Tone::Quiet, &about));
+        let tip = format!("(concord check with --shard {share} --explain tells more)");
+        say!("  {}", paint(Tone::Quiet, &tip));
     }
     if !whole.missing.is_empty() && !text("reason").starts_with("missing shards") {
         say!("  missing shards: {}", whole.missing.join(", "));
@@ -137,6 +143,7 @@ fn as_json(options: &Options, candidate: &Candidate, finding: &Finding, part: Op
         "seconds": finding.seconds,
         "methods": finding.methods,
     });
+
     if finding.verdict == Ending::Violated {
         object["headline"] = json!(finding.report.headline());
         object["evidence"] = json!(finding.report.evidence());
@@ -166,9 +173,9 @@ fn as_json(options: &Options, candidate: &Candidate, finding: &Finding, part: Op
     if !finding.faults.is_empty() {
         object["faults"] = json!(finding.faults);
     }
-    if let Some(answers) = &finding.answers {
-        object["models"] = json!(answers.models);
-        object["strongest"] = json!(answers.strongest);
+    if let Some(verdicts) = &finding.verdicts {
+        object["models"] = json!(verdicts.models);
+        object["strongest"] = json!(verdicts.strongest);
     }
     if options.explain {
         object["explanation"] = json!(finding.report.explain());
@@ -176,28 +183,31 @@ fn as_json(options: &Options, candidate: &Candidate, finding: &Finding, part: Op
     if let Some(part) = part {
         object["shard"] = json!(Field::new(options, part, finding));
     }
+
     say!("{object}");
 }
 
-/// All files in a table, and how many of each verdict.
+/// Prints a table of all files, and the number of files per verdict.
 pub(super) fn summary(candidates: &[Candidate], rows: &[Result<Summary, BadInput>]) {
     let names: Vec<String> =
         candidates.iter().map(|candidate| candidate.path.display().to_string()).collect();
-    let wide = names.iter().map(|name| name.chars().count()).max();
-    let wide = wide.unwrap_or(4).max(4);
+    let width = names.iter().map(|name| name.chars().count()).max();
+    let width = width.unwrap_or(4).max(4);
+
     say!("");
-    say!("{:<8}  {:<wide$}  {:>10}  {:>9}", "verdict", "file", "operations", "seconds");
+    say!("{:<8}  {:<width$}  {:>10}  {:>9}", "verdict", "file", "operations", "seconds");
     for (name, row) in names.iter().zip(rows) {
         match row {
             Ok(row) => {
                 let verdict = format!("{:<8}", name_of(row.verdict));
                 let verdict = paint(tone(row.verdict), &verdict);
                 let (operations, seconds) = (row.operations, row.seconds);
-                say!("{verdict}  {name:<wide$}  {operations:>10}  {seconds:>9.3}");
+                say!("{verdict}  {name:<width$}  {operations:>10}  {seconds:>9.3}");
             }
             Err(_) => say!("{}  {name}", paint(Tone::Doubtful, "unusable")),
         }
     }
+
     let count = |verdict| rows.iter().flatten().filter(|row| row.verdict == verdict).count();
     say!(
         "{} files: {} hold, {} violated, {} unknown, {} unusable",

@@ -11,7 +11,7 @@ use consistency::{
     verify_staleness,
 };
 
-use super::finding::{Finding, witness_fault};
+use super::finding::{Finding, invalid_witness_reason};
 use super::job::Job;
 use super::options::Property;
 
@@ -23,32 +23,34 @@ pub(super) fn decide(
     flat: Result<Transactions, NotCheckable>,
 ) -> Finding {
     let start = Instant::now();
-    let (judgement, fault) = match flat {
+    let (judgement, failure) = match flat {
         Ok(flat) => {
             let judgement =
-                job.budget.alone(|limits, keep_going| staleness(&flat, limits, keep_going));
-            // The verifier reads the whole history for each key, so it checks the key that decides.
+                job.budget.run_single(|limits, keep_going| staleness(&flat, limits, keep_going));
+            // The verifier scans the whole history per key, so verify only the stalest key.
             let error = match &judgement {
                 Judgement::Holds(keys) => keys.iter().max_by_key(|key| key.upper),
                 _ => None,
             }
             .and_then(|key| verify_staleness(&flat, &key.key, key.upper, &key.order).err());
             match error {
-                Some(error) => {
-                    (Judgement::Unknown(UnknownReason::Interrupted), Some(witness_fault(&error)))
-                }
+                Some(error) => (
+                    Judgement::Unknown(UnknownReason::Interrupted),
+                    Some(invalid_witness_reason(&error)),
+                ),
                 None => (judgement, None),
             }
         }
         Err(reason) => (Judgement::NotCheckable(reason), None),
     };
     let seconds = start.elapsed().as_secs_f64();
+
     let lines = |position| job.history.line(position);
     let report = Report::staleness(job.title, model, operations, &judgement, &lines);
     let mut finding = Finding {
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         core: judgement.anomaly().map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
-        reason: fault.or_else(|| job.budget.why_not(&judgement)),
+        reason: failure.or_else(|| job.budget.unknown_reason(&judgement)),
         ..Finding::new(
             Some(model.name()),
             Property::Staleness.name(),

@@ -10,7 +10,7 @@ use crate::exit::Ending;
 /// The note on a history in which only writes succeeded.
 pub(super) const NO_READ: &str = "no read succeeded, so this says little";
 
-/// The functions that change an object, or begin to.
+/// The functions that modify an object, or initiate a modification.
 const WRITES: [&str; 15] = [
     "write",
     "put",
@@ -65,7 +65,8 @@ impl Functions {
         completed.peek().is_some() && completed.all(|all| all.unrecorded == all.succeeded)
     }
 
-    /// The operations without a recorded result; unless the history is violated, also the functions that never succeeded.
+    /// Notes on operations without a recorded result and, unless the history is violated, on
+    /// functions that never succeeded.
     pub(super) fn notes(&self, verdict: Ending) -> Vec<String> {
         let mut notes = Vec::new();
         for (name, all) in &self.0 {
@@ -98,19 +99,19 @@ pub(super) fn unrecorded(name: &str, count: u64, first_line: Option<u64>) -> Opt
 /// Which kinds of operations succeeded in a history.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Eq, Ord, PartialEq, PartialOrd, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Shown {
-    /// None of them succeeded.
+pub(super) enum Successes {
+    /// No operation succeeded.
     Nothing,
-    /// No read did.
+    /// Only updates succeeded.
     Updates,
     #[default]
     Reads,
 }
 
-impl Shown {
+impl Successes {
     pub(super) fn by(history: &History) -> Self {
         // A read without a recorded result succeeded too.
-        if history.has_success(tells) || Functions::of(history).lack_all_results() {
+        if history.has_success(returns_data) || Functions::of(history).lack_all_results() {
             Self::Reads
         } else if history.has_success(|_| true) {
             Self::Updates
@@ -119,7 +120,7 @@ impl Shown {
         }
     }
 
-    /// The note beside a verdict that holds.
+    /// The note to print if the history holds.
     pub(super) const fn note(self) -> Option<&'static str> {
         match self {
             Self::Updates => Some(NO_READ),
@@ -129,7 +130,7 @@ impl Shown {
 }
 
 /// Whether the `ok` of this function carries a result beyond an acknowledgement.
-fn tells(function: &Function) -> bool {
+fn returns_data(function: &Function) -> bool {
     !matches!(
         function,
         Function::Write

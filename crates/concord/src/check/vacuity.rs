@@ -8,16 +8,16 @@ use consistency::{History, OperationId};
 
 use super::choices::NilReads;
 use super::finding::Finding;
-use super::successes::{Functions, NO_READ, Shown, unrecorded};
+use super::successes::{Functions, NO_READ, Successes, unrecorded};
 use crate::exit::Ending;
 
-/// The reason of an unknown verdict if every operation failed.
+/// The reason for an unknown verdict if every operation failed.
 pub(super) const NOTHING: &str = "No operation succeeded, so this run shows nothing.";
 
-/// The reason of an unknown verdict if every write failed.
+/// The reason for an unknown verdict if every write failed.
 const NO_WRITE: &str = "No write succeeded, so the reads show only the initial state.";
 
-/// The reason of an unknown verdict if reads completed, and none has a result.
+/// The reason for an unknown verdict if reads completed, and none has a result.
 const NO_RESULT: &str = "No read has a recorded result, so this run shows nothing. A completion has \
                          its result in the field value, result or output.";
 
@@ -33,35 +33,35 @@ pub(super) fn reason_of(functions: &Functions) -> Option<&'static str> {
 /// Makes a vacuous *holds* unknown, and adds the notes.
 pub(super) fn of_functions(finding: &mut Finding, functions: &Functions) {
     if let Some(reason) = reason_of(functions).filter(|_| finding.verdict == Ending::Holds) {
-        finding.shows_nothing(reason);
+        finding.mark_vacuous(reason);
     }
     finding.notes.extend(functions.notes(finding.verdict));
 }
 
-/// Makes the verdict unknown if no operation succeeded, and notes that no read did.
+/// Makes the verdict unknown if no operation succeeded. Adds a note if no read succeeded.
 pub(super) fn of_operations(finding: &mut Finding, history: &History, nil_reads: NilReads) {
     if finding.verdict != Ending::Holds {
         return;
     }
-    finding.shown = match Shown::by(history) {
+    finding.shown = match Successes::by(history) {
         // The reads succeeded, although the user chose to ignore their results.
-        Shown::Nothing if nil_reads == NilReads::Unknown => Shown::Updates,
+        Successes::Nothing if nil_reads == NilReads::Unknown => Successes::Updates,
         shown => shown,
     };
-    if finding.shown == Shown::Nothing {
+    if finding.shown == Successes::Nothing {
         let error = history.first_error();
         let error =
             error.map_or_else(String::new, |(line, error)| format!(" Line {line}: {error}."));
-        finding.shows_nothing(&format!("{NOTHING}{error}"));
+        finding.mark_vacuous(&format!("{NOTHING}{error}"));
     }
     finding.notes.extend(finding.shown.note().map(str::to_owned));
 }
 
-/// The same for transactions.
+/// Like [`of_operations`], for transactions.
 pub(super) fn of_transactions(finding: &mut Finding, history: &Transactions) {
     if finding.verdict == Ending::Holds {
         if committed(history).next().is_none() {
-            finding.shows_nothing("No transaction committed, so this run shows nothing.");
+            finding.mark_vacuous("No transaction committed, so this run shows nothing.");
         } else if !has_a_result(history) && !lacks_a_result(history) {
             finding.notes.push(NO_READ.to_owned());
         }
@@ -76,14 +76,14 @@ pub(super) fn of_steps(finding: &mut Finding, history: &Transactions) {
         let mut writers =
             all(history).filter(|it| it.steps.iter().any(MicroOperation::is_write)).peekable();
         if writers.peek().is_some() && writers.all(|it| it.ending == End::Aborted) {
-            finding.shows_nothing(NO_WRITE);
+            finding.mark_vacuous(NO_WRITE);
             finding.notes.push("every transaction with a write or an append aborted".to_owned());
         }
     }
 
     finding.lacks_a_result = lacks_a_result(history);
     if finding.verdict == Ending::Holds && finding.lacks_a_result && !has_a_result(history) {
-        finding.shows_nothing(NO_RESULT);
+        finding.mark_vacuous(NO_RESULT);
     }
     let ids = history.unrecorded_transactions();
     let line = ids.first().and_then(|id| history.line(*id));
@@ -106,7 +106,7 @@ fn committed(history: &Transactions) -> impl Iterator<Item = Transaction> {
 }
 
 fn all(history: &Transactions) -> impl Iterator<Item = Transaction> {
-    (0..history.len()).filter_map(|place| history.get(OperationId(place)))
+    (0..history.len()).filter_map(|index| history.get(OperationId(index)))
 }
 
 const fn has_read(step: &MicroOperation) -> bool {

@@ -22,28 +22,31 @@ pub(super) fn of_operations(
     workload: Workload,
     mut history: History,
 ) -> Result<Finding, BadInput> {
-    let refuse = |flag: &str| {
+    let reject = |flag: &str| {
         let message = format!("--model {} has rules of its own and takes none", name.name());
         Err(BadInput::at(flag, message))
     };
     if options.consistency.is_some() {
-        return refuse("--consistency");
+        return reject("--consistency");
     }
     if options.initial.is_some() {
-        return refuse("--initial");
+        return reject("--initial");
     }
+
     let mut assumed = Vec::new();
-    // The values of the other workloads are lists for another reason.
+    // The other workloads have lists as values, which must not be mistaken for `[key value]`.
     let is_counter = matches!(workload, Workload::PnCounter | Workload::CounterBounds);
     if is_counter || options.keys == Keys::Value {
-        (history, assumed) = interpretation::settle(options, name, history, None)?;
+        (history, assumed) = interpretation::normalize(options, name, history, None)?;
     } else if history.is_sorted_by_time() {
         assumed.push(interpretation::SORTED.to_owned());
     }
+
     let start = Instant::now();
     let found = workload.check(&history).map_err(BadInput::new)?;
     let seconds = start.elapsed().as_secs_f64();
     let report = Report::workload(title, &history, workload, &found);
+
     let assumption = match workload {
         Workload::PnCounter if history.final_operations().is_empty() => {
             Some("the last read of each process is final, as Maelstrom's are")
@@ -56,13 +59,14 @@ pub(super) fn of_operations(
     if found.holds() == Some(false) {
         assumed.extend(assumption.map(str::to_owned));
     }
+
     let reason = found.holds().is_none();
     let reason = reason.then(|| report.headline().to_owned());
     let operations = history.operations_count();
     Ok(Finding {
         assumed,
         reason,
-        question: Some("rules of the workload"),
+        property_label: Some("rules of the workload"),
         faults: found.counts,
         ..Finding::new(Some(&name.name()), PROPERTY, operations, seconds, report)
     })

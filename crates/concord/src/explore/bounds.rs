@@ -74,10 +74,10 @@ impl BoundFlags {
     }
 
     /// Warnings about options that have no effect on this protocol.
-    pub(super) fn idle(&self, system: System) -> Vec<&'static str> {
+    pub(super) fn ineffective_flags(&self, system: System) -> Vec<&'static str> {
         let has = |count: Option<u8>| count.is_some_and(|count| count > 0);
         let is_ordered = matches!(system, System::Raft | System::Snapshot);
-        let idle = [
+        let ineffective_flags = [
             (is_ordered && has(self.repeats))
                 .then_some("--repeats changes nothing: its links repeat no message"),
             (!is_ordered && has(self.losses))
@@ -85,6 +85,6 @@ impl BoundFlags {
             (self.disks == Some(Disks::Fast) && !has(self.crashes))
                 .then_some("--disks changes nothing without --crashes"),
         ];
-        idle.into_iter().flatten().collect()
+        ineffective_flags.into_iter().flatten().collect()
     }
 }

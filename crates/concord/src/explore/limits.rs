@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::exit::BadInput;
-use crate::memory::Ceiling;
+use crate::memory::MemoryLimit;
 
 #[derive(clap::Args, Clone, Copy, Debug)]
 pub(super) struct Limits {
@@ -24,26 +24,26 @@ pub(super) struct Limits {
 
 /// Monitors the limits. The search polls it.
 #[derive(Debug)]
-pub(super) struct Watch {
+pub(super) struct Watchdog {
     limits: Limits,
-    ceiling: Ceiling,
-    begun: Instant,
+    ceiling: MemoryLimit,
+    started: Instant,
     is_interrupted: Arc<AtomicBool>,
     /// Why the command must stop, if it must.
     pub(super) reason: Option<String>,
 }
 
-impl Watch {
+impl Watchdog {
     pub(super) fn new(limits: Limits) -> Result<Self, BadInput> {
         let is_interrupted = Arc::new(AtomicBool::new(false));
         for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM] {
-            // A second signal ends the command at once.
+            // A second signal terminates the process immediately.
             signal_hook::flag::register_conditional_default(signal, Arc::clone(&is_interrupted))
                 .and_then(|_| signal_hook::flag::register(signal, Arc::clone(&is_interrupted)))
                 .map_err(BadInput::new)?;
         }
-        let ceiling = Ceiling::of(limits.memory);
-        Ok(Self { limits, ceiling, begun: Instant::now(), is_interrupted, reason: None })
+        let ceiling = MemoryLimit::of(limits.memory);
+        Ok(Self { limits, ceiling, started: Instant::now(), is_interrupted, reason: None })
     }
 
     /// Whether the search may continue.
@@ -52,7 +52,7 @@ impl Watch {
             self.reason = if self.is_interrupted.load(Ordering::Relaxed) {
                 Some("interrupted".to_owned())
             } else if let Some(seconds) = self.limits.seconds
-                && self.begun.elapsed() >= Duration::from_secs(seconds)
+                && self.started.elapsed() >= Duration::from_secs(seconds)
             {
                 Some(format!("the limit of {seconds} s"))
             } else if self.ceiling.is_exceeded(0) {

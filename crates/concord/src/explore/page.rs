@@ -36,7 +36,7 @@ impl Page {
     }
 
     /// Adds a sentence about the run.
-    pub(super) fn about(&mut self, sentence: String) {
+    pub(super) fn add_note(&mut self, sentence: String) {
         if let Some((_, diagram)) = &mut self.shown {
             diagram.about(sentence);
         }

@@ -27,7 +27,7 @@ impl Report {
         self.runs.push((run, found));
     }
 
-    /// One object for the protocol: the sums of its runs, and each run.
+    /// Prints one object for the protocol, with the totals and the individual runs.
     pub(super) fn print_json(&self) {
         let all = || self.runs.iter().map(|(_, found)| found);
         let ending = all().map(ending_of).max().unwrap_or(Ending::Unknown);
@@ -83,10 +83,11 @@ fn run_json(run: &Run, found: &Found) -> Value {
 /// Prints the result of a search, preceded by the protocol's invariants if it is the first one.
 pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     if report.is_empty() {
-        let promise = format!("{}: {}", report.system.name(), report.system.promise());
-        wrap(&promise, 80).iter().for_each(|line| say!("{line}"));
+        let heading = format!("{}: {}", report.system.name(), report.system.promise());
+        wrap(&heading, 80).iter().for_each(|line| say!("{line}"));
         say!("      states  depth  verdict   run");
     }
+
     let tone = match ending_of(found) {
         Ending::Holds => Tone::Good,
         Ending::Unknown => Tone::Doubtful,
@@ -99,12 +100,13 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     for doubt in found.doubts.iter().filter(|_| ending_of(found) == Ending::Unknown) {
         lines.extend(wrap(doubt, 49));
     }
+
     let mut lines = lines.iter();
     let first = lines.next().map_or("", String::as_str);
     let verdict = paint(tone, &verdict);
     say!("  {:>10}  {:>5}  {verdict}  {first}", counts.states, counts.depth);
     lines.for_each(|line| say!("{:31}{line}", ""));
-    if let Some(story) = &found.story {
-        say!("{story}");
+    if let Some(trace) = &found.story {
+        say!("{trace}");
     }
 }

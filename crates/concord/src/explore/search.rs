@@ -5,7 +5,7 @@ use explorer::{Counts, ExploreError};
 use indicatif::ProgressBar;
 
 use super::bounds::BoundFlags;
-use super::limits::Watch;
+use super::limits::Watchdog;
 use crate::exit::BadInput;
 use crate::progress::animate;
 use crate::say::log;
@@ -27,6 +27,7 @@ impl Search {
         {
             return Err(BadInput::at(system.name(), reason));
         }
+
         let mut systems = self.protocol.map_or(System::ALL.to_vec(), |one| vec![one]);
         systems.retain(|system| {
             let reason = self.bounds.rules_out(*system);
@@ -35,8 +36,9 @@ impl Search {
             }
             reason.is_none()
         });
+
         for system in &systems {
-            for option in self.bounds.idle(*system) {
+            for option in self.bounds.ineffective_flags(*system) {
                 log!("{}: {option}", system.name());
             }
         }
@@ -47,23 +49,23 @@ impl Search {
         self.bounds.run(system).map_or_else(|| system.runs().to_vec(), |run| vec![run])
     }
 
-    /// Shows the number of states on a terminal while the search runs.
+    /// Runs one search, and shows the number of states on a terminal meanwhile.
     pub(super) fn explore(
         &self,
         system: System,
         run: &Run,
-        watch: &mut Watch,
+        watchdog: &mut Watchdog,
     ) -> Result<Found, BadInput> {
         let bar = ProgressBar::new_spinner();
         animate(&bar);
         let found = system.explore(run, self.states_max, &mut |counts| {
             let Counts { states, depth, .. } = counts;
             bar.set_message(format!("{}: {states} states, depth {depth}", system.name()));
-            watch.may_continue()
+            watchdog.may_continue()
         });
         bar.finish_and_clear();
         let mut found = found.map_err(|error: ExploreError| BadInput::at(system.name(), error))?;
-        found.explain(watch.reason.as_deref());
+        found.explain(watchdog.reason.as_deref());
         Ok(found)
     }
 }

@@ -5,7 +5,7 @@ use concord_models::explore::{Found, Run, System, wrap};
 use serde_json::json;
 use transport::with_weakness;
 
-use super::limits::Watch;
+use super::limits::Watchdog;
 use super::page::Page;
 use super::report::{Report, ending_of, print};
 use super::search::Search;
@@ -13,7 +13,7 @@ use crate::exit::{BadInput, Ending};
 use crate::say::{log, say};
 
 /// The first configuration that detects an injected bug.
-struct Noticed {
+struct Detection {
     run: Run,
     found: Found,
 }
@@ -22,11 +22,11 @@ pub(super) fn run(
     search: &Search,
     name: Option<&str>,
     page: Option<Page>,
-    watch: &mut Watch,
+    watchdog: &mut Watchdog,
 ) -> Result<Ending, BadInput> {
     match (name, page) {
-        (Some(name), page) => one(search, name, page, watch),
-        (None, None) => all(search, watch),
+        (Some(name), page) => run_one(search, name, page, watchdog),
+        (None, None) => run_all(search, watchdog),
         (None, Some(_)) => {
             let message = "the report shows one injected bug: name it after --weaken";
             Err(BadInput::at("--report", message))
@@ -34,11 +34,11 @@ pub(super) fn run(
     }
 }
 
-fn one(
+fn run_one(
     search: &Search,
     name: &str,
     page: Option<Page>,
-    watch: &mut Watch,
+    watchdog: &mut Watchdog,
 ) -> Result<Ending, BadInput> {
     let unknown = || {
         BadInput::at(
@@ -53,62 +53,64 @@ fn one(
     if let Some(reason) = search.bounds.rules_out(system) {
         return Err(BadInput::at(system.name(), reason));
     }
-    let noticed = notice(search, system, weakness, watch)?;
+
+    let detection = detect(search, system, weakness, watchdog)?;
     if let Some(mut page) = page {
-        if let Some(Noticed { run, found }) = &noticed {
+        if let Some(Detection { run, found }) = &detection {
             page.offer(system, run, found);
-            page.about(format!("Disabled safety check: {}.", weakness.guard));
+            page.add_note(format!("Disabled safety check: {}.", weakness.guard));
         }
         page.write()?;
     }
+
     if search.json {
-        say!("{}", row_json(system, weakness, noticed.as_ref()));
-        return Ok(ending(noticed.as_ref(), watch));
+        say!("{}", row_json(system, weakness, detection.as_ref()));
+        return Ok(ending(detection.as_ref(), watchdog));
     }
     say!("disabled safety check: {}", weakness.guard);
-    match &noticed {
-        Some(Noticed { run, found }) => print(&mut Report::new(system), run, found),
-        None => say!("{}", words(weakness, None)),
+    match &detection {
+        Some(Detection { run, found }) => print(&mut Report::new(system), run, found),
+        None => say!("{}", describe(weakness, None)),
     }
-    Ok(ending(noticed.as_ref(), watch))
+    Ok(ending(detection.as_ref(), watchdog))
 }
 
-const fn ending(noticed: Option<&Noticed>, watch: &Watch) -> Ending {
-    match noticed {
+const fn ending(detection: Option<&Detection>, watchdog: &Watchdog) -> Ending {
+    match detection {
         Some(_) => Ending::Violated,
-        None if watch.reason.is_some() => Ending::Unknown,
+        None if watchdog.reason.is_some() => Ending::Unknown,
         None => Ending::Holds,
     }
 }
 
 /// Prints the table of all bugs. It is not a verdict on a protocol, so it succeeds unless it is
 /// incomplete.
-fn all(search: &Search, watch: &mut Watch) -> Result<Ending, BadInput> {
+fn run_all(search: &Search, watchdog: &mut Watchdog) -> Result<Ending, BadInput> {
     for system in search.systems()? {
         if !search.json {
             say!("{}, with one injected bug at a time:", system.name());
         }
         for weakness in weaknesses::of(system) {
-            let noticed = notice(search, system, weakness, watch)?;
-            if let Some(reason) = &watch.reason {
+            let detection = detect(search, system, weakness, watchdog)?;
+            if let Some(reason) = &watchdog.reason {
                 log!("ended: {reason}");
                 return Ok(Ending::Unknown);
             }
             if search.json {
-                say!("{}", row_json(system, weakness, noticed.as_ref()));
+                say!("{}", row_json(system, weakness, detection.as_ref()));
             } else {
                 say!("  {}", weakness.name);
-                let words = words(weakness, noticed.as_ref());
-                wrap(&words, 74).iter().for_each(|line| say!("      {line}"));
+                let text = describe(weakness, detection.as_ref());
+                wrap(&text, 74).iter().for_each(|line| say!("      {line}"));
             }
         }
     }
     Ok(Ending::Holds)
 }
 
-fn words(weakness: &Weakness, noticed: Option<&Noticed>) -> String {
-    match (noticed, weakness.unnoticed) {
-        (Some(Noticed { run, found }), _) => {
+fn describe(weakness: &Weakness, detection: Option<&Detection>) -> String {
+    match (detection, weakness.unnoticed) {
+        (Some(Detection { run, found }), _) => {
             let (steps, states) = (found.steps_held + 1, found.counts.states);
             let own = if weakness.own_run.is_some() { "a run of its own, " } else { "" };
             let (requests, faults) = (run.requests, run.faults());
@@ -121,39 +123,43 @@ fn words(weakness: &Weakness, noticed: Option<&Noticed>) -> String {
     }
 }
 
-fn row_json(system: System, weakness: &Weakness, noticed: Option<&Noticed>) -> serde_json::Value {
+fn row_json(
+    system: System,
+    weakness: &Weakness,
+    detection: Option<&Detection>,
+) -> serde_json::Value {
     json!({
         "protocol": system.name(),
         "weakness": weakness.name,
         "guard": weakness.guard,
-        "steps": noticed.map(|it| it.found.steps_held + 1),
-        "requests": noticed.map(|it| it.run.requests),
-        "faults": noticed.map(|it| it.run.faults()),
-        "states": noticed.map(|it| it.found.counts.states),
-        "unnoticed": weakness.unnoticed.filter(|_| noticed.is_none()),
-        "story": noticed.and_then(|it| it.found.story.as_ref()),
+        "steps": detection.map(|it| it.found.steps_held + 1),
+        "requests": detection.map(|it| it.run.requests),
+        "faults": detection.map(|it| it.run.faults()),
+        "states": detection.map(|it| it.found.counts.states),
+        "unnoticed": weakness.unnoticed.filter(|_| detection.is_none()),
+        "story": detection.and_then(|it| it.found.story.as_ref()),
     })
 }
 
 /// Model-checks the protocol with this bug, until a configuration violates an invariant. A bug that
 /// no default configuration detects has one of its own.
-fn notice(
+fn detect(
     search: &Search,
     system: System,
     weakness: &Weakness,
-    watch: &mut Watch,
-) -> Result<Option<Noticed>, BadInput> {
+    watchdog: &mut Watchdog,
+) -> Result<Option<Detection>, BadInput> {
     let runs = match weakness.own_run {
         Some(run) if !search.bounds.is_given() => vec![run],
         _ => search.runs(system),
     };
     for run in runs {
-        let (found, _) = with_weakness(weakness.name, || search.explore(system, &run, watch));
+        let (found, _) = with_weakness(weakness.name, || search.explore(system, &run, watchdog));
         let found = found?;
         if ending_of(&found) == Ending::Violated {
-            return Ok(Some(Noticed { run, found }));
+            return Ok(Some(Detection { run, found }));
         }
-        if watch.reason.is_some() {
+        if watchdog.reason.is_some() {
             break;
         }
     }

@@ -31,7 +31,7 @@ impl<'a> Object<'a> {
         }
     }
 
-    pub(super) fn with_answers(self, answers: Vec<String>) -> Self {
-        Self { answers, ..self }
+    pub(super) fn with_summary(self, summary: Vec<String>) -> Self {
+        Self { answers: summary, ..self }
     }
 }

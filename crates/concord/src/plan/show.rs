@@ -1,15 +1,15 @@
 //! Text output of `concord plan`: summaries, and on request tables, partitions and reasons.
 
-mod answers;
+mod summary;
 
 mod partitions;
 
 mod tables;
 
-pub(super) use self::answers::answers;
-use self::answers::share_of;
-use self::partitions::{in_a_split, pacelc, partitions};
-use self::tables::{costs, rough, survived, times};
+use self::partitions::{describe_split, pacelc, partitions};
+use self::summary::format_percent;
+pub(super) use self::summary::summary;
+use self::tables::{costs, fault_tolerance, round_up, times};
 use super::table::{WIDTH_MAX, print, wrapped, wrapped_at};
 use crate::paint::{Tone, paint};
 use crate::say::say;
@@ -21,44 +21,46 @@ use planner::text::{cut, rounded};
 const QUORUMS_MAX: usize = 24;
 
 /// The maximum width of a summary line.
-const ANSWER_MAX: usize = 80;
+const SUMMARY_WIDTH_MAX: usize = 80;
 
-/// How much is printed of each candidate.
+/// The level of detail for each candidate.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Depth {
-    /// The failures that each survives, in one table.
+pub(super) enum Verbosity {
+    /// One table of the failures that each candidate tolerates.
     Table,
     /// All tables, unmet limits and unknown results.
     Brief,
     /// The summaries.
-    Usual,
+    Normal,
     /// Tables, summaries, all partitions and all notes.
     All,
     /// Strategies and reasons too.
     Explained,
 }
 
-/// Prints everything.
-pub(super) fn show(about: &str, outcomes: &[Outcome], given: Given, depth: Depth) {
-    if depth == Depth::Table {
-        print(&survived(outcomes));
+/// Prints the results of all candidates.
+pub(super) fn show(about: &str, outcomes: &[Outcome], given: Given, verbosity: Verbosity) {
+    if verbosity == Verbosity::Table {
+        print(&fault_tolerance(outcomes));
         let legend = "after: the number of nodes that may fail, whichever they are";
         return say!("{}", paint(Tone::Quiet, legend));
     }
+
     say!("{}", wrapped(about, 0));
-    let has_tables = depth != Depth::Usual;
+    let has_tables = verbosity != Verbosity::Normal;
     if has_tables {
         tables(outcomes);
     }
-    let shared = shared_notes(outcomes, depth);
+
+    let shared = shared_notes(outcomes, verbosity);
     for outcome in outcomes {
-        detail(outcome, given, depth, shared);
+        print_candidate(outcome, given, verbosity, shared);
     }
     if !has_tables {
         say!("");
     }
     for note in shared {
-        say!("{}", wrapped_at(&format!("note: {note}"), 0, width(depth)));
+        say!("{}", wrapped_at(&format!("note: {note}"), 0, width(verbosity)));
     }
     if !has_tables {
         let legend = "more: --all; reasons: --explain; words: --format-help";
@@ -66,16 +68,16 @@ pub(super) fn show(about: &str, outcomes: &[Outcome], given: Given, depth: Depth
     }
 }
 
-const fn width(depth: Depth) -> usize {
-    match depth {
-        Depth::Usual => ANSWER_MAX,
+const fn width(verbosity: Verbosity) -> usize {
+    match verbosity {
+        Verbosity::Normal => SUMMARY_WIDTH_MAX,
         _ => WIDTH_MAX,
     }
 }
 
 fn tables(outcomes: &[Outcome]) {
     say!("");
-    print(&survived(outcomes));
+    print(&fault_tolerance(outcomes));
     say!("");
     print(&costs(outcomes));
     let mut legend = "words: concord plan --format-help".to_owned();
@@ -88,22 +90,22 @@ fn tables(outcomes: &[Outcome]) {
     say!("{}", paint(Tone::Quiet, &legend));
 }
 
-/// The notes of a candidate that belong to this depth.
-fn notes(outcome: &Outcome, depth: Depth) -> &[String] {
-    match depth {
-        Depth::Usual => outcome.notes.get(..outcome.notes_of_figures).unwrap_or_default(),
+/// The notes of a candidate that are printed at this level of detail.
+fn notes(outcome: &Outcome, verbosity: Verbosity) -> &[String] {
+    match verbosity {
+        Verbosity::Normal => outcome.notes.get(..outcome.notes_of_figures).unwrap_or_default(),
         _ => &outcome.notes,
     }
 }
 
 /// The notes that all candidates begin with. They are printed once.
-fn shared_notes(outcomes: &[Outcome], depth: Depth) -> &[String] {
+fn shared_notes(outcomes: &[Outcome], verbosity: Verbosity) -> &[String] {
     let [first, others @ ..] = outcomes else {
         return &[];
     };
-    let first = notes(first, depth);
-    let is_shared = |(place, note): &(usize, &String)| {
-        let has = |other: &Outcome| notes(other, depth).get(*place) == Some(*note);
+    let first = notes(first, verbosity);
+    let is_shared = |(index, note): &(usize, &String)| {
+        let has = |other: &Outcome| notes(other, verbosity).get(*index) == Some(*note);
         !others.is_empty() && others.iter().all(has)
     };
     let count = first.iter().enumerate().take_while(is_shared).count();
@@ -111,51 +113,54 @@ fn shared_notes(outcomes: &[Outcome], depth: Depth) -> &[String] {
 }
 
 /// Prints one candidate.
-fn detail(outcome: &Outcome, given: Given, depth: Depth, shared: &[String]) {
-    let is_brief = depth == Depth::Brief;
+fn print_candidate(outcome: &Outcome, given: Given, verbosity: Verbosity, shared: &[String]) {
+    let is_brief = verbosity == Verbosity::Brief;
     if is_brief && outcome.unknown.is_empty() && outcome.infeasible.is_none() {
         return;
     }
-    // The second line of an answer stands further in than the first.
-    let print_answer = |text: &str| {
-        let text = wrapped_at(text, 4, width(depth));
+
+    // Continuation lines have a hanging indent.
+    let print_sentence = |text: &str| {
+        let text = wrapped_at(text, 4, width(verbosity));
         say!("{}", text.get(2..).unwrap_or_default());
     };
+
     say!("");
     say!("{}", outcome.name);
     if !is_brief {
-        answers(outcome, given).iter().for_each(|line| print_answer(line));
+        summary(outcome, given).iter().for_each(|line| print_sentence(line));
     }
-    if matches!(depth, Depth::All | Depth::Explained) {
-        details(outcome, depth == Depth::Explained);
+    if matches!(verbosity, Verbosity::All | Verbosity::Explained) {
+        print_details(outcome, verbosity == Verbosity::Explained);
     } else if !is_brief && given.is_shape && !outcome.partitions.is_empty() {
         partitions(&outcome.partitions, false);
     }
+
     if let Some(why) = &outcome.infeasible {
-        print_answer(&format!("infeasible: {why}"));
+        print_sentence(&format!("infeasible: {why}"));
     }
     for unknown in &outcome.unknown {
-        let unknown = wrapped_at(&format!("unknown: {unknown}"), 2, width(depth));
+        let unknown = wrapped_at(&format!("unknown: {unknown}"), 2, width(verbosity));
         say!("{}", paint(Tone::Doubtful, &unknown));
     }
-    let notes = notes(outcome, depth).get(shared.len()..);
+    let notes = notes(outcome, verbosity).get(shared.len()..);
     for note in notes.unwrap_or_default().iter().filter(|_| !is_brief) {
-        print_answer(&format!("note: {note}"));
+        print_sentence(&format!("note: {note}"));
     }
 }
 
-/// Its quorums if it is explained, how likely reads see a write, and each shape of partition.
-fn details(outcome: &Outcome, explain: bool) {
+/// Prints the quorums (with `explain`), the probability of a fresh read, and each partition shape.
+fn print_details(outcome: &Outcome, explain: bool) {
     if explain {
         quorums(outcome);
     }
     let timing = outcome.timing.as_ref();
-    let seen = timing.map(seen);
-    if let Some(seen) = seen.filter(|seen| !seen.is_empty()) {
-        say!("{}", wrapped(&format!("a read sees a write that returned: {seen}"), 2));
+    let visibility = timing.map(visibility);
+    if let Some(visibility) = visibility.filter(|visibility| !visibility.is_empty()) {
+        say!("{}", wrapped(&format!("a read sees a write that returned: {visibility}"), 2));
     }
     if !outcome.partitions.is_empty() {
-        if let Some(sentence) = in_a_split(&outcome.partitions) {
+        if let Some(sentence) = describe_split(&outcome.partitions) {
             say!("{}", wrapped(&sentence, 2));
         }
         partitions(&outcome.partitions, explain);
@@ -166,41 +171,43 @@ fn details(outcome: &Outcome, explain: bool) {
 }
 
 /// The probability that a read sees a write, over time. Empty if intersecting quorums guarantee it.
-fn seen(timing: &Timing) -> String {
+fn visibility(timing: &Timing) -> String {
     // Without intersecting quorums, a sample without stale reads guarantees nothing.
-    let is_sure = timing.consistent_within_versions.is_empty();
+    let is_guaranteed = timing.consistent_within_versions.is_empty();
     let mut at: Vec<(f64, f64)> =
         timing.consistent_at.iter().map(|(t, p)| (t.parse().unwrap_or(0.0), *p)).collect();
     at.sort_by(|one, other| one.0.total_cmp(&other.0));
-    if is_sure && at.iter().all(|(_, share)| *share == 1.0) {
+    if is_guaranteed && at.iter().all(|(_, share)| *share == 1.0) {
         return String::new();
     }
     let each = at.iter().map(|(t, share)| {
-        let share = share_of(*share, is_sure);
+        let share = format_percent(*share, is_guaranteed);
         format!("{share} % after {} ms", rounded(*t))
     });
     each.collect::<Vec<String>>().join(", ")
 }
 
 fn quorums(outcome: &Outcome) {
-    for (what, text) in [("reads", &outcome.reads), ("writes", &outcome.writes)] {
+    for (operation, text) in [("reads", &outcome.reads), ("writes", &outcome.writes)] {
         if let Some(text) = text {
-            say!("{}", wrapped(&format!("{what}  {}", cut(text, 4 * WIDTH_MAX)), 2));
+            say!("{}", wrapped(&format!("{operation}  {}", cut(text, 4 * WIDTH_MAX)), 2));
         }
     }
+
     let Some(cost) = &outcome.cost else {
         return;
     };
     let Quorums { reads, writes } = &cost.strategy;
-    for (what, quorums) in [("read", reads), ("write", writes)] {
+    for (operation, quorums) in [("read", reads), ("write", writes)] {
         for (nodes, share) in quorums.iter().take(QUORUMS_MAX) {
             let nodes = cut(&nodes.join(" "), 70);
-            say!("  {what:<5}  {:>7} %  {nodes}", rounded(100.0 * share));
+            say!("  {operation:<5}  {:>7} %  {nodes}", rounded(100.0 * share));
         }
         if let Some(more) = quorums.len().checked_sub(QUORUMS_MAX).filter(|more| *more > 0) {
-            say!("  {what:<5}  and {more} more");
+            say!("  {operation:<5}  and {more} more");
         }
     }
+
     if reads.is_empty() && writes.is_empty() {
         return say!("  the contacted nodes are fixed: there is no strategy to choose");
     }
@@ -209,6 +216,6 @@ fn quorums(outcome: &Outcome) {
         "  no strategy is below {} (this one: {}, gap {})",
         rounded(gap.bound),
         rounded(gap.value),
-        rough(gap.gap.max(0.0))
+        round_up(gap.gap.max(0.0))
     );
 }

@@ -8,37 +8,37 @@ use unicode_width::UnicodeWidthStr;
 use crate::paint::{Tone, paint};
 use crate::say::say;
 
-/// The widest line.
+/// The maximum width of a line.
 pub(super) const WIDTH_MAX: usize = 100;
 
-/// Blanks between columns; one where a line is too wide with two, and not with one.
+/// The number of spaces between columns. It shrinks to one if that makes the table fit.
 const GAP: usize = 2;
 
 /// A column with its heading and its cells.
 pub(super) struct Column {
-    head: &'static str,
+    heading: &'static str,
     cells: Vec<String>,
 }
 
 impl Column {
-    /// With cells of at most this width.
+    /// Creates a column whose cells are truncated to `width_max`.
     pub(super) fn new(
-        head: &'static str,
+        heading: &'static str,
         width_max: usize,
         cells: impl Iterator<Item = Option<String>>,
     ) -> Self {
         let cells = cells.map(Option::unwrap_or_default);
-        Self { head, cells: cells.map(|cell| cut(&cell, width_max)).collect() }
+        Self { heading, cells: cells.map(|cell| cut(&cell, width_max)).collect() }
     }
 
     fn width(&self) -> usize {
         let cells = self.cells.iter().map(|cell| cell.width());
-        cells.chain([self.head.width()]).max().unwrap_or(0)
+        cells.chain([self.heading.width()]).max().unwrap_or(0)
     }
 }
 
-/// The least width of the first and the last column when a line is too wide.
-const KEPT_MIN: usize = 8;
+/// The minimum width to which the first and last columns are truncated.
+const TRUNCATED_WIDTH_MIN: usize = 8;
 
 /// The width of each column, and the gap between columns. A table that is too wide first loses gap
 /// width, then width in its first and last columns.
@@ -49,11 +49,12 @@ fn widths(columns: &[&Column]) -> (Vec<usize>, usize) {
     if (sum + gaps..sum + GAP * gaps).contains(&WIDTH_MAX) {
         return (widths, 1);
     }
+
     let mut over = (sum + GAP * gaps).saturating_sub(WIDTH_MAX);
     while over > 0 {
         let last = widths.len() - 1;
         let widest = if widths[0] > widths[last] { 0 } else { last };
-        if widths[widest] <= KEPT_MIN {
+        if widths[widest] <= TRUNCATED_WIDTH_MIN {
             break;
         }
         widths[widest] -= 1;
@@ -62,12 +63,13 @@ fn widths(columns: &[&Column]) -> (Vec<usize>, usize) {
     (widths, GAP)
 }
 
-/// The lines of a table, the heads first. No line ends with a blank.
+/// The lines of a table, starting with the headings, without trailing spaces.
 pub(super) fn lines(columns: &[Column]) -> Vec<String> {
     let used = |column: &&Column| column.cells.iter().any(|cell| !cell.is_empty());
     let columns: Vec<&Column> = columns.iter().filter(used).collect();
     let rows = columns.iter().map(|column| column.cells.len()).max();
     let (widths, gap) = widths(&columns);
+
     let line = |cell_of: &dyn Fn(&Column) -> &str| {
         let mut line = String::new();
         for (column, width) in columns.iter().zip(&widths) {
@@ -78,18 +80,19 @@ pub(super) fn lines(columns: &[Column]) -> Vec<String> {
         }
         line.trim_end().to_owned()
     };
-    let heads = line(&|column| column.head);
+
+    let headings = line(&|column| column.heading);
     let rows = 0..rows.unwrap_or(0);
     let rows = rows.map(|row| line(&|column| column.cells.get(row).map_or("", String::as_str)));
-    [heads].into_iter().chain(rows).collect()
+    [headings].into_iter().chain(rows).collect()
 }
 
-/// Words in lines of at most [`WIDTH_MAX`], each after `indent` blanks.
+/// Wraps text at [`WIDTH_MAX`] columns, and indents each line by `indent` spaces.
 pub(super) fn wrapped(text: &str, indent: usize) -> String {
     wrapped_at(text, indent, WIDTH_MAX)
 }
 
-/// Words in lines of at most this width, each after `indent` blanks.
+/// Wraps text at `width_max` columns, and indents each line by `indent` spaces.
 pub(super) fn wrapped_at(text: &str, indent: usize, width_max: usize) -> String {
     let width = width_max.saturating_sub(indent).max(20);
     let (mut lines, mut line, mut used) = (Vec::new(), String::new(), 0);
@@ -107,6 +110,7 @@ pub(super) fn wrapped_at(text: &str, indent: usize, width_max: usize) -> String 
         used += length;
     }
     lines.push(line);
+
     let margin = " ".repeat(indent);
     let lines: Vec<String> = lines.iter().map(|line| format!("{margin}{line}")).collect();
     lines.join("\n")
@@ -114,8 +118,8 @@ pub(super) fn wrapped_at(text: &str, indent: usize, width_max: usize) -> String 
 
 /// Prints a table with a dimmed heading.
 pub(super) fn print(lines: &[String]) {
-    for (place, line) in lines.iter().enumerate() {
-        let line = if place == 0 { paint(Tone::Quiet, line) } else { line.clone() };
+    for (index, line) in lines.iter().enumerate() {
+        let line = if index == 0 { paint(Tone::Quiet, line) } else { line.clone() };
         say!("{line}");
     }
 }
@@ -125,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_empty_column_is_left_out_and_a_long_cell_is_cut() {
+    fn omits_empty_columns_and_truncates_long_cells() {
         let cells = |cells: [&str; 2]| cells.map(|cell| Some(cell.to_owned())).into_iter();
         let columns = [
             Column::new("name", 6, cells(["majority", "b"])),
@@ -136,9 +140,9 @@ mod tests {
     }
 
     #[test]
-    fn a_width_is_what_the_screen_shows() {
+    fn columns_use_display_width() {
         let cells = |cells: [&str; 3]| cells.map(|cell| Some(cell.to_owned())).into_iter();
-        // Two places a character; an accent that stands for itself takes none.
+        // A Chinese character takes two columns, and a combining accent none.
         let columns = [
             Column::new("name", 7, cells(["東京", "re\u{301}seau", "東京東京"])),
             Column::new("load", 9, cells(["1", "2", "3"])),
@@ -148,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_too_wide_gives_way_at_both_ends() {
+    fn wide_table_truncates_first_and_last_columns() {
         let cell = |width: usize| [Some("x".repeat(width))].into_iter();
         let columns = [
             Column::new("first", 60, cell(60)),
@@ -162,13 +166,13 @@ mod tests {
     }
 
     #[test]
-    fn the_blanks_give_way_where_that_is_enough() {
+    fn gaps_shrink_if_that_avoids_truncation() {
         let cell = |width: usize| [Some("x".repeat(width))].into_iter();
         let columns = |last: usize| {
             ["first", "middle", "last"]
                 .into_iter()
                 .zip([40, 40, last])
-                .map(|(head, width)| Column::new(head, width, cell(width)))
+                .map(|(heading, width)| Column::new(heading, width, cell(width)))
                 .collect::<Vec<_>>()
         };
         for (last, expected) in [(16, 100), (17, 99), (18, 100), (19, 100)] {

@@ -11,7 +11,7 @@ use crate::say::say;
 pub(super) fn show(outcomes: &[Outcome], simulated: &[Option<Simulated>]) {
     say!("");
     say!("{}", paint(Tone::Quiet, "the model against the state machines, simulated:"));
-    for sentence in what_was_run(simulated) {
+    for sentence in describe_setup(simulated) {
         say!("{}", wrapped(&sentence, 2));
     }
     for (outcome, simulated) in outcomes.iter().zip(simulated) {
@@ -19,8 +19,8 @@ pub(super) fn show(outcomes: &[Outcome], simulated: &[Option<Simulated>]) {
             continue;
         };
         let tone = if simulated.is_met() { Tone::Good } else { Tone::Bad };
-        for (place, line) in lines(simulated, &outcome.nodes).into_iter().enumerate() {
-            if place == 0 {
+        for (index, line) in lines(simulated, &outcome.nodes).into_iter().enumerate() {
+            if index == 0 {
                 say!("  {}: {}", outcome.name, paint(tone, &line));
             } else {
                 say!("{}", wrapped(&line, 4));
@@ -30,33 +30,35 @@ pub(super) fn show(outcomes: &[Outcome], simulated: &[Option<Simulated>]) {
 }
 
 /// Describes the simulations, including the delays and timers that differ from the plan's.
-fn what_was_run(simulated: &[Option<Simulated>]) -> Vec<String> {
+fn describe_setup(simulated: &[Option<Simulated>]) -> Vec<String> {
     let all = || simulated.iter().flatten();
-    let mut told = Vec::new();
+    let mut sentences = Vec::new();
     if all().any(|one| one.partitions.is_some()) {
-        told.push(
+        sentences.push(
             "Each link state is one run. If no operation completes, no consistency model is checked."
                 .to_owned(),
         );
     }
     if let Some(one) = all().find(|one| !one.staleness.is_empty()) {
         let delays: Vec<&str> = one.staleness.iter().map(|each| each.delays).collect();
-        told.push(format!(
+        sentences.push(format!(
             "Staleness and latency are compared with delays of their own, not the plan's: {}.",
             delays.join("; ")
         ));
     }
     if all().any(|one| one.leader_change.is_some()) {
         let timers = timers();
-        told.push(format!("Leaders change with timers of their own, not the plan's: {timers}."));
+        sentences
+            .push(format!("Leaders change with timers of their own, not the plan's: {timers}."));
     }
-    told
+    sentences
 }
 
 fn lines(simulated: &Simulated, nodes: &[String]) -> Vec<String> {
     if let Some(why) = &simulated.skipped {
         return vec![format!("not simulated: {why}")];
     }
+
     let mut lines = Vec::new();
     if let Some(cells) = &simulated.partitions {
         lines.push(format!(
@@ -72,30 +74,32 @@ fn lines(simulated: &Simulated, nodes: &[String]) -> Vec<String> {
         ));
         if !cells.is_met() {
             let names = nodes.iter().enumerate();
-            let names = names.map(|(place, name)| format!("n{place} is {name}"));
+            let names = names.map(|(index, name)| format!("n{index} is {name}"));
             lines.push(names.collect::<Vec<_>>().join(", "));
             lines.extend(cells.differences.iter().chain(&cells.broken).cloned());
         }
     }
+
     for difference in &simulated.staleness {
         let percent = |rmse: f64| format!("{:.2} %", 100.0 * rmse);
-        let (mut off, mut constant) = (Vec::new(), Vec::new());
-        for (what, rmse) in [
+        let (mut errors, mut constant) = (Vec::new(), Vec::new());
+        for (metric, rmse) in [
             ("staleness", Some(difference.curve_rmse)),
             ("read latency", difference.read_latency_rmse),
             ("write latency", difference.write_latency_rmse),
         ] {
             match rmse {
-                Some(rmse) => off.push(format!("{} in {what}", percent(rmse))),
-                None => constant.push(what),
+                Some(rmse) => errors.push(format!("{} in {metric}", percent(rmse))),
+                None => constant.push(metric),
             }
         }
-        let mut line = format!("{}: RMSE {}", difference.delays, off.join(", "));
+        let mut line = format!("{}: RMSE {}", difference.delays, errors.join(", "));
         if !constant.is_empty() {
             line += &format!("; constant: {}", constant.join(", "));
         }
         lines.push(line);
     }
+
     if let Some(change) = &simulated.leader_change {
         lines.push(format!(
             "{} leader changes: median {:.1} ms (model {:.1}), p99 {:.1} ms (model {:.1}), distance {:.3} \
@@ -119,7 +123,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn delays_that_are_not_the_plans_are_named_and_what_is_constant_is_said_to_be() {
+    fn output_names_delay_model_and_constant_metrics() {
         let difference = Difference {
             delays: "lnkd-ssd",
             r: 1,
@@ -131,10 +135,11 @@ mod tests {
             write_latency_rmse: None,
         };
         let simulated = Simulated { staleness: vec![difference], ..Simulated::default() };
-        let told =
+
+        let expected =
             "lnkd-ssd: RMSE 0.20 % in staleness, 0.50 % in read latency; constant: write latency";
-        assert_eq!(lines(&simulated, &[]), [told]);
-        let told = "Staleness and latency are compared with delays of their own, not the plan's: lnkd-ssd.";
-        assert_eq!(what_was_run(&[Some(simulated)]), [told]);
+        assert_eq!(lines(&simulated, &[]), [expected]);
+        let expected = "Staleness and latency are compared with delays of their own, not the plan's: lnkd-ssd.";
+        assert_eq!(describe_setup(&[Some(simulated)]), [expected]);
     }
 }

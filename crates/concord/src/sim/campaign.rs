@@ -16,19 +16,19 @@ use simulator::{Fault, FaultCounts, FaultSet, Tape, Violation};
 use crate::exit::BadInput;
 
 /// The number of seeds after which swarm testing should have injected every fault.
-const SEEDS_OF_A_SWARM: u64 = 40;
+const SWARM_SEEDS_MIN: u64 = 40;
 
-/// Seeds whose results are in memory at once.
-const SEEDS_AT_ONCE: u64 = 4_096;
+/// The number of seeds whose results are held in memory at a time.
+const BATCH_SIZE: u64 = 4_096;
 
-/// The same for a campaign that stops at its first violation.
-const SEEDS_AT_ONCE_TO_STOP: u64 = 32;
+/// The batch size of a campaign that stops at its first violation.
+const EARLY_STOP_BATCH_SIZE: u64 = 32;
 
 /// The maximum number of failing or unknown seeds that are listed. The rest are counted.
 const LISTED_MAX: usize = 1_000;
 
 /// The result of one seed.
-struct Seed {
+struct SeedResult {
     seed: u64,
     events: u64,
     virtual_ns: u64,
@@ -43,7 +43,7 @@ struct Seed {
     given_up: Option<Vec<String>>,
 }
 
-/// The sums over all seeds.
+/// The totals over all seeds.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Campaign {
@@ -64,7 +64,7 @@ pub(crate) struct Campaign {
     /// The first failing seeds, in ascending order.
     pub(crate) violations: Vec<(u64, Violation)>,
     pub(crate) unknowns: Vec<(u64, String)>,
-    /// How many more there were.
+    /// The number of failing seeds that are not listed.
     pub(crate) violations_more: u64,
     pub(crate) unknowns_more: u64,
     /// The number of seeds whose history violates the model that the protocol gives up by design.
@@ -88,18 +88,18 @@ pub(crate) fn run_until_violation(
 
 fn run_seeds(scenario: &Scenario, seeds: Range<u64>, stops: bool) -> Result<Campaign, BadInput> {
     let is_over = |campaign: &Campaign| stops && !campaign.violations.is_empty();
-    let at_once = if stops { SEEDS_AT_ONCE_TO_STOP } else { SEEDS_AT_ONCE };
+    let batch_size = if stops { EARLY_STOP_BATCH_SIZE } else { BATCH_SIZE };
 
     let start = Instant::now();
     let bar = progress_bar(scenario, seeds.end - seeds.start);
     let mut campaign = Campaign { hash: Some(0), ..Campaign::default() };
     let mut next = seeds.start;
     while next < seeds.end && !is_over(&campaign) {
-        let end = seeds.end.min(next.saturating_add(at_once));
-        let results: Vec<Result<Seed, BadInput>> = (next..end)
+        let end = seeds.end.min(next.saturating_add(batch_size));
+        let results: Vec<Result<SeedResult, BadInput>> = (next..end)
             .into_par_iter()
             .map(|seed| {
-                let result = one(scenario, seed);
+                let result = run_seed(scenario, seed);
                 bar.inc(1);
                 result
             })
@@ -116,11 +116,11 @@ fn run_seeds(scenario: &Scenario, seeds: Range<u64>, stops: bool) -> Result<Camp
     Ok(campaign)
 }
 
-fn one(scenario: &Scenario, seed: u64) -> Result<Seed, BadInput> {
+fn run_seed(scenario: &Scenario, seed: u64) -> Result<SeedResult, BadInput> {
     let setup = scenario.setup(seed)?;
     let planned = setup.plan.enabled();
     let run = scenario.run(&setup, Tape::seeded(seed).unrecorded())?;
-    Ok(Seed {
+    Ok(SeedResult {
         seed,
         events: run.outcome.events,
         virtual_ns: run.outcome.virtual_ns,
@@ -136,7 +136,7 @@ fn one(scenario: &Scenario, seed: u64) -> Result<Seed, BadInput> {
 }
 
 impl Campaign {
-    fn add(&mut self, seed: Seed) {
+    fn add(&mut self, seed: SeedResult) {
         self.seeds += 1;
         self.tally.add(&seed.tally);
         self.events += seed.events;
@@ -144,11 +144,13 @@ impl Campaign {
         self.faults.merge(&seed.faults);
         self.situations.merge(&seed.situations);
         seed.planned.iter().for_each(|fault| self.planned.insert(fault));
-        // An odd multiplier makes the order of the seeds count.
+
+        // Multiplying by an odd constant makes the hash depend on the order of the seeds.
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
         self.hash = self.hash.map(|hash| (hash ^ seed.hash).wrapping_mul(ODD));
         let mixed = (seed.hash ^ seed.seed.wrapping_mul(ODD)).wrapping_mul(ODD);
         self.sum = self.sum.wrapping_add(mixed ^ (mixed >> 32));
+
         if let Some(operations) = seed.given_up {
             self.seeds_given_up += 1;
             self.given_up.get_or_insert((seed.seed, operations));
@@ -171,12 +173,14 @@ impl Campaign {
         self.situations.merge(&other.situations);
         let planned = other.planned.iter();
         planned.for_each(|fault| self.planned.insert(fault));
+
         self.hash = None;
         self.sum = self.sum.wrapping_add(other.sum);
         self.violations_more += other.violations_more;
         self.unknowns_more += other.unknowns_more;
         join(&mut self.violations, &mut self.violations_more, other.violations);
         join(&mut self.unknowns, &mut self.unknowns_more, other.unknowns);
+
         self.seeds_given_up += other.seeds_given_up;
         let first = self.given_up.take().into_iter().chain(other.given_up);
         self.given_up = first.min_by_key(|&(seed, _)| seed);
@@ -185,7 +189,7 @@ impl Campaign {
     /// The faults that were enabled but never injected. Swarm testing enables a fault in only some
     /// seeds, often at a low rate, so small campaigns are exempt.
     pub(crate) fn silent_faults(&self, scenario: &Scenario) -> Vec<Fault> {
-        if scenario.faults == Faults::Swarm && self.seeds < SEEDS_OF_A_SWARM {
+        if scenario.faults == Faults::Swarm && self.seeds < SWARM_SEEDS_MIN {
             return Vec::new();
         }
         self.faults.silent(self.planned)
@@ -197,11 +201,11 @@ impl Campaign {
         let system = scenario.protocol.entry();
         let has_default_load =
             scenario.clients >= super::CLIENTS && scenario.operations >= super::OPERATIONS;
-        let is_due = self.seeds >= system.seeds
+        let is_required = self.seeds >= system.seeds
             && scenario.faults == Faults::Swarm
             && scenario.nodes >= 3
             && (has_default_load || scenario.protocol == super::Protocol::Redis);
-        scenario.situations().filter(|it| is_due && !self.situations.contains(it)).collect()
+        scenario.situations().filter(|it| is_required && !self.situations.contains(it)).collect()
     }
 }
 
@@ -214,7 +218,7 @@ fn push<T>(list: &mut Vec<(u64, T)>, more: &mut u64, seed: (u64, T)) {
     }
 }
 
-/// Adds the seeds of another list, and keeps the first ones.
+/// Merges another list into `list`, and keeps the lowest seeds.
 fn join<T>(list: &mut Vec<(u64, T)>, more: &mut u64, other: Vec<(u64, T)>) {
     list.extend(other);
     list.sort_by_key(|&(seed, _)| seed);

@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn the_guide_shows_the_table_of_protocols_as_it_is() {
+    fn guide_has_current_protocol_table() {
         let guide = include_str!("../../docs/simulate.md");
         let table = table().join("\n");
         assert!(

@@ -13,36 +13,36 @@ use crate::check::name_of;
 use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};
 use crate::say::{log, say};
-use crate::share::Share;
+use crate::share::ShardSpec;
 
 /// A campaign, and the replay file of its first failure.
 pub(crate) struct Report {
     scenario: Scenario,
     /// The faults that the command line named.
-    asked: FaultSet,
+    requested: FaultSet,
     campaign: Campaign,
     artefact: Option<(PathBuf, Artefact)>,
     /// For a shard: its number and the campaign's options.
-    part: Option<(Share, Options)>,
+    part: Option<(ShardSpec, Options)>,
     /// Whether it was merged from only some of its shards.
     lacks_shards: bool,
 }
 
 impl Report {
-    pub(crate) const fn new(scenario: Scenario, asked: FaultSet, campaign: Campaign) -> Self {
-        Self { scenario, asked, campaign, artefact: None, part: None, lacks_shards: false }
+    pub(crate) const fn new(scenario: Scenario, requested: FaultSet, campaign: Campaign) -> Self {
+        Self { scenario, requested, campaign, artefact: None, part: None, lacks_shards: false }
     }
 
-    /// The report on the campaign of these shards. It does not hold while one is missing.
+    /// The report on the merged shards. Its verdict cannot be *holds* while a shard is missing.
     pub(crate) fn merged(shards: &Shards) -> Self {
-        let Options { scenario, asked, .. } = &shards.options;
+        let Options { scenario, asked: requested, .. } = &shards.options;
         let lacks_shards = !shards.missing().is_empty();
-        Self { lacks_shards, ..Self::new(scenario.clone(), *asked, shards.whole()) }
+        Self { lacks_shards, ..Self::new(scenario.clone(), *requested, shards.whole()) }
     }
 
     /// Adds the data that `concord merge` needs to the JSON object.
-    pub(crate) fn mark_as_shard(&mut self, share: Share, seeds: u64) -> Result<(), BadInput> {
-        let options = Options::new(seeds, &self.scenario, self.asked)?;
+    pub(crate) fn mark_as_shard(&mut self, share: ShardSpec, seeds: u64) -> Result<(), BadInput> {
+        let options = Options::new(seeds, &self.scenario, self.requested)?;
         self.part = Some((share, options));
         Ok(())
     }
@@ -55,8 +55,8 @@ impl Report {
         let (name, rule) = (self.scenario.protocol.name(), &violation.rule);
         log!("{name} seed {seed} violated {rule}: minimizing the run");
         if let Some(found) = Artefact::of_seed(&self.scenario, *seed)? {
-            let own = || PathBuf::from(format!("concord-{name}-{seed}.json"));
-            let file = file.map_or_else(own, Path::to_path_buf);
+            let default_path = || PathBuf::from(format!("concord-{name}-{seed}.json"));
+            let file = file.map_or_else(default_path, Path::to_path_buf);
             match found.write(&file) {
                 Ok(()) => self.artefact = Some((file, found)),
                 // The violation matters more, and is still reported.
@@ -87,7 +87,7 @@ impl Report {
         let is_complete = campaign.unknowns.is_empty() && !self.lacks_shards;
         if !campaign.violations.is_empty() {
             Ending::Violated
-        } else if is_complete && is_covered && !self.is_idle() {
+        } else if is_complete && is_covered && !self.excludes_all_faults() {
             Ending::Holds
         } else {
             Ending::Unknown
@@ -117,6 +117,7 @@ impl Report {
                 "witness": operations,
             })
         });
+
         let mut object = json!({
             "protocol": self.scenario.protocol.name(),
             "verdict": name_of(self.ending()),
@@ -134,7 +135,7 @@ impl Report {
             "situations": campaign.situations,
             "silent_faults": campaign.silent_faults(&self.scenario),
             "missed_situations": campaign.missed_situations(&self.scenario),
-            "left_out_faults": self.left_out(),
+            "left_out_faults": self.excluded_faults(),
             "violations": violations,
             "violations_more": campaign.violations_more,
             "unknowns": unknowns,
@@ -152,7 +153,7 @@ impl Report {
 
     fn events_per_second(&self) -> u64 {
         let seconds = self.campaign.elapsed.as_secs_f64();
-        // Rounded for reading; the cast saturates.
+        // Rounded for readability; the cast saturates.
         (self.campaign.events as f64 / seconds.max(1e-9)).round() as u64
     }
 
@@ -161,15 +162,15 @@ impl Report {
     }
 
     /// Whether the protocol excludes all of the requested faults.
-    fn is_idle(&self) -> bool {
+    fn excludes_all_faults(&self) -> bool {
         let admitted = (self.scenario.protocol.entry().faults)();
-        !self.asked.is_empty() && !self.asked.iter().any(|fault| admitted.contains(fault))
+        !self.requested.is_empty() && !self.requested.iter().any(|fault| admitted.contains(fault))
     }
 
     /// The faults that the protocol assumes not to happen.
-    fn left_out(&self) -> Vec<Fault> {
+    fn excluded_faults(&self) -> Vec<Fault> {
         let admitted = (self.scenario.protocol.entry().faults)();
-        let all: FaultSet = FaultSet::all().iter().chain(self.asked.iter()).collect();
+        let all: FaultSet = FaultSet::all().iter().chain(self.requested.iter()).collect();
         all.iter().filter(|&fault| !admitted.contains(fault)).collect()
     }
 
@@ -190,7 +191,7 @@ impl Report {
     pub(super) fn print_verbose_row(&self) {
         let campaign = &self.campaign;
 
-        // A long name takes its room from the next column, so that the table fits 80 columns.
+        // A long name borrows width from the next column, so that the table fits 80 columns.
         let name = self.scenario.protocol.name();
         let nodes_width = 13_usize.saturating_sub(name.len());
         say!(
@@ -256,6 +257,7 @@ impl Report {
                 say!("  {}", row.join(", "));
             }
         }
+
         if !campaign.situations.is_empty() {
             let (text, mut line) = (campaign.situations.to_string(), "  besides:".to_owned());
             for situation in text.split_inclusive(',').map(str::trim_start) {
@@ -268,16 +270,19 @@ impl Report {
         }
     }
 
-    /// Prints what the campaign has not tested. Faults that a swarm leaves out are no surprise,
-    /// and are named only if `is_verbose`.
+    /// Prints what the campaign has not tested. Excluded faults that the user did not list
+    /// explicitly are printed only if `is_verbose`.
     fn print_gaps(&self, is_verbose: bool) {
         let (campaign, name) = (&self.campaign, self.scenario.protocol.name());
-        let is_listed = |fault| self.asked != FaultSet::all() && self.asked.contains(fault);
-        for fault in self.left_out().into_iter().filter(|&fault| is_verbose || is_listed(fault)) {
+        let is_listed = |fault| self.requested != FaultSet::all() && self.requested.contains(fault);
+        for fault in
+            self.excluded_faults().into_iter().filter(|&fault| is_verbose || is_listed(fault))
+        {
             let why = self.scenario.protocol.entry().about.why_without(fault);
             say!("{name}: left out: {fault}: {why}");
         }
-        if self.is_idle() {
+
+        if self.excludes_all_faults() {
             let text = "the protocol excludes all requested faults: this campaign tested nothing";
             say!("{name}: {}", paint(Tone::Doubtful, text));
         }
@@ -329,7 +334,7 @@ pub(super) fn print_verbose_header() {
     );
 }
 
-/// Prints the first seeds that ended like this, and how many more did.
+/// Prints the first seeds with this verdict, and the number of further ones.
 fn print_seeds<'a>(
     tone: Tone,
     ending: &str,

@@ -12,7 +12,7 @@ use simulator::{FaultSet, Tape};
 
 use super::campaign::Campaign;
 use crate::exit::BadInput;
-use crate::share::{self, Share};
+use crate::share::{self, ShardSpec};
 
 /// Two builds count as equal if they give the same trace hashes for this many seeds.
 const PROBES: u64 = 3;
@@ -21,16 +21,16 @@ const PROBES: u64 = 3;
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Shard {
-    share: Share,
+    share: ShardSpec,
     pub(crate) options: Options,
     campaign: Campaign,
 }
 
-/// Everything that decides the runs. Shards of one campaign have the same.
+/// Everything that determines the runs. It is equal for all shards of a campaign.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Options {
-    /// Seeds of the whole campaign.
+    /// The number of seeds in the whole campaign.
     seeds: u64,
     pub(crate) scenario: Scenario,
     #[serde(with = "as_text")]
@@ -51,7 +51,7 @@ impl Options {
 }
 
 impl Shard {
-    pub(crate) const fn new(share: Share, options: Options, campaign: Campaign) -> Self {
+    pub(crate) const fn new(share: ShardSpec, options: Options, campaign: Campaign) -> Self {
         Self { share, options, campaign }
     }
 }
@@ -61,7 +61,7 @@ impl Shard {
 pub(crate) struct Shards {
     pub(crate) options: Options,
     count: u64,
-    /// By number.
+    /// The results by shard number.
     parts: BTreeMap<u64, Campaign>,
 }
 
@@ -74,7 +74,7 @@ impl Shards {
         }
     }
 
-    /// Adds a shard, unless it is there already.
+    /// Adds a shard. A duplicate counts once.
     ///
     /// # Errors
     ///
@@ -146,37 +146,38 @@ mod tests {
 
     fn shard(number: u64, count: u64) -> Shard {
         let scenario = scenario();
-        let share = Share { number, count };
+        let share = ShardSpec { number, count };
         let options = Options::new(23, &scenario, FaultSet::all()).expect("a scenario");
         let campaign = campaign::run(&scenario, share.seeds(23)).expect("a campaign");
         Shard::new(share, options, campaign)
     }
 
     #[test]
-    fn shards_share_all_seeds_and_no_other() {
+    fn shards_partition_the_seed_range() {
         for count in 1..30 {
             let mut next = 0;
             for number in 1..=count {
-                let seeds = Share { number, count }.seeds(23);
+                let seeds = ShardSpec { number, count }.seeds(23);
                 assert_eq!(seeds.start, next);
                 next = seeds.end;
             }
             assert_eq!(next, 23);
         }
+
         for text in ["", "1", "0/3", "4/3", "1/0", "a/b", "1/9000000"] {
-            assert!(text.parse::<Share>().is_err(), "{text}");
+            assert!(text.parse::<ShardSpec>().is_err(), "{text}");
         }
     }
 
     #[test]
-    fn any_order_and_any_repetition_gives_the_campaign_of_one_machine() {
+    fn merge_ignores_shard_order_and_duplicates() {
         let mut whole = campaign::run(&scenario(), 0..23).expect("a campaign");
         let parts: Vec<Shard> = (1..=4).map(|number| shard(number, 4)).collect();
         for order in [[0, 1, 2, 3, 0], [3, 1, 1, 0, 2], [2, 3, 0, 2, 1]] {
             let mut shards = Shards::of(parts[order[0]].clone());
-            for place in &order[1..] {
-                // As it comes from a file.
-                let text = serde_json::to_string(&parts[*place]).expect("JSON");
+            for index in &order[1..] {
+                // Round-trip through JSON, as `concord merge` does.
+                let text = serde_json::to_string(&parts[*index]).expect("JSON");
                 let read = serde_json::from_str(&text).expect("a shard");
                 assert_eq!(shards.add(read), Ok(()));
             }
@@ -189,10 +190,11 @@ mod tests {
     }
 
     #[test]
-    fn shards_that_do_not_belong_together_are_refused_and_missing_ones_named() {
+    fn merge_rejects_mismatched_and_lists_missing_shards() {
         let mut shards = Shards::of(shard(2, 9));
         shards.add(shard(6, 9)).expect("the same campaign");
         assert_eq!(shards.missing(), ["1", "3 to 5", "7 to 9"]);
+
         assert!(shards.add(shard(1, 4)).is_err_and(|why| why.contains("another campaign")));
         let mut other = shard(1, 9);
         other.options.probe = "0".into();

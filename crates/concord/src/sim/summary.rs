@@ -1,4 +1,4 @@
-//! The text around a campaign's results: what was run, a row for each protocol, and the verdict.
+//! Summary output of `concord sim`: the setup, a row for each protocol, and the verdict.
 //!
 //! Without `--verbose`, a default campaign that holds fits a terminal of 80 by 24 characters.
 
@@ -56,7 +56,7 @@ fn print_columns(protocol: &str, runs: &str, property: &str, verdict: &str) {
     say!("{protocol:<11} {runs:>7}  {property:<48}  {verdict}");
 }
 
-/// Says what is about to be run. `scenario` is that of the first protocol.
+/// Prints what is about to be run. `scenario` belongs to the first protocol.
 pub(super) fn print_opening(protocols: &[Protocol], scenario: &Scenario, faults: FaultSet) {
     let subject = match protocols {
         [protocol] => protocol.name().to_owned(),

@@ -12,16 +12,16 @@ use crate::say::say;
 /// The notation of a trace.
 const LEGEND: &str = "-> is a delivered message, and -x a lost one.\n";
 
-/// How a run is shown.
+/// The output options for a single run.
 #[derive(Debug)]
-pub(crate) struct Shown {
+pub(crate) struct TraceOutput {
     pub(crate) is_printed: bool,
     pub(crate) page: Option<ReportFile>,
     /// Earlier events are omitted.
     pub(crate) from_ms: u64,
 }
 
-impl Shown {
+impl TraceOutput {
     /// Runs the seed again, and shows every event. The run is the same as in a campaign.
     pub(super) fn seed(&self, scenario: &Scenario, seed: u64) -> Result<Ending, BadInput> {
         let mut setup = scenario.setup(seed)?;

@@ -1,8 +1,8 @@
-//! `concord check`: verdicts, evidence, formats, and input that cannot be used.
+//! `concord check`: verdicts, evidence, formats and invalid input.
 
 use std::path::Path;
 
-use crate::common::{Ran, concord, folder};
+use crate::common::{RunOutput, concord, temp_dir};
 
 const HOLDS: &str = r#"{"process":0,"type":"invoke","f":"write","value":3}
 {"process":0,"type":"ok","f":"write","value":3}
@@ -18,17 +18,17 @@ const STALE: &str = "[{:process 0, :type :invoke, :f :write, :value 1}
 {:process 1, :type :ok, :f :read, :value 1}]
 ";
 
-fn check(folder: &Path, file: &str, text: &str, arguments: &[&str]) -> Ran {
-    std::fs::write(folder.join(file), text).expect("a file for the test");
-    concord(folder, &[&["check", file][..], arguments].concat())
+fn check(dir: &Path, file: &str, text: &str, arguments: &[&str]) -> RunOutput {
+    std::fs::write(dir.join(file), text).expect("a test file");
+    concord(dir, &[&["check", file][..], arguments].concat())
 }
 
 #[test]
-fn a_history_that_holds_exits_with_0() {
-    let here = folder("check-holds");
-    let ran = check(&here, "h.jsonl", HOLDS, &["--model", "register", "--json"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let object = &ran.json()[0];
+fn valid_history_exits_with_0() {
+    let dir = temp_dir("check-holds");
+    let output = check(&dir, "h.jsonl", HOLDS, &["--model", "register", "--json"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let object = &output.json()[0];
     assert_eq!(object["verdict"], "holds");
     assert_eq!(object["operations"], 2);
     assert_eq!((&object["file"], &object["model"]), (&"h.jsonl".into(), &"register".into()));
@@ -36,84 +36,86 @@ fn a_history_that_holds_exits_with_0() {
 }
 
 #[test]
-fn a_violation_exits_with_1_and_shows_its_smallest_evidence() {
-    let here = folder("check-stale");
-    let ran = check(&here, "h.edn", STALE, &["--model", "cas-register"]);
-    assert_eq!(ran.code, 1, "{ran:?}");
-    assert!(ran.out.contains("violated"), "{}", ran.out);
-    assert!(ran.out.contains("line 5     process 1 read -> ok 1"), "{}", ran.out);
+fn violation_exits_with_1_and_prints_evidence() {
+    let dir = temp_dir("check-stale");
+    let output = check(&dir, "h.edn", STALE, &["--model", "cas-register"]);
+    assert_eq!(output.code, 1, "{output:?}");
+    assert!(output.out.contains("violated"), "{}", output.out);
+    assert!(output.out.contains("line 5     process 1 read -> ok 1"), "{}", output.out);
 }
 
 #[test]
-fn the_worst_of_several_files_decides() {
-    let here = folder("check-several");
-    std::fs::write(here.join("good.jsonl"), HOLDS).expect("a file");
-    let ran = check(&here, "bad.edn", STALE, &["good.jsonl", "--model", "register", "--json"]);
-    assert_eq!(ran.code, 1, "{ran:?}");
-    let verdicts: Vec<_> = ran.json().iter().map(|row| row["verdict"].clone()).collect();
+fn worst_verdict_determines_exit_code() {
+    let dir = temp_dir("check-several");
+    std::fs::write(dir.join("good.jsonl"), HOLDS).expect("a file");
+    let output = check(&dir, "bad.edn", STALE, &["good.jsonl", "--model", "register", "--json"]);
+    assert_eq!(output.code, 1, "{output:?}");
+    let verdicts: Vec<_> = output.json().iter().map(|row| row["verdict"].clone()).collect();
     assert_eq!(verdicts, ["violated", "holds"]);
 }
 
 // A checker that guesses the initial value is unsound.
 #[test]
-fn the_initial_value_is_given() {
-    let here = folder("check-initial");
+fn initial_flag_sets_initial_value() {
+    let dir = temp_dir("check-initial");
     let read = r#"{"process":1,"type":"invoke","f":"read","value":null}
 {"process":1,"type":"ok","f":"read","value":5}
 "#;
     for (initial, code) in [("5", 0), ("6", 1), ("nil", 1), ("five", 1)] {
-        let ran = check(&here, "h.jsonl", read, &["--model", "register", "--initial", initial]);
-        assert_eq!(ran.code, code, "initial {initial}: {ran:?}");
+        let output = check(&dir, "h.jsonl", read, &["--model", "register", "--initial", initial]);
+        assert_eq!(output.code, code, "initial {initial}: {output:?}");
     }
 }
 
 #[test]
 fn bad_input_names_file_line_and_column() {
-    let here = folder("check-bad");
+    let dir = temp_dir("check-bad");
     let broken =
         "{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}\n{\"process\":0,\"type\":\"okay\"}\n";
-    let ran = check(&here, "h.jsonl", broken, &["--model", "register"]);
-    assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.err.contains("h.jsonl: line 2, column 21"), "{}", ran.err);
-    let ran = check(&here, "noise.bin", "\u{1}\u{2}\u{3}", &["--model", "register"]);
-    assert_eq!(ran.code, 2);
-    assert!(ran.err.contains("--format"), "{}", ran.err);
-    let ran = concord(&here, &["check", "absent.edn", "--model", "register"]);
-    assert_eq!(ran.code, 2);
-    assert!(ran.err.contains("absent.edn"), "{}", ran.err);
+    let output = check(&dir, "h.jsonl", broken, &["--model", "register"]);
+    assert_eq!(output.code, 2, "{output:?}");
+    assert!(output.err.contains("h.jsonl: line 2, column 21"), "{}", output.err);
+
+    let output = check(&dir, "noise.bin", "\u{1}\u{2}\u{3}", &["--model", "register"]);
+    assert_eq!(output.code, 2);
+    assert!(output.err.contains("--format"), "{}", output.err);
+
+    let output = concord(&dir, &["check", "absent.edn", "--model", "register"]);
+    assert_eq!(output.code, 2);
+    assert!(output.err.contains("absent.edn"), "{}", output.err);
 }
 
 #[test]
-fn a_file_that_cannot_be_used_does_not_hide_the_others() {
-    let here = folder("check-mixed");
-    let ran = check(&here, "good.jsonl", HOLDS, &["absent.edn", "--model", "register"]);
-    assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.out.contains("holds"), "{}", ran.out);
-    assert!(ran.err.contains("absent.edn"), "{}", ran.err);
+fn unusable_file_does_not_stop_other_checks() {
+    let dir = temp_dir("check-mixed");
+    let output = check(&dir, "good.jsonl", HOLDS, &["absent.edn", "--model", "register"]);
+    assert_eq!(output.code, 2, "{output:?}");
+    assert!(output.out.contains("holds"), "{}", output.out);
+    assert!(output.err.contains("absent.edn"), "{}", output.err);
 }
 
 #[test]
-fn bad_flags_are_refused() {
-    let here = folder("check-flags");
+fn invalid_flags_are_rejected() {
+    let dir = temp_dir("check-flags");
     for (flags, hint) in [
         (&["--model", "heap"][..], "cas-register"),
         (&["--model", "register", "--timeout", "0"], "above 0"),
         (&["--model", "register", "--timeout", "NaN"], "above 0"),
         (&["--model", "register", "--format", "csv"], "jepsen-edn"),
     ] {
-        let ran = check(&here, "h.jsonl", HOLDS, flags);
-        assert_eq!(ran.code, 2, "{flags:?}: {ran:?}");
-        assert!(ran.err.contains(hint), "{flags:?}: {}", ran.err);
+        let output = check(&dir, "h.jsonl", HOLDS, flags);
+        assert_eq!(output.code, 2, "{flags:?}: {output:?}");
+        assert!(output.err.contains(hint), "{flags:?}: {}", output.err);
     }
 }
 
-// Forty writes that never returned, and a read of a value that nobody wrote: every order of the
-// writes would have to be tried.
+// Forty writes that never returned, and a read of a value that was never written. The checker would
+// have to try every order of the writes.
 #[test]
-fn unknown_is_not_success() {
+fn timeout_exits_with_unknown() {
     use std::fmt::Write as _;
 
-    let here = folder("check-unknown");
+    let dir = temp_dir("check-unknown");
     let mut text = String::new();
     for process in 0..40 {
         let _ = writeln!(
@@ -127,18 +129,19 @@ fn unknown_is_not_success() {
         let _ = writeln!(text, r#"{{"process":{process},"type":"invoke","f":"read"}}"#);
         let _ = writeln!(text, r#"{{"process":{process},"type":"ok","f":"read","value":{value}}}"#);
     }
+
     let flags = ["--model", "cas-register", "--initial", "0", "--timeout", "0.000001", "--json"];
-    let ran = check(&here, "h.jsonl", &text, &flags);
-    assert_eq!(ran.code, 3, "{ran:?}");
-    assert_eq!(ran.json()[0]["verdict"], "unknown");
-    assert_eq!(ran.json()[0]["reason"], "timed out after 0.000001 s");
+    let output = check(&dir, "h.jsonl", &text, &flags);
+    assert_eq!(output.code, 3, "{output:?}");
+    assert_eq!(output.json()[0]["verdict"], "unknown");
+    assert_eq!(output.json()[0]["reason"], "timed out after 0.000001 s");
 }
 
 #[test]
-fn an_explanation_names_rule_operations_longest_order_and_what_is_blocked() {
-    let here = folder("check-explain");
-    let ran = check(&here, "h.edn", STALE, &["--model", "register", "--explain"]);
-    assert_eq!(ran.code, 1, "{ran:?}");
+fn explain_prints_evidence_and_longest_order() {
+    let dir = temp_dir("check-explain");
+    let output = check(&dir, "h.edn", STALE, &["--model", "register", "--explain"]);
+    assert_eq!(output.code, 1, "{output:?}");
     for part in [
         "Not linearizable",
         "A  line 1     process 0 write 1 -> ok 1",
@@ -147,16 +150,19 @@ fn an_explanation_names_rule_operations_longest_order_and_what_is_blocked() {
         "this result is impossible in this state",
         "How it was decided",
     ] {
-        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
-    let ran = check(&here, "h.jsonl", HOLDS, &["--model", "register", "--explain"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(ran.out.contains("begins with") && ran.out.contains("line 1     process 0 write 3"));
+
+    let output = check(&dir, "h.jsonl", HOLDS, &["--model", "register", "--explain"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(
+        output.out.contains("begins with") && output.out.contains("line 1     process 0 write 3")
+    );
 }
 
 #[test]
-fn the_one_model_that_fits_is_assumed_and_named() {
-    let here = folder("check-guess");
+fn model_is_detected_only_if_unambiguous() {
+    let dir = temp_dir("check-guess");
     let keyed = HOLDS.replace("\"f\"", "\"key\":\"x\",\"f\"");
     let keyed = keyed.replace("write", "put").replace("read", "get");
     for (text, model) in [
@@ -165,12 +171,13 @@ fn the_one_model_that_fits_is_assumed_and_named() {
         (&keyed, "kv"),
         (&HOLDS.replace("write", "push").replace("read", "pop"), "stack"),
     ] {
-        let ran = check(&here, "h.jsonl", text, &["--json"]);
-        let object = &ran.json()[0];
-        assert_eq!((ran.code, &object["model"]), (0, &model.into()), "{ran:?}");
+        let output = check(&dir, "h.jsonl", text, &["--json"]);
+        let object = &output.json()[0];
+        assert_eq!((output.code, &object["model"]), (0, &model.into()), "{output:?}");
         let assumed = object["assumed"][0].to_string();
         assert!(assumed.contains("since its functions are"), "{assumed}");
     }
+
     let queue = HOLDS.replace("write", "enqueue").replace("read", "dequeue");
     let set =
         HOLDS.replace("write", "add").replace("\"read\",\"value\":3", "\"read\",\"value\":[3]");
@@ -180,32 +187,33 @@ fn the_one_model_that_fits_is_assumed_and_named() {
         (HOLDS.replace("read", "ponder"), "Its functions are write, ponder. Name it"),
         (HOLDS.replace("read", "cas"), "the object is a cas-register"),
     ] {
-        let ran = check(&here, "h.jsonl", &text, &[]);
-        assert!(ran.code == 2 && ran.err.contains(hint), "{hint}: {ran:?}");
+        let output = check(&dir, "h.jsonl", &text, &[]);
+        assert!(output.code == 2 && output.err.contains(hint), "{hint}: {output:?}");
     }
 }
 
 #[test]
-fn weaker_promises_are_judged_by_name() {
-    let here = folder("check-levels");
+fn consistency_flag_selects_weaker_models() {
+    let dir = temp_dir("check-levels");
     for (level, code) in
         [("linearizable", 1), ("sequential", 0), ("causal-memory", 0), ("causal", 0), ("pram", 0)]
     {
         let flags = ["--model", "register", "--consistency", level, "--json"];
-        let ran = check(&here, "h.edn", STALE, &flags);
-        assert_eq!(ran.code, code, "{level}: {ran:?}");
-        assert_eq!(ran.json()[0]["consistency"], level);
+        let output = check(&dir, "h.edn", STALE, &flags);
+        assert_eq!(output.code, code, "{level}: {output:?}");
+        assert_eq!(output.json()[0]["consistency"], level);
     }
+
     for (level, hint) in
         [("serializable", "applies to transactions"), ("linearisable", "linearizable")]
     {
-        let ran = check(&here, "h.edn", STALE, &["--model", "register", "--consistency", level]);
-        assert_eq!(ran.code, 2, "{ran:?}");
-        assert!(ran.err.contains(hint), "{}", ran.err);
+        let output = check(&dir, "h.edn", STALE, &["--model", "register", "--consistency", level]);
+        assert_eq!(output.code, 2, "{output:?}");
+        assert!(output.err.contains(hint), "{}", output.err);
     }
 }
 
-/// Each transaction misses what the other appended.
+/// Write skew: each transaction misses the other's append.
 const SKEW: &str = "{:process 0 :type :invoke :f :txn :value [[:r 7 nil] [:append 8 1]]}
 {:process 1 :type :invoke :f :txn :value [[:r 8 nil] [:append 7 2]]}
 {:process 0 :type :ok :f :txn :value [[:r 7 []] [:append 8 1]]}
@@ -215,24 +223,30 @@ const SKEW: &str = "{:process 0 :type :invoke :f :txn :value [[:r 7 nil] [:appen
 ";
 
 #[test]
-fn transactions_need_no_model_and_a_cycle_is_told_edge_by_edge() {
-    let here = folder("check-transactions");
-    let ran = check(&here, "h.edn", SKEW, &["--explain"]);
-    assert_eq!(ran.code, 1, "{ran:?}");
+fn transaction_cycle_is_explained_edge_by_edge() {
+    let dir = temp_dir("check-transactions");
+    let output = check(&dir, "h.edn", SKEW, &["--explain"]);
+    assert_eq!(output.code, 1, "{output:?}");
     for part in ["strict-serializable", "T0", "T1", "comes before", "come before itself"] {
-        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
+
     let flags = ["--consistency", "snapshot-isolation", "--json"];
-    let ran = check(&here, "h.edn", SKEW, &flags);
-    assert_eq!((ran.code, &ran.json()[0]["model"]), (0, &serde_json::Value::Null), "{ran:?}");
-    let ran = check(&here, "h.edn", SKEW, &["--consistency", "causal"]);
-    assert_eq!(ran.code, 2);
-    assert!(ran.err.contains("applies to single operations"), "{}", ran.err);
+    let output = check(&dir, "h.edn", SKEW, &flags);
+    assert_eq!(
+        (output.code, &output.json()[0]["model"]),
+        (0, &serde_json::Value::Null),
+        "{output:?}"
+    );
+
+    let output = check(&dir, "h.edn", SKEW, &["--consistency", "causal"]);
+    assert_eq!(output.code, 2);
+    assert!(output.err.contains("applies to single operations"), "{}", output.err);
 }
 
 #[test]
-fn what_cannot_be_checked_is_unknown_with_its_reason() {
-    let here = folder("check-uncheckable");
+fn uncheckable_history_is_unknown_with_reason() {
+    let dir = temp_dir("check-uncheckable");
     let twice = "[{:process 0, :type :invoke, :f :write, :value 1}
 {:process 0, :type :ok, :f :write, :value 1}
 {:process 1, :type :invoke, :f :write, :value 1}
@@ -241,42 +255,49 @@ fn what_cannot_be_checked_is_unknown_with_its_reason() {
 {:process 2, :type :ok, :f :read, :value 1}]
 ";
     let flags = ["--model", "register", "--consistency", "causal", "--json"];
-    let ran = check(&here, "h.edn", twice, &flags);
-    assert_eq!(ran.code, 3, "{ran:?}");
-    let reason = ran.json()[0]["reason"].to_string();
+    let output = check(&dir, "h.edn", twice, &flags);
+    assert_eq!(output.code, 3, "{output:?}");
+    let reason = output.json()[0]["reason"].to_string();
     assert!(reason.contains("not checkable") && reason.contains("more than once"), "{reason}");
 }
 
 #[test]
-fn a_folder_is_its_files_in_the_order_of_their_names_with_a_summary() {
-    let here = folder("check-folder");
-    let runs = here.join("runs");
-    std::fs::create_dir_all(runs.join("deeper")).expect("a folder");
+fn directory_is_checked_in_name_order() {
+    let dir = temp_dir("check-folder");
+    let runs = dir.join("runs");
+    std::fs::create_dir_all(runs.join("deeper")).expect("a directory");
     for (name, text) in
         [("b.edn", STALE), ("a.jsonl", HOLDS), (".hidden", "noise"), ("deeper/c", "noise")]
     {
         std::fs::write(runs.join(name), text).expect("a file");
     }
-    let ran = concord(&here, &["check", "runs", "--model", "register"]);
-    assert_eq!(ran.code, 1, "{ran:?}");
-    assert!(ran.out.contains("2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"), "{}", ran.out);
-    let (first, second) = (ran.out.find("a.jsonl"), ran.out.find("b.edn"));
-    assert!(first < second, "{}", ran.out);
+
+    let output = concord(&dir, &["check", "runs", "--model", "register"]);
+    assert_eq!(output.code, 1, "{output:?}");
+    assert!(
+        output.out.contains("2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"),
+        "{}",
+        output.out
+    );
+    let (first, second) = (output.out.find("a.jsonl"), output.out.find("b.edn"));
+    assert!(first < second, "{}", output.out);
+
     // A file of no known format is named, and counts as unusable.
     std::fs::write(runs.join("notes.txt"), "remember the milk").expect("a file");
-    let ran = concord(&here, &["check", "runs", "--model", "register"]);
-    assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.err.contains("notes.txt") && ran.out.contains("1 unusable"), "{ran:?}");
-    let ran = concord(&here, &["check", "runs/deeper/absent", "--model", "register"]);
-    assert_eq!(ran.code, 2, "{ran:?}");
-    std::fs::create_dir(here.join("empty")).expect("a folder");
-    let ran = concord(&here, &["check", "empty", "--model", "register"]);
-    assert!(ran.code == 2 && ran.err.contains("contains no file"), "{ran:?}");
-    let ran = check(&here, "nothing.edn", "", &["--model", "register"]);
-    assert!(ran.code == 2 && ran.err.contains("the file is empty"), "{ran:?}");
+    let output = concord(&dir, &["check", "runs", "--model", "register"]);
+    assert_eq!(output.code, 2, "{output:?}");
+    assert!(output.err.contains("notes.txt") && output.out.contains("1 unusable"), "{output:?}");
+
+    let output = concord(&dir, &["check", "runs/deeper/absent", "--model", "register"]);
+    assert_eq!(output.code, 2, "{output:?}");
+    std::fs::create_dir(dir.join("empty")).expect("a directory");
+    let output = concord(&dir, &["check", "empty", "--model", "register"]);
+    assert!(output.code == 2 && output.err.contains("contains no file"), "{output:?}");
+    let output = check(&dir, "nothing.edn", "", &["--model", "register"]);
+    assert!(output.code == 2 && output.err.contains("the file is empty"), "{output:?}");
 }
 
-/// Twelve keys; the ninth is read stale.
+/// Twelve keys, of which the ninth has a stale read.
 fn many_keys() -> String {
     let mut text = String::new();
     for key in 0..12 {
@@ -293,30 +314,32 @@ fn many_keys() -> String {
 }
 
 #[test]
-fn several_cores_answer_as_one() {
-    let here = folder("check-jobs");
+fn result_is_independent_of_job_count() {
+    let dir = temp_dir("check-jobs");
     let run = |jobs: &str, page: &str| {
         let flags = ["--model", "kv", "--explain", "--json", "--jobs", jobs, "--report", page];
-        let ran = check(&here, "h.jsonl", &many_keys(), &flags);
-        assert_eq!(ran.code, 1, "{ran:?}");
-        let mut object = ran.json().remove(0);
+        let output = check(&dir, "h.jsonl", &many_keys(), &flags);
+        assert_eq!(output.code, 1, "{output:?}");
+        let mut object = output.json().remove(0);
         object["seconds"] = 0.into();
-        let page = std::fs::read_to_string(here.join(page)).expect("a page");
+        let page = std::fs::read_to_string(dir.join(page)).expect("an HTML report");
         (object.to_string(), page)
     };
-    let alone = run("1", "one.html");
-    for turn in 0..5 {
-        let together = run("2", "two.html");
-        assert_eq!(alone, together, "turn {turn}");
+
+    let sequential = run("1", "one.html");
+    for attempt in 0..5 {
+        let parallel = run("2", "two.html");
+        assert_eq!(sequential, parallel, "attempt {attempt}");
     }
 }
 
 #[test]
-fn too_little_memory_ends_in_unknown() {
-    let here = folder("check-memory");
+fn memory_limit_makes_verdict_unknown() {
+    let dir = temp_dir("check-memory");
     let mut text = String::new();
-    // Appends side by side, and a read that no order of them gives: each order is another state to remember. The put may
-    // have replaced the text at any time, so the read tells nothing of their order.
+    // Concurrent appends, and a read that no order explains. Each order is a distinct state in
+    // memory. The put may have replaced the text at any time, so the read does not constrain the
+    // order.
     text.push_str("{\"process\":20,\"type\":\"invoke\",\"f\":\"put\",\"key\":1,\"value\":\"z\"}\n");
     for kind in ["invoke", "ok"] {
         for process in 0..14 {
@@ -330,52 +353,55 @@ fn too_little_memory_ends_in_unknown() {
             "{{\"process\":0,\"type\":\"{kind}\",\"f\":\"get\",\"key\":1,\"value\":\"never\"}}\n"
         ));
     }
+
     let flags = ["--model", "kv", "--memory", "1", "--timeout", "30", "--json"];
-    let ran = check(&here, "h.jsonl", &text, &flags);
-    assert_eq!(ran.code, 3, "{ran:?}");
-    assert_eq!(ran.json()[0]["reason"], "memory bound reached (1 MB, --memory)");
+    let output = check(&dir, "h.jsonl", &text, &flags);
+    assert_eq!(output.code, 3, "{output:?}");
+    assert_eq!(output.json()[0]["reason"], "memory bound reached (1 MB, --memory)");
 }
 
 #[test]
-fn a_report_is_of_the_worst_file_and_an_unwritable_one_is_refused_before_anything_runs() {
-    let here = folder("check-report");
-    std::fs::write(here.join("good.jsonl"), HOLDS).expect("a file");
+fn report_shows_worst_file_and_requires_writable_path() {
+    let dir = temp_dir("check-report");
+    std::fs::write(dir.join("good.jsonl"), HOLDS).expect("a file");
     let flags = ["good.jsonl", "--model", "register", "--report", "page.html"];
-    let ran = check(&here, "bad.edn", STALE, &flags);
-    assert_eq!(ran.code, 1, "{ran:?}");
-    let page = std::fs::read_to_string(here.join("page.html")).expect("a page");
+    let output = check(&dir, "bad.edn", STALE, &flags);
+    assert_eq!(output.code, 1, "{output:?}");
+    let page = std::fs::read_to_string(dir.join("page.html")).expect("an HTML report");
     assert!(page.contains("<title>violated: bad.edn</title>"));
-    for place in ["no/such/folder/page.html", "."] {
-        let ran = check(&here, "bad.edn", STALE, &["--model", "register", "--report", place]);
-        assert_eq!(ran.code, 2, "{ran:?}");
-        assert!(ran.err.contains(place) && ran.out.is_empty(), "{ran:?}");
+
+    for path in ["no/such/folder/page.html", "."] {
+        let output = check(&dir, "bad.edn", STALE, &["--model", "register", "--report", path]);
+        assert_eq!(output.code, 2, "{output:?}");
+        assert!(output.err.contains(path) && output.out.is_empty(), "{output:?}");
     }
-    // Nothing is lost: what stood there stays when no file can be used.
+
+    // An existing report is kept if no input file is usable.
     let flags = ["check", "absent.edn", "--model", "register", "--report", "page.html"];
-    assert_eq!(concord(&here, &flags).code, 2);
-    assert_eq!(std::fs::read_to_string(here.join("page.html")).expect("a page"), page);
+    assert_eq!(concord(&dir, &flags).code, 2);
+    assert_eq!(std::fs::read_to_string(dir.join("page.html")).expect("an HTML report"), page);
 }
 
 #[test]
-fn a_report_never_replaces_a_history() {
-    let here = folder("check-report-over");
-    let runs = here.join("runs");
-    std::fs::create_dir_all(&runs).expect("a folder");
+fn report_never_overwrites_input() {
+    let dir = temp_dir("check-report-over");
+    let runs = dir.join("runs");
+    std::fs::create_dir_all(&runs).expect("a directory");
     std::fs::write(runs.join("h.jsonl"), HOLDS).expect("a file");
     for input in ["runs/h.jsonl", "runs"] {
         let report = ["--model", "register", "--report", "./runs/h.jsonl"];
-        let ran = concord(&here, &[&["check", input][..], &report].concat());
-        assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{ran:?}");
-        assert!(ran.err.contains("would replace this file"), "{ran:?}");
-        let left = std::fs::read_to_string(runs.join("h.jsonl")).expect("the history");
-        assert_eq!(left, HOLDS);
+        let output = concord(&dir, &[&["check", input][..], &report].concat());
+        assert_eq!((output.code, output.out.as_str()), (2, ""), "{output:?}");
+        assert!(output.err.contains("would replace this file"), "{output:?}");
+        let content = std::fs::read_to_string(runs.join("h.jsonl")).expect("the history");
+        assert_eq!(content, HOLDS);
     }
 }
 
 #[test]
-fn help_shows_an_example_of_every_flag() {
-    let ran = concord(&folder("check-help"), &["check", "--help"]);
-    assert_eq!(ran.code, 0);
+fn help_has_examples_and_fits_80_columns() {
+    let output = concord(&temp_dir("check-help"), &["check", "--help"]);
+    assert_eq!(output.code, 0);
     for part in [
         "--explain --report why.html",
         r#"{"process":1,"type":"ok","f":"get","key":"x","value":3}"#,
@@ -385,32 +411,36 @@ fn help_shows_an_example_of_every_flag() {
         "runs/",
         "Exit codes",
     ] {
-        assert!(ran.out.contains(part), "{part}");
+        assert!(output.out.contains(part), "{part}");
     }
-    let wide: Vec<&str> = ran.out.lines().filter(|it| it.chars().count() > 80).collect();
+
+    let wide: Vec<&str> = output.out.lines().filter(|it| it.chars().count() > 80).collect();
     assert_eq!(wide, [""; 0]);
 }
 
 #[test]
-fn all_models_at_once_tell_the_strongest_that_a_history_keeps() {
-    let here = folder("check-all");
+fn consistency_all_reports_strongest_model() {
+    let dir = temp_dir("check-all");
     let flags = ["--model", "register", "--consistency", "all"];
     let json = [&flags[..], &["--json"]].concat();
-    let ran = check(&here, "h.edn", STALE, &json);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let object = &ran.json()[0];
+    let output = check(&dir, "h.edn", STALE, &json);
+    assert_eq!(output.code, 0, "{output:?}");
+    let object = &output.json()[0];
     assert_eq!(object["strongest"], serde_json::json!(["sequential"]));
     assert_eq!(object["models"]["linearizable"], "violated");
     assert_eq!(object["models"]["causal"], "holds");
+
     let explain = [&flags[..], &["--explain", "--report", "page.html"]].concat();
-    let ran = check(&here, "h.edn", STALE, &explain);
-    assert!(ran.out.contains("The strongest that hold: sequential."), "{}", ran.out);
-    assert!(ran.out.contains("why linearizable is violated"), "{}", ran.out);
-    let ran = check(&here, "h.edn", STALE, &flags);
-    assert!(ran.out.contains("strongest: sequential"), "{}", ran.out);
-    assert!(ran.out.starts_with("sequential  h.edn"), "{}", ran.out);
-    let ran = check(&here, "skew.edn", SKEW, &["--consistency", "all", "--json"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
+    let output = check(&dir, "h.edn", STALE, &explain);
+    assert!(output.out.contains("The strongest that hold: sequential."), "{}", output.out);
+    assert!(output.out.contains("why linearizable is violated"), "{}", output.out);
+
+    let output = check(&dir, "h.edn", STALE, &flags);
+    assert!(output.out.contains("strongest: sequential"), "{}", output.out);
+    assert!(output.out.starts_with("sequential  h.edn"), "{}", output.out);
+
+    let output = check(&dir, "skew.edn", SKEW, &["--consistency", "all", "--json"]);
+    assert_eq!(output.code, 0, "{output:?}");
     let strongest = serde_json::json!(["strong-session-snapshot-isolation"]);
-    assert_eq!(ran.json()[0]["strongest"], strongest);
+    assert_eq!(output.json()[0]["strongest"], strongest);
 }

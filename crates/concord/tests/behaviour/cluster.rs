@@ -5,28 +5,28 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use crate::common::folder;
+use crate::common::temp_dir;
 use crate::common::tools::PARALLEL;
 
 fn example(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/cluster").join(name)
 }
 
-/// Runs a command in `here`, and looks for programs in `programs` first.
-fn run(here: &Path, programs: &Path, command: &mut Command) -> Output {
+/// Runs a command in `dir`, with `programs` at the front of `PATH`.
+fn run(dir: &Path, programs: &Path, command: &mut Command) -> Output {
     let path = std::env::var("PATH").unwrap_or_default();
     let path = format!("{}:{path}", programs.display());
-    command.env("PATH", path).current_dir(here).output().expect("a shell")
+    command.env("PATH", path).current_dir(dir).output().expect("a shell")
 }
 
 /// The directory of the `concord` binary.
-fn own() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_concord")).parent().expect("a folder")
+fn binary_dir() -> &'static Path {
+    Path::new(env!("CARGO_BIN_EXE_concord")).parent().expect("a directory")
 }
 
-/// Writes a program that stands for another one.
-fn program(folder: &Path, name: &str, script: &str) {
-    let file = folder.join(name);
+/// Writes a shell script that replaces the program `name`.
+fn write_stub(dir: &Path, name: &str, script: &str) {
+    let file = dir.join(name);
     fs::write(&file, format!("#!/bin/sh\n{script}\n")).expect("a program");
     fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).expect("a program");
 }
@@ -36,21 +36,22 @@ fn gnu_parallel_runs_a_campaign() {
     if PARALLEL.command().is_none() {
         return;
     }
-    let here = folder("cluster-campaign");
+    let dir = temp_dir("cluster-campaign");
     let mut script = Command::new(example("parallel.sh"));
     script.envs([("SEEDS", "200"), ("SHARDS", "3"), ("SIM", "--protocol paxos")]);
-    let ran = run(&here, own(), &mut script);
-    let text = String::from_utf8_lossy(&ran.stdout);
-    assert!(ran.status.success() && text.contains("paxos"), "{ran:?}");
+    let output = run(&dir, binary_dir(), &mut script);
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success() && text.contains("paxos"), "{output:?}");
     assert!(text.contains("  200 ") && text.contains("holds"), "{text}");
 }
 
 #[test]
-fn gnu_parallel_checks_a_history_whose_name_has_spaces() {
+fn gnu_parallel_handles_file_names_with_spaces() {
     if PARALLEL.command().is_none() {
         return;
     }
-    let here = folder("cluster-history");
+
+    let dir = temp_dir("cluster-history");
     let event = |kind: &str, function: &str, value: u32| {
         format!(
             "{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{function}\",\"key\":\"k\",\"value\":{value}}}\n"
@@ -61,17 +62,18 @@ fn gnu_parallel_checks_a_history_whose_name_has_spaces() {
         .iter()
         .flat_map(|&(function, value)| ["invoke", "ok"].map(|kind| event(kind, function, value)))
         .collect();
-    fs::write(here.join("last night's run.jsonl"), history).expect("a file");
+    fs::write(dir.join("last night's run.jsonl"), history).expect("a file");
+
     let mut script = Command::new(example("history.sh"));
     script.args(["last night's run.jsonl", "--model", "kv"]).env("SHARDS", "3");
-    let ran = run(&here, own(), &mut script);
-    let text = String::from_utf8_lossy(&ran.stdout);
-    assert_eq!(ran.status.code(), Some(1), "{ran:?}");
+    let output = run(&dir, binary_dir(), &mut script);
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
     assert!(text.starts_with("violated  last night's run.jsonl  (3 operations"), "{text}");
 }
 
-/// The command of the pods, as a shell gets it.
-fn pod() -> String {
+/// The shell command of the Kubernetes pods.
+fn pod_command() -> String {
     let text = fs::read_to_string(example("kubernetes.yaml")).expect("the file");
     let (_, command) = text.split_once("- >\n").expect("a folded command");
     let lines = command.lines().take_while(|line| line.starts_with(&" ".repeat(14)));
@@ -81,59 +83,72 @@ fn pod() -> String {
 }
 
 #[test]
-fn findings_are_no_reason_to_run_a_shard_again() {
-    let here = folder("cluster-codes");
-    // It writes down its calls, and ends with the code that the test chose.
+fn shards_are_retried_only_after_errors() {
+    let dir = temp_dir("cluster-codes");
+    // The stub logs its invocations, and exits with the code that the test sets.
     let concord = "echo \"$1\" >> calls; test \"$1\" = merge || exit $CODE";
-    program(&here, "concord", concord);
+    write_stub(&dir, "concord", concord);
     let mut scripts = vec![("slurm.sbatch", 1), ("kubernetes.yaml", 1)];
     if PARALLEL.command().is_some() {
         scripts.extend([("history.sh", 2), ("parallel.sh", 2)]);
     }
+
     for (name, shards) in scripts {
         // GNU parallel takes a second to start.
         let codes: &[i32] = if shards == 1 { &[0, 1, 3, 2] } else { &[3, 2] };
         for &code in codes {
             let mut command = Command::new("sh");
             match name {
-                "kubernetes.yaml" => command.arg("-c").arg(pod()),
+                "kubernetes.yaml" => command.arg("-c").arg(pod_command()),
                 _ => command.arg(example(name)),
             };
             command.env("CODE", code.to_string()).env("SHARDS", "2");
             command.envs([("SLURM_CPUS_PER_TASK", "1"), ("SLURM_ARRAY_TASK_ID", "1")]);
             command.env("JOB_COMPLETION_INDEX", "0");
-            let ran = run(&here, &here, &mut command);
-            let calls = fs::read_to_string(here.join("calls")).expect("calls");
-            fs::remove_file(here.join("calls")).expect("calls");
+            let output = run(&dir, &dir, &mut command);
+
+            let calls = fs::read_to_string(dir.join("calls")).expect("calls");
+            fs::remove_file(dir.join("calls")).expect("calls");
             let count = calls.lines().filter(|&call| call != "merge").count();
             let merges = calls.lines().filter(|&call| call == "merge").count();
             let is_failed = code == 2;
             match shards {
-                // The scheduler starts a failed shard again.
-                1 => assert_eq!(ran.status.success(), !is_failed, "{name}, code {code}: {ran:?}"),
-                // The script does, three times in all.
+                // The scheduler retries a failed shard.
+                1 => assert_eq!(
+                    output.status.success(),
+                    !is_failed,
+                    "{name}, code {code}: {output:?}"
+                ),
+                // The script itself retries, for three attempts in total.
                 _ => {
-                    assert_eq!(count, if is_failed { 6 } else { 2 }, "{name}, code {code}: {ran:?}")
+                    assert_eq!(
+                        count,
+                        if is_failed { 6 } else { 2 },
+                        "{name}, code {code}: {output:?}"
+                    )
                 }
             }
-            assert_eq!(merges, usize::from(shards > 1), "{name}, code {code}: {ran:?}");
+            assert_eq!(merges, usize::from(shards > 1), "{name}, code {code}: {output:?}");
         }
     }
 }
 
 #[test]
-fn another_program_with_the_name_of_gnu_parallel_is_recognised() {
-    let here = folder("cluster-moreutils");
-    program(&here, "parallel", "echo \"parallel: invalid option -- '-'\" >&2; exit 1");
+fn scripts_reject_moreutils_parallel() {
+    let dir = temp_dir("cluster-moreutils");
+    write_stub(&dir, "parallel", "echo \"parallel: invalid option -- '-'\" >&2; exit 1");
     for name in ["history.sh", "parallel.sh"] {
-        let ran = run(&here, &here, &mut Command::new(example(name)));
-        let text = String::from_utf8_lossy(&ran.stderr);
-        assert!(ran.status.code() == Some(2) && text.contains("needs GNU parallel"), "{ran:?}");
+        let output = run(&dir, &dir, &mut Command::new(example(name)));
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            output.status.code() == Some(2) && text.contains("needs GNU parallel"),
+            "{output:?}"
+        );
     }
 }
 
 #[test]
-fn a_pod_starts_as_many_threads_as_it_asked_for_cores() {
+fn pod_thread_count_matches_cpu_request() {
     let text = fs::read_to_string(example("kubernetes.yaml")).expect("the file");
     let mut lines = text.lines().map(str::trim);
     assert!(lines.any(|line| line == "- name: RAYON_NUM_THREADS"));

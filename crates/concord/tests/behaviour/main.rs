@@ -1,6 +1,5 @@
 //! Tests of the command line: one module per command, in one test binary.
 
-mod answers;
 mod check;
 #[cfg(unix)]
 mod cluster;
@@ -8,9 +7,10 @@ mod common;
 mod ctl;
 mod explore;
 mod manual;
-mod readings;
+mod notation;
 mod record;
 mod replay;
+mod results;
 mod shards;
 mod snapshots;
 mod ties;

@@ -1,9 +1,9 @@
 //! Chandy–Lamport snapshots of the Raft key-value store, simulated with fault injection.
 //!
-//! A store is recorded by what an auditor needs, not by a clone: its term, how far its log and its
-//! commit reach, and one value, which is shared. On a consistent cut an entry that one node knows
-//! to be committed is in the logs of a majority; on an arbitrary collection of states it need not
-//! be.
+//! A snapshot records a summary of each store instead of a clone: its term, last log index and
+//! commit index, and one reference-counted value. In a consistent cut, an entry that is committed
+//! on one node is in the logs of a majority. An arbitrary collection of states need not satisfy
+//! that.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ use transport::{Bytes, NodeId, Process, RequestId};
 
 const NODES: u32 = 3;
 const CHAOS_NS: u64 = 2_000_000_000;
-/// The timer of the client; a snapshot has its own.
+/// The ID of the client's timer. Snapshots use `SNAPSHOT`.
 const CLIENT: u64 = 0;
 const SNAPSHOT: u64 = 1;
 
@@ -30,7 +30,7 @@ fn voters() -> Vec<NodeId> {
     (0..NODES).map(NodeId).collect()
 }
 
-/// What is recorded of a store.
+/// Records the summary of a store.
 struct Audit;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -61,27 +61,28 @@ impl Recorder<Kv> for Audit {
 type Node = Fifo<Snapshotting<Traced<Kv>, Clocked<Audit>>>;
 type Cut = GlobalSnapshot<Timed<Audited>, Stamped<<Kv as Process>::Message>>;
 
-/// One client that appends, and an auditor that takes snapshots of any node.
+/// One client that appends, and an auditor that starts snapshots at random nodes.
 #[derive(Default)]
 struct Clients {
     session: Option<SessionId>,
     sequence: u64,
-    asked: u64,
-    /// The request of the client that counts: an answer to an earlier one is stale.
+    requests: u64,
+    /// The client's pending request. Responses to earlier ones are stale.
     awaited: RequestId,
     executed: u64,
     taken: u64,
     taken_after_heal: u64,
     aborted: u64,
-    /// Cuts in which a message was on its way, and in which commit indexes differed.
-    moving: u64,
+    /// The number of cuts with a message in flight.
+    in_flight: u64,
+    /// The number of cuts in which the commit indexes differ.
     uneven: u64,
 }
 
 impl Clients {
     fn id(&mut self) -> RequestId {
-        self.asked += 1;
-        RequestId(self.asked)
+        self.requests += 1;
+        RequestId(self.requests)
     }
 
     fn append(&mut self, cx: &mut WorkloadContext<'_, Node>) {
@@ -100,12 +101,13 @@ impl Clients {
         cx.set_timer(Duration::from_millis(10), CLIENT);
     }
 
-    fn judge(cut: &Cut) -> Result<(), Violation> {
+    fn check_cut(cut: &Cut) -> Result<(), Violation> {
         let clocks = cut.states.iter();
         let clocks: BTreeMap<NodeId, VectorClock> =
             clocks.map(|(&node, timed)| (node, timed.clock.clone())).collect();
         verify_cut(&voters(), &clocks)
             .map_err(|broken| Violation::new(broken.rule(), format!("{}: {broken}", cut.id)))?;
+
         let states: Vec<&Audited> = cut.states.values().map(|timed| &timed.state).collect();
         for state in &states {
             let holders = states.iter().filter(|it| it.log_end >= state.commit);
@@ -118,8 +120,8 @@ impl Clients {
                 if other.applied == state.applied && other.value != state.value {
                     return Err(Violation::new("equal-stores", format!("{cut:?}")));
                 }
-                let are_two = !std::ptr::eq(*other, *state);
-                if are_two && other.is_leader && state.is_leader && other.term == state.term {
+                let are_distinct = !std::ptr::eq(*other, *state);
+                if are_distinct && other.is_leader && state.is_leader && other.term == state.term {
                     return Err(Violation::new("one-leader-a-term", format!("{cut:?}")));
                 }
             }
@@ -156,11 +158,11 @@ impl Workload<Node> for Clients {
             SnapshotEvent::Taken { snapshot, .. } => {
                 self.taken += 1;
                 self.taken_after_heal += u64::from(cx.is_healed());
-                self.moving += u64::from(snapshot.messages().next().is_some());
+                self.in_flight += u64::from(snapshot.messages().next().is_some());
                 let mut commits = snapshot.states.values().map(|timed| timed.state.commit);
                 let first = commits.next();
                 self.uneven += u64::from(commits.any(|commit| Some(commit) != first));
-                if let Err(violation) = Self::judge(&snapshot) {
+                if let Err(violation) = Self::check_cut(&snapshot) {
                     cx.violate(violation);
                 }
             }
@@ -185,7 +187,7 @@ impl Workload<Node> for Clients {
 }
 
 #[test]
-fn a_raft_store_is_snapshotted_under_every_fault_and_every_cut_is_consistent() {
+fn raft_snapshots_are_consistent_under_faults() {
     let voters = voters();
     let configs: Vec<_> = voters
         .iter()
@@ -200,7 +202,8 @@ fn a_raft_store_is_snapshotted_under_every_fault_and_every_cut_is_consistent() {
             FifoConfig::new(id, members(), snapshots)
         })
         .collect();
-    let mut all = Clients::default();
+
+    let mut totals = Clients::default();
     let mut crashes = 0;
     for seed in 0..40 {
         let mut choices = Tape::seeded_stream(seed, 1);
@@ -212,21 +215,26 @@ fn a_raft_store_is_snapshotted_under_every_fault_and_every_cut_is_consistent() {
         let mut clients = Clients::default();
         let tape = Tape::seeded(seed).unrecorded();
         let outcome = run::<Node, _, _>(&settings, &configs, &mut clients, &mut (), tape)
-            .expect("settings that can run");
+            .expect("valid settings");
         assert_eq!(outcome.violation, None, "seed {seed}: {:?}", outcome.timeline);
+
         crashes += outcome.faults.get(Fault::Crash);
-        all.executed += clients.executed;
-        all.taken += clients.taken;
-        all.aborted += clients.aborted;
-        all.moving += clients.moving;
-        all.uneven += clients.uneven;
+        totals.executed += clients.executed;
+        totals.taken += clients.taken;
+        totals.aborted += clients.aborted;
+        totals.in_flight += clients.in_flight;
+        totals.uneven += clients.uneven;
     }
+
     println!(
         "{crashes} crashes, {} operations, {} snapshots, {} aborted, {} with messages, {} uneven",
-        all.executed, all.taken, all.aborted, all.moving, all.uneven
+        totals.executed, totals.taken, totals.aborted, totals.in_flight, totals.uneven
     );
     assert!(crashes > 20, "only {crashes} crashes");
-    assert!(all.taken > 200, "only {} snapshots", all.taken);
-    assert!(all.aborted > 20, "only {} aborted", all.aborted);
-    assert!(all.moving > 50 && all.uneven > 20, "all cuts were quiet");
+    assert!(totals.taken > 200, "only {} snapshots", totals.taken);
+    assert!(totals.aborted > 20, "only {} aborted", totals.aborted);
+    assert!(
+        totals.in_flight > 50 && totals.uneven > 20,
+        "too few cuts captured replication in progress"
+    );
 }

@@ -5,29 +5,31 @@
 
 use std::path::Path;
 
-use crate::common::{concord, folder};
+use crate::common::{concord, temp_dir};
 
-/// So many lines of a trace are compared, from the first request on, or for Raft from the first election on.
+/// The number of lines compared, starting at the first request, or for Raft at the first election.
 const LINES: usize = 100;
 
-/// Compares a text with its file, or writes the file.
+/// Compares `text` with its golden file, or rewrites that file.
 fn check(name: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/traces").join(name);
     if std::env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
-        std::fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         return std::fs::write(&path, text).expect("a file");
     }
-    let written = std::fs::read_to_string(&path).expect("a file of traces");
-    let different = written.lines().zip(text.lines()).find(|(a, b)| a != b);
-    assert!(written == text, "{name} tells another run, first at {different:?}");
+    let expected = std::fs::read_to_string(&path).expect("a file of traces");
+    let different = expected.lines().zip(text.lines()).find(|(a, b)| a != b);
+    assert!(expected == text, "{name} differs from the run, first at {different:?}");
 }
 
 /// One small run, as text.
 fn trace(protocol: &str) -> String {
-    let few = ["--nodes", "3", "--ops", "6", "--faults", "crash,loss", "--seed", "7", "--trace"];
-    let ran = concord(&folder("trace"), &[&["sim", "--protocol", protocol][..], &few].concat());
-    assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
-    ran.out
+    let small_run =
+        ["--nodes", "3", "--ops", "6", "--faults", "crash,loss", "--seed", "7", "--trace"];
+    let output =
+        concord(&temp_dir("trace"), &[&["sim", "--protocol", protocol][..], &small_run].concat());
+    assert_eq!((output.code, output.err.as_str()), (0, ""), "{output:?}");
+    output.out
 }
 
 fn check_trace(protocol: &str) {
@@ -37,11 +39,13 @@ fn check_trace(protocol: &str) {
     for part in [" -> ", " -x ", "is asked r", " crashes: ", " restarts with "] {
         assert!(text.contains(part), "{protocol}: {part}");
     }
-    // Fields that have a word are not printed as the program has them.
+
+    // Traces must not contain `Debug` formatting.
     for debug in ["NodeId(", "RequestId(", "Some(", "{ ", "b\""] {
         let found = text.lines().find(|line| line.contains(debug));
         assert_eq!(found, None, "{protocol}: {debug}");
     }
+
     let start = text.lines().position(|line| line.contains("is asked r")).expect("a request");
     let start = if protocol == "raft" { 1 } else { start };
     let lines = text.lines().take(1).chain(text.lines().skip(start).take(LINES));
@@ -50,36 +54,36 @@ fn check_trace(protocol: &str) {
 }
 
 #[test]
-fn raft_is_traced_in_words() {
+fn raft_trace_matches_golden_file() {
     check_trace("raft");
 }
 
 #[test]
-fn paxos_is_traced_in_words() {
+fn paxos_trace_matches_golden_file() {
     check_trace("paxos");
 }
 
 #[test]
-fn the_strong_store_is_traced_in_words() {
+fn strong_trace_matches_golden_file() {
     check_trace("strong");
 }
 
 #[test]
-fn the_eventual_store_is_traced_in_words() {
+fn eventual_trace_matches_golden_file() {
     check_trace("eventual");
 }
 
 #[test]
-fn snapshots_are_traced_in_words() {
+fn snapshot_trace_matches_golden_file() {
     check_trace("snapshot");
 }
 
 /// The lines of a scripted run.
 fn scenario(name: &str) -> String {
-    let ran = concord(&folder("scenario"), &["sim", "--scenario", name]);
-    assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
-    check(&format!("scenario-{name}.txt"), &ran.out);
-    ran.out
+    let output = concord(&temp_dir("scenario"), &["sim", "--scenario", name]);
+    assert_eq!((output.code, output.err.as_str()), (0, ""), "{output:?}");
+    check(&format!("scenario-{name}.txt"), &output.out);
+    output.out
 }
 
 fn count(text: &str, part: &str) -> usize {
@@ -87,14 +91,14 @@ fn count(text: &str, part: &str) -> usize {
 }
 
 #[test]
-fn an_election_has_one_leader_and_commits() {
+fn election_yields_one_leader_and_commits() {
     let text = scenario("election");
     assert_eq!(count(&text, "is the leader in term"), 1);
     assert_eq!(count(&text, "committed at"), 2);
 }
 
 #[test]
-fn a_split_vote_leaves_a_term_without_leader() {
+fn split_vote_leaves_term_without_leader() {
     let text = scenario("split-vote");
     assert_eq!(count(&text, "is a candidate in term 1"), 2);
     assert_eq!(count(&text, "is the leader in term 1"), 0);
@@ -102,7 +106,7 @@ fn a_split_vote_leaves_a_term_without_leader() {
 }
 
 #[test]
-fn a_partition_has_two_leaders_of_different_terms() {
+fn partition_yields_leaders_in_two_terms() {
     let text = scenario("partition");
     assert_eq!(count(&text, "is the leader in term"), 2);
     assert_eq!(count(&text, "committed at"), 2);
@@ -110,7 +114,7 @@ fn a_partition_has_two_leaders_of_different_terms() {
 }
 
 #[test]
-fn a_lost_leader_gives_its_uncommitted_entries_up() {
+fn deposed_leader_discards_uncommitted_entries() {
     let text = scenario("lost-leader");
     assert_eq!(count(&text, "lost to term"), 2);
     let logs: Vec<&str> =
@@ -119,7 +123,7 @@ fn a_lost_leader_gives_its_uncommitted_entries_up() {
 }
 
 #[test]
-fn a_new_member_learns_and_then_takes_the_place_of_another() {
+fn learner_replaces_voter_through_joint_consensus() {
     let text = scenario("members");
     for part in ["0 1 2, learning: 3", "0 1 2 and 1 2 3", "has the members 1 2 3\n"] {
         assert!(text.contains(part), "{part}");
@@ -127,7 +131,7 @@ fn a_new_member_learns_and_then_takes_the_place_of_another() {
 }
 
 #[test]
-fn the_second_paxos_proposer_adopts_the_value_of_the_first() {
+fn second_paxos_proposer_adopts_accepted_value() {
     let text = scenario("paxos");
     assert_eq!(count(&text, "accept    7 in ballot 2.n0"), 2);
     assert_eq!(count(&text, "accept    9"), 0);
@@ -137,42 +141,45 @@ fn the_second_paxos_proposer_adopts_the_value_of_the_first() {
 }
 
 #[test]
-fn a_snapshot_has_a_marker_on_each_channel_and_one_message_in_transit() {
+fn snapshot_sends_markers_and_captures_message() {
     let text = scenario("snapshot");
     assert_eq!(count(&text, "marker    of snapshot"), 6);
     assert_eq!(count(&text, ", 1 message on links"), 1);
 }
 
 #[test]
-fn concurrent_writes_are_read_as_siblings_and_then_merged() {
+fn concurrent_writes_become_siblings_then_merge() {
     let text = scenario("eventual");
     assert_eq!(count(&text, "answers r4: tea+jam | tea+rye"), 1);
     assert_eq!(count(&text, "a replica         cart = tea+jam+rye"), 3);
 }
 
 #[test]
-fn a_trace_and_a_page_are_of_one_protocol() {
+fn trace_and_report_require_single_protocol() {
     for flags in [&["--trace"][..], &["--report", "run.html"]] {
-        let ran = concord(&folder("trace"), &[&["sim", "--seed", "7"][..], flags].concat());
-        assert_eq!(ran.code, 2);
-        assert!(ran.err.contains("needs --protocol"), "{ran:?}");
+        let output = concord(&temp_dir("trace"), &[&["sim", "--seed", "7"][..], flags].concat());
+        assert_eq!(output.code, 2);
+        assert!(output.err.contains("needs --protocol"), "{output:?}");
     }
 }
 
 #[test]
-fn a_scenario_names_its_report_and_the_options_that_it_ignores() {
+fn scenario_warns_about_ignored_flags() {
     let arguments = ["sim", "--scenario", "election", "--report", "run.html", "--nodes", "7"];
-    let ran = concord(&folder("scenario-report"), &arguments);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(ran.out.contains("run.html") && ran.err.contains("--nodes has no effect"), "{ran:?}");
+    let output = concord(&temp_dir("scenario-report"), &arguments);
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(
+        output.out.contains("run.html") && output.err.contains("--nodes has no effect"),
+        "{output:?}"
+    );
 }
 
 #[test]
-fn a_trace_begins_where_it_is_asked_to() {
+fn from_ms_skips_earlier_events() {
     let run = ["sim", "--protocol", "raft", "--nodes", "3", "--ops", "3", "--seed", "7", "--trace"];
-    let ran = concord(&folder("trace"), &[&run[..], &["--from-ms", "2000"]].concat());
-    assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(ran.out.lines().nth(1).is_some_and(|line| line.contains("events before these")));
-    let time = ran.out.lines().nth(2).and_then(|line| line.trim().split('.').next());
+    let output = concord(&temp_dir("trace"), &[&run[..], &["--from-ms", "2000"]].concat());
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(output.out.lines().nth(1).is_some_and(|line| line.contains("events before these")));
+    let time = output.out.lines().nth(2).and_then(|line| line.trim().split('.').next());
     assert!(time.is_some_and(|ms| ms.parse::<u64>().is_ok_and(|ms| ms >= 2000)), "{time:?}");
 }

@@ -16,17 +16,17 @@ const CHAOS_NS: u64 = 2_000_000_000;
 
 type Node = Traced<Kv>;
 
-/// One client that appends, and counts what was executed.
+/// A client that appends, and counts the executed operations.
 struct Appender {
     session: Option<SessionId>,
     sequence: u64,
-    asked: u64,
+    requests: u64,
     executed: u64,
 }
 
 impl Appender {
-    fn ask(&mut self, cx: &mut WorkloadContext<'_, Node>) {
-        self.asked += 1;
+    fn send_request(&mut self, cx: &mut WorkloadContext<'_, Node>) {
+        self.requests += 1;
         let ask = match self.session {
             None => Ask::Open,
             Some(session) => Ask::Execute {
@@ -36,22 +36,22 @@ impl Appender {
             },
         };
         let node = NodeId(u32::try_from(cx.choose(u64::from(NODES))).unwrap_or(0));
-        let id = RequestId(self.asked);
+        let id = RequestId(self.requests);
         cx.request(node, Request { id, ask });
-        cx.set_timer(Duration::from_millis(20), self.asked);
+        cx.set_timer(Duration::from_millis(20), self.requests);
     }
 }
 
 impl Workload<Node> for Appender {
     fn start(&mut self, cx: &mut WorkloadContext<'_, Node>) {
-        self.ask(cx);
+        self.send_request(cx);
     }
 
     fn on_event(&mut self, _: NodeId, event: Event, _: &mut WorkloadContext<'_, Node>) {
         let Event::Done { id, reply } = event else {
             return;
         };
-        if id != RequestId(self.asked) {
+        if id != RequestId(self.requests) {
             return;
         }
         match reply {
@@ -64,8 +64,8 @@ impl Workload<Node> for Appender {
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, Node>) {
-        if timer == self.asked {
-            self.ask(cx);
+        if timer == self.requests {
+            self.send_request(cx);
         }
     }
 
@@ -74,27 +74,29 @@ impl Workload<Node> for Appender {
     }
 }
 
-/// Nobody knows more of a node than the node itself, and every stamp is believed.
+/// Checks that no node's entry for a peer exceeds that peer's own, and that no timestamp is
+/// rejected.
 #[derive(Default)]
-struct Stamps {
+struct ClockChecker {
     crashes: u64,
 }
 
-impl Observer<Node> for Stamps {
+impl Observer<Node> for ClockChecker {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Node>) -> Result<(), Violation> {
         let Some(traced) = cluster.process(node) else {
             return Ok(());
         };
         if traced.stamps_refused() > 0 {
-            return Err(Violation::new("stamps", format!("{node} refused one")));
+            return Err(Violation::new("stamps", format!("{node} rejected a timestamp")));
         }
+
         for other in cluster.nodes() {
-            let Some(witness) = cluster.process(other) else {
+            let Some(peer) = cluster.process(other) else {
                 continue;
             };
             let slot = other.0 as usize;
-            if traced.clock().get(slot) > witness.clock().get(slot) {
-                let detail = format!("{node} knows a step of {other} that {other} forgot");
+            if traced.clock().get(slot) > peer.clock().get(slot) {
+                let detail = format!("the entry for {other} is higher at {node} than at {other}");
                 return Err(Violation::new("stamps", detail));
             }
         }
@@ -108,7 +110,7 @@ impl Observer<Node> for Stamps {
 }
 
 #[test]
-fn a_traced_store_survives_every_fault_and_its_stamps_stay_true() {
+fn vector_timestamps_stay_valid_under_faults() {
     let voters: Vec<NodeId> = (0..NODES).map(NodeId).collect();
     let configs: Vec<_> = voters
         .iter()
@@ -117,6 +119,7 @@ fn a_traced_store_survives_every_fault_and_its_stamps_stay_true() {
             TracedConfig::new(id, voters.iter().copied(), kv::Config::new(raft))
         })
         .collect();
+
     let (mut crashes, mut executed) = (0, 0);
     for seed in 0..40 {
         let mut choices = Tape::seeded_stream(seed, 1);
@@ -125,15 +128,16 @@ fn a_traced_store_survives_every_fault_and_its_stamps_stay_true() {
             chaos_ns: CHAOS_NS,
             ..Settings::new(NODES)
         };
-        let mut client = Appender { session: None, sequence: 0, asked: 0, executed: 0 };
-        let mut stamps = Stamps::default();
+        let mut client = Appender { session: None, sequence: 0, requests: 0, executed: 0 };
+        let mut stamps = ClockChecker::default();
         let tape = Tape::seeded(seed).unrecorded();
         let outcome = run::<Node, _, _>(&settings, &configs, &mut client, &mut stamps, tape)
-            .expect("settings that can run");
+            .expect("valid settings");
         assert_eq!(outcome.violation, None, "seed {seed}: {:?}", outcome.timeline);
         crashes += stamps.crashes;
         executed += client.executed;
     }
+
     assert!(crashes > 40, "only {crashes} crashes: this tested nothing");
     assert!(executed > 400, "only {executed} operations");
 }

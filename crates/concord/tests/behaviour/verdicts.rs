@@ -1,6 +1,7 @@
-//! `concord check` on runs of Maelstrom and databases: missing results, final reads, failed writes, and the explanations.
+//! `concord check` on histories from Maelstrom and databases: missing results, final reads, failed
+//! writes and explanations.
 
-use crate::common::{Ran, concord, folder};
+use crate::common::{RunOutput, concord, temp_dir};
 
 /// A call and its completion as JSON lines. `call` and `end` are further fields.
 fn operation(process: u8, function: &str, call: &str, kind: &str, end: &str) -> String {
@@ -16,12 +17,12 @@ fn update(function: &str, value: &str, kind: &str) -> String {
     operation(0, function, &value, kind, &value)
 }
 
-fn answer(process: u8, function: &str, value: &str) -> String {
+fn returning(process: u8, function: &str, value: &str) -> String {
     operation(process, function, "", "ok", &format!("\"value\":{value}"))
 }
 
 fn final_read(process: u8, value: &str) -> String {
-    answer(process, "read", &format!("{value},\"final?\":true"))
+    returning(process, "read", &format!("{value},\"final?\":true"))
 }
 
 /// A transaction whose call already has the results, which are ignored there.
@@ -30,45 +31,47 @@ fn transaction(process: u8, steps: &str) -> String {
     operation(process, "txn", &value, "ok", &value)
 }
 
-fn check(operations: &[String], flags: &[&str]) -> Ran {
-    let here = folder("verdicts");
-    std::fs::write(here.join("h.jsonl"), operations.concat()).expect("a file for the test");
-    concord(&here, &[&["check", "h.jsonl"][..], flags].concat())
+fn check(operations: &[String], flags: &[&str]) -> RunOutput {
+    let dir = temp_dir("verdicts");
+    std::fs::write(dir.join("h.jsonl"), operations.concat()).expect("a test file");
+    concord(&dir, &[&["check", "h.jsonl"][..], flags].concat())
 }
 
 #[track_caller]
-fn expect(ran: &Ran, code: i32, words: &[&str]) {
-    let has = |word: &&str| ran.out.contains(word) || ran.err.contains(word);
-    assert!(ran.code == code && words.iter().all(has), "{words:?}: {ran:#?}");
+fn expect(output: &RunOutput, code: i32, phrases: &[&str]) {
+    let has = |phrase: &&str| output.out.contains(phrase) || output.err.contains(phrase);
+    assert!(output.code == code && phrases.iter().all(has), "{phrases:?}: {output:#?}");
 }
 
 #[test]
-fn an_operation_without_its_result_constrains_nothing() {
+fn missing_result_constrains_nothing() {
     for (write, read) in [("write", "read"), ("enqueue", "dequeue"), ("push", "pop")] {
         let model = if write == "enqueue" { &["--model", "queue"][..] } else { &[] };
         let run =
             |end| check(&[update(write, "1", "ok"), operation(1, read, "", "ok", end)], model);
         expect(&run(""), 3, &["in line 4 has no recorded answer"]);
-        let beside_another =
-            [update(write, "1", "ok"), answer(2, read, "1"), operation(1, read, "", "ok", "")];
-        expect(&check(&beside_another, model), 0, &["in line 6 has no recorded answer"]);
+        let with_other_read =
+            [update(write, "1", "ok"), returning(2, read, "1"), operation(1, read, "", "ok", "")];
+        expect(&check(&with_other_read, model), 0, &["in line 6 has no recorded answer"]);
         expect(&run("\"value\":null"), 1, &[]);
     }
+
     let put = operation(1, "put", "\"key\":1,\"value\":2", "ok", "");
     expect(&check(&[put.clone(), put], &["--model", "map"]), 3, &["the put in line 2"]);
+
     let read = |end| operation(1, "txn", "\"value\":[[\"r\",1,null]]", "ok", end);
     for end in ["", "\"value\":[[\"r\",1]]"] {
         for model in [&[][..], &["--model", "multi-register"]] {
             let alone = [transaction(0, "['w',1,5]"), read(end)];
             expect(&check(&alone, model), 3, &["no recorded answer"]);
-            let beside_another = [transaction(0, "['w',1,5],['r',1,5]"), read(end)];
-            expect(&check(&beside_another, model), 0, &["no recorded answer"]);
+            let with_other_read = [transaction(0, "['w',1,5],['r',1,5]"), read(end)];
+            expect(&check(&with_other_read, model), 0, &["no recorded answer"]);
         }
     }
 }
 
 #[test]
-fn the_log_of_a_run_supplies_the_results_of_its_last_polls() {
+fn jepsen_log_supplies_missing_poll_results() {
     let events = |last| {
         let sent = |n| {
             [
@@ -84,68 +87,67 @@ fn the_log_of_a_run_supplies_the_results_of_its_last_polls() {
         };
         [sent(0), polled("{0 [[0 0]]}"), sent(1), polled(last)].concat()
     };
-    let here = folder("verdicts-run");
+
+    let dir = temp_dir("verdicts-run");
     let maps = events("").into_iter().map(|(process, kind, f, value)| {
         format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
     });
-    std::fs::write(here.join("history.edn"), maps.collect::<String>())
-        .expect("a file for the test");
-    expect(&concord(&here, &["check", "."]), 3, &["the poll in line 8 has no recorded answer"]);
+    std::fs::write(dir.join("history.edn"), maps.collect::<String>()).expect("a test file");
+    expect(&concord(&dir, &["check", "."]), 3, &["the poll in line 8 has no recorded answer"]);
+
     for (last, code) in [("{0 [[1 1]]}", 0), ("{}", 1)] {
         let lines = events(last)
             .into_iter()
             .map(|(process, kind, f, value)| format!("{process}\t:{kind}\t:{f}\t{value}\n"));
-        std::fs::write(here.join("history.txt"), lines.collect::<String>())
-            .expect("a file for the test");
-        expect(&concord(&here, &["check", "."]), code, &["history.txt"]);
+        std::fs::write(dir.join("history.txt"), lines.collect::<String>()).expect("a test file");
+        expect(&concord(&dir, &["check", "."]), code, &["history.txt"]);
     }
-    expect(&concord(&here, &["check", "history.edn"]), 3, &[]);
+    expect(&concord(&dir, &["check", "history.edn"]), 3, &[]);
 }
 
 #[test]
-fn final_reads_tell_the_workload_and_must_be_complete() {
+fn final_reads_select_model_and_must_converge() {
     let lagging = [update("broadcast", "7", "ok"), final_read(1, "[]"), final_read(0, "[7]")];
     expect(&check(&lagging, &[]), 1, &["Process 1 lacks 7", "eventual visibility"]);
-    let counted = [update("add", "2", "ok"), answer(2, "read", "0"), final_read(1, "2")];
+    let counted = [update("add", "2", "ok"), returning(2, "read", "0"), final_read(1, "2")];
     expect(&check(&counted, &[]), 0, &["assumed: the object is a pn-counter"]);
     let as_text = [update("broadcast", "1", "ok"), final_read(1, "[\"1\"]")];
     expect(&check(&as_text, &[]), 1, &["1 was added as a number and read as text"]);
 }
 
 #[test]
-fn a_run_in_which_every_write_failed_is_unknown() {
-    let nil = || answer(1, "read", "null");
+fn history_with_only_failed_writes_is_unknown() {
+    let nil = || returning(1, "read", "null");
     expect(&check(&[update("write", "1", "fail"), nil()], &[]), 3, &["no write succeeded"]);
     expect(&check(&[update("write", "1", "info"), nil()], &[]), 0, &["no write succeeded"]);
-    expect(&check(&[update("write", "1", "fail"), answer(1, "read", "1")], &[]), 1, &[]);
+    expect(&check(&[update("write", "1", "fail"), returning(1, "read", "1")], &[]), 1, &[]);
     expect(&check(&[nil()], &["--model", "register"]), 0, &[]);
+
     let swaps =
-        [update("write", "1", "ok"), update("cas", "[2,3]", "fail"), answer(1, "read", "1")];
+        [update("write", "1", "ok"), update("cas", "[2,3]", "fail"), returning(1, "read", "1")];
     expect(&check(&swaps, &[]), 0, &["no cas succeeded"]);
     let aborted = [update("txn", "[[\"w\",1,1]]", "fail"), transaction(1, "['r',1,null]")];
     expect(&check(&aborted, &[]), 3, &["No write succeeded"]);
 }
 
 #[test]
-fn shards_show_together_that_every_write_failed() {
-    let here = folder("verdicts-shards");
-    let history = [update("write", "1", "fail"), answer(1, "read", "null")].concat();
-    std::fs::write(here.join("h.jsonl"), history).expect("a file for the test");
+fn merge_detects_that_all_writes_failed() {
+    let dir = temp_dir("verdicts-shards");
+    let history = [update("write", "1", "fail"), returning(1, "read", "null")].concat();
+    std::fs::write(dir.join("h.jsonl"), history).expect("a test file");
     for (share, file) in [("1/2", "1.json"), ("2/2", "2.json")] {
-        let ran = concord(
-            &here,
-            &["check", "h.jsonl", "--model", "register", "--json", "--shard", share],
-        );
-        std::fs::write(here.join(file), ran.out).expect("a file for the test");
+        let output =
+            concord(&dir, &["check", "h.jsonl", "--model", "register", "--json", "--shard", share]);
+        std::fs::write(dir.join(file), output.out).expect("a test file");
     }
-    expect(&concord(&here, &["merge", "1.json", "2.json"]), 3, &["no write succeeded"]);
+    expect(&concord(&dir, &["merge", "1.json", "2.json"]), 3, &["no write succeeded"]);
 }
 
 #[test]
-fn staleness_is_a_question_of_its_own() {
+fn staleness_reports_smallest_k() {
     let run = |read| {
         let history =
-            [update("write", "1", "ok"), update("write", "2", "ok"), answer(1, "read", read)];
+            [update("write", "1", "ok"), update("write", "2", "ok"), returning(1, "read", read)];
         check(&history, &["--consistency", "staleness"])
     };
     expect(&run("1"), 0, &["k = 2"]);
@@ -153,7 +155,7 @@ fn staleness_is_a_question_of_its_own() {
 }
 
 #[test]
-fn a_stale_snapshot_violates_only_the_strong_form_of_snapshot_isolation() {
+fn stale_snapshot_violates_only_strong_snapshot_isolation() {
     let history = [transaction(0, "['append','x',1]"), transaction(1, "['r','x',[]]")];
     let run = |level| check(&history, &["--consistency", level]);
     expect(&run("strong-snapshot-isolation"), 1, &["G-single-realtime"]);
@@ -162,17 +164,21 @@ fn a_stale_snapshot_violates_only_the_strong_form_of_snapshot_isolation() {
 }
 
 #[test]
-fn write_skew_shows_the_recorded_values_and_what_postgresql_means() {
+fn write_skew_shows_values_and_postgresql_note() {
     let skew = [
         transaction(0, "['r','x',0],['w','y',1],['w','idle',1]"),
         transaction(1, "['r','y',0],['w','x',1]"),
     ];
     for initial in ["0", "unknown"] {
-        let ran = check(&skew, &["--initial", initial, "--consistency", "all", "--explain"]);
-        assert!(!ran.out.contains("null"), "{ran:#?}");
+        let output = check(&skew, &["--initial", initial, "--consistency", "all", "--explain"]);
+        assert!(!output.out.contains("null"), "{output:#?}");
     }
-    let ran = check(&skew, &["--initial", "0", "--consistency", "repeatable-read", "--explain"]);
-    expect(&ran, 1, &["read \"x\" = 0, write \"y\" 1, … ->", "T0 read 0 from \"x\"", "PostgreSQL"]);
+    let output = check(&skew, &["--initial", "0", "--consistency", "repeatable-read", "--explain"]);
+    expect(
+        &output,
+        1,
+        &["read \"x\" = 0, write \"y\" 1, … ->", "T0 read 0 from \"x\"", "PostgreSQL"],
+    );
     expect(&check(&skew, &["--initial", "0", "--consistency", "all"]), 0, &["PostgreSQL"]);
 }
 
@@ -184,9 +190,10 @@ fn explanations_name_the_contradiction() {
         transaction(1, "['append','x',4]"),
         transaction(2, "['r','x',[1,2,3]],['r','x',[1,2,3,4]]"),
     ];
-    let ran = check(&twice, &["--consistency", "snapshot-isolation", "--explain"]);
-    expect(&ran, 1, &["1. T2 read \"x\" twice and found two lists: [1 2 3], then [… 2 3 4]."]);
-    assert!(!ran.out.contains("comes before"), "{ran:#?}");
+    let output = check(&twice, &["--consistency", "snapshot-isolation", "--explain"]);
+    expect(&output, 1, &["1. T2 read \"x\" twice and found two lists: [1 2 3], then [… 2 3 4]."]);
+    assert!(!output.out.contains("comes before"), "{output:#?}");
+
     let writes = [
         transaction(0, "['w','x',1]"),
         transaction(1, "['w','x',2]"),
@@ -197,13 +204,14 @@ fn explanations_name_the_contradiction() {
         1,
         &["T0 had returned before T1", "T1 had returned before T2"],
     );
-    let ids = [answer(0, "generate", "1"), answer(1, "generate", "1")];
+
+    let ids = [returning(0, "generate", "1"), returning(1, "generate", "1")];
     expect(&check(&ids, &[]), 1, &["not unique", "1 was generated twice"]);
 }
 
 #[test]
-fn odd_spellings_are_read_or_rejected_with_their_cause() {
-    let read = || answer(1, "read", "1");
+fn unusual_syntax_is_parsed_or_diagnosed() {
+    let read = || returning(1, "read", "1");
     let timed = operation(
         0,
         "write",
@@ -212,12 +220,14 @@ fn odd_spellings_are_read_or_rejected_with_their_cause() {
         "\"value\":1,\"time\":\"200\"",
     );
     expect(&check(&[timed, read()], &[]), 0, &[]);
+
     for (first, cause) in
         [("# run 7\n", "a comment"), ("// run 7\n", "a comment"), ("```json\n", "a Markdown fence")]
     {
         expect(&check(&[first.to_owned(), read()], &[]), 2, &["line 1 is", cause]);
     }
     expect(&check(&[read().replacen(":1,", ":\"a\",", 1)], &[]), 2, &["line 1", "\"a\""]);
+
     let short = operation(
         0,
         "txn",
@@ -229,15 +239,18 @@ fn odd_spellings_are_read_or_rejected_with_their_cause() {
 }
 
 #[test]
-fn a_result_is_read_from_result_or_output_if_there_is_no_value() {
+fn result_and_output_fields_substitute_for_value() {
     for field in ["result", "output"] {
         let with = |value: &str| format!("\"{field}\":{value}");
         for (write, read, model) in [("write", "read", "register"), ("push", "pop", "stack")] {
             for (value, code) in [("1", 0), ("99", 1)] {
                 let written = operation(0, write, "\"value\":1", "ok", &with("\"OK\""));
                 let history = [written, operation(1, read, "", "ok", &with(value))];
-                let ran = check(&history, &["--model", model]);
-                assert!(ran.code == code && !ran.out.contains("nothing about"), "{ran:#?}");
+                let output = check(&history, &["--model", model]);
+                assert!(
+                    output.code == code && !output.out.contains("nothing about"),
+                    "{output:#?}"
+                );
             }
         }
 
@@ -270,7 +283,7 @@ fn a_result_is_read_from_result_or_output_if_there_is_no_value() {
 }
 
 #[test]
-fn a_status_beside_the_result_of_a_read_is_no_violation() {
+fn status_field_is_not_mistaken_for_result() {
     for (value, code) in [(1, 0), (99, 1)] {
         let status = format!("\"result\":\"ok\",\"output\":{value}");
         let flag = format!("\"value\":{value},\"output\":false");
@@ -282,50 +295,53 @@ fn a_status_beside_the_result_of_a_read_is_no_violation() {
 }
 
 #[test]
-fn reads_without_any_result_are_unknown_and_name_the_ignored_fields() {
-    let words = ["No read has a recorded result", "the field val says nothing"];
+fn reads_without_results_make_verdict_unknown() {
+    let phrases = ["No read has a recorded result", "the field val says nothing"];
     let misnamed = |function, value| operation(1, function, "", "ok", value);
     let register = [update("write", "1", "ok"), misnamed("read", "\"val\":99")];
     for level in ["linearizable", "sequential", "causal", "staleness", "all"] {
-        let ran = check(&register, &["--consistency", level]);
-        expect(&ran, 3, &words);
-        assert!(!ran.out.contains("holds") && !ran.out.contains("no read succeeded"), "{ran:#?}");
+        let output = check(&register, &["--consistency", level]);
+        expect(&output, 3, &phrases);
+        assert!(
+            !output.out.contains("holds") && !output.out.contains("no read succeeded"),
+            "{output:#?}"
+        );
     }
-    expect(&check(&register[1..], &["--model", "register"]), 3, &words);
+    expect(&check(&register[1..], &["--model", "register"]), 3, &phrases);
 
-    // Nil is not a result of these.
+    // A counter or a set cannot return nil.
     for model in ["counter", "set"] {
         let history = [update("add", "1", "ok"), misnamed("read", "\"value\":null,\"val\":99")];
-        expect(&check(&history, &["--model", model]), 3, &words);
+        expect(&check(&history, &["--model", model]), 3, &phrases);
     }
 
     let read = operation(1, "txn", "\"value\":[[\"r\",1,null]]", "ok", "\"val\":[[\"r\",1,9]]");
-    expect(&check(&[transaction(0, "['w',1,5]"), read.clone()], &[]), 3, &words);
+    expect(&check(&[transaction(0, "['w',1,5]"), read.clone()], &[]), 3, &phrases);
     let completion = read.lines().nth(1).expect("two lines").to_owned();
-    expect(&check(&[completion], &[]), 3, &words);
+    expect(&check(&[completion], &[]), 3, &phrases);
 
-    let one_of_two = [register.concat(), answer(2, "read", "1")];
-    expect(&check(&one_of_two, &[]), 0, &words[1..]);
+    let one_of_two = [register.concat(), returning(2, "read", "1")];
+    expect(&check(&one_of_two, &[]), 0, &phrases[1..]);
 
-    let here = folder("verdicts-no-result");
-    std::fs::write(here.join("h.jsonl"), register.concat()).expect("a file for the test");
+    let dir = temp_dir("verdicts-no-result");
+    std::fs::write(dir.join("h.jsonl"), register.concat()).expect("a test file");
     let shards = ["1/2", "2/2"].map(|share| {
-        concord(&here, &["check", "h.jsonl", "--model", "register", "--json", "--shard", share]).out
+        concord(&dir, &["check", "h.jsonl", "--model", "register", "--json", "--shard", share]).out
     });
-    std::fs::write(here.join("all.json"), shards.concat()).expect("a file for the test");
-    expect(&concord(&here, &["merge", "all.json"]), 3, &words);
+    std::fs::write(dir.join("all.json"), shards.concat()).expect("a test file");
+    expect(&concord(&dir, &["merge", "all.json"]), 3, &phrases);
 }
 
 #[test]
-fn a_timed_out_compare_and_set_is_not_a_blind_write() {
+fn timed_out_cas_is_not_blind_write() {
     let history = |read| {
-        [update("write", "1", "ok"), update("cas", "[7,3]", "info"), answer(1, "read", read)]
+        [update("write", "1", "ok"), update("cas", "[7,3]", "info"), returning(1, "read", read)]
     };
     for level in ["causal", "causal-memory", "causal-convergence", "pram", "monotonic-reads"] {
         expect(&check(&history("3"), &["--consistency", level]), 1, &["cas"]);
         expect(&check(&history("1"), &["--consistency", level]), 0, &[]);
         let unknown = ["--consistency", level, "--initial", "unknown"];
-        assert_ne!(check(&history("3")[1..], &unknown).code, 1, "it may have begun at 7");
+        assert_ne!(check(&history("3")[1..], &unknown).code, 1, "the initial value may be 7");
     }
     expect(&check(&history("3"), &["--consistency", "staleness"]), 3, &["not checkable"]);
     expect(&check(&history("1"), &["--consistency", "staleness"]), 0, &[]);
@@ -334,11 +350,11 @@ fn a_timed_out_compare_and_set_is_not_a_blind_write() {
 }
 
 #[test]
-fn a_jepsen_run_does_not_hide_the_histories_beside_it() {
+fn histories_next_to_jepsen_run_are_checked() {
     let run = "{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write}";
-    let stale = [update("write", "1", "ok"), answer(1, "read", "null")].concat();
-    for place in ["today.jsonl", "old/today", "other/deeper/today.json", "old/n1/today.jsonl"] {
-        let here = folder("verdicts-directory");
+    let stale = [update("write", "1", "ok"), returning(1, "read", "null")].concat();
+    for location in ["today.jsonl", "old/today", "other/deeper/today.json", "old/n1/today.jsonl"] {
+        let dir = temp_dir("verdicts-directory");
         let files = [
             ("old/history.edn", run),
             ("old/results.edn", "{:valid? true}"),
@@ -347,57 +363,61 @@ fn a_jepsen_run_does_not_hide_the_histories_beside_it() {
             ("old/n1/server.jsonl", "{\"level\":\"info\",\"msg\":\"started\"}\n"),
             ("old/n1/steps.json", "[[1, 2]]"),
             ("notes.txt", "remember the milk"),
-            (place, &stale),
+            (location, &stale),
         ];
         for (name, text) in files {
-            let path = here.join("runs").join(name);
+            let path = dir.join("runs").join(name);
             std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-            std::fs::write(path, text).expect("a file for the test");
+            std::fs::write(path, text).expect("a test file");
         }
 
-        let ran = concord(&here, &["check", "runs"]);
-        expect(&ran, 1, &[place, "2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"]);
+        let output = concord(&dir, &["check", "runs"]);
+        expect(&output, 1, &[location, "2 files: 1 hold, 1 violated, 0 unknown, 0 unusable"]);
         assert_eq!(
-            ran.err.replace('\\', "/"),
+            output.err.replace('\\', "/"),
             "skipped in runs: notes.txt, old/n1/server.jsonl, old/n1/steps.json (not a history); \
              independent, jepsen.log, results.edn (part of a Jepsen run)\n"
         );
-        assert_eq!(concord(&here, &["check", "runs", "--json"]).json().len(), 2);
+        assert_eq!(concord(&dir, &["check", "runs", "--json"]).json().len(), 2);
 
-        std::fs::write(here.join("runs/broken.jsonl"), "{\"proces\":0}").expect("a file");
-        expect(&concord(&here, &["check", "runs"]), 2, &["broken.jsonl: line 1"]);
+        std::fs::write(dir.join("runs/broken.jsonl"), "{\"proces\":0}").expect("a file");
+        expect(&concord(&dir, &["check", "runs"]), 2, &["broken.jsonl: line 1"]);
     }
 }
 
 #[test]
-fn an_initial_value_that_is_written_later_gets_a_hint() {
-    let later = [update("write", "3", "ok"), update("write", "0", "ok"), answer(1, "read", "0")];
-    for first in [answer(1, "read", "0"), update("cas", "[0,1]", "ok")] {
+fn rewritten_initial_value_gets_hint() {
+    let later = [update("write", "3", "ok"), update("write", "0", "ok"), returning(1, "read", "0")];
+    for first in [returning(1, "read", "0"), update("cas", "[0,1]", "ok")] {
         let history = [update("cas", "[4,0]", "fail"), first, later.concat()];
         expect(&check(&history, &[]), 1, &["it holds with --initial 0"]);
     }
 }
 
 #[test]
-fn the_names_of_elle_are_accepted() {
+fn elle_names_are_accepted() {
     let history = [transaction(0, "['append','x',1]"), transaction(1, "['r','x',[]]")];
     for model in ["list-append", "rw-register"] {
-        let ran = check(&history, &["--model", model, "--consistency", "strong-serializable"]);
-        expect(&ran, 1, &["strict-serializable", "need no --model"]);
-        expect(&check(&[answer(0, "read", "1")], &["--model", model]), 2, &["single operations"]);
+        let output = check(&history, &["--model", model, "--consistency", "strong-serializable"]);
+        expect(&output, 1, &["strict-serializable", "need no --model"]);
+        expect(
+            &check(&[returning(0, "read", "1")], &["--model", model]),
+            2,
+            &["single operations"],
+        );
     }
     expect(&check(&history, &["--consistency-models", "PL-3"]), 0, &["serializable"]);
 }
 
 #[test]
-fn violations_with_compare_and_sets_and_appends_have_a_sentence() {
+fn cas_and_append_violations_are_explained() {
     let swap = |pair| update("cas", pair, "ok");
     let unwritten = "The cas in line 1 found 0, which no operation wrote.";
     expect(&check(&[swap("[0,1]")], &["--model", "cas-register"]), 1, &[unwritten]);
     let [one, other] = [swap("[0,1]"), swap("[0,2]").replace(":0,", ":1,")];
     let lines = one.lines().zip(other.lines()).map(|(one, other)| format!("{one}\n{other}\n"));
-    let ran = check(&lines.collect::<Vec<_>>(), &["--model", "cas-register", "--initial", "0"]);
-    expect(&ran, 1, &["replaced 0, which was there only once."]);
+    let output = check(&lines.collect::<Vec<_>>(), &["--model", "cas-register", "--initial", "0"]);
+    expect(&output, 1, &["replaced 0, which was there only once."]);
 
     let append = |piece: &str| {
         let fields = format!("\"key\":1,\"value\":\"{piece}\"");
@@ -415,13 +435,13 @@ fn violations_with_compare_and_sets_and_appends_have_a_sentence() {
 }
 
 #[test]
-fn what_does_not_fit_in_memory_is_unknown_before_it_is_built() {
+fn memory_estimate_stops_oversized_checks() {
     let pairs = (0..2_000).map(|value| value.to_string());
     let history: Vec<String> =
-        pairs.map(|value| update("write", &value, "ok") + &answer(1, "read", &value)).collect();
+        pairs.map(|value| update("write", &value, "ok") + &returning(1, "read", &value)).collect();
     for level in ["linearizable", "sequential", "causal", "staleness", "convergence", "all"] {
-        let ran = check(&history, &["--consistency", level, "--memory", "2"]);
-        expect(&ran, 3, &["4000 operations", "memory bound reached (2 MB, --memory)"]);
+        let output = check(&history, &["--consistency", level, "--memory", "2"]);
+        expect(&output, 3, &["4000 operations", "memory bound reached (2 MB, --memory)"]);
     }
     expect(&check(&history, &["--consistency", "monotonic-reads", "--memory", "8"]), 0, &[]);
 
@@ -429,6 +449,6 @@ fn what_does_not_fit_in_memory_is_unknown_before_it_is_built() {
         (0..4_000).map(|it| transaction(0, &format!("['w',1,{it}]"))).collect();
     expect(&check(&writes, &["--memory", "1"]), 3, &["4000 transactions", "memory bound reached"]);
 
-    let oversized = answer(0, "read", &format!("\"{}\"", "x".repeat(3 << 20)));
+    let oversized = returning(0, "read", &format!("\"{}\"", "x".repeat(3 << 20)));
     expect(&check(&[oversized], &["--memory", "100"]), 2, &["line 2", "--memory"]);
 }

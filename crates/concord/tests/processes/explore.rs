@@ -3,14 +3,14 @@
 
 use std::collections::BTreeSet;
 
-use crate::common::browser::{browser, look, look_narrow};
-use crate::common::{concord, folder};
+use crate::common::browser::{browser, run_script, run_script_narrow};
+use crate::common::{concord, temp_dir};
 
 #[test]
-fn the_default_runs_hold_and_reach_what_they_are_for() {
-    let ran = concord(&folder("explore-all"), &["explore", "--json"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let rows = ran.json();
+fn default_configurations_hold_with_full_coverage() {
+    let output = concord(&temp_dir("explore-all"), &["explore", "--json"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let rows = output.json();
     assert_eq!(rows.len(), 4);
     for row in &rows {
         assert_eq!(row["verdict"], "holds", "{row}");
@@ -24,19 +24,21 @@ fn the_default_runs_hold_and_reach_what_they_are_for() {
 }
 
 #[test]
-fn the_default_runs_notice_every_missing_guard_but_those_with_a_reason() {
-    let ran = concord(&folder("explore-weaken"), &["explore", "--weaken", "--json"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let rows = ran.json();
+fn injected_bugs_are_detected_or_explained() {
+    let output = concord(&temp_dir("explore-weaken"), &["explore", "--weaken", "--json"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let rows = output.json();
     let unexplained =
         rows.iter().filter(|row| row["steps"].is_null() && row["unnoticed"].is_null());
-    assert_eq!(unexplained.count(), 0, "{ran:?}");
+    assert_eq!(unexplained.count(), 0, "{output:?}");
+
+    // The reason for an undetected bug must name the test that catches its mutant.
     let mutants = [
         ("raft", include_str!("../../../raft-core/tests/mutants.toml")),
         ("paxos", include_str!("../../../paxos-core/tests/mutants.toml")),
     ];
     for row in rows.iter().filter(|row| row["steps"].is_null()) {
-        let text = |field: &str| row[field].as_str().expect("a text").to_owned();
+        let text = |field: &str| row[field].as_str().expect("a string").to_owned();
         let (_, file) = mutants.iter().find(|(name, _)| *name == text("protocol")).expect("a file");
         let (_, mutant) =
             file.split_once(&format!("\n[{}]\n", text("weakness"))).expect("a mutant");
@@ -45,15 +47,16 @@ fn the_default_runs_notice_every_missing_guard_but_those_with_a_reason() {
         let mutant = mutant.split("\n[").next().expect("its text");
         assert!(mutant.contains(&format!("::{test}\"")), "{row}");
     }
-    let noticed = rows.iter().filter(|row| !row["steps"].is_null());
-    let noticed: BTreeSet<&str> = noticed.filter_map(|row| row["weakness"].as_str()).collect();
-    assert_eq!((rows.len(), noticed.len()), (35, 30), "{noticed:?}");
+
+    let detected = rows.iter().filter(|row| !row["steps"].is_null());
+    let detected: BTreeSet<&str> = detected.filter_map(|row| row["weakness"].as_str()).collect();
+    assert_eq!((rows.len(), detected.len()), (35, 30), "{detected:?}");
     let page = include_str!("../../docs/explore.md");
     assert!(page.contains("injects 35 bugs") && page.contains(" 30 are detected"));
 }
 
-/// Clicks and keys, and the page after each.
-const HANDS: &str = r#"
+/// Steps through the trace with clicks and keys, and records the page after each.
+const INTERACTION_SCRIPT: &str = r#"
   const node = (id) => document.getElementById(id);
   const see = () => ({ now: run.view.now, text: node("now").textContent, others: node("others").innerText, isAlone: node("others").hidden });
   found.first = see();
@@ -69,19 +72,20 @@ const HANDS: &str = r#"
 "#;
 
 #[test]
-fn one_steps_through_a_disaster_and_sees_what_else_could_have_happened() {
-    let here = folder("explore-page");
-    let words = ["explore", "--weaken", "votes-twice-in-a-term", "--report", "run.html"];
-    let ran = concord(&here, &words);
-    assert_eq!(ran.code, 1, "{ran:?}");
-    let page = std::fs::read_to_string(here.join("run.html")).expect("a page");
+fn report_steps_through_counterexample_and_alternatives() {
+    let dir = temp_dir("explore-page");
+    let arguments = ["explore", "--weaken", "votes-twice-in-a-term", "--report", "run.html"];
+    let output = concord(&dir, &arguments);
+    assert_eq!(output.code, 1, "{output:?}");
+    let page = std::fs::read_to_string(dir.join("run.html")).expect("an HTML report");
     assert!(!page.contains("http:") && !page.contains("https:") && !page.contains("src="));
+
     let Some(browser) = browser() else {
-        println!("browser absent: the page of concord explore --report stays unopened");
+        println!("browser absent: the report of concord explore was not tested");
         return;
     };
-    let found = look(browser, &here, &page, HANDS, &[]);
-    let text = |value: &serde_json::Value| value.as_str().expect("a text").to_owned();
+    let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
+    let text = |value: &serde_json::Value| value.as_str().expect("a string").to_owned();
     assert!(text(&found["first"]["text"]).contains("is the leader in term 1"), "{found}");
     assert!(text(&found["first"]["text"]).contains("step 10"), "{found}");
     assert_eq!(found["first"]["isAlone"], false, "{found}");
@@ -96,8 +100,9 @@ fn one_steps_through_a_disaster_and_sees_what_else_could_have_happened() {
     assert_eq!(followers.filter(|row| text(row).contains("a follower, term 0")).count(), 2);
     assert!(text(&found["steps"][0]).starts_with("  1.  "), "{found}");
     assert_eq!(found["inside"], true);
+
     let flags = ["--blink-settings=preferredColorScheme=0"];
-    let found = look_narrow(browser, &here, &page, HANDS, 390, &flags);
+    let found = run_script_narrow(browser, &dir, &page, INTERACTION_SCRIPT, 390, &flags);
     assert_eq!(found["inside"], true, "nothing is wider than the screen");
     assert_eq!(found["ground"], "rgb(21, 24, 28)");
 }

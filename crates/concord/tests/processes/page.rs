@@ -6,12 +6,12 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use crate::common::browser::{browser, look};
-use crate::common::{concord, folder};
+use crate::common::browser::{browser, run_script};
+use crate::common::{concord, temp_dir};
 use serde_json::Value;
 
-/// What people do, and what they see then.
-const HANDS: &str = r#"
+/// Zooms, drags, hovers and presses keys, and records the page after each action.
+const INTERACTION_SCRIPT: &str = r#"
   const picture = document.getElementById("picture"), tip = document.getElementById("tip");
   const detail = document.getElementById("detail");
   const see = () => { timeline.draw(); return { ...picture.dataset, left: +picture.dataset.left, right: +picture.dataset.right }; };
@@ -57,15 +57,15 @@ const HANDS: &str = r#"
   found.millis = (performance.now() - start) / 10;
 "#;
 
-/// The page of this history, and the words of its verdict.
-fn page(folder: &Path, name: &str, text: &str, arguments: &[&str]) -> String {
-    std::fs::write(folder.join(name), text).expect("a file");
-    let ran = concord(folder, &[&["check", name, "--report", "page.html"], arguments].concat());
-    assert_eq!(ran.code, 1, "{ran:?}");
-    std::fs::read_to_string(folder.join("page.html")).expect("a page")
+/// The HTML report of this history, which must be violated.
+fn page(dir: &Path, name: &str, text: &str, arguments: &[&str]) -> String {
+    std::fs::write(dir.join(name), text).expect("a file");
+    let output = concord(dir, &[&["check", name, "--report", "page.html"], arguments].concat());
+    assert_eq!(output.code, 1, "{output:?}");
+    std::fs::read_to_string(dir.join("page.html")).expect("an HTML report")
 }
 
-/// Clients that write and read a register in turn, `operations` in all; late in the run one reads an old value.
+/// A history of `operations` writes and reads on a register, with one stale read near the end.
 fn stale(operations: usize) -> String {
     let mut text = String::new();
     let mut event = |process: usize, kind: &str, function: &str, value: usize| {
@@ -86,33 +86,36 @@ fn stale(operations: usize) -> String {
     text
 }
 
-fn count(found: &Value, what: &str) -> usize {
-    let text = found[what].as_str().expect("a count");
+fn count(found: &Value, field: &str) -> usize {
+    let text = found[field].as_str().expect("a count");
     text.parse().expect("a number")
 }
 
 fn span(found: &Value) -> f64 {
-    found["right"].as_f64().expect("a place") - found["left"].as_f64().expect("a place")
+    found["right"].as_f64().expect("a position") - found["left"].as_f64().expect("a position")
 }
 
 #[test]
-fn the_page_works_in_a_browser() {
-    let here = folder("page-works");
-    let page = page(&here, "h.jsonl", &stale(60), &["--model", "register"]);
+fn report_supports_zoom_pan_and_tooltips() {
+    let dir = temp_dir("page-works");
+    let page = page(&dir, "h.jsonl", &stale(60), &["--model", "register"]);
     let Some(browser) = browser() else {
-        println!("browser absent: nobody opened the page of concord check --report");
+        println!("browser absent: the report of concord check was not tested");
         return;
     };
     println!("browser tested: {browser}");
-    let found = look(browser, &here, &page, HANDS, &[]);
+
+    let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
     assert_eq!(count(&found["first"], "lanes"), 8);
     assert_eq!(count(&found["first"], "bars"), 60);
-    // The whole history shows every bar; closer, fewer.
+
+    // The full view draws every bar, and zooming in draws fewer.
     assert_eq!(count(&found["whole"], "drawn"), 60);
     assert!(count(&found["closer"], "drawn") < 60, "{found}");
     assert!(span(&found["closer"]) < span(&found["whole"]) / 4.0);
     assert!(found["dragged"]["left"].as_f64() > found["closer"]["left"].as_f64());
     assert!(found["moved"]["left"].as_f64() < found["dragged"]["left"].as_f64());
+
     // The evidence: the read, and the writes that make it stale.
     let core = found["core"].as_u64().expect("a count");
     assert!(core >= 2);
@@ -127,7 +130,8 @@ fn the_page_works_in_a_browser() {
         "{found}"
     );
     assert_eq!(count(&found["all"], "drawn"), 60);
-    // Red, on light ground.
+
+    // The evidence has a red outline on a light background.
     assert_eq!(found["outline"], serde_json::json!([192, 37, 27]));
     assert_eq!(
         (found["dark"].as_bool(), found["ground"].as_str()),
@@ -136,11 +140,17 @@ fn the_page_works_in_a_browser() {
 }
 
 #[test]
-fn the_page_is_dark_where_that_is_wished() {
-    let here = folder("page-dark");
-    let page = page(&here, "h.jsonl", &stale(20), &["--model", "register"]);
+fn report_follows_dark_mode_preference() {
+    let dir = temp_dir("page-dark");
+    let page = page(&dir, "h.jsonl", &stale(20), &["--model", "register"]);
     let Some(browser) = browser() else { return };
-    let found = look(browser, &here, &page, HANDS, &["--blink-settings=preferredColorScheme=0"]);
+    let found = run_script(
+        browser,
+        &dir,
+        &page,
+        INTERACTION_SCRIPT,
+        &["--blink-settings=preferredColorScheme=0"],
+    );
     assert_eq!(
         (found["dark"].as_bool(), found["ground"].as_str()),
         (Some(true), Some("rgb(21, 24, 28)"))
@@ -149,62 +159,64 @@ fn the_page_is_dark_where_that_is_wished() {
 }
 
 #[test]
-fn ten_thousand_operations_are_drawn_as_far_as_they_are_visible() {
-    let here = folder("page-large");
-    let page = page(&here, "h.jsonl", &stale(10_000), &["--model", "register"]);
+fn large_report_draws_only_visible_operations() {
+    let dir = temp_dir("page-large");
+    let page = page(&dir, "h.jsonl", &stale(10_000), &["--model", "register"]);
     let Some(browser) = browser() else { return };
-    let found = look(browser, &here, &page, HANDS, &[]);
+    let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
     assert_eq!(count(&found["whole"], "bars"), 10_000);
     assert_eq!(count(&found["whole"], "drawn"), 10_000);
     assert!(count(&found["jumped"], "drawn") < 400, "{found}");
     println!("10,000 operations drawn in {} ms", found["millis"]);
 }
 
-// A value that looks like the end of the script stays a value, also to a browser.
+// A value that contains `</script>` must not end the script.
 #[test]
-fn markup_in_values_stays_text() {
-    let here = folder("page-markup");
+fn markup_in_values_is_escaped() {
+    let dir = temp_dir("page-markup");
     let evil = "</script><script>document.title='taken'</script><img src=x onerror=alert(1)>";
     let text = stale(10).replace("\"value\":0,", &format!("\"value\":\"{evil}\","));
     let text = text.replace("\"value\":1,", &format!("\"value\":\"{evil}1\","));
-    let page = page(&here, "h.jsonl", &text, &["--model", "register"]);
+    let page = page(&dir, "h.jsonl", &text, &["--model", "register"]);
     assert!(!page.contains(evil));
+
     let Some(browser) = browser() else { return };
-    let found = look(browser, &here, &page, HANDS, &[]);
+    let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
     assert!(
         found["next"].as_str().is_some_and(|next| next.contains("</script><script>")),
         "{found}"
     );
-    let dom = std::fs::read_to_string(here.join("dom.html")).expect("what the browser saw");
+    let dom = std::fs::read_to_string(dir.join("dom.html")).expect("the DOM dump");
     assert!(dom.contains("<title>violated: h.jsonl</title>") && !dom.contains("<img"));
 }
 
 #[test]
-fn a_page_asks_the_network_for_nothing() {
-    let here = folder("page-network");
-    let page = page(&here, "h.jsonl", &stale(10), &["--model", "register"]);
+fn report_loads_no_external_resources() {
+    let dir = temp_dir("page-network");
+    let page = page(&dir, "h.jsonl", &stale(10), &["--model", "register"]);
     assert!(!page.contains("http:") && !page.contains("https:") && !page.contains("src="));
     assert!(page.contains("default-src 'none'"));
 }
 
 #[test]
-fn evidence_that_is_far_apart_is_shown_whole_at_first() {
-    let here = folder("page-wide");
+fn initial_view_includes_distant_evidence() {
+    let dir = temp_dir("page-wide");
     // The read at the end sees a value that was replaced thousands of events before.
     let text = stale(4_000).replace("\"value\":1597,", "\"value\":2,");
-    let page = page(&here, "h.jsonl", &text, &["--model", "register"]);
+    let page = page(&dir, "h.jsonl", &text, &["--model", "register"]);
     let picture = page.find("<canvas").expect("a picture");
-    assert!(picture < page.find("<section>").expect("a text"), "the picture comes first");
+    assert!(picture < page.find("<section>").expect("a string"), "the picture comes first");
+
     let Some(browser) = browser() else { return };
-    let found = look(browser, &here, &page, HANDS, &[]);
+    let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
     assert_eq!(count(&found["first"], "marked") as u64, found["core"], "{found}");
     assert!(count(&found["first"], "drawn") < 100, "{found}");
     assert_eq!(count(&found["whole"], "drawn"), 4_000);
 }
 
 #[test]
-fn faults_are_drawn_and_operations_name_their_nodes() {
-    let here = folder("page-faults");
+fn report_shows_faults_and_node_names() {
+    let dir = temp_dir("page-faults");
     let text = r#"{"process":0,"type":"invoke","f":"write","value":1,"node":"n1"}
 {"process":0,"type":"ok","f":"write","value":1,"node":"n1"}
 {"process":"nemesis","type":"info","f":"start-partition","value":"<b>n2</b>"}
@@ -216,10 +228,11 @@ fn faults_are_drawn_and_operations_name_their_nodes() {
 {"process":1,"type":"invoke","f":"read","value":null,"node":"n1"}
 {"process":1,"type":"ok","f":"read","value":2,"node":"n1"}
 "#;
-    let page = page(&here, "h.jsonl", text, &["--model", "register"]);
+    let page = page(&dir, "h.jsonl", text, &["--model", "register"]);
     assert!(page.contains("Faults during the evidence: partition &lt;b&gt;n2&lt;/b&gt;</p>"));
+
     let Some(browser) = browser() else { return };
-    let hands = r#"
+    let script = r#"
       timeline.draw();
       found.faults = picture.dataset.faults;
       found.details = timeline.bars.map(() => {
@@ -228,7 +241,7 @@ fn faults_are_drawn_and_operations_name_their_nodes() {
         return [/at node (\w+)/.exec(text)[1], text.includes("during a fault (line 3: start-partition")];
       });
     "#;
-    let found = look(browser, &here, &page, hands, &[]);
+    let found = run_script(browser, &dir, &page, script, &[]);
     assert_eq!(found["faults"], "1");
     let expected = serde_json::json!([["n1", false], ["n1", true], ["n2", true], ["n1", false]]);
     assert_eq!(found["details"], expected);

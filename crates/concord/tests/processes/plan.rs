@@ -8,11 +8,11 @@ mod leaders;
 mod meet;
 mod shown;
 
-use crate::common::{Ran, concord, folder};
+use crate::common::{RunOutput, concord, temp_dir};
 
-/// Plans this text, with these flags.
-fn plan(text: &str, flags: &[&str]) -> Ran {
-    let here = folder("plan");
-    std::fs::write(here.join("p.toml"), text).expect("a file for the test");
-    concord(&here, &[&["plan", "p.toml"][..], flags].concat())
+/// Runs `concord plan` on a file with this text.
+fn plan(text: &str, flags: &[&str]) -> RunOutput {
+    let dir = temp_dir("plan");
+    std::fs::write(dir.join("p.toml"), text).expect("a test file");
+    concord(&dir, &[&["plan", "p.toml"][..], flags].concat())
 }

@@ -5,11 +5,11 @@
 
 use std::path::Path;
 
-use crate::common::browser::{browser, look, look_narrow};
-use crate::common::{concord, folder};
+use crate::common::browser::{browser, run_script, run_script_narrow};
+use crate::common::{concord, temp_dir};
 use serde_json::{Value, json};
 
-/// Three nodes, and candidates of these names.
+/// A plan with three nodes, and one candidate per name.
 fn plan(names: &[&str]) -> String {
     let mut text =
         "[nodes]\na = { failure = 0.01 }\nb = { failure = 0.02 }\nc = { failure = 0.03 }\n"
@@ -21,31 +21,31 @@ fn plan(names: &[&str]) -> String {
     text
 }
 
-/// What the binary writes about this plan.
-fn page(folder: &Path, file: &str, names: &[&str]) -> String {
-    std::fs::write(folder.join(file), plan(names)).expect("a file");
-    let ran = concord(folder, &["plan", file, "--report", "page.html"]);
-    assert!([0, 3].contains(&ran.code), "{ran:?}");
-    std::fs::read_to_string(folder.join("page.html")).expect("a page")
+/// The HTML report for that plan.
+fn page(dir: &Path, file: &str, names: &[&str]) -> String {
+    std::fs::write(dir.join(file), plan(names)).expect("a file");
+    let output = concord(dir, &["plan", file, "--report", "page.html"]);
+    assert!([0, 3].contains(&output.code), "{output:?}");
+    std::fs::read_to_string(dir.join("page.html")).expect("an HTML report")
 }
 
 const DATA: &str = "<script type=\"application/json\" id=\"data\">";
 
-/// The same page with other data.
-fn with(page: &str, candidates: &Value) -> String {
+/// Replaces the data of a report.
+fn with_data(page: &str, candidates: &Value) -> String {
     let (before, rest) = page.split_once(DATA).expect("the data");
-    let (_, after) = rest.split_once("</script>").expect("their end");
+    let (_, after) = rest.split_once("</script>").expect("the end of the data");
     let data = candidates.to_string().replace('<', "\\u003c");
     format!("{before}{DATA}{data}</script>{after}")
 }
 
-/// So many candidates about which everything is known but what every third lacks.
-fn made_up(count: usize) -> Value {
+/// Synthetic results for `count` candidates. Every third one has no timing data.
+fn synthetic(count: usize) -> Value {
     (0..count).map(candidate).collect()
 }
 
-fn candidate(place: usize) -> Value {
-    let size = place as f64 + 1.0;
+fn candidate(index: usize) -> Value {
+    let size = index as f64 + 1.0;
     let percentiles = json!({"p50": size, "p99": 9.0 * size, "p999": 20.0 * size,
         "intervals": [[0.9 * size, 1.1 * size], [8.0 * size, 10.0 * size], [15.0 * size, 25.0 * size]]});
     let times = || (0..60).map(|step| 0.1 * 1.15_f64.powi(step));
@@ -59,22 +59,24 @@ fn candidate(place: usize) -> Value {
         let read_fraction = f64::from(step) / 10.0;
         (read_fraction, size * (1.2 - read_fraction))
     };
-    let dominated_by = if place == 3 { vec!["majority 0"] } else { vec![] };
+
+    let dominated_by = if index == 3 { vec!["majority 0"] } else { vec![] };
     let mut outcome = json!({
-        "name": format!("majority {place}"), "protocol": "quorum", "is_found": place > 4, "nodes": ["a", "b", "c", "d", "e"],
+        "name": format!("majority {index}"), "protocol": "quorum", "is_found": index > 4, "nodes": ["a", "b", "c", "d", "e"],
         "reads": "a*b", "writes": "a + b", "read_resilience": 2, "write_resilience": 1, "resilience": 1,
         "read_unavailability": 0.03 / size, "write_unavailability": 0.0002 * size,
         "load": 1.0 / (100.0 + size), "capacity": 100.0 + size, "network_load": 3.0, "latency": 30.0 - size,
         "certificate": {"value": 1.0, "bound": 1.0, "gap": 0.0},
         "strategy": {"reads": [[["a", "b"], 1.0]], "writes": [[["a"], 0.5], [["b"], 0.5]]},
         "load_by_read_fraction": (0..=10).map(load).collect::<Vec<_>>(),
-        "partitions": cells(place), "dominated_by": dominated_by,
+        "partitions": cells(index), "dominated_by": dominated_by,
         "link_states": {"states": 1_048_576, "classes": 9608, "counts": {"read": {"total": 1, "side": 700_000, "none": 348_575}}},
         "claims": [{"operation": "read", "in_partition": "PC", "else": "EC", "delay_sensitivity": 2.0, "is_confirmed": true,
             "gives_up": ["availability"], "machine": "a store", "else_witness": "a read missed a write",
             "witness": "split {a b c} | {d e}: a read at d is not answered"}],
     });
-    if place % 3 != 2 {
+
+    if index % 3 != 2 {
         let timing = json!({
             "method": "sampled", "error": 0.01, "consistent_at": {"0": 0.5, "10": 0.9}, "t_visibility_999_ms": 30.0 * size,
             "t_visibility_999_interval_ms": [28.0 * size, 33.0 * size], "read_latency": percentiles, "write_latency": percentiles,
@@ -89,19 +91,19 @@ fn candidate(place: usize) -> Value {
 }
 
 /// 26 shapes by two operations and two sides: 104 rows.
-fn cells(place: usize) -> Vec<Value> {
+fn cells(index: usize) -> Vec<Value> {
     let mut cells = Vec::new();
     for number in 0..26 {
         let kind = ["minority", "halves", "bridge"][number % 3];
         for operation in ["read", "write"] {
             for side in [["a", "b", "c"].as_slice(), &["d", "e"]] {
-                let is_answered = side.len() > 2 || place == 1;
+                let is_available = side.len() > 2 || index == 1;
                 let mut cell = json!({
                     "shape": format!("split {number} {{a b c}} | {{d e}}"), "kind": kind, "operation": operation, "side": side,
-                    "availability": if is_answered { "side" } else { "none" }, "because": "the quorum a b is left",
-                    "attainable": "linearizable", "witness": format!("witness of {place} in {number}: {operation} at {}", side[0]),
+                    "availability": if is_available { "side" } else { "none" }, "because": "the quorum a b is left",
+                    "attainable": "linearizable", "witness": format!("witness of {index} in {number}: {operation} at {}", side[0]),
                 });
-                if is_answered {
+                if is_available {
                     cell["model"] = json!("linearizable");
                 }
                 cells.push(cell);
@@ -111,8 +113,8 @@ fn cells(place: usize) -> Vec<Value> {
     cells
 }
 
-/// How people move about the page.
-const MOVES: &str = r#"
+/// JavaScript helpers that simulate user input.
+const SCRIPT_HELPERS: &str = r#"
 const all = (what, within = document) => [...within.querySelectorAll(what)];
 const visible = (node) => node.offsetParent !== null;
 const at = (node, x = 5, y = 5) => { const box = node.getBoundingClientRect(); return { clientX: box.left + x, clientY: box.top + y, bubbles: true, cancelable: true }; };
@@ -125,14 +127,14 @@ found.fetched = performance.getEntriesByType("resource").length;
 found.width = [innerWidth, document.documentElement.scrollWidth];
 "#;
 
-/// What everybody does, on a wide screen.
-const HANDS: &str = r##"
+/// Exercises every control on a wide screen.
+const INTERACTION_SCRIPT: &str = r##"
 found.series = ["load", "read_cdf", "write_cdf", "staleness"].map((id) => +byId(id).dataset.series);
 found.points = +byId("front").dataset.points;
 found.hollow = all("#front .mark.hollow").length;
 found.bands = all("#staleness .band").length;
 found.missing = all(".missing").map((node) => node.textContent);
-// The matrix: a cell tells its reasons under the pointer, and keeps them where it is clicked.
+// The matrix: a cell shows its reasons on hover, and a click pins them.
 const cell = cells()[4];
 point(cell);
 found.tip = said();
@@ -159,7 +161,7 @@ byId("filter-differing").click(); choose("filter-kind", ""); choose("filter-oper
 const grid = byId("grid");
 grid.scrollTop = 400;
 found.stays = Math.abs(grid.querySelector("thead th").getBoundingClientRect().top - grid.getBoundingClientRect().top) < 3;
-// The legend takes a candidate out of every picture, and brings it back.
+// The legend hides a candidate in every chart, and shows it again.
 const chip = all("#legend .chip")[1];
 chip.click();
 found.without = [chip.getAttribute("aria-pressed"), +byId("load").dataset.series, +byId("front").dataset.points, cells().length, all("#claims tbody tr").filter(visible).length];
@@ -168,7 +170,7 @@ found.again = [chip.getAttribute("aria-pressed"), +byId("load").dataset.series];
 all("#legend .all")[1].click();
 found.nobody = [+byId("load").dataset.series, all(".missing")[0].textContent];
 all("#legend .all")[0].click();
-// Sorting: the best first, then the other way; what is not known is last.
+// Sorting: best first, then reversed. Unknown values come last.
 const names = () => all("#summary tbody b").map((node) => node.textContent.slice(-1)).join("");
 const head = (key) => all("#summary th button").find((node) => node.dataset.key === key);
 found.order = [names()];
@@ -177,7 +179,7 @@ head("read_p99").click(); found.order.push(names());
 head("read_p99").click(); found.order.push(names());
 found.claim = all("#claims tbody tr")[0].textContent;
 found.dominated = all("#summary tr.dominated").map((row) => row.querySelector("small").textContent);
-// Read-outs of pictures, by pointer and by key.
+// Chart tooltips, by pointer and by key.
 const load = byId("load");
 point(load, 58 + (load.clientWidth - 74) / 2, 100);
 found.load = said();
@@ -194,7 +196,7 @@ const stairs = () => [byId("front").dataset.front, byId("front").querySelector("
 found.stairs = [stairs()];
 choose("front-y", "latency"); found.stairs.push(stairs());
 found.options = all("#front-x option").map((node) => node.value);
-// Every text against what lies under it, in light and in dark.
+// The contrast of all text with its background, in both themes.
 const channels = (colour) => { const parts = colour.match(/[\d.e-]+/g).map(Number); return colour.startsWith("color(") ? [...parts.slice(0, 3).map((v) => v * 255), parts[3] ?? 1] : [...parts.slice(0, 3), parts[3] ?? 1]; };
 const over = ([r, g, b, a], under) => [r, g, b].map((v, i) => v * a + under[i] * (1 - a));
 const under = (node) => {
@@ -229,46 +231,50 @@ for (const turn of [0, 1]) {
 }
 "##;
 
-fn text<'a>(found: &'a Value, what: &str) -> &'a str {
-    found[what].as_str().unwrap_or_else(|| panic!("{what}: {found}"))
+fn text<'a>(found: &'a Value, key: &str) -> &'a str {
+    found[key].as_str().unwrap_or_else(|| panic!("{key}: {found}"))
 }
 
 #[test]
-fn the_page_opens_with_the_answers_of_the_terminal() {
-    let here = folder("plan-page-answers");
+fn report_summary_matches_terminal_output() {
+    let dir = temp_dir("plan-page-answers");
     let plan = "[nodes]\na = { zone = 'x' }\nb = { zone = 'y' }\n\
         [[candidate]]\nname = 'rowa'\nprotocol = 'write-all'\n[[candidate]]\nname = 'both'\nr = 2\nw = 2\n";
-    std::fs::write(here.join("p.toml"), plan).expect("a file");
-    let ran = concord(&here, &["plan", "p.toml", "--report", "page.html"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let page = std::fs::read_to_string(here.join("page.html")).expect("a page");
-    let several = concord(&here, &["plan", "--n", "3,4,5", "--report", "sizes.html"]);
-    let sizes = std::fs::read_to_string(here.join("sizes.html")).expect("a page");
+    std::fs::write(dir.join("p.toml"), plan).expect("a file");
+    let output = concord(&dir, &["plan", "p.toml", "--report", "page.html"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let page = std::fs::read_to_string(dir.join("page.html")).expect("an HTML report");
+
+    let several = concord(&dir, &["plan", "--n", "3,4,5", "--report", "sizes.html"]);
+    let sizes = std::fs::read_to_string(dir.join("sizes.html")).expect("an HTML report");
     assert!(several.code == 0 && sizes.contains("<h1>3, 4 and 5 nodes</h1>"), "{several:?}");
+
     let Some(browser) = browser() else {
-        println!("browser absent: nobody opened the page of concord plan --report");
+        println!("browser absent: the report of concord plan was not tested");
         return;
     };
     let cards = "found.cards = all('#answers .card').map((card) => all('li', card).map((line) => line.textContent));";
-    let found = look(browser, &here, &page, &format!("{MOVES}{cards}"), &[]);
+    let found = run_script(browser, &dir, &page, &format!("{SCRIPT_HELPERS}{cards}"), &[]);
     let cards: Vec<Vec<String>> = serde_json::from_value(found["cards"].clone()).expect("lines");
-    let terminal = ran.out.split_whitespace().collect::<Vec<_>>().join(" ");
+    let terminal = output.out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(cards.iter().flatten().all(|line| terminal.contains(line.as_str())), "{cards:?}");
-    // Those of each candidate, and the ones that both share.
+    // One card per candidate, and one with the sentences that both share.
     assert!(cards.len() == 3 && cards.iter().all(|lines| !lines.is_empty()), "{cards:?}");
     assert!(cards[0].iter().all(|line| !cards[1].contains(line)), "{cards:?}");
 }
 
 #[test]
-fn the_page_of_a_plan_works_in_a_browser() {
-    let here = folder("plan-page-works");
-    let page = with(&page(&here, "cluster.toml", &["one"]), &made_up(4));
+fn report_controls_work_in_browser() {
+    let dir = temp_dir("plan-page-works");
+    let page = with_data(&page(&dir, "cluster.toml", &["one"]), &synthetic(4));
     let Some(browser) = browser() else {
-        println!("browser absent: nobody opened the page of concord plan --report");
+        println!("browser absent: the report of concord plan was not tested");
         return;
     };
     println!("browser tested: {browser}");
-    let found = look(browser, &here, &page, &format!("{MOVES}{HANDS}"), &[]);
+
+    let found =
+        run_script(browser, &dir, &page, &format!("{SCRIPT_HELPERS}{INTERACTION_SCRIPT}"), &[]);
     assert_eq!(found["fetched"], 0);
     assert_eq!(found["series"], json!([4, 3, 3, 3]));
     assert_eq!(
@@ -276,10 +282,11 @@ fn the_page_of_a_plan_works_in_a_browser() {
         (&json!(3), &json!(1), &json!(3))
     );
     assert_eq!(found["missing"][0], "Not known, so not drawn: majority 2.");
+
     // The second row: reads at d and e in the first shape.
     let witness = "witness of 0 in 0: read at d";
-    for place in ["tip", "kept"] {
-        let tip = text(&found, place);
+    for field in ["tip", "kept"] {
+        let tip = text(&found, field);
         assert!(
             tip.contains(witness)
                 && tip.contains("nothing: nobody is answered")
@@ -293,6 +300,7 @@ fn the_page_of_a_plan_works_in_a_browser() {
         (&json!(true), &json!(true), &json!(1))
     );
     assert!(text(&found, "keptByKey").contains("witness of 1 in 0: write at a"), "{found}");
+
     assert_eq!(found["rows"], json!([104, 32, 16, 8, "8 of 104 rows", 104]));
     assert_eq!(found["stays"], true);
     assert_eq!(found["without"], json!(["false", 3, 2, 312, 3]));
@@ -305,7 +313,8 @@ fn the_page_of_a_plan_works_in_a_browser() {
         claim.contains("PC/ECgives up availability") && claim.contains("a read missed a write"),
         "{claim}"
     );
-    // With no reads it is 1.2 times the size.
+
+    // With 0 % reads, the synthetic load is 1.2 times `size`.
     assert!(text(&found, "load").starts_with("50 % reads"), "{found}");
     assert!(text(&found, "loadAtNone").starts_with("0 % readsmajority 34.8"), "{found}");
     assert_eq!(found["loadAfter"], Value::Null);
@@ -320,17 +329,20 @@ fn the_page_of_a_plan_works_in_a_browser() {
             && text(&found, "front").contains("capacity, op/s"),
         "{found}"
     );
-    // Of those with a known latency of reads the first is best at it, and the last has the least load: all are on the front.
+
+    // Among the candidates with a read latency, the first has the lowest latency and the last the
+    // lowest load, so all are on the Pareto front.
     assert_eq!(found["stairs"][0], json!(["3", "3 candidates by load and read latency p99, ms"]));
     assert_eq!(found["stairs"][1], json!(["1", "4 candidates by load and strategy's latency, ms"]));
     let options = found["options"].as_array().expect("axes").len();
     assert!(options >= 12, "{found}");
+
     assert_eq!(found["ground"], json!(["rgb(252, 252, 250)", "rgb(21, 24, 28)"]));
-    assert_eq!(found["poor"], json!([]), "every text has a contrast of 4.5 to 1");
+    assert_eq!(found["poor"], json!([]), "all text needs a contrast of at least 4.5:1");
     assert!(found["texts"].as_u64() > Some(1000), "{found}");
 }
 
-const NARROW: &str = r##"
+const NARROW_SCRIPT: &str = r##"
 found.compact = all("#grid table.compact").length;
 found.looks = new Set(candidates.map((it) => it.colour + it.dash)).size;
 found.wide = all("body *").filter((node) => node.getBoundingClientRect().right > innerWidth + 1 && !node.closest(".box, #legend, svg")).map((node) => node.tagName + "." + node.className);
@@ -343,14 +355,14 @@ found.dark = getComputedStyle(document.body).backgroundColor;
 "##;
 
 #[test]
-fn twelve_candidates_fit_a_telephone() {
-    let here = folder("plan-page-narrow");
+fn twelve_candidates_fit_phone_screen() {
+    let dir = temp_dir("plan-page-narrow");
     let Some(browser) = browser() else { return };
-    let page = with(&page(&here, "cluster.toml", &["one"]), &made_up(12));
+    let page = with_data(&page(&dir, "cluster.toml", &["one"]), &synthetic(12));
     let flags = ["--blink-settings=preferredColorScheme=0"];
-    let hands = format!("{MOVES}{NARROW}");
-    let found = look_narrow(browser, &here, &page, &hands, 390, &flags);
-    assert_eq!(found["width"], json!([390, 390]), "no scrolling to the side");
+    let script = format!("{SCRIPT_HELPERS}{NARROW_SCRIPT}");
+    let found = run_script_narrow(browser, &dir, &page, &script, 390, &flags);
+    assert_eq!(found["width"], json!([390, 390]), "the page scrolls horizontally");
     assert_eq!(found["wide"], json!([]));
     assert_eq!(
         (&found["compact"], &found["looks"], &found["inside"]),
@@ -360,42 +372,50 @@ fn twelve_candidates_fit_a_telephone() {
     assert_eq!(found["dark"], "rgb(21, 24, 28)");
 }
 
-const READ: &str = r##"
+const TEXT_SCRIPT: &str = r##"
 found.title = document.title;
 found.names = all("#summary tbody b").map((node) => node.textContent);
 found.sections = all("section").filter(visible).map((section) => section.querySelector("h2").textContent);
 found.images = all("img").length;
 "##;
 
-// A name that looks like the end of the script stays a name.
+// A name that contains `</script>` must not end the script.
 #[test]
-fn names_stay_text_and_a_section_without_content_is_left_out() {
-    let here = folder("plan-page-names");
+fn names_are_escaped_and_empty_sections_omitted() {
+    let dir = temp_dir("plan-page-names");
     let names = [
         "</script><script>document.title='taken'</script>",
         "<img src=x onerror=alert(1)>",
         "\"quoted\" & 'so' \\u003c",
     ];
     let file = "a<b>&.toml";
-    let page = page(&here, file, &names);
+    let page = page(&dir, file, &names);
     assert!(!page.contains(names[0]) && !page.contains(names[1]) && !page.contains(file));
     assert_eq!(page.matches("<title>plan: a&lt;b&gt;&amp;.toml</title>").count(), 1);
     assert_eq!(page.matches("</script>").count(), 2, "the data and the script");
+
     let Some(browser) = browser() else { return };
-    let found = look(browser, &here, &page, &format!("{MOVES}{READ}"), &[]);
+    let found = run_script(browser, &dir, &page, &format!("{SCRIPT_HELPERS}{TEXT_SCRIPT}"), &[]);
     assert_eq!(found["title"], format!("plan: {file}"));
     assert_eq!(found["names"], json!(names));
     assert_eq!(found["images"], 0);
+
     let bare = json!([{"name": "bare", "protocol": "local", "load": null, "consistency_curve": [[null, [null, null, null]]], "read_cdf": [[0.0, null]]}]);
-    let left =
+    let cases =
         [(bare, json!(["Candidates", "Each candidate"])), (json!([]), json!(["Candidates"]))];
-    for (candidates, sections) in left {
-        let found = look(browser, &here, &with(&page, &candidates), &format!("{MOVES}{READ}"), &[]);
+    for (candidates, sections) in cases {
+        let found = run_script(
+            browser,
+            &dir,
+            &with_data(&page, &candidates),
+            &format!("{SCRIPT_HELPERS}{TEXT_SCRIPT}"),
+            &[],
+        );
         assert_eq!(found["sections"], sections);
     }
 }
 
-const EDGES: &str = r##"
+const LAYOUT_SCRIPT: &str = r##"
 found.cut = all(".plot svg").flatMap((picture) => {
   const room = picture.getBoundingClientRect();
   const isCut = (box) => box.left < room.left - 0.5 || box.right > room.right + 0.5;
@@ -409,12 +429,12 @@ const linesOf = (text) => { const range = document.createRange(); range.selectNo
 found.broken = all("#summary tbody b").flatMap((node) => [...node.childNodes]).filter((node) => node.nodeType === 3 && linesOf(node) > 1).map((node) => node.data);
 "##;
 
-// Loads of fast nodes, no latency of nodes, and reads that see everything at once.
+// The data has very small loads, no node latencies, and no stale reads.
 #[test]
-fn small_numbers_and_long_names_are_whole_and_what_was_not_given_is_no_best() {
-    let here = folder("plan-page-edges");
+fn labels_are_unclipped_and_absent_metrics_hidden() {
+    let dir = temp_dir("plan-page-edges");
     let Some(browser) = browser() else { return };
-    let mut data = made_up(2);
+    let mut data = synthetic(2);
     for candidate in data.as_array_mut().expect("candidates") {
         let size = if candidate["name"] == "majority 0" { 1.0 } else { 0.7 };
         candidate["name"] = json!(format!("QUORUM/QUORUM_{size}"));
@@ -423,25 +443,26 @@ fn small_numbers_and_long_names_are_whole_and_what_was_not_given_is_no_best() {
         candidate["t_visibility_999_ms"] = json!(0.0);
         candidate["consistency_curve"] = json!([]);
     }
-    let page = with(&page(&here, "cluster.toml", &["one"]), &data);
-    let hands = format!("{MOVES}{EDGES}");
+
+    let page = with_data(&page(&dir, "cluster.toml", &["one"]), &data);
+    let script = format!("{SCRIPT_HELPERS}{LAYOUT_SCRIPT}");
     for found in [
-        look(browser, &here, &page, &hands, &[]),
-        look_narrow(browser, &here, &page, &hands, 390, &[]),
+        run_script(browser, &dir, &page, &script, &[]),
+        run_script_narrow(browser, &dir, &page, &script, 390, &[]),
     ] {
         assert_eq!(found["cut"], json!([]));
         assert!(found["ticks"].to_string().contains("1.5 × 10⁻⁴"), "{found}");
         assert_eq!(found["broken"], json!([]));
         let columns = found["columns"].as_array().expect("columns");
         assert!(columns.contains(&json!("load")) && !columns.contains(&json!("latency")));
-        assert_eq!(found["stale"], json!(0), "nothing is stale, so there is no picture of it");
+        assert_eq!(found["stale"], json!(0), "no staleness chart without stale reads");
     }
 }
 
 #[test]
-fn the_page_of_a_plan_asks_the_network_for_nothing() {
-    let here = folder("plan-page-network");
-    let page = page(&here, "cluster.toml", &["one", "two"]);
+fn report_loads_no_external_resources() {
+    let dir = temp_dir("plan-page-network");
+    let page = page(&dir, "cluster.toml", &["one", "two"]);
     assert!(
         !page.contains("http:")
             && !page.contains("https:")
@@ -449,14 +470,14 @@ fn the_page_of_a_plan_asks_the_network_for_nothing() {
             && !page.contains("url(\"")
     );
     assert!(page.contains("default-src 'none'"));
-    assert!(!page.contains("innerHTML"), "what a user named never becomes markup");
+    assert!(!page.contains("innerHTML"), "user input must never become markup");
 }
 
 #[test]
-fn a_page_that_cannot_be_written_is_refused_before_anything_is_computed() {
-    let here = folder("plan-page-refused");
-    std::fs::write(here.join("cluster.toml"), plan(&["one"])).expect("a file");
-    let ran = concord(&here, &["plan", "cluster.toml", "--report", "absent/page.html"]);
-    assert_eq!((ran.code, ran.out.as_str()), (2, ""));
-    assert!(ran.err.contains("absent/page.html"), "{ran:?}");
+fn unwritable_report_fails_before_planning() {
+    let dir = temp_dir("plan-page-refused");
+    std::fs::write(dir.join("cluster.toml"), plan(&["one"])).expect("a file");
+    let output = concord(&dir, &["plan", "cluster.toml", "--report", "absent/page.html"]);
+    assert_eq!((output.code, output.out.as_str()), (2, ""));
+    assert!(output.err.contains("absent/page.html"), "{output:?}");
 }

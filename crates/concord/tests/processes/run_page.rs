@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use crate::common::browser::{browser, look, look_narrow};
-use crate::common::{concord, folder};
+use crate::common::browser::{browser, run_script, run_script_narrow};
+use crate::common::{concord, temp_dir};
 use serde_json::json;
 
-/// What people do, and what they see then.
-const HANDS: &str = r#"
+/// Steps through the run and applies filters, and records the page after each action.
+const INTERACTION_SCRIPT: &str = r#"
   const node = (id) => document.getElementById(id);
   const see = () => { run.draw(); return { ...picture.dataset, now: run.view.now, text: node("now").textContent }; };
   const press = (key) => node("picture").dispatchEvent(new KeyboardEvent("keydown", { key, bubbles: true, cancelable: true }));
@@ -52,14 +52,14 @@ const HANDS: &str = r#"
   found.millis = (performance.now() - start) / 5;
 "#;
 
-fn page(here: &Path, flags: &[&str]) -> String {
-    let ran = concord(here, &[&["sim", "--report", "run.html"][..], flags].concat());
-    assert_eq!(ran.code, 0, "{ran:?}");
-    std::fs::read_to_string(here.join("run.html")).expect("a page")
+fn page(dir: &Path, flags: &[&str]) -> String {
+    let output = concord(dir, &[&["sim", "--report", "run.html"][..], flags].concat());
+    assert_eq!(output.code, 0, "{output:?}");
+    std::fs::read_to_string(dir.join("run.html")).expect("an HTML report")
 }
 
-fn number(found: &serde_json::Value, what: &str) -> u64 {
-    let value = &found[what];
+fn number(found: &serde_json::Value, field: &str) -> u64 {
+    let value = &found[field];
     value.as_u64().or_else(|| value.as_str()?.parse().ok()).expect("a number")
 }
 
@@ -67,15 +67,16 @@ const SMALL: [&str; 10] =
     ["--protocol", "raft", "--seed", "7", "--nodes", "3", "--ops", "6", "--faults", "crash,loss"];
 
 #[test]
-fn one_steps_through_a_run_and_filters_it() {
-    let here = folder("run-page");
-    let page = page(&here, &SMALL);
+fn report_supports_stepping_and_filtering() {
+    let dir = temp_dir("run-page");
+    let page = page(&dir, &SMALL);
     assert!(!page.contains("http:") && !page.contains("https:") && !page.contains("src="));
     let Some(browser) = browser() else {
-        println!("browser absent: the page of concord sim --report stays unopened");
+        println!("browser absent: the report of concord sim was not tested");
         return;
     };
-    let found = look(browser, &here, &page, HANDS, &[]);
+
+    let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
     assert_eq!((number(&found["first"], "lanes"), found["inside"].as_bool()), (3, Some(true)));
     assert!(number(&found["next"], "now") > number(&found["first"], "now"));
     assert_eq!(found["back"]["now"], found["first"]["now"]);
@@ -83,9 +84,11 @@ fn one_steps_through_a_run_and_filters_it() {
     let all = number(&found["whole"], "arrows");
     assert!(all > number(&found["first"], "arrows"));
     assert_eq!(number(&found["end"], "now") + 1, number(&found["end"], "moments"));
+
     let rows = found["rows"].as_array().expect("rows");
     assert!(rows.len() == 3 && rows.iter().any(|row| row.to_string().contains("the leader")));
     assert!(found["log"].as_u64().is_some_and(|lines| lines > 20), "{found}");
+
     assert_eq!(number(&found["fewer"], "lanes"), 2);
     let fewer = number(&found["fewer"], "arrows");
     assert!(0 < fewer && fewer < all);
@@ -94,30 +97,32 @@ fn one_steps_through_a_run_and_filters_it() {
     let count = kind[0].as_str().and_then(|text| text.split(' ').nth(1)).expect("a count");
     let count: u64 = count.replace(',', "").parse().expect("a number");
     assert!(number(&kind[1], "arrows") <= count && count < all + 1);
+
     assert_eq!(found["slid"]["now"], 5);
     assert_eq!(found["ground"], "rgb(252, 252, 250)");
     println!("{} arrows drawn in {} ms", all, found["millis"]);
 }
 
 #[test]
-fn the_page_fits_a_telephone_and_is_dark_where_that_is_wished() {
-    let here = folder("run-narrow");
-    let page = page(&here, &["--scenario", "lost-leader"]);
+fn report_fits_phone_in_dark_mode() {
+    let dir = temp_dir("run-narrow");
+    let page = page(&dir, &["--scenario", "lost-leader"]);
     let Some(browser) = browser() else { return };
     let flags = ["--blink-settings=preferredColorScheme=0"];
-    let found = look_narrow(browser, &here, &page, HANDS, 390, &flags);
+    let found = run_script_narrow(browser, &dir, &page, INTERACTION_SCRIPT, 390, &flags);
     assert_eq!(found["inside"], true, "nothing is wider than the screen");
     assert_eq!((&found["dark"], &found["ground"]), (&json!(true), &json!("rgb(21, 24, 28)")));
 }
 
 #[test]
-fn a_long_run_is_cut_to_a_window_and_says_so() {
-    let here = folder("run-long");
+fn long_run_is_truncated_with_notice() {
+    let dir = temp_dir("run-long");
     let flags = ["--protocol", "raft", "--seed", "5", "--nodes", "7", "--ops", "6000"];
-    let page = page(&here, &flags);
+    let page = page(&dir, &flags);
     assert!(page.len() < 6 << 20, "{} bytes", page.len());
+
     let Some(browser) = browser() else { return };
-    let hands = r#"
+    let script = r#"
       found.omitted = document.getElementById("omitted").textContent;
       document.getElementById("whole").click();
       run.draw();
@@ -126,7 +131,7 @@ fn a_long_run_is_cut_to_a_window_and_says_so() {
       found.millis = performance.now() - start;
       found.moments = run.moments.length;
     "#;
-    let found = look(browser, &here, &page, hands, &[]);
+    let found = run_script(browser, &dir, &page, script, &[]);
     assert_eq!(found["moments"], 20_000);
     assert!(found["omitted"].as_str().is_some_and(|text| text.contains("after these")), "{found}");
     println!("a step through 20,000 moments takes {} ms", found["millis"]);
@@ -181,9 +186,9 @@ const CHAPTERS: &str = r#"
 
 /// The chapters of a scenario at a width of 500 pixels, after checks that hold for every scenario.
 fn chapters(name: &str) -> Option<Vec<serde_json::Value>> {
-    let here = folder(&format!("run-chapters-{name}"));
-    let page = page(&here, &["--scenario", name]);
-    let found = look_narrow(browser()?, &here, &page, &[OPENED, CHAPTERS].concat(), 500, &[]);
+    let dir = temp_dir(&format!("run-chapters-{name}"));
+    let page = page(&dir, &["--scenario", name]);
+    let found = run_script_narrow(browser()?, &dir, &page, &[OPENED, CHAPTERS].concat(), 500, &[]);
     let chapters = found["chapters"].as_array().expect("chapters");
     assert_eq!(chapters.len(), 6, "{found}");
     assert!(chapters.is_sorted_by(|a, b| number(a, "now") < number(b, "now")), "{found}");
@@ -199,7 +204,7 @@ fn chapters(name: &str) -> Option<Vec<serde_json::Value>> {
 
 // `?` is an uncommitted entry, and `|` the commit index.
 #[test]
-fn raft_logs_are_boxes_coloured_by_term_with_the_commit_index() {
+fn raft_logs_show_terms_and_commit_index() {
     let Some(chapters) = chapters("lost-leader") else { return };
     assert_eq!(chapters[1]["boxes"], json!(["1 1|", "1 1|", "1 1| 1? 1?"]));
     assert_eq!(chapters[5]["boxes"], json!(["1 1 2 2|", "1 1 2 2|", "1 1 2 2|"]));
@@ -207,19 +212,19 @@ fn raft_logs_are_boxes_coloured_by_term_with_the_commit_index() {
 }
 
 #[test]
-fn the_paxos_scenario_shows_promises_and_accepted_values() {
+fn paxos_scenario_shows_promises_and_accepted_values() {
     let Some(chapters) = chapters("paxos") else { return };
     assert_eq!(chapters[4]["boxes"], json!(["2.n0 7 in 2.n0", "2.n0 –", "2.n0 7 in 1.n2"]));
 }
 
 #[test]
-fn the_snapshot_scenario_shows_recorded_balances_and_the_message_in_transit() {
+fn snapshot_scenario_shows_balances_and_channel_state() {
     let Some(chapters) = chapters("snapshot") else { return };
     assert_eq!(chapters[5]["boxes"], json!(["110 100 30", "70 70", "120 100"]));
 }
 
 #[test]
-fn the_eventual_scenario_shows_siblings_and_vector_clocks() {
+fn eventual_scenario_shows_siblings_and_vector_clocks() {
     let Some(chapters) = chapters("eventual") else { return };
     assert_eq!(chapters[2]["boxes"][0], "[2, 0, 0] tea+jam");
     assert_eq!(chapters[2]["boxes"][2], "[1, 0, 1] tea+rye");
@@ -227,35 +232,37 @@ fn the_eventual_scenario_shows_siblings_and_vector_clocks() {
 }
 
 #[test]
-fn the_report_of_a_seed_opens_at_the_first_election() {
-    let here = folder("run-opens");
-    let page = page(&here, &SMALL);
+fn raft_report_opens_at_first_election() {
+    let dir = temp_dir("run-opens");
+    let page = page(&dir, &SMALL);
     let Some(browser) = browser() else { return };
-    let opened = &look(browser, &here, &page, OPENED, &[])["opened"];
+    let opened = &run_script(browser, &dir, &page, OPENED, &[])["opened"];
     assert!(opened["event"].as_str().is_some_and(|it| it.contains("is the leader")), "{opened}");
 }
 
 #[test]
-fn only_requests_and_responses_are_in_the_lane_of_the_clients() {
-    let here = folder("run-responses");
-    let page = page(&here, &["--scenario", "election"]);
+fn client_lane_has_only_requests_and_responses() {
+    let dir = temp_dir("run-responses");
+    let page = page(&dir, &["--scenario", "election"]);
     let Some(browser) = browser() else { return };
-    let hands = "found.responses = run.moments.filter((moment) => moment.kind === 4).length;";
-    assert_eq!(look(browser, &here, &page, hands, &[])["responses"], 2);
+    let script = "found.responses = run.moments.filter((moment) => moment.kind === 4).length;";
+    assert_eq!(run_script(browser, &dir, &page, script, &[])["responses"], 2);
 }
 
 #[test]
-fn the_report_of_the_eventual_store_opens_at_the_stale_read_that_the_terminal_names() {
-    let here = folder("run-stale");
-    let ran =
-        concord(&here, &["sim", "--protocol", "eventual", "--seed", "0", "--report", "r.html"]);
-    let page = std::fs::read_to_string(here.join("r.html")).expect("a page");
+fn eventual_report_opens_at_stale_read() {
+    let dir = temp_dir("run-stale");
+    let output =
+        concord(&dir, &["sim", "--protocol", "eventual", "--seed", "0", "--report", "r.html"]);
+    let page = std::fs::read_to_string(dir.join("r.html")).expect("an HTML report");
     let read = "at 364 ms process 4 read \"k3\" -> ok null";
     assert!(
-        ran.out.contains(read) && page.contains(&read.replace('"', "&quot;").replace('>', "&gt;"))
+        output.out.contains(read)
+            && page.contains(&read.replace('"', "&quot;").replace('>', "&gt;"))
     );
+
     let Some(browser) = browser() else { return };
-    let opened = &look(browser, &here, &page, OPENED, &[])["opened"];
+    let opened = &run_script(browser, &dir, &page, OPENED, &[])["opened"];
     assert_eq!(opened["title"], "2. The stale read");
     let event = opened["event"].as_str().expect("text");
     assert!(event.starts_with("n4  answers") && event.ends_with(": nothing"), "{event}");

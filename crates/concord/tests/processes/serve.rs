@@ -1,22 +1,22 @@
-//! The server: real processes, real sockets, real disks, and `kill -9`.
+//! End-to-end tests of `concord serve`, with real processes, sockets and disks, and `kill -9`.
 
 mod applications;
 mod care;
 mod clients;
+mod guides;
 mod hosts;
 mod identity;
 mod journal;
 mod locks;
 mod long_steps;
 mod lost;
-mod on_call;
 mod operators;
+mod proxy;
 mod recovery;
 mod size;
 mod stored;
 mod tls;
 mod upgrade;
-mod wire;
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
@@ -26,40 +26,40 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
 
-use testkit::process::{Process, TIMEOUT as PATIENCE, reserve_port};
+use testkit::process::{Process, TIMEOUT, reserve_port};
 use testkit::resp::Client;
 
 use crate::common::tools::{NODE, PYTHON, REDIS_BENCHMARK, Tool};
-use crate::common::{CONCORD, Ran, folder, run};
+use crate::common::{CONCORD, RunOutput, run, temp_dir};
 
-/// The server under test. CI names the `concord-server` that it ships; `concord` has the same
+/// The server under test. CI selects the released `concord-server`; `concord` has the same
 /// commands.
 const SERVER: &str = match option_env!("TEST_CONCORD_SERVER") {
     Some(path) => path,
     None => CONCORD,
 };
 
-/// Runs a command of the server's binary in `folder`.
-fn server(folder: &Path, arguments: &[&str]) -> Ran {
-    run(SERVER, folder, arguments)
+/// Runs a command of the server's binary in `dir`.
+fn run_server(dir: &Path, arguments: &[&str]) -> RunOutput {
+    run(SERVER, dir, arguments)
 }
 
-/// A running server, which is killed with the test. The nodes of a local cluster exit with it.
-struct Served {
+/// A running server, which is killed when it is dropped. The nodes of a local cluster exit with it.
+struct Server {
     process: Process,
     lines: Receiver<String>,
 }
 
-impl Served {
-    fn start(folder: &Path, arguments: &[&str]) -> Self {
-        Self::start_binary(SERVER.as_ref(), folder, arguments)
+impl Server {
+    fn start(dir: &Path, arguments: &[&str]) -> Self {
+        Self::start_binary(SERVER.as_ref(), dir, arguments)
     }
 
-    fn start_binary(binary: &Path, folder: &Path, arguments: &[&str]) -> Self {
+    fn start_binary(binary: &Path, dir: &Path, arguments: &[&str]) -> Self {
         let mut process = Command::new(binary)
             .arg("serve")
             .args(arguments)
-            .current_dir(folder)
+            .current_dir(dir)
             .stdout(Stdio::piped())
             .spawn()
             .expect("the binary runs");
@@ -73,20 +73,20 @@ impl Served {
         Self { process: Process(process), lines }
     }
 
-    /// The next line with this text.
-    fn line(&self, text: &str) -> String {
+    /// Waits for the next output line that contains `text`.
+    fn wait_for_line(&self, text: &str) -> String {
         loop {
-            let line = self.lines.recv_timeout(PATIENCE).expect(text);
+            let line = self.lines.recv_timeout(TIMEOUT).expect(text);
             if line.contains(text) {
                 return line;
             }
         }
     }
 
-    /// Ends it as an operator does; the exit code.
+    /// Sends SIGTERM, and returns the exit code.
     fn terminate(&mut self) -> Option<i32> {
         signal("-TERM", &self.process.id().to_string());
-        self.process.wait().expect("an end").code()
+        self.process.wait().expect("an exit status").code()
     }
 }
 
@@ -95,7 +95,7 @@ fn signal(signal: &str, process: &str) {
     assert!(sent.expect("`kill` runs").success());
 }
 
-/// Reserves five client ports in a row, and their peer ports. Returns the first.
+/// Reserves five consecutive client ports, and their peer ports. Returns the first.
 fn free_ports() -> u16 {
     // Peer ports are 1,000 above, so the candidates skip every second thousand.
     let candidates = (20_000..30_000).step_by(10).filter(|port| port / 1_000 % 2 == 0);
@@ -103,34 +103,36 @@ fn free_ports() -> u16 {
     reserve_port(&candidates.collect::<Vec<u16>>(), &offsets)
 }
 
-/// A push of a client, or a read.
+/// A client operation on the list: a push or a read.
 struct Operation {
-    /// The element pushed; `None`: a read.
+    /// The element pushed, or `None` for a read.
     element: Option<String>,
-    begin: Instant,
+    started: Instant,
     end: Instant,
-    /// The elements read; after a push the length of the list. `None`: nobody knows.
+    /// The elements read, or the length of the list after a push. `None` if the outcome is unknown.
     outcome: Option<Result<Vec<String>, usize>>,
 }
 
 fn push_and_read(port: u16, next: &AtomicU64, stop: &AtomicBool) -> Vec<Operation> {
     let mut operations = Vec::new();
     let mut client = None;
-    let mut turn = 0;
+    let mut iteration = 0;
     while !stop.load(Ordering::Relaxed) {
-        turn += 1;
+        iteration += 1;
         let Some(connected) = client.as_mut() else {
-            client = Client::connect(port + turn % 3);
+            client = Client::connect(port + iteration % 3);
             std::thread::sleep(Duration::from_millis(5));
             continue;
         };
-        let element = (turn % 4 > 0).then(|| next.fetch_add(1, Ordering::Relaxed).to_string());
-        let begin = Instant::now();
+
+        let element = (iteration % 4 > 0).then(|| next.fetch_add(1, Ordering::Relaxed).to_string());
+        let started = Instant::now();
         let reply = match &element {
             Some(element) => connected.call_lines(&["RPUSH", "list", element]),
             None => connected.call_lines(&["LRANGE", "list", "0", "-1"]),
         };
         let end = Instant::now();
+
         let outcome = match reply.as_deref() {
             Some([first, ..]) if first.starts_with("-CLUSTERDOWN") => continue,
             Some([first, ..]) if first.starts_with('-') => {
@@ -144,73 +146,83 @@ fn push_and_read(port: u16, next: &AtomicU64, stop: &AtomicBool) -> Vec<Operatio
                 None
             }
         };
-        operations.push(Operation { element, begin, end, outcome });
+        operations.push(Operation { element, started, end, outcome });
     }
     operations
 }
 
-/// Each push names its place, so a history is linearizable exactly if every read is a beginning of the last one, every
-/// answered element stands at its place and nowhere else, and lengths follow the clock.
-fn judge(operations: &[Operation], last: &[String]) {
-    let places: BTreeMap<&String, usize> = last.iter().zip(1..).collect();
-    assert_eq!(places.len(), last.len(), "an element was pushed twice");
+/// Asserts that the history is linearizable. Each push returns its position, so this is the case
+/// exactly if every read is a prefix of the final list, every acknowledged element is at its
+/// position and nowhere else, and lengths never decrease in real time.
+fn assert_linearizable(operations: &[Operation], last: &[String]) {
+    let positions: BTreeMap<&String, usize> = last.iter().zip(1..).collect();
+    assert_eq!(positions.len(), last.len(), "an element was pushed twice");
     let len = |operation: &Operation| match operation.outcome.as_ref()? {
         Ok(elements) => Some(elements.len()),
         Err(len) => Some(*len),
     };
+
     let mut ends: Vec<(Instant, usize)> = Vec::new();
     for operation in operations {
         match (&operation.outcome, &operation.element) {
             (Some(Ok(elements)), _) => {
-                assert!(last.starts_with(elements), "a read of another past")
+                assert!(last.starts_with(elements), "a read is not a prefix of the final list")
             }
-            (Some(Err(place)), Some(element)) => {
-                assert_eq!(places.get(element), Some(place), "element {element} was acknowledged");
+            (Some(Err(position)), Some(element)) => {
+                assert_eq!(
+                    positions.get(element),
+                    Some(position),
+                    "element {element} was acknowledged"
+                );
             }
             _ => {}
         }
         ends.extend(len(operation).map(|len| (operation.end, len)));
     }
+
     ends.sort();
-    // The greatest length told up to each moment.
-    for at in 1..ends.len() {
-        ends[at].1 = ends[at].1.max(ends[at - 1].1);
+    // Compute the greatest length returned up to each point in time.
+    for index in 1..ends.len() {
+        ends[index].1 = ends[index].1.max(ends[index - 1].1);
     }
+
     for operation in operations {
-        let before = ends.partition_point(|end| end.0 < operation.begin);
-        let floor = before.checked_sub(1).map_or(0, |at| ends[at].1);
+        let before = ends.partition_point(|end| end.0 < operation.started);
+        let floor = before.checked_sub(1).map_or(0, |index| ends[index].1);
         let least = floor + usize::from(operation.element.is_some());
-        assert!(len(operation).is_none_or(|len| len >= least), "an answer from the past");
+        assert!(len(operation).is_none_or(|len| len >= least), "stale response");
     }
 }
 
 #[test]
-fn clients_lose_nothing_while_nodes_are_killed() {
-    let here = folder("serve-kill");
+fn list_stays_linearizable_while_nodes_are_killed() {
+    let dir = temp_dir("serve-kill");
     let port = free_ports();
-    let served = Served::start(&here, &["--local", "3", "--port", &port.to_string()]);
+    let server = Server::start(&dir, &["--local", "3", "--port", &port.to_string()]);
     let process = |line: String| line.rsplit(' ').next().expect("a number").to_owned();
     let mut processes: Vec<String> =
-        (1..=3).map(|id| process(served.line(&format!("node {id} serves")))).collect();
+        (1..=3).map(|id| process(server.wait_for_line(&format!("node {id} serves")))).collect();
+
     let (next, stop) = (AtomicU64::new(0), AtomicBool::new(false));
     let operations: Vec<Operation> = std::thread::scope(|scope| {
         let client = || scope.spawn(|| push_and_read(port, &next, &stop));
         let clients: Vec<_> = std::iter::repeat_with(client).take(6).collect();
-        for at in 0..3 {
+        for index in 0..3 {
             // A leader that is paused for longer than the election timeout must not serve stale
             // reads when it resumes (etcd#20418).
             std::thread::sleep(Duration::from_millis(300));
-            signal("-STOP", &processes[(at + 1) % 3]);
+            signal("-STOP", &processes[(index + 1) % 3]);
             std::thread::sleep(Duration::from_millis(1_200));
-            signal("-CONT", &processes[(at + 1) % 3]);
+            signal("-CONT", &processes[(index + 1) % 3]);
             std::thread::sleep(Duration::from_millis(300));
-            signal("-KILL", &processes[at]);
-            processes[at] = process(served.line(&format!("node {} serves", at + 1)));
+            signal("-KILL", &processes[index]);
+            processes[index] = process(server.wait_for_line(&format!("node {} serves", index + 1)));
         }
         stop.store(true, Ordering::Relaxed);
         clients.into_iter().flat_map(|client| client.join().expect("a client")).collect()
     });
-    let begin = Instant::now();
+
+    let started = Instant::now();
     let last = loop {
         let reply = Client::connect(port)
             .and_then(|mut client| client.call_lines(&["LRANGE", "list", "0", "-1"]));
@@ -218,52 +230,57 @@ fn clients_lose_nothing_while_nodes_are_killed() {
             Some([first, rest @ ..]) if first.starts_with('*') => {
                 break rest.iter().skip(1).step_by(2).cloned().collect::<Vec<_>>();
             }
-            _ => assert!(begin.elapsed() < PATIENCE, "no answer after the last start"),
+            _ => assert!(started.elapsed() < TIMEOUT, "no response after the last restart"),
         }
     };
-    let answered = operations.iter().filter(|operation| operation.outcome.is_some()).count();
-    assert!(answered > 200, "{answered} answers");
-    judge(&operations, &last);
+
+    let completed = operations.iter().filter(|operation| operation.outcome.is_some()).count();
+    assert!(completed > 200, "only {completed} operations completed");
+    assert_linearizable(&operations, &last);
 }
 
-/// The clients that people use, and how to start them with a port and the file of steps.
+/// Popular client libraries, each with its interpreter and test script. A script takes a port and
+/// the file of steps.
 const CLIENTS: [(&str, Tool, &str); 3] = [
     ("redis-py", PYTHON, "redis-py.py"),
     ("ioredis", NODE, "ioredis.js"),
     ("node-redis", NODE, "node-redis.js"),
 ];
 
-// The gate reads the two lines that this test prints.
+// CI parses the two lines that this test prints.
 #[test]
 fn unmodified_clients_work() {
-    let here = folder("serve-clients");
+    let dir = temp_dir("serve-clients");
     let port = free_ports();
-    let served = Served::start(&here, &["--local", "3", "--port", &port.to_string()]);
-    served.line("stop all");
+    let server = Server::start(&dir, &["--local", "3", "--port", &port.to_string()]);
+    server.wait_for_line("stop all");
+
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/clients");
     let (mut tested, mut absent) = (Vec::new(), Vec::new());
-    for (at, (name, program, script)) in (0..).zip(CLIENTS) {
+    for (index, (name, program, script)) in (0..).zip(CLIENTS) {
         let Some(mut command) = program.command() else {
             absent.push(name);
             continue;
         };
-        command.arg(data.join(script)).arg((port + at).to_string()).arg(data.join("steps.json"));
-        let ran = command.output().expect("a client");
-        let errors = String::from_utf8_lossy(&ran.stderr);
+        command.arg(data.join(script)).arg((port + index).to_string()).arg(data.join("steps.json"));
+        let output = command.output().expect("a client");
+        let errors = String::from_utf8_lossy(&output.stderr);
         if errors.contains("No module named 'redis'") || errors.contains("Cannot find module") {
             absent.push(name);
         } else {
-            assert!(ran.status.success(), "{name}: {errors}");
+            assert!(output.status.success(), "{name}: {errors}");
             tested.push(name);
         }
     }
+
     if let Some(mut benchmark) = REDIS_BENCHMARK.command() {
         benchmark.args(["-p", &port.to_string(), "-q", "-n", "500"]);
         benchmark.args(["-t", "set,get,incr,lpush,rpush,lpop,rpop,lrange,mset"]);
-        let ran = benchmark.output().expect("a client");
-        assert!(ran.status.success(), "redis-benchmark: {ran:?}");
+        let output = benchmark.output().expect("a client");
+        assert!(output.status.success(), "redis-benchmark: {output:?}");
         tested.push("redis-benchmark");
     }
+
     if !tested.is_empty() {
         println!("clients tested: {}", tested.join(", "));
     }
@@ -273,33 +290,33 @@ fn unmodified_clients_work() {
 }
 
 #[test]
-fn a_stopped_node_continues() {
-    let here = folder("serve-stop");
+fn data_survives_graceful_restart() {
+    let dir = temp_dir("serve-stop");
     let port = free_ports();
-    // Both binaries serve, and from the same data directory.
-    for (life, binary) in [(1, SERVER), (2, CONCORD), (3, SERVER)] {
-        let mut served =
-            Served::start_binary(binary.as_ref(), &here, &["--port", &port.to_string()]);
-        served.line("connect with");
+    // Both binaries can serve from the same data directory.
+    for (start_count, binary) in [(1, SERVER), (2, CONCORD), (3, SERVER)] {
+        let mut server =
+            Server::start_binary(binary.as_ref(), &dir, &["--port", &port.to_string()]);
+        server.wait_for_line("connect with");
         let mut client = Client::connect(port).expect("a connection");
-        assert_eq!(client.call_lines(&["INCR", "lives"]), Some(vec![format!(":{life}")]));
-        assert_eq!(served.terminate(), Some(0));
+        assert_eq!(client.call_lines(&["INCR", "lives"]), Some(vec![format!(":{start_count}")]));
+        assert_eq!(server.terminate(), Some(0));
         let mut rest = Vec::new();
         assert_eq!(client.0.read_to_end(&mut rest).unwrap_or(0), 0, "{rest:?}");
     }
 }
 
 #[test]
-fn an_open_address_needs_a_password() {
-    let here = folder("serve-open");
-    let ran = server(&here, &["serve", "--node", "1", "--member", "1=0.0.0.0:0"]);
-    assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.err.contains("--password-file"), "{ran:?}");
+fn public_address_requires_password() {
+    let dir = temp_dir("serve-open");
+    let output = run_server(&dir, &["serve", "--node", "1", "--member", "1=0.0.0.0:0"]);
+    assert_eq!(output.code, 2, "{output:?}");
+    assert!(output.err.contains("--password-file"), "{output:?}");
 }
 
 #[test]
-fn members_that_make_no_sense_are_refused() {
-    let here = folder("serve-members");
+fn invalid_member_options_are_rejected() {
+    let dir = temp_dir("serve-members");
     for (arguments, hint) in [
         (&["--node", "1", "--member", "127.0.0.1:1"][..], "NUMBER=HOST:PORT"),
         (&["--node", "2", "--member", "1=127.0.0.1:1"], "number 2"),
@@ -307,42 +324,43 @@ fn members_that_make_no_sense_are_refused() {
         (&["--node", "1", "--member", "1=127.0.0.1:65000"], "below 64536"),
         (&["--password-file", "absent"], "absent"),
     ] {
-        let ran = server(&here, &[&["serve"], arguments].concat());
-        assert_eq!(ran.code, 2, "{arguments:?}: {ran:?}");
-        assert!(ran.err.contains(hint), "{arguments:?}: {}", ran.err);
+        let output = run_server(&dir, &[&["serve"], arguments].concat());
+        assert_eq!(output.code, 2, "{arguments:?}: {output:?}");
+        assert!(output.err.contains(hint), "{arguments:?}: {}", output.err);
     }
 }
 
 /// The output of `ctl`, and its exit code.
 fn ctl(port: u16, arguments: &[&str]) -> (String, i32) {
     let address = format!("127.0.0.1:{port}");
-    let ran = server(Path::new("."), &[&["ctl", "--server", &address], arguments].concat());
-    (ran.out + &ran.err, ran.code)
+    let output = run_server(Path::new("."), &[&["ctl", "--server", &address], arguments].concat());
+    (output.out + &output.err, output.code)
 }
 
 #[test]
-fn nodes_join_and_leave_and_a_backup_restores_the_keys() {
-    let folder = folder("serve-members");
+fn join_leave_backup_and_restore_keep_keys() {
+    let dir = temp_dir("serve-members");
     let port = free_ports();
     let [first, second] = [port, port + 1].map(|port| port.to_string());
-    let mut one = Served::start(&folder, &["--port", &first, "--data", "one"]);
-    one.line("connect with");
+    let mut one = Server::start(&dir, &["--port", &first, "--data", "one"]);
+    one.wait_for_line("connect with");
     let mut client = Client::connect(port).expect("a server");
     client.call_lines(&["RPUSH", "list", "a", "b"]).expect("a reply");
+
     let contact = format!("127.0.0.1:{port}");
     let join = ["--join", &contact, "--port", &second, "--data", "two"];
-    let mut two = Served::start(&folder, &join);
-    two.line("node 2 is a member");
+    let mut two = Server::start(&dir, &join);
+    two.wait_for_line("node 2 is a member");
 
     // The second start needs only the data directory.
     assert_eq!(two.terminate(), Some(0));
     let (text, code) = ctl(port, &["status"]);
     assert!(text.contains("does not answer") && code == 1, "{text}");
-    let mut two = Served::start(&folder, &["--data", "two"]);
-    two.line("connect with");
+    let mut two = Server::start(&dir, &["--data", "two"]);
+    two.wait_for_line("connect with");
     let (text, code) = ctl(port, &["transfer", "2"]);
     assert_eq!((&*text, code), ("node 2 leads\n", 0));
-    let backup = folder.join("keys.resp");
+    let backup = dir.join("keys.resp");
     let backup = backup.to_str().expect("a path");
     assert_eq!(ctl(port, &["backup", backup]).1, 0);
 

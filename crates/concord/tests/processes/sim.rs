@@ -2,18 +2,19 @@
 
 use std::io::{BufRead, BufReader};
 
-use crate::common::{concord, folder};
+use crate::common::{concord, temp_dir};
 
 const PROTOCOLS: [&str; 5] = ["raft", "paxos", "strong", "eventual", "snapshot"];
 
 #[test]
-fn a_campaign_of_every_protocol_under_every_fault_holds_and_counts_what_it_delivered() {
-    let here = folder("campaign");
-    let ran = concord(&here, &["sim", "--protocol", "core", "--seeds", "60", "--json"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let objects = ran.json();
+fn core_campaign_holds_and_injects_every_fault() {
+    let dir = temp_dir("campaign");
+    let output = concord(&dir, &["sim", "--protocol", "core", "--seeds", "60", "--json"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let objects = output.json();
     let names: Vec<_> = objects.iter().map(|object| &object["protocol"]).collect();
     assert_eq!(names, PROTOCOLS, "one object per protocol");
+
     for object in &objects {
         assert_eq!(object["nodes"], 5);
         assert_eq!(object["seeds"], 60);
@@ -32,109 +33,114 @@ fn a_campaign_of_every_protocol_under_every_fault_holds_and_counts_what_it_deliv
 }
 
 #[test]
-fn what_a_protocol_assumes_not_to_happen_is_left_out_and_named() {
-    let here = folder("left-out");
-    // Of a list for all protocols each takes what may happen to it.
+fn unsupported_faults_are_excluded_and_reported() {
+    let dir = temp_dir("left-out");
+    // In a group, each protocol gets only the listed faults that it tolerates.
     let all = ["sim", "--seeds", "2", "--faults", "crash,torn"];
-    let ran = concord(&here, &all);
-    assert!([0, 3].contains(&ran.code), "{ran:?}");
-    assert!(ran.out.contains("left out: torn"), "{}", ran.out);
-    // Of what was asked for nothing is left: that is no success.
+    let output = concord(&dir, &all);
+    assert!([0, 3].contains(&output.code), "{output:?}");
+    assert!(output.out.contains("left out: torn"), "{}", output.out);
+
+    // If a protocol excludes all requested faults, the verdict is unknown.
     let torn = ["sim", "--seeds", "40", "--faults", "torn"];
-    let ran = concord(&here, &torn);
-    assert_eq!(ran.code, 3, "{ran:?}");
-    assert!(ran.out.contains("tested nothing"), "{}", ran.out);
-    let alone = concord(&here, &["sim", "--protocol", "snapshot", "--faults", "torn"]);
+    let output = concord(&dir, &torn);
+    assert_eq!(output.code, 3, "{output:?}");
+    assert!(output.out.contains("tested nothing"), "{}", output.out);
+    let alone = concord(&dir, &["sim", "--protocol", "snapshot", "--faults", "torn"]);
     assert_eq!(alone.code, 2, "{alone:?}");
     assert!(alone.err.contains("torn is not for snapshot"), "{alone:?}");
 }
 
 #[test]
-fn nodes_return_from_lost_disks_and_refuse_where_one_had_the_only_copy() {
-    let here = folder("lost-disk");
+fn lost_disk_campaign_covers_rejected_rejoin() {
+    let dir = temp_dir("lost-disk");
     let run = |protocol| {
         let arguments = ["sim", "--protocol", protocol, "--faults", "crash,lost-disk"];
         let cluster = ["--nodes", "3", "--seeds", "60", "--json"];
-        concord(&here, &[arguments, cluster].concat())
+        concord(&dir, &[arguments, cluster].concat())
     };
+
     for protocol in ["paxos", "strong"] {
-        let ran = run(protocol);
-        assert_eq!(ran.code, 0, "{ran:?}");
-        let object = &ran.json()[0];
+        let output = run(protocol);
+        assert_eq!(output.code, 0, "{output:?}");
+        let object = &output.json()[0];
         assert!(object["faults"]["lost-disk"].as_u64() > Some(60), "{object}");
-        // In some seeds a single node decides.
-        let refused = &object["situations"]["return refused"];
-        assert!(refused.as_u64() > Some(0), "{object}");
+        // In some seeds a single node is a quorum, so the lost disk had the only copy.
+        let rejected = &object["situations"]["return refused"];
+        assert!(rejected.as_u64() > Some(0), "{object}");
     }
-    let ran = run("raft");
-    assert_eq!(ran.code, 2, "{ran:?}");
-    assert!(ran.err.contains("lost-disk is not for raft"), "{ran:?}");
+
+    let output = run("raft");
+    assert_eq!(output.code, 2, "{output:?}");
+    assert!(output.err.contains("lost-disk is not for raft"), "{output:?}");
 }
 
 #[test]
-fn a_client_that_asks_for_the_decision_in_a_loop_is_counted() {
-    let here = folder("loop");
+fn paxos_campaign_covers_polling_clients() {
+    let dir = temp_dir("loop");
     let arguments = ["sim", "--protocol", "paxos", "--seeds", "40", "--json"];
-    let ran = concord(&here, &arguments);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let object = &ran.json()[0];
-    let questions = &object["situations"]["question in a loop"];
-    assert!(questions.as_u64() > Some(40), "{object}");
+    let output = concord(&dir, &arguments);
+    assert_eq!(output.code, 0, "{output:?}");
+    let object = &output.json()[0];
+    let polls = &object["situations"]["question in a loop"];
+    assert!(polls.as_u64() > Some(40), "{object}");
 }
 
 #[test]
-fn the_list_tells_what_each_protocol_promises_and_how_that_is_checked() {
-    let ran = concord(&folder("list"), &["sim", "--list"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
+fn list_shows_guarantees_and_checks() {
+    let output = concord(&temp_dir("list"), &["sim", "--list"]);
+    assert_eq!(output.code, 0, "{output:?}");
     let others = ["redis", "counter", "causal", "set", "mv-register", "map", "clocks", "groups"];
     let protocols = [&PROTOCOLS[..], &others].concat();
     for protocol in &protocols {
-        assert!(ran.out.contains(&format!("{protocol}: ")), "{}", ran.out);
+        assert!(output.out.contains(&format!("{protocol}: ")), "{}", output.out);
     }
-    assert_eq!(ran.out.matches("guarantees: ").count(), protocols.len());
-    assert_eq!(ran.out.matches("checked:  ").count(), protocols.len());
+    assert_eq!(output.out.matches("guarantees: ").count(), protocols.len());
+    assert_eq!(output.out.matches("checked:  ").count(), protocols.len());
 }
 
 #[test]
-fn clusters_of_every_small_size_hold() {
-    let here = folder("sizes");
+fn all_protocols_hold_on_small_clusters() {
+    let dir = temp_dir("sizes");
     for nodes in ["1", "2", "3", "4", "7"] {
-        let ran = concord(&here, &["sim", "--seeds", "12", "--nodes", nodes, "--faults", "crash"]);
-        assert_eq!(ran.code, 0, "{nodes} nodes: {ran:?}");
+        let output =
+            concord(&dir, &["sim", "--seeds", "12", "--nodes", nodes, "--faults", "crash"]);
+        assert_eq!(output.code, 0, "{nodes} nodes: {output:?}");
     }
 }
 
 #[test]
-fn the_same_seed_gives_the_same_hash_on_one_core_and_on_all() {
-    let here = folder("hash");
+fn trace_hash_is_independent_of_core_count() {
+    let dir = temp_dir("hash");
     let hashes = |cores: &str, seeds: &str| -> Vec<String> {
-        let ran = std::process::Command::new(crate::common::CONCORD)
+        let output = std::process::Command::new(crate::common::CONCORD)
             .args(["sim", "--protocol", "core", "--json", "--seeds", seeds])
             .env("RAYON_NUM_THREADS", cores)
-            .current_dir(&here)
+            .current_dir(&dir)
             .output()
             .expect("the binary runs");
-        let text = String::from_utf8(ran.stdout).expect("text");
+        let text = String::from_utf8(output.stdout).expect("text");
         let hash = |line: &str| -> String {
             let object: serde_json::Value = serde_json::from_str(line).expect("an object");
             object["trace_hash"].as_str().expect("a hash").to_owned()
         };
         text.lines().map(hash).collect()
     };
+
     let one = hashes("1", "16");
     assert_eq!(one.len(), PROTOCOLS.len());
-    assert_eq!(hashes("0", "16"), one, "0: as many as there are");
+    assert_eq!(hashes("0", "16"), one, "0 threads selects all cores");
     let longer = hashes("0", "17");
     assert!(longer.iter().zip(&one).all(|(a, b)| a != b), "{longer:?}");
 }
 
-// The same value in debug and release builds, and on every platform. It changes only with the
-// protocol, the clients or the simulator: then this line changes with them, on purpose.
+// The hashes are equal in debug and release builds, and on every platform. Update them only after a
+// deliberate change to a protocol, the clients or the simulator.
 #[test]
 fn golden_hashes_of_one_seed() {
-    let here = folder("golden");
-    let ran = concord(&here, &["sim", "--protocol", "core", "--seed", "7", "--json"]);
-    let objects = ran.json();
+    let dir = temp_dir("golden");
+    let output = concord(&dir, &["sim", "--protocol", "core", "--seed", "7", "--json"]);
+    let objects = output.json();
     let hashes: Vec<_> = objects.iter().map(|object| &object["trace_hash"]).collect();
     assert_eq!(hashes, GOLDEN_SEED_7, "{PROTOCOLS:?}");
 }
@@ -148,47 +154,47 @@ const GOLDEN_SEED_7: [&str; 5] = [
 ];
 
 #[test]
-fn without_faults_no_operation_is_left_unknown() {
-    let here = folder("calm");
-    let ran = concord(
-        &here,
-        &["sim", "--protocol", "core", "--seeds", "5", "--faults", "none", "--json"],
-    );
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let objects = ran.json();
+fn no_outcome_is_unknown_without_faults() {
+    let dir = temp_dir("calm");
+    let output =
+        concord(&dir, &["sim", "--protocol", "core", "--seeds", "5", "--faults", "none", "--json"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let objects = output.json();
     for object in &objects {
         let faults = object["faults"].as_object().map(serde_json::Map::len);
         assert_eq!(faults, Some(0), "{object}");
         assert_eq!(object["operations"]["unknown"], 0, "{object}");
     }
+
     let object = &objects[0];
-    // At most 200 while faults could happen, and 3 a client after. A client that asks a follower, or
-    // a leader during one of the operator's transfers, may give up: that operation failed for certain.
+    // A seed has at most 200 operations in the fault phase, and 3 per client afterwards. A client
+    // that contacts a follower, or a leader during a transfer, may give up, which is a definite
+    // failure.
     let count = |field: &str| object["operations"][field].as_u64().expect("a number");
     assert!((850..=1_075).contains(&count("ok")), "{object}");
     assert!(count("failed") < count("ok") / 20, "{object}");
 }
 
-// Swarm testing switches a fault on weakly in some seeds: in one seed it may not happen at all.
+// Swarm testing enables some faults at a low rate, so a single seed may never inject them.
 #[test]
-fn a_seed_alone_has_the_verdict_it_has_in_a_campaign() {
-    let here = folder("alone");
+fn single_seed_holds_without_fault_coverage() {
+    let dir = temp_dir("alone");
     for seed in 0..40 {
-        let ran =
-            concord(&here, &["sim", "--protocol", "core", "--json", "--seed", &seed.to_string()]);
-        assert_eq!(ran.code, 0, "seed {seed}: {ran:?}");
+        let output =
+            concord(&dir, &["sim", "--protocol", "core", "--json", "--seed", &seed.to_string()]);
+        assert_eq!(output.code, 0, "seed {seed}: {output:?}");
     }
 }
 
 #[test]
-fn a_fault_asked_for_by_name_that_never_happens_is_not_success() {
-    let here = folder("silent");
-    // After so few messages some seed has repeated none, at the lowest of the rates.
+fn requested_fault_never_injected_is_unknown() {
+    let dir = temp_dir("silent");
+    // With so few messages, a seed with the lowest rate duplicates none.
     let codes: Vec<i32> = (0..12)
         .map(|seed| {
             let seed = seed.to_string();
-            let ran = concord(
-                &here,
+            let output = concord(
+                &dir,
                 &[
                     "sim",
                     "--protocol",
@@ -201,7 +207,7 @@ fn a_fault_asked_for_by_name_that_never_happens_is_not_success() {
                     "duplicate",
                 ],
             );
-            ran.code
+            output.code
         })
         .collect();
     assert!(codes.contains(&0) && codes.contains(&3), "{codes:?}");
@@ -209,7 +215,7 @@ fn a_fault_asked_for_by_name_that_never_happens_is_not_success() {
 }
 
 #[test]
-fn a_reader_that_has_seen_enough_is_no_error() {
+fn closed_stdout_is_not_an_error() {
     let mut child = std::process::Command::new(crate::common::CONCORD)
         .args(["sim", "--seeds", "2"])
         .stdout(std::process::Stdio::piped())
@@ -220,65 +226,69 @@ fn a_reader_that_has_seen_enough_is_no_error() {
 }
 
 #[test]
-fn the_default_output_fits_one_screen_and_counters_need_a_flag() {
-    let here = folder("table");
-    let ran = concord(&here, &["sim", "--seeds", "20"]);
-    let lines: Vec<&str> = ran.out.lines().collect();
+fn default_output_fits_one_screen() {
+    let dir = temp_dir("table");
+    let output = concord(&dir, &["sim", "--seeds", "20"]);
+    let lines: Vec<&str> = output.out.lines().collect();
     assert!(
         lines.len() <= 24 && lines.iter().all(|line| line.chars().count() <= 80),
         "{}",
-        ran.out
+        output.out
     );
-    assert!(lines[0].starts_with("Simulating 13 protocols on 5 nodes"), "{}", ran.out);
-    assert_eq!(lines.iter().filter(|line| line.ends_with(" holds")).count(), 13, "{}", ran.out);
+    assert!(lines[0].starts_with("Simulating 13 protocols on 5 nodes"), "{}", output.out);
+    assert_eq!(lines.iter().filter(|line| line.ends_with(" holds")).count(), 13, "{}", output.out);
     for part in
         ["linearizable", "not linearizable, by design", "260 runs, no violation", "--weaken"]
     {
-        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
-    assert!(!ran.out.contains('\u{1b}'), "colours without a terminal");
-    assert_eq!(ran.err, "", "progress without a terminal");
+    assert!(!output.out.contains('\u{1b}'), "colours without a terminal");
+    assert_eq!(output.err, "", "progress without a terminal");
 
-    let verbose = concord(&here, &["sim", "--protocol", "paxos", "--seeds", "20", "--verbose"]);
+    let verbose = concord(&dir, &["sim", "--protocol", "paxos", "--seeds", "20", "--verbose"]);
     for part in ["client operations", "faults delivered", "trace hash"] {
-        assert!(verbose.out.contains(part) && !ran.out.contains(part), "{part}: {}", verbose.out);
+        assert!(
+            verbose.out.contains(part) && !output.out.contains(part),
+            "{part}: {}",
+            verbose.out
+        );
     }
 }
 
 #[test]
-fn an_injected_bug_is_found_minimized_and_replayed() {
-    let here = folder("weaken");
-    let names = concord(&here, &["sim", "--weaken"]);
+fn injected_bug_is_found_minimized_and_replayed() {
+    let dir = temp_dir("weaken");
+    let names = concord(&dir, &["sim", "--weaken"]);
     assert!(names.code == 0 && names.out.contains("votes-twice-in-a-term"), "{names:?}");
 
-    let ran =
-        concord(&here, &["sim", "--weaken", "votes-twice-in-a-term", "--artefact", "bug.json"]);
-    assert_eq!(ran.code, 1, "{ran:?}");
+    let output =
+        concord(&dir, &["sim", "--weaken", "votes-twice-in-a-term", "--artefact", "bug.json"]);
+    assert_eq!(output.code, 1, "{output:?}");
     for part in ["Disabled safety check", "Minimized seed", "concord replay bug.json"] {
-        assert!(ran.out.contains(part), "{part}: {}", ran.out);
+        assert!(output.out.contains(part), "{part}: {}", output.out);
     }
 
     // The file names the bug, so the replay injects it again.
-    let replayed = concord(&here, &["replay", "bug.json"]);
+    let replayed = concord(&dir, &["replay", "bug.json"]);
     assert_eq!(replayed.code, 1, "{replayed:?}");
     assert!(replayed.out.starts_with("Injected bug: votes-twice-in-a-term"), "{}", replayed.out);
     assert!(replayed.out.contains("The same run as recorded"), "{}", replayed.out);
 }
 
 #[test]
-fn clocks_and_groups_hold_on_clusters_of_every_small_size() {
-    let here = folder("clocks-groups");
+fn clocks_and_groups_hold_on_small_clusters() {
+    let dir = temp_dir("clocks-groups");
     for protocol in ["clocks", "groups"] {
         for nodes in ["1", "2", "3", "9"] {
-            let ran =
-                concord(&here, &["sim", "--protocol", protocol, "--seeds", "8", "--nodes", nodes]);
-            assert_eq!(ran.code, 0, "{protocol}, {nodes} nodes: {ran:?}");
+            let output =
+                concord(&dir, &["sim", "--protocol", protocol, "--seeds", "8", "--nodes", nodes]);
+            assert_eq!(output.code, 0, "{protocol}, {nodes} nodes: {output:?}");
         }
     }
 }
 
 #[test]
-fn each_result_is_printed_as_soon_as_its_protocol_is_done() {
+fn results_are_printed_incrementally() {
     for (lines, arguments) in [(4, &["--seeds", "100"][..]), (1, &["--seeds", "100", "--json"])] {
         let mut child = std::process::Command::new(crate::common::CONCORD)
             .arg("sim")
@@ -290,37 +300,39 @@ fn each_result_is_printed_as_soon_as_its_protocol_is_done() {
         let printed = BufReader::new(out).lines().take(lines);
         let last = printed.last().expect("a line").expect("text");
         assert!(last.contains("raft"), "{last}");
-        // Four protocols are left.
-        assert_eq!(child.try_wait().expect("a child"), None, "it has ended");
+
+        // The other protocols are still running.
+        assert_eq!(child.try_wait().expect("a child"), None, "the campaign has already exited");
         child.kill().expect("a child");
         child.wait().expect("an exit code");
     }
 }
 
 #[test]
-fn a_history_is_written_and_holds_when_checked() {
-    let here = folder("history");
+fn written_history_passes_check() {
+    let dir = temp_dir("history");
     for (protocol, model) in [("raft", "kv"), ("strong", "kv"), ("paxos", "cas-register")] {
         let file = format!("{protocol}.jsonl");
         let arguments = ["sim", "--protocol", protocol, "--seed", "3", "--history"];
-        let ran = concord(&here, &[&arguments[..], &[&file]].concat());
-        assert_eq!(ran.code, 0, "{ran:?}");
-        let checked = concord(&here, &["check", &file, "--model", model, "--json"]);
+        let output = concord(&dir, &[&arguments[..], &[&file]].concat());
+        assert_eq!(output.code, 0, "{output:?}");
+        let checked = concord(&dir, &["check", &file, "--model", model, "--json"]);
         assert_eq!(checked.code, 0, "{protocol}: {checked:?}");
         assert_eq!(checked.json()[0]["verdict"], "holds");
         assert!(checked.json()[0]["operations"].as_u64() > Some(10));
     }
+
     for protocol in ["eventual", "snapshot"] {
         let arguments = ["sim", "--protocol", protocol, "--seed", "3"];
-        let ran = concord(&here, &[&arguments[..], &["--history", "none"]].concat());
-        assert_eq!(ran.code, 2, "{protocol}: {ran:?}");
-        assert!(ran.err.contains("no such history"), "{protocol}: {ran:?}");
+        let output = concord(&dir, &[&arguments[..], &["--history", "none"]].concat());
+        assert_eq!(output.code, 2, "{protocol}: {output:?}");
+        assert!(output.err.contains("no such history"), "{protocol}: {output:?}");
     }
 }
 
 #[test]
-fn usage_errors_exit_with_2_and_say_what_is_wrong() {
-    let here = folder("usage");
+fn usage_errors_exit_with_2() {
+    let dir = temp_dir("usage");
     for (arguments, hint) in [
         (&["sim", "--faults", "crush"][..], "crash"),
         (&["sim", "--nodes", "0"], "1..=64"),
@@ -343,27 +355,27 @@ fn usage_errors_exit_with_2_and_say_what_is_wrong() {
         (&["dance"], "dance"),
         (&[], "Usage"),
     ] {
-        let ran = concord(&here, arguments);
-        assert_eq!(ran.code, 2, "{arguments:?}: {ran:?}");
-        assert!(ran.err.contains(hint), "{arguments:?}: {}", ran.err);
+        let output = concord(&dir, arguments);
+        assert_eq!(output.code, 2, "{arguments:?}: {output:?}");
+        assert!(output.err.contains(hint), "{arguments:?}: {}", output.err);
     }
 }
 
 #[test]
 fn every_command_has_help_with_an_example() {
-    let here = folder("help");
+    let dir = temp_dir("help");
     for command in
         [&["--help"][..], &["sim", "--help"], &["check", "--help"], &["replay", "--help"]]
     {
-        let ran = concord(&here, command);
-        assert_eq!(ran.code, 0, "{command:?}");
-        assert!(ran.out.contains("Example"), "{command:?}: {}", ran.out);
-        assert!(ran.out.contains("Exit codes"), "{command:?}: {}", ran.out);
+        let output = concord(&dir, command);
+        assert_eq!(output.code, 0, "{command:?}");
+        assert!(output.out.contains("Example"), "{command:?}: {}", output.out);
+        assert!(output.out.contains("Exit codes"), "{command:?}: {}", output.out);
     }
 }
 
-/// The result of a campaign without what depends on time, or on the order of the seeds.
-fn timeless(mut object: serde_json::Value) -> serde_json::Value {
+/// The result of a campaign, without the fields that depend on timing or on the order of the seeds.
+fn comparable_json(mut object: serde_json::Value) -> serde_json::Value {
     let object_ref = object.as_object_mut().expect("an object");
     for field in ["events_per_second", "trace_hash", "missing_shards", "artefacts", "artefact"] {
         object_ref.remove(field);
@@ -372,30 +384,32 @@ fn timeless(mut object: serde_json::Value) -> serde_json::Value {
 }
 
 #[test]
-fn merged_shards_equal_one_run_and_a_missing_one_is_named() {
-    let here = folder("shards");
-    let whole = concord(&here, &["sim", "--seeds", "12", "--json"]);
+fn merged_shards_match_unsharded_campaign() {
+    let dir = temp_dir("shards");
+    let whole = concord(&dir, &["sim", "--seeds", "12", "--json"]);
     let mut files = Vec::new();
     for number in 1..=4 {
         let share = format!("{number}/4");
-        let ran = concord(&here, &["sim", "--seeds", "12", "--json", "--shard", &share]);
-        assert!(ran.code != 2, "{ran:?}");
+        let output = concord(&dir, &["sim", "--seeds", "12", "--json", "--shard", &share]);
+        assert!(output.code != 2, "{output:?}");
         files.push(format!("{number}.json"));
-        std::fs::write(here.join(&files[number - 1]), ran.out).expect("a file");
+        std::fs::write(dir.join(&files[number - 1]), output.out).expect("a file");
     }
-    // In another order, and one of them twice.
+
+    // Merge them out of order, with one duplicate.
     let files: Vec<&str> = [2, 0, 3, 1, 0].map(|at| &*files[at]).to_vec();
-    let merged = concord(&here, &[&["merge", "--json"], &files[..]].concat());
+    let merged = concord(&dir, &[&["merge", "--json"], &files[..]].concat());
     assert_eq!(merged.code, whole.code, "{}", merged.err);
-    let [merged, whole] =
-        [merged, whole].map(|ran| -> Vec<_> { ran.json().into_iter().map(timeless).collect() });
+    let [merged, whole] = [merged, whole]
+        .map(|output| -> Vec<_> { output.json().into_iter().map(comparable_json).collect() });
     assert_eq!(merged, whole);
 
-    let some = concord(&here, &[&["merge"], &files[..3]].concat());
+    let some = concord(&dir, &[&["merge"], &files[..3]].concat());
     assert!(some.code == 3 && some.out.contains("missing shards: 2\n"), "{some:?}");
+
     let other = "sim --seeds 13 --json --shard 2/4 --protocol paxos";
     let other: Vec<&str> = other.split(' ').collect();
-    std::fs::write(here.join("other.json"), concord(&here, &other).out).expect("a file");
-    let mixed = concord(&here, &["merge", files[0], "other.json"]);
+    std::fs::write(dir.join("other.json"), concord(&dir, &other).out).expect("a file");
+    let mixed = concord(&dir, &["merge", files[0], "other.json"]);
     assert!(mixed.code == 2 && mixed.err.contains("other.json: line 1"), "{mixed:?}");
 }

@@ -2,20 +2,20 @@
 
 use std::process::Command;
 
-use crate::common::{concord, folder};
+use crate::common::{concord, temp_dir};
 
 #[test]
-fn the_version_names_the_commit() {
-    let ran = concord(&folder("version"), &["--version"]);
+fn version_includes_commit_hash() {
+    let output = concord(&temp_dir("version"), &["--version"]);
     let git = Command::new("git").args(["rev-parse", "HEAD"]).output();
     let commit = git.ok().filter(|git| git.status.success());
     let number = concat!("concord ", env!("CARGO_PKG_VERSION"));
     match commit {
         Some(commit) => {
-            let commit = String::from_utf8(commit.stdout).expect("a text");
-            assert_eq!(ran.out.trim(), format!("{number} ({})", &commit[..10]), "{ran:?}");
+            let commit = String::from_utf8(commit.stdout).expect("a string");
+            assert_eq!(output.out.trim(), format!("{number} ({})", &commit[..10]), "{output:?}");
         }
-        // The sources of an archive.
-        None => assert_eq!(ran.out.trim(), number, "{ran:?}"),
+        // A source archive has no Git repository.
+        None => assert_eq!(output.out.trim(), number, "{output:?}"),
     }
 }

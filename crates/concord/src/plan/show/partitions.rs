@@ -7,7 +7,7 @@ use planner::outcome::{Claim, PartitionRow};
 use planner::text::rounded;
 
 /// The availability for the clients of one side, or of several equal sides in one line.
-struct Left<'a> {
+struct SideGroup<'a> {
     kind: &'a str,
     shape: &'a str,
     side: &'a [String],
@@ -15,20 +15,20 @@ struct Left<'a> {
     write: Option<&'a PartitionRow>,
     /// The number of sides with this result.
     sides: usize,
-    /// The fewest and the most nodes that one of them has.
+    /// The minimum and maximum number of nodes on these sides.
     nodes: (usize, usize),
     /// The number of sides that need a leader change, and the longest median outage.
     outages: (usize, f64),
 }
 
-impl Left<'_> {
+impl SideGroup<'_> {
     /// Sides with equal keys share a line. The key leaves out the names and the number of nodes,
     /// and whether the leader was among them.
-    fn key(&self) -> (&str, [Option<OperationLeft<'_>>; 2]) {
-        (self.kind, [self.read, self.write].map(left_with))
+    fn key(&self) -> (&str, [Option<Guarantees<'_>>; 2]) {
+        (self.kind, [self.read, self.write].map(guarantees))
     }
 
-    fn with(&mut self, row: &PartitionRow) {
+    fn record_outage(&mut self, row: &PartitionRow) {
         if let Some(outage) = &row.outage_ms {
             self.outages = (1, self.outages.1.max(outage.p50));
         }
@@ -61,25 +61,26 @@ impl Left<'_> {
 }
 
 /// The availability, and the consistency model.
-type OperationLeft<'a> = (&'a str, Option<&'a str>);
+type Guarantees<'a> = (&'a str, Option<&'a str>);
 
-fn left_with(row: Option<&PartitionRow>) -> Option<OperationLeft<'_>> {
-    row.map(|row| (word(row), row.model.as_deref()))
+fn guarantees(row: Option<&PartitionRow>) -> Option<Guarantees<'_>> {
+    row.map(|row| (class(row), row.model.as_deref()))
 }
 
 /// The availability class, without the names of nodes.
-fn word(row: &PartitionRow) -> &str {
+fn class(row: &PartitionRow) -> &str {
     row.availability.split([' ', '{']).next().unwrap_or("")
 }
 
-/// The two operations of each side beside each other.
-fn sides(rows: &[PartitionRow]) -> Vec<Left<'_>> {
-    let mut sides: Vec<Left<'_>> = Vec::new();
+/// Pairs the read and write rows of each side.
+fn sides(rows: &[PartitionRow]) -> Vec<SideGroup<'_>> {
+    let mut sides: Vec<SideGroup<'_>> = Vec::new();
     for row in rows {
-        let known = sides.iter().position(|left| left.shape == row.shape && left.side == row.side);
-        let place = known.unwrap_or(sides.len());
+        let known =
+            sides.iter().position(|group| group.shape == row.shape && group.side == row.side);
+        let index = known.unwrap_or(sides.len());
         if known.is_none() {
-            sides.push(Left {
+            sides.push(SideGroup {
                 kind: &row.kind,
                 shape: &row.shape,
                 side: &row.side,
@@ -90,11 +91,11 @@ fn sides(rows: &[PartitionRow]) -> Vec<Left<'_>> {
                 outages: (0, 0.0),
             });
         }
-        if let Some(left) = sides.get_mut(place) {
-            left.with(row);
+        if let Some(group) = sides.get_mut(index) {
+            group.record_outage(row);
             match row.operation.as_str() {
-                "read" => left.read = Some(row),
-                _ => left.write = Some(row),
+                "read" => group.read = Some(row),
+                _ => group.write = Some(row),
             }
         }
     }
@@ -102,24 +103,26 @@ fn sides(rows: &[PartitionRow]) -> Vec<Left<'_>> {
 }
 
 /// One line for each shape and result, or a single line if all results are equal.
-fn folded(sides: Vec<Left<'_>>) -> Vec<Left<'_>> {
-    let mut folded: Vec<Left<'_>> = Vec::new();
-    for left in sides {
-        match folded.iter_mut().find(|known| known.key() == left.key()) {
-            Some(known) => known.fold(&left),
-            None => folded.push(left),
+fn folded(sides: Vec<SideGroup<'_>>) -> Vec<SideGroup<'_>> {
+    let mut folded: Vec<SideGroup<'_>> = Vec::new();
+    for group in sides {
+        match folded.iter_mut().find(|known| known.key() == group.key()) {
+            Some(known) => known.fold(&group),
+            None => folded.push(group),
         }
     }
-    // Lines of one kind stand beside each other, in the order in which the kinds came.
-    let kinds: Vec<&str> = folded.iter().map(|left| left.kind).collect();
-    folded.sort_by_key(|left| kinds.iter().position(|kind| *kind == left.kind));
+
+    // Group the lines by kind, in order of first appearance.
+    let kinds: Vec<&str> = folded.iter().map(|group| group.kind).collect();
+    folded.sort_by_key(|group| kinds.iter().position(|kind| *kind == group.kind));
+
     let mut others = folded.iter();
-    let is_one = others
-        .next()
-        .is_some_and(|first| folded.len() > 1 && others.all(|left| left.key().1 == first.key().1));
-    if is_one && let Some(mut all) = folded.pop() {
-        for left in &folded {
-            all.fold(left);
+    let are_all_equal = others.next().is_some_and(|first| {
+        folded.len() > 1 && others.all(|group| group.key().1 == first.key().1)
+    });
+    if are_all_equal && let Some(mut all) = folded.pop() {
+        for group in &folded {
+            all.fold(group);
         }
         all.kind = "all of them";
         return vec![all];
@@ -127,12 +130,13 @@ fn folded(sides: Vec<Left<'_>>) -> Vec<Left<'_>> {
     folded
 }
 
-/// How many nodes a side of a split needs for each operation. `None` if the number of nodes does not decide it.
-pub(super) fn in_a_split(rows: &[PartitionRow]) -> Option<String> {
+/// Describes how many nodes a side of a split needs for each operation. `None` if availability does
+/// not depend on that number alone.
+pub(super) fn describe_split(rows: &[PartitionRow]) -> Option<String> {
     let needed = |operation: &str| {
         let splits = || rows.iter().filter(|row| row.kind == "split" && row.operation == operation);
-        let nodes = |is_answered: bool| {
-            let sides = splits().filter(move |row| (word(row) != "none") == is_answered);
+        let nodes = |is_available: bool| {
+            let sides = splits().filter(move |row| (class(row) != "none") == is_available);
             sides.map(|row| row.side.len())
         };
         match (nodes(false).max(), nodes(true).min()) {
@@ -143,6 +147,7 @@ pub(super) fn in_a_split(rows: &[PartitionRow]) -> Option<String> {
                 .then(|| format!("a side with at least {enough} nodes answers")),
         }
     };
+
     let (reads, writes) = (needed("read")?, needed("write")?);
     Some(if reads == writes {
         format!("in a split, {reads} reads and writes")
@@ -156,19 +161,20 @@ pub(super) fn partitions(rows: &[PartitionRow], explain: bool) {
     let folded = folded(sides(rows));
     let cell = |row: Option<&PartitionRow>| {
         row.map(|row| match &row.model {
-            Some(model) => format!("{}, {model}", word(row)),
-            None => word(row).to_owned(),
+            Some(model) => format!("{}, {model}", class(row)),
+            None => class(row).to_owned(),
         })
     };
     let each = || folded.iter();
     print(&lines(&[
-        Column::new("  partition", 22, each().map(|left| Some(format!("  {}", left.kind)))),
-        Column::new("sides", 5, each().map(|left| Some(left.sides.to_string()))),
-        Column::new("nodes", 7, each().map(|left| Some(left.nodes()))),
-        Column::new("reads", 26, each().map(|left| cell(left.read))),
-        Column::new("writes", 26, each().map(|left| cell(left.write))),
-        Column::new("outage", 9, each().map(Left::outage)),
+        Column::new("  partition", 22, each().map(|group| Some(format!("  {}", group.kind)))),
+        Column::new("sides", 5, each().map(|group| Some(group.sides.to_string()))),
+        Column::new("nodes", 7, each().map(|group| Some(group.nodes()))),
+        Column::new("reads", 26, each().map(|group| cell(group.read))),
+        Column::new("writes", 26, each().map(|group| cell(group.write))),
+        Column::new("outage", 9, each().map(SideGroup::outage)),
     ]));
+
     if explain {
         for row in rows.iter().filter(|row| row.as_in.is_none()) {
             let side = row.side.join(" ");
@@ -193,7 +199,7 @@ pub(super) fn partitions(rows: &[PartitionRow], explain: bool) {
     }
 }
 
-/// The classes of PACELC of one operation.
+/// Prints the PACELC classes of one operation.
 pub(super) fn pacelc(claim: &Claim, explain: bool) {
     let (tone, mark) = if claim.is_confirmed {
         (Tone::Good, "confirmed")
@@ -201,13 +207,13 @@ pub(super) fn pacelc(claim: &Claim, explain: bool) {
         (Tone::Doubtful, "not confirmed")
     };
     let otherwise = match &claim.else_of_most_hurt {
-        Some(word) => format!("{}–{word}", claim.otherwise),
+        Some(class) => format!("{}–{class}", claim.otherwise),
         None => claim.otherwise.clone(),
     };
     say!("  {:<5} {}/{otherwise}  {}", claim.operation, claim.in_partition, paint(tone, mark));
-    if let Some(word) = &claim.else_of_most_hurt {
+    if let Some(class) = &claim.else_of_most_hurt {
         let median = &claim.otherwise;
-        say!("        {median} for the median client, {word} for the most affected");
+        say!("        {median} for the median client, {class} for the most affected");
     }
     if explain {
         say!("{}", wrapped(&sensitivity(claim), 4));

@@ -4,17 +4,18 @@ use crate::plan::table::{Column, lines};
 use planner::outcome::{Cost, Outcome, Percentiles, Timing};
 use planner::text::rounded;
 
-/// The widest name of a candidate that is shown whole.
+/// The maximum width of a candidate's name. Longer names are truncated.
 const NAME_MAX: usize = 22;
 
-/// A fraction of more characters says less than its decimals.
+/// The maximum length of an exact fraction. Longer ones are shown as decimals.
 const FRACTION_MAX: usize = 6;
 
-/// Loads of nodes with capacities of their own are below, and are seconds rather than shares.
+/// Smaller loads are shown as decimals. They arise for nodes with explicit capacities, where the
+/// load is in seconds instead of a share.
 const FRACTION_MIN: f64 = 0.01;
 
-/// A time is shown by both ends of its interval if the later is so many times the earlier.
-const WIDE: f64 = 1.5;
+/// A latency is shown as an interval if the upper bound exceeds the lower one by this factor.
+const INTERVAL_RATIO_MAX: f64 = 1.5;
 
 pub(super) fn costs(outcomes: &[Outcome]) -> Vec<String> {
     let each = || outcomes.iter();
@@ -34,6 +35,7 @@ pub(super) fn costs(outcomes: &[Outcome]) -> Vec<String> {
             .filter(|exact| exact.len() <= FRACTION_MAX && cost.load >= FRACTION_MIN);
         Some(short.unwrap_or_else(|| rounded(cost.load)))
     });
+
     lines(&[
         Column::new("candidate", NAME_MAX, each().map(|outcome| Some(outcome.name.clone()))),
         Column::new("protocol", 9, each().map(|outcome| Some(outcome.protocol.clone()))),
@@ -53,7 +55,7 @@ pub(super) fn costs(outcomes: &[Outcome]) -> Vec<String> {
 }
 
 /// The failures that each candidate survives, and whether its reads are fresh.
-pub(super) fn survived(outcomes: &[Outcome]) -> Vec<String> {
+pub(super) fn fault_tolerance(outcomes: &[Outcome]) -> Vec<String> {
     let each = || outcomes.iter();
     let cell = |nodes: Option<usize>, zones: Option<usize>| {
         let counted = |count: usize, one: &str| {
@@ -68,12 +70,13 @@ pub(super) fn survived(outcomes: &[Outcome]) -> Vec<String> {
     };
     let fresh = each().map(|outcome| {
         match outcome.facts.fresh_reads.as_str() {
-            // The summary of the candidate has the condition.
+            // The candidate's summary states the condition.
             fresh if fresh.contains(", unless") => Some("conditional".to_owned()),
             fresh => fresh.split([',', ';']).next().map(str::to_owned),
         }
     });
     let name = each().map(|outcome| Some(outcome.name.clone()));
+
     lines(&[
         Column::new("candidate", NAME_MAX, name),
         Column::new("fresh reads", 14, fresh),
@@ -115,36 +118,39 @@ fn unavailable(outcome: &Outcome) -> Option<String> {
 }
 
 pub(super) fn times(outcomes: &[Outcome]) -> Vec<String> {
-    let with: Vec<&Outcome> = outcomes.iter().filter(|outcome| outcome.timing.is_some()).collect();
+    let timed: Vec<&Outcome> = outcomes.iter().filter(|outcome| outcome.timing.is_some()).collect();
     let timing = |of: fn(&Timing) -> Option<String>| {
-        with.iter().map(move |outcome| outcome.timing.as_ref().and_then(of))
+        timed.iter().map(move |outcome| outcome.timing.as_ref().and_then(of))
     };
     let each = |of: &Percentiles| {
         let values = [of.p50, of.p99, of.p999].into_iter().enumerate();
-        let told = values.map(|(place, value)| {
-            let interval = of.intervals.map(|intervals| intervals[place]);
+        let texts = values.map(|(index, value)| {
+            let interval = of.intervals.map(|intervals| intervals[index]);
             // If half of the clients are near and half are far, no client experiences the median.
             match interval {
-                Some([low, high]) if high > WIDE * low => {
+                Some([low, high]) if high > INTERVAL_RATIO_MAX * low => {
                     format!("{}–{}", rounded(low), rounded(high))
                 }
                 _ => rounded(value),
             }
         });
-        told.collect::<Vec<String>>().join(" ")
+        texts.collect::<Vec<String>>().join(" ")
     };
+
     lines(&[
-        Column::new("candidate", NAME_MAX, with.iter().map(|outcome| Some(outcome.name.clone()))),
+        Column::new("candidate", NAME_MAX, timed.iter().map(|outcome| Some(outcome.name.clone()))),
         Column::new(
             "read ms p50 p99 p99.9",
             30,
-            with.iter()
+            timed
+                .iter()
                 .map(|outcome| outcome.timing.as_ref().map(|timing| each(&timing.read_latency))),
         ),
         Column::new(
             "write ms p50 p99 p99.9",
             30,
-            with.iter()
+            timed
+                .iter()
                 .map(|outcome| outcome.timing.as_ref().map(|timing| each(&timing.write_latency))),
         ),
         Column::new(
@@ -155,18 +161,18 @@ pub(super) fn times(outcomes: &[Outcome]) -> Vec<String> {
         Column::new(
             "by",
             18,
-            timing(|timing| Some(format!("{} ±{}", timing.method, rough(timing.error)))),
+            timing(|timing| Some(format!("{} ±{}", timing.method, round_up(timing.error)))),
         ),
     ])
 }
 
 /// Rounds an error up to one significant digit.
-pub(super) fn rough(error: f64) -> String {
+pub(super) fn round_up(error: f64) -> String {
     if error <= 0.0 {
         return "0".to_owned();
     }
     let power = error.log10().floor();
-    // An error of one digit must stay as it is, though its quotient may be slightly above the digit.
+    // Floating-point error must not round up a value that already has one digit.
     let digit = (error / 10_f64.powf(power) - 1e-9).ceil();
     let (digit, power) = if digit < 10.0 { (digit, power) } else { (1.0, power + 1.0) };
     if power < -3.0 { format!("{digit}e{power}") } else { rounded(digit * 10_f64.powf(power)) }
@@ -174,10 +180,10 @@ pub(super) fn rough(error: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::rough;
+    use super::round_up;
 
     #[test]
-    fn an_error_has_one_digit_and_is_never_told_smaller() {
+    fn error_rounds_up_to_one_digit() {
         for (error, text) in [
             (0.0, "0"),
             (1e-4, "1e-4"),
@@ -187,7 +193,7 @@ mod tests {
             (0.003, "0.003"),
             (0.95, "1"),
         ] {
-            assert_eq!(rough(error), text);
+            assert_eq!(round_up(error), text);
         }
     }
 }

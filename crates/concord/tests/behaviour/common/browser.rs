@@ -1,7 +1,8 @@
-//! Opens a page in a real browser without a window.
+//! Test helpers that open an HTML report in a headless browser.
 //!
-//! A script at its end, the hands, does what people do (wheel, drag, pointer, keys, buttons), and writes what came of it
-//! where `--dump-dom` shows it. A test without a browser says so and looks at the text of the page only.
+//! A test script is appended to the page. It simulates user input (wheel, drag, pointer, keys,
+//! buttons), and stores its results in an attribute that `--dump-dom` prints. If no browser is
+//! installed, a test reports that and checks only the HTML text.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -11,17 +12,17 @@ use serde_json::Value;
 
 const BROWSERS: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
 
-const BEFORE: &str = r#"<script>
+const SCRIPT_PROLOGUE: &str = r#"<script>
 const found = { errors: [] };
 window.addEventListener("error", (event) => found.errors.push(event.message));
 try {
 "#;
-const AFTER: &str = r#"} catch (error) { found.errors.push(String(error.stack)); }
+const SCRIPT_EPILOGUE: &str = r#"} catch (error) { found.errors.push(String(error.stack)); }
 top.document.documentElement.setAttribute("data-found", encodeURIComponent(JSON.stringify(found)));
 </script>
 "#;
 
-/// The first that is installed, and calls itself Chromium or Chrome.
+/// The first installed browser that identifies itself as Chromium or Chrome.
 pub(crate) fn browser() -> Option<&'static str> {
     let works = |name: &&&str| {
         let version = Command::new(name).arg("--version").stdin(Stdio::null()).output();
@@ -30,40 +31,47 @@ pub(crate) fn browser() -> Option<&'static str> {
     BROWSERS.iter().find(works).copied()
 }
 
-/// Opens the page in a window of 1400 by 900 unless the flags say another, lets the hands loose on it, and tells what they
-/// found: the hands fill `found`, and whatever they throw fails.
-pub(crate) fn look(browser: &str, folder: &Path, page: &str, hands: &str, flags: &[&str]) -> Value {
-    open(browser, folder, &with_hands(page, hands), flags)
+/// Runs `script` on the page, and returns the object `found` that the script fills in. Any
+/// exception fails the test. The window is 1400 by 900 pixels unless `flags` override that.
+pub(crate) fn run_script(
+    browser: &str,
+    dir: &Path,
+    page: &str,
+    script: &str,
+    flags: &[&str],
+) -> Value {
+    open(browser, dir, &with_script(page, script), flags)
 }
 
-/// The same in a frame of this width: no window is as narrow as a telephone.
-pub(crate) fn look_narrow(
+/// Like [`run_script`], but in a frame of this width, because a window cannot be as narrow as a phone.
+pub(crate) fn run_script_narrow(
     browser: &str,
-    folder: &Path,
+    dir: &Path,
     page: &str,
-    hands: &str,
+    script: &str,
     width: u32,
     flags: &[&str],
 ) -> Value {
-    let inner = with_hands(page, hands).replace('&', "&amp;").replace('"', "&quot;");
+    let inner = with_script(page, script).replace('&', "&amp;").replace('"', "&quot;");
     let outer = format!(
         "<!doctype html><iframe width=\"{width}\" height=\"844\" style=\"border:0\" srcdoc=\"{inner}\"></iframe>"
     );
     let flags = [&["--hide-scrollbars"], flags].concat();
-    open(browser, folder, &outer, &flags)
+    open(browser, dir, &outer, &flags)
 }
 
-fn with_hands(page: &str, hands: &str) -> String {
-    page.replace("</body>", &format!("{BEFORE}{hands}{AFTER}</body>"))
+fn with_script(page: &str, script: &str) -> String {
+    page.replace("</body>", &format!("{SCRIPT_PROLOGUE}{script}{SCRIPT_EPILOGUE}</body>"))
 }
 
-fn open(browser: &str, folder: &Path, page: &str, flags: &[&str]) -> Value {
-    let file = folder.join("hands.html");
-    std::fs::write(&file, page).expect("a page");
-    let out = folder.join("dom.html");
-    let log = folder.join("log.txt");
+fn open(browser: &str, dir: &Path, page: &str, flags: &[&str]) -> Value {
+    let file = dir.join("test.html");
+    std::fs::write(&file, page).expect("an HTML report");
+    let out = dir.join("dom.html");
+    let log = dir.join("log.txt");
     let create = |path: &Path| std::fs::File::create(path).expect("a file");
-    let profile = format!("--user-data-dir={}", folder.join("profile").display());
+    let profile = format!("--user-data-dir={}", dir.join("profile").display());
+
     let mut child = Command::new(browser)
         .args(["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run"])
         .args(["--disable-background-networking", "--disable-component-update", "--disable-sync"])
@@ -75,27 +83,29 @@ fn open(browser: &str, folder: &Path, page: &str, flags: &[&str]) -> Value {
         .stderr(create(&log))
         .spawn()
         .expect("the browser starts");
+
     let start = Instant::now();
     while child.try_wait().expect("a child").is_none() {
         if start.elapsed() > Duration::from_secs(50) {
             child.kill().expect("a child");
-            panic!("the browser does not end");
+            panic!("the browser did not exit");
         }
         std::thread::sleep(Duration::from_millis(20));
     }
+
     let log = std::fs::read_to_string(&log).unwrap_or_default();
-    let complaints: Vec<&str> = log.lines().filter(|line| line.contains("CONSOLE")).collect();
-    assert_eq!(complaints, [""; 0], "nothing on the console");
-    let dom = std::fs::read_to_string(&out).expect("what the browser saw");
-    let (_, rest) = dom.split_once("data-found=\"").expect("the hands' report");
-    let (found, _) = rest.split_once('"').expect("its end");
-    let found: Value = serde_json::from_str(&unescaped(found)).expect("JSON");
+    let console_lines: Vec<&str> = log.lines().filter(|line| line.contains("CONSOLE")).collect();
+    assert_eq!(console_lines, [""; 0], "the page wrote to the console");
+
+    let dom = std::fs::read_to_string(&out).expect("the DOM dump");
+    let (_, rest) = dom.split_once("data-found=\"").expect("the results of the script");
+    let (found, _) = rest.split_once('"').expect("a closing quote");
+    let found: Value = serde_json::from_str(&percent_decode(found)).expect("JSON");
     assert_eq!(found["errors"], serde_json::json!([]));
     found
 }
 
-/// `%20` and its like.
-fn unescaped(text: &str) -> String {
+fn percent_decode(text: &str) -> String {
     let mut bytes = Vec::new();
     let mut rest = text.bytes();
     while let Some(byte) = rest.next() {

@@ -5,7 +5,7 @@
 
 use std::process::{Command, Stdio};
 
-/// The name of a program, and how its answer to `--version` begins.
+/// The name of a program, and the expected prefix of its `--version` output.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Tool(&'static str, &'static str);
 
@@ -18,17 +18,18 @@ pub(crate) const REDIS_SERVER: Tool = Tool("redis-server", "Redis server v=7.0."
 pub(crate) const SYSTEMD_ANALYZE: Tool = Tool("systemd-analyze", "systemd ");
 
 impl Tool {
-    /// A command that starts the tool. `None`: it is absent, and a line for the gate says so.
+    /// A command that starts the tool. If the tool is absent, prints a line for CI and returns
+    /// `None`.
     pub(crate) fn command(self) -> Option<Command> {
         let Self(name, version) = self;
-        let why = match Command::new(name).arg("--version").stdin(Stdio::null()).output() {
-            Ok(ran) if ran.stdout.starts_with(version.as_bytes()) => {
+        let reason = match Command::new(name).arg("--version").stdin(Stdio::null()).output() {
+            Ok(output) if output.stdout.starts_with(version.as_bytes()) => {
                 return Some(Command::new(name));
             }
             Ok(_) => "another program has this name",
             Err(_) => "not installed",
         };
-        println!("tool absent: {name}: {why}");
+        println!("tool absent: {name}: {reason}");
         None
     }
 }

@@ -4,23 +4,23 @@ use super::plan;
 
 /// Checks that the plan is rejected with this message, and that nothing else is printed.
 #[track_caller]
-fn refused(text: &str, place: &str, parts: &[&str]) {
-    let ran = plan(text, &[]);
-    assert_eq!(ran.code, 2, "{ran:?}");
-    assert_eq!(ran.out, "", "{ran:?}");
-    let begins = format!("error: p.toml: {place}");
-    assert!(ran.err.starts_with(&begins), "{begins}\n{}", ran.err);
+fn assert_rejected(text: &str, position: &str, parts: &[&str]) {
+    let output = plan(text, &[]);
+    assert_eq!(output.code, 2, "{output:?}");
+    assert_eq!(output.out, "", "{output:?}");
+    let prefix = format!("error: p.toml: {position}");
+    assert!(output.err.starts_with(&prefix), "{prefix}\n{}", output.err);
     for part in parts {
-        assert!(ran.err.contains(part), "{part}\n{}", ran.err);
+        assert!(output.err.contains(part), "{part}\n{}", output.err);
     }
 }
 
-/// Three nodes, and a candidate that goes on like this from line 7.
+/// A plan with three nodes and one candidate, whose `lines` start at line 7.
 fn candidate(lines: &str) -> String {
     format!("[nodes]\na = {{}}\nb = {{}}\nc = {{}}\n[[candidate]]\nname = \"x\"\n{lines}\n")
 }
 
-/// Two nodes, of which `b`, in line 3, is this.
+/// A plan with two nodes, where `b`, on line 3, has these fields.
 fn node(fields: &str) -> String {
     format!(
         "[nodes]\na = {{ failure = 0.1 }}\nb = {{ {fields} }}\n[[candidate]]\nname = \"x\"\nr = 1\n"
@@ -28,13 +28,13 @@ fn node(fields: &str) -> String {
 }
 
 #[test]
-fn a_file_without_nodes_or_candidates_says_so() {
-    refused("", "the file is empty", &["[nodes]", "[[candidate]]"]);
-    refused("# nothing\n", "the file is empty", &[]);
-    refused("[workload]\nread_fraction = 1\n", "there is no [nodes]", &[]);
-    refused("[nodes]\n", "line 1, column 1: nodes: there is no node", &[]);
-    refused("[nodes]\na = {}\n", "there is no [[candidate]]", &[]);
-    refused(
+fn missing_nodes_or_candidates_are_rejected() {
+    assert_rejected("", "the file is empty", &["[nodes]", "[[candidate]]"]);
+    assert_rejected("# nothing\n", "the file is empty", &[]);
+    assert_rejected("[workload]\nread_fraction = 1\n", "there is no [nodes]", &[]);
+    assert_rejected("[nodes]\n", "line 1, column 1: nodes: there is no node", &[]);
+    assert_rejected("[nodes]\na = {}\n", "there is no [[candidate]]", &[]);
+    assert_rejected(
         "candidate = []\n[nodes]\na = {}\n",
         "line 1, column 13: candidate: expected",
         &["an empty list"],
@@ -42,20 +42,24 @@ fn a_file_without_nodes_or_candidates_says_so() {
 }
 
 #[test]
-fn what_is_not_toml_is_shown_where_it_stops_being_it() {
-    refused("[nodes\na = 1\n", "line 1, column 7: ", &["[nodes", "      ^"]);
-    refused("[nodes]\na = {}\na = {}\n", "line 3, column 1: ", &["duplicate key"]);
+fn toml_syntax_error_shows_position() {
+    assert_rejected("[nodes\na = 1\n", "line 1, column 7: ", &["[nodes", "      ^"]);
+    assert_rejected("[nodes]\na = {}\na = {}\n", "line 3, column 1: ", &["duplicate key"]);
 }
 
 #[test]
-fn an_unknown_key_is_told_with_the_nearest_one() {
-    refused(
+fn unknown_key_suggests_closest_match() {
+    assert_rejected(
         &node("failrue = 0.1"),
         "line 3, column 7: nodes.b.failrue: unknown key (did you mean `failure`?)",
         &[],
     );
-    refused("[node]\na = {}\n", "line 1, column 2: node: unknown key (did you mean `nodes`?)", &[]);
-    refused(
+    assert_rejected(
+        "[node]\na = {}\n",
+        "line 1, column 2: node: unknown key (did you mean `nodes`?)",
+        &[],
+    );
+    assert_rejected(
         &candidate("raeds = \"a\""),
         "line 7, column 1: candidate[1].raeds: unknown key (did you mean `reads`?)",
         &[],
@@ -63,7 +67,7 @@ fn an_unknown_key_is_told_with_the_nearest_one() {
 }
 
 #[test]
-fn numbers_out_of_range_or_of_the_wrong_type_are_refused() {
+fn invalid_numbers_are_rejected() {
     for wrong in [
         "1.5",
         "-0.1",
@@ -76,7 +80,7 @@ fn numbers_out_of_range_or_of_the_wrong_type_are_refused() {
         "1e999",
         "99999999999999999999",
     ] {
-        refused(
+        assert_rejected(
             &node(&format!("failure = {wrong}")),
             "line 3, column 17: nodes.b.failure: expected a probability, from 0 to 1, and found",
             &["^"],
@@ -84,67 +88,84 @@ fn numbers_out_of_range_or_of_the_wrong_type_are_refused() {
     }
     for wrong in ["0", "-1", "nan", "inf", "1e13", "1e-10"] {
         let text = format!("[nodes]\na = {{ capacity = {wrong} }}\n");
-        refused(
+        assert_rejected(
             &text,
             "line 2, column 18: nodes.a.capacity: expected operations per second, above 0",
             &[wrong],
         );
     }
-    refused(
+    assert_rejected(
         "[nodes]\na = { latency_ms = -1 }\n",
         "line 2, column 20: nodes.a.latency_ms: expected milliseconds",
         &[],
     );
-    refused("nodes = 3\n", "line 1, column 9: nodes: expected a table of nodes", &["found 3"]);
-    refused("[nodes]\na = 7\n", "line 2, column 5: nodes.a: expected a table", &["found 7"]);
+    assert_rejected(
+        "nodes = 3\n",
+        "line 1, column 9: nodes: expected a table of nodes",
+        &["found 3"],
+    );
+    assert_rejected(
+        "[nodes]\na = 7\n",
+        "line 2, column 5: nodes.a: expected a table",
+        &["found 7"],
+    );
 }
 
 #[test]
-fn what_one_node_says_all_must_say() {
-    refused(&node(""), "line 3, column 5: nodes.b: does not set `failure`, but a does", &[]);
-    refused(
+fn node_fields_must_be_consistent() {
+    assert_rejected(
+        &node(""),
+        "line 3, column 5: nodes.b: does not set `failure`, but a does",
+        &[],
+    );
+    assert_rejected(
         &node("failure = 0.1, zone = \"eu\""),
         "line 3, column 29: nodes.b.zone: sets `zone`, but a does not",
         &[],
     );
     let both = "[nodes]\na = { capacity = 1, read_capacity = 2 }\n";
-    refused(both, "line 2, column 37: nodes.a.read_capacity: `capacity` sets both capacities", &[]);
+    assert_rejected(
+        both,
+        "line 2, column 37: nodes.a.read_capacity: `capacity` sets both capacities",
+        &[],
+    );
 }
 
 #[test]
-fn an_expression_is_shown_where_it_goes_wrong() {
-    refused(
+fn expression_error_shows_position() {
+    assert_rejected(
         &candidate("reads = \"a*b + d\""),
         "line 7, column 16: candidate[1].reads: there is no node \"d\" in [nodes]",
         &["7 | reads = \"a*b + d\"\n    |                ^"],
     );
-    refused(
+    assert_rejected(
         &candidate("reads = \"a*(b +\""),
         "line 7, column 16: candidate[1].reads: expected a node",
         &["the end"],
     );
-    refused(
+    assert_rejected(
         &candidate("reads = \"a b\""),
         "line 7, column 12: candidate[1].reads: expected '+', '*' or the end",
         &["'b'"],
     );
-    refused(
+    assert_rejected(
         &candidate("reads = \"a + choose(3, a, b)\""),
         "line 7, column 14: candidate[1].reads: expected to choose 1 to 2 of 2, and found 3",
         &["^^^^^^"],
     );
-    // In a text of several lines, and in one with escapes.
-    refused(
+
+    // Positions in a multi-line string, and in a string with escapes.
+    assert_rejected(
         &candidate("reads = \"\"\"\na +\n  d\"\"\""),
         "line 9, column 3: candidate[1].reads: there is no node",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("reads = \"a +\\td\""),
         "line 7, column 9: candidate[1].reads: at byte 4: there is no node",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("reads = 3"),
         "line 7, column 9: candidate[1].reads: expected an expression",
         &["found 3"],
@@ -152,13 +173,13 @@ fn an_expression_is_shown_where_it_goes_wrong() {
 }
 
 #[test]
-fn quorums_that_do_not_meet_are_shown() {
-    refused(
+fn non_intersecting_quorums_are_rejected() {
+    assert_rejected(
         &candidate("reads = \"a\"\nwrites = \"b*c\""),
         "line 8, column 10: candidate[1].writes: the quorums do not intersect",
         &["the read quorum {a} and the write quorum {b, c} have no node in common"],
     );
-    refused(
+    assert_rejected(
         &candidate("r = 1\nw = 2"),
         "line 8, column 5: candidate[1].w: the quorums do not intersect: 1 to read and 2 to write are not more than 3",
         &["protocol = \"partial\""],
@@ -166,69 +187,73 @@ fn quorums_that_do_not_meet_are_shown() {
 }
 
 #[test]
-fn a_candidate_gives_its_quorums_in_one_way_that_fits_its_protocol() {
-    refused(
+fn quorum_definition_must_match_protocol() {
+    assert_rejected(
         &candidate(""),
         "line 5, column 1: candidate[1]: the candidate defines no quorums",
         &["`reads`"],
     );
-    refused(
+    assert_rejected(
         &candidate("reads = \"a\"\nr = 2"),
         "line 8, column 5: candidate[1].r: `r` conflicts with `reads`",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("n = 5\nr = 2"),
         "line 7, column 5: candidate[1].n: expected 3, the number of",
         &["found 5"],
     );
-    refused(&candidate("n = 3"), "line 5, column 1: candidate[1]: `n` alone is not enough", &[]);
-    refused(
+    assert_rejected(
+        &candidate("n = 3"),
+        "line 5, column 1: candidate[1]: `n` alone is not enough",
+        &[],
+    );
+    assert_rejected(
         &candidate("r = 4"),
         "line 7, column 5: candidate[1].r: expected an integer from 1 to 3",
         &["found 4"],
     );
-    refused(
+    assert_rejected(
         &candidate("protocol = \"ledaer\""),
         "line 7, column 12: candidate[1].protocol: \"ledaer\" is not one of quorum",
         &["did you mean `leader`?"],
     );
-    refused(
+    assert_rejected(
         &candidate("protocol = \"chain\""),
         "line 5, column 1: candidate[1]: a chain needs `order`",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("protocol = \"partial\"\nreads = \"a\""),
         "line 5, column 1: candidate[1]: the key `writes` is missing",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("protocol = \"partial\"\norder = [\"a\"]"),
         "line 8, column 9: candidate[1].order: a candidate of protocol `partial` takes no `order`",
         &["it takes `r` and `w`, or `reads` and `writes`"],
     );
-    refused(
+    assert_rejected(
         &candidate("leader = \"a\"\nr = 2"),
         "line 7, column 10: candidate[1].leader: a candidate of protocol",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("construction = \"tree\"\nfan_out = 2"),
         "line 8, column 11: candidate[1].fan_out: ",
         &["takes no"],
     );
-    refused(
+    assert_rejected(
         &candidate("construction = \"maekawa\""),
         "line 7, column 16: candidate[1].construction: ",
         &["3 nodes"],
     );
-    refused(
+    assert_rejected(
         &candidate("nodes = [\"a\", \"a\"]\nr = 1"),
         "line 7, column 15: candidate[1].nodes[2]: this node is named twice",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("nodes = [\"a\", \"z\"]\nr = 1"),
         "line 7, column 15: candidate[1].nodes[2]: there is no node \"z\"",
         &[],
@@ -236,19 +261,19 @@ fn a_candidate_gives_its_quorums_in_one_way_that_fits_its_protocol() {
 }
 
 #[test]
-fn names_are_given_and_unique() {
+fn names_must_be_valid_and_unique() {
     let twice = candidate("r = 2\n[[candidate]]\nname = \"x\"\nr = 1");
-    refused(
+    assert_rejected(
         &twice,
         "line 9, column 8: candidate[2].name: another candidate is called \"x\" too",
         &[],
     );
-    refused(
+    assert_rejected(
         "[nodes]\na = {}\n[[candidate]]\nr = 1\n",
         "line 3, column 1: candidate[1]: the key `name` is missing",
         &[],
     );
-    refused(
+    assert_rejected(
         "[nodes]\n\"a b\" = {}\n",
         "line 2, column 1: nodes.a b: the name of a node has letters",
         &[],
@@ -256,26 +281,26 @@ fn names_are_given_and_unique() {
 }
 
 #[test]
-fn zones_are_those_that_nodes_stand_in() {
+fn invalid_zones_are_rejected() {
     let nodes = "[nodes]\na = { zone = \"eu\" }\nb = { zone = \"us\" }\n";
     let zones =
         |lines: &str| format!("{nodes}[zones]\n{lines}\n[[candidate]]\nname = \"x\"\nr = 1\n");
-    refused(
+    assert_rejected(
         &zones("su = { failure = 0.1 }"),
         "line 5, column 1: zones.su: no node is in this zone (did you",
         &[],
     );
-    refused(
+    assert_rejected(
         &zones("eu = { failure = 0.1 }"),
         "line 4, column 1: zones: zone us has no `failure`",
         &[],
     );
-    refused(
+    assert_rejected(
         &zones("eu = { delay_ms = { us = -4 } }"),
         "line 5, column 26: zones.eu.delay_ms.us: expected milli",
         &[],
     );
-    refused(
+    assert_rejected(
         &zones("eu = { delay_ms = { eu = 4 } }"),
         "line 4, column 1: zones: the delay between eu and us",
         &[],
@@ -283,65 +308,65 @@ fn zones_are_those_that_nodes_stand_in() {
 }
 
 #[test]
-fn shares_limits_and_delays_are_checked_too() {
+fn invalid_workload_strategy_and_delays_are_rejected() {
     let section = |lines: &str| format!("{lines}\n{}", candidate("r = 2"));
-    refused(
+    assert_rejected(
         &section("workload = { read_fraction = 1.5 }"),
         "line 1, column 30: workload.read_fraction: expected",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("workload.read_fraction = { often = 1 }"),
         "line 1, column 28: workload.read_fraction.often: expected a share",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("workload.read_fraction = { 1 = 0 }"),
         "line 1, column 32: workload.read_fraction.1: expected a weight",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("strategy = { optimize = \"laod\" }"),
         "line 1, column 25: strategy.optimize: ",
         &["did you mean `load`?"],
     );
-    refused(
+    assert_rejected(
         &section("strategy = { f = 1.0 }"),
         "line 1, column 18: strategy.f: expected an integer",
         &["found 1.0"],
     );
-    refused(
+    assert_rejected(
         &section("strategy.limits.load_max = -1"),
         "line 1, column 28: strategy.limits.load_max: expected a limit",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("staleness = { fit = \"lnkd-dsk\" }"),
         "line 1, column 21: staleness.fit: ",
         &["did you mean `lnkd-disk`?"],
     );
-    refused(&section("staleness = {}"), "line 1, column 13: staleness: give `fit`", &[]);
-    refused(
+    assert_rejected(&section("staleness = {}"), "line 1, column 13: staleness: give `fit`", &[]);
+    assert_rejected(
         &section("staleness = { fit = \"wan\", each = {} }"),
         "line 1, column 35: staleness.each: a delay conflicts with `fit`",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("staleness.each = { constant_ms = 1, uniform = {} }"),
         "line 1, column",
         &["a delay has one distribution"],
     );
-    refused(
+    assert_rejected(
         &section("staleness.each.pareto = { minimum_ms = 0, exponent = 2 }"),
         "line 1, column 25: staleness.each.pareto: minimum: 0",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("staleness.each.mixture = [{ weight = 0.5, constant_ms = 1 }]"),
         "line 1, column 26: staleness.each.mixture: the weights sum to 0.5, not to 1",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("staleness.write = { constant_ms = 1 }"),
         "line 1, column",
         &["the key `ack` is missing"],
@@ -349,101 +374,102 @@ fn shares_limits_and_delays_are_checked_too() {
 }
 
 #[test]
-fn a_file_that_cannot_be_read_is_named() {
-    let here = super::folder("plan-absent");
-    let ran = super::concord(&here, &["plan", "absent.toml"]);
-    assert_eq!((ran.code, ran.out.as_str()), (2, ""));
-    assert!(ran.err.starts_with("error: absent.toml: "), "{}", ran.err);
-    std::fs::write(here.join("bytes.toml"), b"[nodes]\na = \"\xff\"\n").expect("a file");
-    let ran = super::concord(&here, &["plan", "bytes.toml"]);
+fn error_names_unreadable_file() {
+    let dir = super::temp_dir("plan-absent");
+    let output = super::concord(&dir, &["plan", "absent.toml"]);
+    assert_eq!((output.code, output.out.as_str()), (2, ""));
+    assert!(output.err.starts_with("error: absent.toml: "), "{}", output.err);
+    std::fs::write(dir.join("bytes.toml"), b"[nodes]\na = \"\xff\"\n").expect("a file");
+    let output = super::concord(&dir, &["plan", "bytes.toml"]);
     assert!(
-        ran.err.starts_with("error: bytes.toml: line 2, column 6: expected text in UTF-8"),
+        output.err.starts_with("error: bytes.toml: line 2, column 6: expected text in UTF-8"),
         "{}",
-        ran.err
+        output.err
     );
 }
 
 #[test]
-fn flags_that_contradict_each_other_are_told() {
-    let here = super::folder("plan-flags");
-    let refused = |flags: &[&str], part: &str| {
-        let ran = super::concord(&here, &[&["plan"][..], flags].concat());
-        assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{ran:?}");
-        assert!(ran.err.contains(part), "{part}\n{}", ran.err);
+fn invalid_flag_combinations_are_rejected() {
+    let dir = super::temp_dir("plan-flags");
+    let assert_rejected = |flags: &[&str], part: &str| {
+        let output = super::concord(&dir, &[&["plan"][..], flags].concat());
+        assert_eq!((output.code, output.out.as_str()), (2, ""), "{output:?}");
+        assert!(output.err.contains(part), "{part}\n{}", output.err);
     };
-    refused(&[], "give a plan, or a small question");
-    refused(&["--fit", "wan"], "give a plan, or a small question");
-    refused(&["p.toml", "--expr", "a"], "cannot be used with");
-    refused(&["p.toml", "--fr", "1"], "cannot be used with");
-    refused(&["--expr", "a", "--n", "3"], "cannot be used with");
-    refused(&["--writes", "a"], "--expr");
-    refused(&["--r", "1"], "--n");
-    refused(
+
+    assert_rejected(&[], "give a plan, or a small question");
+    assert_rejected(&["--fit", "wan"], "give a plan, or a small question");
+    assert_rejected(&["p.toml", "--expr", "a"], "cannot be used with");
+    assert_rejected(&["p.toml", "--fr", "1"], "cannot be used with");
+    assert_rejected(&["--expr", "a", "--n", "3"], "cannot be used with");
+    assert_rejected(&["--writes", "a"], "--expr");
+    assert_rejected(&["--r", "1"], "--n");
+    assert_rejected(
         &["--n", "3", "--r", "4", "--w", "1"],
         "--r: expected 1 to 3, the number of replicas, and found 4",
     );
-    refused(&["--n", "0", "--r", "1", "--w", "1"], "--n");
-    refused(
+    assert_rejected(&["--n", "0", "--r", "1", "--w", "1"], "--n");
+    assert_rejected(
         &["--n", "3", "--r", "2", "--w", "2", "--optimize", "latency"],
         "--optimize: latency is known only if each node has its `latency_ms`",
     );
-    refused(
+    assert_rejected(
         &["--n", "3", "--r", "2", "--w", "2", "--f", "2"],
         "--f: no candidate tolerates that many failures",
     );
-    refused(&["--expr", "a*"], "--expr: line 1, column 3: expected a node");
-    refused(
+    assert_rejected(&["--expr", "a*"], "--expr: line 1, column 3: expected a node");
+    assert_rejected(
         &["--expr", "a", "--writes", "b"],
         "--writes: the quorums do not intersect: the read quorum {a} and",
     );
-    refused(&["--expr", "a", "--fr", "1.5"], "a number from 0 to 1");
-    refused(&["--expr", "a", "--failure", "nan"], "a number from 0 to 1");
-    refused(&["--expr", "a", "--read-capacity", "0"], "a number above 0");
-    refused(
+    assert_rejected(&["--expr", "a", "--fr", "1.5"], "a number from 0 to 1");
+    assert_rejected(&["--expr", "a", "--failure", "nan"], "a number from 0 to 1");
+    assert_rejected(&["--expr", "a", "--read-capacity", "0"], "a number above 0");
+    assert_rejected(
         &["--n", "3", "--r", "1", "--w", "1", "--fit", "ssd"],
         "the fits are lnkd-ssd, lnkd-disk, ymmr, wan",
     );
 }
 
 #[test]
-fn timers_shapes_and_searches_are_checked_too() {
+fn invalid_timers_shapes_and_searches_are_rejected() {
     let section = |lines: &str| format!("{lines}\n{}", candidate("r = 2"));
-    refused(
+    assert_rejected(
         &section("leader = { heartbeat_ms = 5 }"),
         "line 1, column 27: leader.heartbeat_ms: `heartbeat_ms` requires",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("leader.election_timeout_ms = [150]"),
         "line 1, column 30: leader.election_timeout_ms: expected the",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("leader = { election_timeout_ms = [300, 150], heartbeat_ms = 5, delay_ms = 1 }"),
         "line 1, column 34: leader.election_timeout_ms: ",
         &["300"],
     );
-    refused(
+    assert_rejected(
         &section("leader = { check_quorum = 1 }"),
         "line 1, column 27: leader.check_quorum: expected true or false",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("partitions = { shapes = [\"brigde\"] }"),
         "line 1, column 26: partitions.shapes[1]: ",
         &["did you mean `bridge`?"],
     );
-    refused(
+    assert_rejected(
         &section("partitions = { shapes = \"some\" }"),
         "line 1, column 25: partitions.shapes: expected \"all\"",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("search = { unavailability_max = 0.1 }"),
         "line 1, column 33: search.unavailability_max: no node or zone",
         &[],
     );
-    refused(
+    assert_rejected(
         &section("search = { nodes = [\"a\", \"q\"] }"),
         "line 1, column 26: search.nodes[2]: there is no node \"q\"",
         &[],
@@ -451,23 +477,24 @@ fn timers_shapes_and_searches_are_checked_too() {
 }
 
 #[test]
-fn a_value_that_contradicts_another_is_told_by_its_own_key() {
+fn conflicting_value_error_names_its_key() {
     let leader = |timers: &str| {
         let rest = candidate("r = 2");
         format!("[leader]\nelection_timeout_ms = [150, 300]\n{timers}\n{rest}")
     };
-    refused(
+    assert_rejected(
         &leader("heartbeat_ms = 200\ndelay_ms = 1"),
         "line 3, column 16: leader.heartbeat_ms: 200: it must be above 0 and below the election timeout",
         &[],
     );
-    refused(
+    assert_rejected(
         &leader("heartbeat_ms = 50\ndelay_ms = 60"),
         "line 4, column 12: leader.delay_ms: 60: ",
         &[],
     );
+
     let nodes: String = (0..12).map(|node| format!("n{node} = {{}}\n")).collect();
-    refused(
+    assert_rejected(
         &format!("[nodes]\n{nodes}[search]\nresilience = 1\n"),
         "line 14, column 1: search: a search takes at most 8 nodes, and here are 12",
         &["`nodes`"],
@@ -475,13 +502,13 @@ fn a_value_that_contradicts_another_is_told_by_its_own_key() {
 }
 
 #[test]
-fn more_failures_than_any_candidate_survives_are_told_by_file_and_line() {
-    refused(
+fn infeasible_resilience_error_shows_position() {
+    assert_rejected(
         &format!("[strategy]\nf = 2\n{}", candidate("r = 2")),
         "line 2, column 5: strategy.f: no candidate tolerates that many failures: x: f = 2 is infeasible",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("r = 2\nstrategy = { f = 2 }"),
         "line 8, column 18: candidate[1].strategy.f: no candidate tolerates",
         &[],
@@ -489,13 +516,13 @@ fn more_failures_than_any_candidate_survives_are_told_by_file_and_line() {
 }
 
 #[test]
-fn latency_is_not_asked_of_nodes_that_tell_none() {
-    refused(
+fn latency_objective_requires_node_latencies() {
+    assert_rejected(
         &format!("[strategy]\noptimize = \"latency\"\n{}", candidate("r = 2")),
         "line 2, column 12: strategy.optimize: no node has a `latency_ms`",
         &[],
     );
-    refused(
+    assert_rejected(
         &candidate("r = 2\nstrategy.limits.latency_ms_max = 4"),
         "line 8, column 34: candidate[1].strategy.limits.latency_ms_max: no node",
         &[],
@@ -503,36 +530,37 @@ fn latency_is_not_asked_of_nodes_that_tell_none() {
 }
 
 #[test]
-fn names_of_systems_lead_to_their_protocols() {
-    for (system, here) in [
+fn system_names_suggest_matching_protocol() {
+    for (system, protocol) in [
         ("raft", "`leader`"),
         ("Paxos", "`leader`"),
         ("dynamo", "`partial`, or `quorum` where R + W > N"),
         ("cassandra", "`partial`"),
         ("abd", "`register`"),
     ] {
-        refused(
+        assert_rejected(
             &candidate(&format!("protocol = \"{system}\"")),
-            &format!("line 7, column 12: candidate[1].protocol: \"{system}\" is called {here}"),
+            &format!("line 7, column 12: candidate[1].protocol: \"{system}\" is called {protocol}"),
             &[],
         );
     }
 }
 
 #[test]
-fn a_report_never_replaces_the_plan() {
-    let here = super::folder("plan-report");
+fn report_never_overwrites_plan() {
+    let dir = super::temp_dir("plan-report");
     let text = candidate("r = 2");
-    std::fs::write(here.join("p.toml"), &text).expect("a file");
+    std::fs::write(dir.join("p.toml"), &text).expect("a file");
     #[cfg(unix)]
-    std::os::unix::fs::symlink("p.toml", here.join("link.html")).expect("a link");
+    std::os::unix::fs::symlink("p.toml", dir.join("link.html")).expect("a link");
     let link = cfg!(unix).then_some("link.html");
+
     for name in ["p.toml", "./p.toml"].into_iter().chain(link) {
-        let ran = super::concord(&here, &["plan", "p.toml", "--report", name]);
-        assert_eq!((ran.code, ran.out.as_str()), (2, ""), "{ran:?}");
-        let begins = format!("error: {name}: the report would replace this file");
-        assert!(ran.err.starts_with(&begins), "{}", ran.err);
-        let left = std::fs::read_to_string(here.join("p.toml")).expect("the plan");
-        assert_eq!(left, text);
+        let output = super::concord(&dir, &["plan", "p.toml", "--report", name]);
+        assert_eq!((output.code, output.out.as_str()), (2, ""), "{output:?}");
+        let prefix = format!("error: {name}: the report would replace this file");
+        assert!(output.err.starts_with(&prefix), "{}", output.err);
+        let content = std::fs::read_to_string(dir.join("p.toml")).expect("the plan");
+        assert_eq!(content, text);
     }
 }

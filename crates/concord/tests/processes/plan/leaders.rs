@@ -6,52 +6,55 @@ use super::plan;
 
 /// The only candidate of this plan.
 fn planned(text: &str) -> Value {
-    let ran = plan(text, &["--json"]);
-    assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{ran:?}");
-    ran.json().remove(0)
+    let output = plan(text, &["--json"]);
+    assert_eq!((output.code, output.err.as_str()), (0, ""), "{output:?}");
+    output.json().remove(0)
 }
 
-fn rows<'a>(candidate: &'a Value, of: &str) -> &'a [Value] {
-    let rows = candidate[of].as_array().expect("rows");
+fn rows<'a>(candidate: &'a Value, field: &str) -> &'a [Value] {
+    let rows = candidate[field].as_array().expect("rows");
     assert!(!rows.is_empty());
     rows
 }
 
-/// The availability by the kind of shape and the number of nodes, without names.
-fn left(candidate: &Value) -> Vec<String> {
+/// The availability by kind of shape and number of nodes, without node names.
+fn availability(candidate: &Value) -> Vec<String> {
     let row = |row: &Value| {
-        let word = row["availability"].as_str().expect("a word").split(' ').next().expect("one");
+        let class =
+            row["availability"].as_str().expect("a string").split(' ').next().expect("a class");
         let size = row["side"].as_array().expect("nodes").len();
         let [kind, operation, model] = ["kind", "operation", "model"].map(|name| &row[name]);
-        format!("{kind} {operation} {size} {word} {model} {}", row["outage_ms"]["p50"])
+        format!("{kind} {operation} {size} {class} {model} {}", row["outage_ms"]["p50"])
     };
-    let mut left: Vec<String> = rows(candidate, "partitions").iter().map(row).collect();
-    left.sort();
-    left
+    let mut sorted: Vec<String> = rows(candidate, "partitions").iter().map(row).collect();
+    sorted.sort();
+    sorted
 }
 
 #[test]
-fn no_leader_is_better_than_another_for_its_name() {
-    let led = |leader: &str| {
+fn results_are_independent_of_leader_name() {
+    let with_leader = |leader: &str| {
         planned(&format!(
             "[nodes]\na = {{}}\nb = {{}}\nc = {{}}\nd = {{}}\ne = {{}}\n\
              [leader]\nelection_timeout_ms = [150, 300]\nheartbeat_ms = 50\ndelay_ms = 1\n\
              [[candidate]]\nname = 'x'\nprotocol = 'leader'\nleader = '{leader}'\n"
         ))
     };
-    let first = led("a");
-    assert_eq!(first["notes"], Value::Null, "everything was tried");
+
+    let first = with_leader("a");
+    assert_eq!(first["notes"], Value::Null, "no partition may be skipped");
     for leader in ["c", "e"] {
-        assert_eq!(left(&led(leader)), left(&first));
+        assert_eq!(availability(&with_leader(leader)), availability(&first));
     }
-    // Every row is measured, or stands beside one that is.
+
+    // Every row is either measured or refers to an equivalent row.
     for row in rows(&first, "partitions") {
         assert_ne!(row["witness"].is_null(), row["as_in"].is_null(), "{row}");
     }
 }
 
 #[test]
-fn a_leader_is_confirmed_in_whichever_zone_it_stands() {
+fn claims_are_confirmed_for_any_leader_zone() {
     // The leader has its quorum in its zone, or in another; the median client is elsewhere.
     for (leader, sensitivity) in [("a", 2.0), ("c", 2.0), ("e", 4.0)] {
         let candidate = planned(&format!(
@@ -61,8 +64,8 @@ fn a_leader_is_confirmed_in_whichever_zone_it_stands() {
         ));
         for claim in rows(&candidate, "claims") {
             assert_eq!(claim["is_confirmed"], true, "{leader}: {claim}");
-            let told = ["delay_sensitivity", "delay_sensitivity_max"].map(|name| &claim[name]);
-            assert_eq!(told, [sensitivity; 2], "{leader}");
+            let actual = ["delay_sensitivity", "delay_sensitivity_max"].map(|name| &claim[name]);
+            assert_eq!(actual, [sensitivity; 2], "{leader}");
         }
     }
 }

@@ -1,4 +1,5 @@
-//! `concord plan --simulate`: the matrix of the model against the real state machines.
+//! `concord plan --simulate`: validates the model's partition matrix against the real state
+//! machines.
 
 use super::plan;
 
@@ -38,37 +39,40 @@ order = ["eu", "us", "ap"]
 "#;
 
 #[test]
-fn simulate_compares_every_cell_of_three_nodes_and_says_what_it_did_not_run() {
-    let ran = plan(PLAN, &["--simulate", "--json"]);
-    assert_eq!(ran.code, 0, "{}{}", ran.out, ran.err);
-    let simulated: Vec<_> = ran.json().iter().map(|object| object["simulated"].clone()).collect();
-    for (place, answered) in [(0, 168), (1, 24), (3, 168)] {
-        let cells = &simulated[place]["partitions"];
+fn simulate_compares_all_cells_and_reports_skips() {
+    let output = plan(PLAN, &["--simulate", "--json"]);
+    assert_eq!(output.code, 0, "{}{}", output.out, output.err);
+    let simulated: Vec<_> =
+        output.json().iter().map(|object| object["simulated"].clone()).collect();
+
+    for (index, available) in [(0, 168), (1, 24), (3, 168)] {
+        let cells = &simulated[index]["partitions"];
         assert_eq!(cells["states"], 64);
         assert_eq!(cells["cells"], 384);
-        assert_eq!(cells["answered"], answered, "of candidate {place}");
+        assert_eq!(cells["answered"], available, "candidate {index}");
         assert_eq!(cells["differing"], 0);
-        // The clients of a run write once each: too few to catch a read that goes back.
+        // Each client writes only once per run, which is too little to expose a non-monotonic read.
         assert_eq!(cells["linearizable"], 64);
     }
-    for (place, why) in [(2, "4 nodes"), (4, "kind chain")] {
-        let skipped = simulated[place]["skipped"].as_str();
-        assert!(skipped.is_some_and(|skipped| skipped.contains(why)), "{skipped:?}");
-        assert!(simulated[place]["partitions"].is_null());
+
+    for (index, reason) in [(2, "4 nodes"), (4, "kind chain")] {
+        let skipped = simulated[index]["skipped"].as_str();
+        assert!(skipped.is_some_and(|skipped| skipped.contains(reason)), "{skipped:?}");
+        assert!(simulated[index]["partitions"].is_null());
     }
 }
 
 #[test]
-fn simulate_is_told_in_words_and_only_when_it_is_asked_for() {
-    let ran = plan(PLAN, &["--simulate"]);
-    assert_eq!(ran.code, 0, "{}{}", ran.out, ran.err);
+fn simulation_summary_is_printed_only_on_request() {
+    let output = plan(PLAN, &["--simulate"]);
+    assert_eq!(output.code, 0, "{}{}", output.out, output.err);
     for line in [
         "abd: 384 cells of 64 states of the links, 168 answered: 0 differ",
         "its model kept in 37 of 37 histories; linearizable in 64 of 64",
         "row: not simulated: there is no state machine of the kind chain",
         "If no operation completes, no consistency model is checked",
     ] {
-        assert!(ran.out.contains(line), "{line}: {}", ran.out);
+        assert!(output.out.contains(line), "{line}: {}", output.out);
     }
     assert!(!plan(PLAN, &[]).out.contains("simulated"));
 }

@@ -1,7 +1,7 @@
 //! Notes, legends and levels of detail in the text output of `concord plan`.
 
 use super::plan;
-use crate::common::{concord, folder};
+use crate::common::{concord, temp_dir};
 
 const ZONES: &str = r#"
 [nodes]
@@ -30,67 +30,74 @@ protocol = "leader"
 "#;
 
 #[test]
-fn a_note_of_every_candidate_is_told_once_and_others_where_they_belong() {
-    let ran = plan(ZONES, &[]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    let count = |part: &str| ran.out.matches(part).count();
+fn shared_notes_are_printed_once() {
+    let output = plan(ZONES, &[]);
+    assert_eq!(output.code, 0, "{output:?}");
+    let count = |part: &str| output.out.matches(part).count();
     assert_eq!(count("note: messages within a zone take 0 ms"), 1);
     assert_eq!(count("\n  note: survives 0: the order of the chain is fixed"), 1);
     assert_eq!(count("words: --format-help"), 1);
-    // With delays they take their time.
+
+    // With a delay model, messages within a zone no longer take 0 ms.
     let text = format!("{ZONES}[staleness]\nfit = \"lnkd-ssd\"\n");
-    let ran = plan(&text, &["--all"]);
-    assert!(!ran.out.contains("take 0 ms"), "{}", ran.out);
-    assert!(ran.out.contains("±: of a probability"), "{}", ran.out);
+    let output = plan(&text, &["--all"]);
+    assert!(!output.out.contains("take 0 ms"), "{}", output.out);
+    assert!(output.out.contains("±: of a probability"), "{}", output.out);
 }
 
 #[test]
-fn a_sentence_says_how_many_nodes_a_side_of_a_split_needs() {
-    let here = folder("split");
+fn split_summary_states_required_node_count() {
+    let dir = temp_dir("split");
     for (flags, sentence) in [
         (["3", "2", "2"], "a side with at least 2 nodes answers reads and writes"),
         (["3", "1", "1"], "every side answers reads and writes"),
         (["3", "1", "3"], "every side answers reads, and no side answers writes"),
     ] {
         let [n, r, w] = flags;
-        let ran = concord(&here, &["plan", "--n", n, "--r", r, "--w", w, "--all"]);
-        assert!(ran.out.contains(&format!("\n  in a split, {sentence}\n")), "{}", ran.out);
+        let output = concord(&dir, &["plan", "--n", n, "--r", r, "--w", w, "--all"]);
+        assert!(output.out.contains(&format!("\n  in a split, {sentence}\n")), "{}", output.out);
     }
-    // Two of these three nodes answer, and two others do not: the number alone decides nothing.
-    let ran = concord(&here, &["plan", "--expr", "a*b + a*c", "--all"]);
-    assert!(ran.out.contains("\n  split ") && !ran.out.contains("in a split"), "{}", ran.out);
+
+    // Only some pairs of these three nodes are available, so no node count can be stated.
+    let output = concord(&dir, &["plan", "--expr", "a*b + a*c", "--all"]);
+    assert!(
+        output.out.contains("\n  split ") && !output.out.contains("in a split"),
+        "{}",
+        output.out
+    );
 }
 
-/// Waits from 150 to 152 ms, and 2 ms each way: whoever stands, the other does too.
+/// With timeouts of 150 to 152 ms and a one-way delay of 2 ms, both followers always become
+/// candidates.
 #[test]
-fn elections_that_elect_nobody_hide_no_partition() {
+fn partitions_are_listed_despite_split_votes() {
     let text = "[nodes]\na = {}\nb = {}\nc = {}\n[leader]\nelection_timeout_ms = [150, 152]\n\
         heartbeat_ms = 30\ndelay_ms = 2\n[partitions]\nshapes = ['split']\n\
         [[candidate]]\nname = 'raft'\nprotocol = 'leader'\n";
-    let ran = plan(text, &["--all"]);
-    assert_eq!(ran.code, 0, "{ran:?}");
-    assert!(ran.out.contains("\n  split "), "{}", ran.out);
+    let output = plan(text, &["--all"]);
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(output.out.contains("\n  split "), "{}", output.out);
     assert!(
-        ran.out.contains("note: up to 100 % of the elections end in a split vote"),
+        output.out.contains("note: up to 100 % of the elections end in a split vote"),
         "{}",
-        ran.out
+        output.out
     );
 }
 
 #[test]
-fn a_constrained_election_is_shown_when_it_is_asked_for_and_whole() {
-    let ran = plan(ZONES, &[]);
-    let rows = || ran.out.lines().filter(|line| line.contains("linearizable"));
-    assert!(rows().count() > 0, "{}", ran.out);
-    let is_whole = |line: &str| line.starts_with("  constrained-election ");
-    assert!(rows().all(is_whole), "{}", ran.out);
+fn requested_shape_is_listed_with_full_name() {
+    let output = plan(ZONES, &[]);
+    let rows = || output.out.lines().filter(|line| line.contains("linearizable"));
+    assert!(rows().count() > 0, "{}", output.out);
+    let has_full_name = |line: &str| line.starts_with("  constrained-election ");
+    assert!(rows().all(has_full_name), "{}", output.out);
     let stars = plan(&ZONES.replace("constrained-election", "star"), &[]);
     assert!(stars.out.contains("\n  star "), "{}", stars.out);
     assert!(!stars.out.contains("constrained"), "{}", stars.out);
 }
 
 #[test]
-fn brief_is_the_tables_and_what_could_not_be_kept() {
+fn brief_prints_only_tables_and_infeasible_candidates() {
     let text = format!("{ZONES}[[candidate]]\nname = \"frail\"\nr = 1\nstrategy = {{ f = 2 }}\n");
     let (usual, brief) = (plan(&text, &[]), plan(&text, &["--brief"]));
     let sections = |out: &str| -> Vec<String> {
@@ -100,6 +107,7 @@ fn brief_is_the_tables_and_what_could_not_be_kept() {
     assert_eq!(sections(&usual.out), ["row", "raft", "frail"]);
     assert_eq!(sections(&brief.out), ["frail"]);
     assert!(brief.out.contains("infeasible: f = 2"), "{}", brief.out);
+
     let all = plan(&text, &["--all"]);
     let tables = all.out.split("words:").next();
     assert_eq!(brief.out.split("words:").next(), tables);

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use super::{Client, PATIENCE, Process, Served, free_ports};
-use crate::common::folder;
+use super::{Client, Process, Server, TIMEOUT, free_ports};
+use crate::common::temp_dir;
 use crate::common::tools::{NODE, PYTHON, REDIS_SERVER, Tool};
 
-/// The package, and the program that uses it.
+/// Each package, with its interpreter and the script that uses it.
 const APPLICATIONS: [(&str, Tool, &str); 5] = [
     ("python-redis-lock", PYTHON, "lock.py"),
     ("Django", PYTHON, "site_cache.py"),
@@ -17,32 +17,34 @@ const APPLICATIONS: [(&str, Tool, &str); 5] = [
     ("rate-limiter-flexible", NODE, "limiter.js"),
 ];
 
-/// The output of the program, or its errors if it failed. `None`: its package is not installed.
+/// The output of the script, or its errors if it failed. `None` if its package is not installed.
 fn run(program: Tool, script: &str, port: u16) -> Option<Result<String, String>> {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/applications");
     let mut command = program.command()?;
     command.arg(scripts.join(script)).env("URL", format!("redis://127.0.0.1:{port}/0"));
-    let ran = command.output().expect("an application");
-    let errors = String::from_utf8_lossy(&ran.stderr);
+    let output = command.output().expect("an application");
+    let errors = String::from_utf8_lossy(&output.stderr);
     let is_absent = ["No module named", "Cannot find module"].iter().any(|it| errors.contains(it));
-    let output = String::from_utf8_lossy(&ran.stdout).into_owned();
-    (!is_absent).then(|| if ran.status.success() { Ok(output) } else { Err(errors.into_owned()) })
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    (!is_absent)
+        .then(|| if output.status.success() { Ok(stdout) } else { Err(errors.into_owned()) })
 }
 
-// The gate reads the two lines that this test prints.
+// CI parses the two lines that this test prints.
 #[test]
-fn applications_work_as_they_are() {
-    let here = folder("serve-applications");
+fn unmodified_applications_work() {
+    let dir = temp_dir("serve-applications");
     let port = free_ports();
-    let served = Served::start(&here, &["--local", "3", "--port", &port.to_string()]);
-    served.line("stop all");
+    let server = Server::start(&dir, &["--local", "3", "--port", &port.to_string()]);
+    server.wait_for_line("stop all");
+
     let (mut tested, mut absent) = (Vec::new(), Vec::new());
     std::thread::scope(|scope| {
-        // Side by side, each at another node.
+        // Run them concurrently, spread over the nodes.
         let runs: Vec<_> = (0..)
             .zip(APPLICATIONS)
-            .map(|(at, (name, program, script))| {
-                (name, scope.spawn(move || run(program, script, port + at % 3)))
+            .map(|(index, (name, program, script))| {
+                (name, scope.spawn(move || run(program, script, port + index % 3)))
             })
             .collect();
         for (name, run) in runs {
@@ -55,6 +57,7 @@ fn applications_work_as_they_are() {
             }
         }
     });
+
     for (verdict, names) in [("tested", tested), ("absent", absent)] {
         if !names.is_empty() {
             println!("applications {verdict}: {}", names.join(", "));
@@ -62,28 +65,29 @@ fn applications_work_as_they_are() {
     }
 }
 
-/// A `redis-server` on this port. `None`: it is not installed.
-fn redis_server(here: &Path, port: u16) -> Option<Served> {
+/// Starts a `redis-server` on this port. `None` if it is not installed.
+fn redis_server(dir: &Path, port: u16) -> Option<Server> {
     let mut command = REDIS_SERVER.command()?;
     command.args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
-    let process = command.current_dir(here).stdout(Stdio::null()).spawn().expect("a server");
-    let (served, begin) =
-        (Served { process: Process(process), lines: std::sync::mpsc::channel().1 }, Instant::now());
+    let process = command.current_dir(dir).stdout(Stdio::null()).spawn().expect("a server");
+    let (server, started) =
+        (Server { process: Process(process), lines: std::sync::mpsc::channel().1 }, Instant::now());
     while Client::connect(port).is_none() {
-        assert!(begin.elapsed() < PATIENCE, "redis-server does not listen");
+        assert!(started.elapsed() < TIMEOUT, "redis-server does not listen");
         std::thread::sleep(Duration::from_millis(20));
     }
-    Some(served)
+    Some(server)
 }
 
-/// Runs a program at one of three nodes and at `redis-server`, and compares its results.
-fn gives_the_results_of_redis(name: &str, script: &str) {
-    let here = folder("serve-queues");
+/// Runs a script against one of three nodes and against `redis-server`, and compares the results.
+fn assert_matches_redis(name: &str, script: &str) {
+    let dir = temp_dir("serve-queues");
     let port = free_ports();
-    let served = Served::start(&here, &["--local", "3", "--port", &port.to_string()]);
-    served.line("stop all");
-    let Some(_redis) = redis_server(&here, port + 3) else { return };
-    super::lost::ask(port + 1, &["XLEN", "ready"]);
+    let server = Server::start(&dir, &["--local", "3", "--port", &port.to_string()]);
+    server.wait_for_line("stop all");
+    let Some(_redis) = redis_server(&dir, port + 3) else { return };
+    super::lost::call(port + 1, &["XLEN", "ready"]);
+
     let results = |port| {
         let outcome = run(NODE, script, port)?;
         Some(outcome.unwrap_or_else(|errors| panic!("{name}, port {port}: {errors}")))
@@ -96,11 +100,11 @@ fn gives_the_results_of_redis(name: &str, script: &str) {
 }
 
 #[test]
-fn bull_with_10_000_jobs_gives_the_results_of_redis() {
-    gives_the_results_of_redis("Bull", "bull-large.js");
+fn bull_matches_redis_with_10_000_jobs() {
+    assert_matches_redis("Bull", "bull-large.js");
 }
 
 #[test]
-fn bullmq_with_10_000_jobs_gives_the_results_of_redis() {
-    gives_the_results_of_redis("BullMQ", "bullmq-large.js");
+fn bullmq_matches_redis_with_10_000_jobs() {
+    assert_matches_redis("BullMQ", "bullmq-large.js");
 }

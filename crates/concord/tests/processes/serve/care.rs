@@ -6,55 +6,58 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::{Client, PATIENCE, Process, SERVER, Served, ctl, free_ports, signal};
-use crate::common::folder;
+use super::{Client, Process, SERVER, Server, TIMEOUT, ctl, free_ports, signal};
+use crate::common::temp_dir;
 
 #[test]
-fn a_server_outlives_its_log() {
-    let here = folder("serve-log");
+fn server_survives_unwritable_log() {
+    let dir = temp_dir("serve-log");
     for name in ["a full disk", "a closed pipe"] {
-        let full = || File::create("/dev/full").expect("a device without room");
+        let full = || File::create("/dev/full").expect("/dev/full exists");
         let port = free_ports();
         let mut command = Command::new(SERVER);
-        command.args(["serve", "--port", &port.to_string()]).current_dir(&here);
+        command.args(["serve", "--port", &port.to_string()]).current_dir(&dir);
         let process = match name {
             "a full disk" => command.stdout(full()).stderr(full()).spawn(),
             _ => command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn(),
         };
         let mut process = process.expect("the binary runs");
         drop((process.stdout.take(), process.stderr.take()));
-        let mut served = Served { process: Process(process), lines: std::sync::mpsc::channel().1 };
-        let begin = Instant::now();
+        let mut server = Server { process: Process(process), lines: std::sync::mpsc::channel().1 };
+
+        let started = Instant::now();
         let mut client = loop {
             match Client::connect(port) {
                 Some(client) => break client,
-                None => assert!(begin.elapsed() < PATIENCE, "{name}: the server has not started"),
+                None => assert!(started.elapsed() < TIMEOUT, "{name}: the server has not started"),
             }
         };
-        // The server wants to write a warning.
-        let mut page = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
-        page.write_all(b"POST / HTTP/1.1\r\n").expect("a server");
-        let _ = page.read(&mut [0]);
+
+        // An HTTP request makes the server log a warning.
+        let mut http = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
+        http.write_all(b"POST / HTTP/1.1\r\n").expect("a server");
+        let _ = http.read(&mut [0]);
         std::thread::sleep(Duration::from_millis(300));
         assert_eq!(
             client.call_lines(&["SET", "k", "v"]).as_deref(),
             Some(&["+OK".to_owned()][..]),
             "{name}"
         );
-        assert_eq!(served.terminate(), Some(0), "{name}");
+        assert_eq!(server.terminate(), Some(0), "{name}");
     }
 }
 
 #[test]
-fn clients_that_return_together_do_not_wait() {
-    let here = folder("serve-queue");
+fn listen_backlog_absorbs_reconnection_storm() {
+    let dir = temp_dir("serve-queue");
     let port = free_ports();
-    let served = Served::start(&here, &["--port", &port.to_string()]);
-    served.line("connect with");
-    let process = served.process.id().to_string();
+    let server = Server::start(&dir, &["--port", &port.to_string()]);
+    server.wait_for_line("connect with");
+
+    let process = server.process.id().to_string();
     signal("-STOP", &process);
     let address = SocketAddr::from(([127, 0, 0, 1], port));
-    // The system tries again after a second if the queue is full.
+    // If the backlog is full, the kernel retries only after a second.
     let dial = || TcpStream::connect_timeout(&address, Duration::from_millis(900)).ok();
     let clients: Vec<TcpStream> =
         std::iter::repeat_with(dial).take(400).map_while(|it| it).collect();
@@ -63,40 +66,42 @@ fn clients_that_return_together_do_not_wait() {
 }
 
 #[test]
-fn a_backup_without_a_leader_is_refused_and_keeps_the_file() {
-    let here = folder("serve-backup");
+fn leaderless_backup_fails_and_keeps_old_file() {
+    let dir = temp_dir("serve-backup");
     let port = free_ports();
-    let members = [0, 1].map(|at| format!("{}=127.0.0.1:{}", at + 1, port + at));
+    let members = [0, 1].map(|index| format!("{}=127.0.0.1:{}", index + 1, port + index));
     let options = ["--node", "1", "--member", &members[0], "--member", &members[1]];
-    let served = Served::start(&here, &options);
-    served.line("connect with");
+    let server = Server::start(&dir, &options);
+    server.wait_for_line("connect with");
     let (text, code) = ctl(port, &["status"]);
     assert!(code == 1 && text.contains("no node leads"), "{code}: {text}");
-    let file = here.join("monday.resp");
+
+    let file = dir.join("monday.resp");
     fs::write(&file, "a good backup").expect("a file");
     let (text, code) = ctl(port, &["backup", file.to_str().expect("a path")]);
     assert!(code == 2 && text.contains("no node leads"), "{code}: {text}");
     assert_eq!(fs::read_to_string(&file).expect("the file"), "a good backup");
-    let mut names = fs::read_dir(&here).expect("a directory").map(|it| it.expect("a file").path());
+    let mut names = fs::read_dir(&dir).expect("a directory").map(|it| it.expect("a file").path());
     assert!(!names.any(|name| name.extension() == Some("partial".as_ref())));
 }
 
 #[test]
-fn a_backup_right_after_a_start_has_all_keys() {
-    let here = folder("serve-backup-early");
+fn backup_after_restart_has_all_keys() {
+    let dir = temp_dir("serve-backup-early");
     let port = free_ports();
     let start = || {
-        let served = Served::start(&here, &["--port", &port.to_string()]);
-        served.line("serves clients");
-        served
+        let server = Server::start(&dir, &["--port", &port.to_string()]);
+        server.wait_for_line("serves clients");
+        server
     };
-    let mut served = start();
+    let mut server = start();
     let mut client = Client::connect(port).expect("a connection");
     client.call_lines(&["MSET", "a", "1", "b", "2", "c", "3"]).expect("a reply");
-    let file = here.join("keys.resp");
+    let file = dir.join("keys.resp");
     let file = file.to_str().expect("a path");
-    assert_eq!(served.terminate(), Some(0));
-    let _served = start();
+
+    assert_eq!(server.terminate(), Some(0));
+    let _server = start();
     let (text, code) = ctl(port, &["backup", file]);
     assert_eq!(code, 0, "{text}");
     let (text, _) = ctl(port, &["verify", file]);
@@ -104,43 +109,44 @@ fn a_backup_right_after_a_start_has_all_keys() {
 }
 
 #[test]
-fn a_reload_does_not_end_a_node() {
-    let here = folder("serve-reload");
+fn sighup_does_not_stop_node() {
+    let dir = temp_dir("serve-reload");
     let port = free_ports();
-    let mut served = Served::start(&here, &["--port", &port.to_string()]);
-    served.line("connect with");
-    signal("-HUP", &served.process.id().to_string());
+    let mut server = Server::start(&dir, &["--port", &port.to_string()]);
+    server.wait_for_line("connect with");
+    signal("-HUP", &server.process.id().to_string());
     std::thread::sleep(Duration::from_millis(200));
-    let mut client = Client::connect(port).expect("a server that goes on");
+    let mut client = Client::connect(port).expect("the server is still running");
     assert_eq!(client.call_lines(&["PING"]).as_deref(), Some(&["+PONG".to_owned()][..]));
-    assert_eq!(served.terminate(), Some(0));
+    assert_eq!(server.terminate(), Some(0));
 }
 
 #[test]
-fn a_port_in_use_is_the_one_that_was_typed() {
-    let here = folder("serve-port");
+fn bind_error_distinguishes_client_and_peer_port() {
+    let dir = temp_dir("serve-port");
     let port = free_ports();
     let taken = [port, port + 1_001]
         .map(|port| TcpListener::bind(("127.0.0.1", port)).expect("a free port"));
     let start = |port: u16| {
         let member = format!("1=127.0.0.1:{port}");
-        super::server(&here, &["serve", "--node", "1", "--member", &member])
+        super::run_server(&dir, &["serve", "--node", "1", "--member", &member])
     };
-    let ran = start(port);
-    assert!(ran.code == 2 && ran.err.contains(&format!("127.0.0.1:{port}: ")), "{ran:?}");
-    let ran = start(port + 1);
-    assert!(ran.code == 2 && ran.err.contains("this is the peer port"), "{ran:?}");
+
+    let output = start(port);
+    assert!(output.code == 2 && output.err.contains(&format!("127.0.0.1:{port}: ")), "{output:?}");
+    let output = start(port + 1);
+    assert!(output.code == 2 && output.err.contains("this is the peer port"), "{output:?}");
     drop(taken);
 }
 
 #[test]
-fn a_missing_password_file_is_named() {
-    let here = folder("serve-password");
+fn ctl_without_password_suggests_password_file() {
+    let dir = temp_dir("serve-password");
     let port = free_ports();
-    fs::write(here.join("secret"), "open sesame\n").expect("a file");
+    fs::write(dir.join("secret"), "open sesame\n").expect("a file");
     let port_text = port.to_string();
-    let served = Served::start(&here, &["--port", &port_text, "--password-file", "secret"]);
-    served.line("connect with");
+    let server = Server::start(&dir, &["--port", &port_text, "--password-file", "secret"]);
+    server.wait_for_line("connect with");
     let (text, code) = ctl(port, &["status"]);
     assert!(code == 2 && text.contains("--password-file"), "{code}: {text}");
 }

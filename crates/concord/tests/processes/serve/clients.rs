@@ -1,4 +1,4 @@
-//! Clients whose history must be linearizable, whatever happens to the servers.
+//! Concurrent test clients that record their history, and check that it is linearizable.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -17,7 +17,7 @@ use super::Client;
 
 const CLIENTS: u64 = 6;
 const KEYS: u64 = 4;
-/// After the last fault, every node answers within this time.
+/// After the last fault, every node must respond within this time.
 const RECOVERY_MAX: Duration = Duration::from_secs(30);
 /// Errors after which a command was not executed and never will be.
 const NOT_EXECUTED: [&str; 3] = ["-CLUSTERDOWN", "-MISCONF", "-TRYAGAIN"];
@@ -26,15 +26,15 @@ const NOT_EXECUTED: [&str; 3] = ["-CLUSTERDOWN", "-MISCONF", "-TRYAGAIN"];
 pub(super) struct Clients {
     port: u16,
     nodes: u64,
-    begin: Instant,
+    started: Instant,
     recorder: Mutex<Recorder<KvInput, KvOutput>>,
     keys: Mutex<BTreeSet<String>>,
     next_process: AtomicU64,
-    answered: AtomicU64,
+    completed: AtomicU64,
     stop: AtomicBool,
 }
 
-/// Stops the clients, after a panic too.
+/// Stops the clients when it is dropped, also during a panic.
 pub(super) struct Stop<'a>(pub(super) &'a AtomicBool);
 
 impl Drop for Stop<'_> {
@@ -44,21 +44,21 @@ impl Drop for Stop<'_> {
 }
 
 impl Clients {
-    /// Clients of the servers at `nodes` ports from this one on.
+    /// Clients of `nodes` servers on consecutive ports, starting at `port`.
     pub(super) fn new(port: u16, nodes: u64) -> Self {
         Self {
             port,
             nodes,
-            begin: Instant::now(),
+            started: Instant::now(),
             recorder: Mutex::new(Recorder::new()),
             keys: Mutex::default(),
             next_process: AtomicU64::new(0),
-            answered: AtomicU64::new(0),
+            completed: AtomicU64::new(0),
             stop: AtomicBool::new(false),
         }
     }
 
-    /// Starts them. They stop when the value is dropped.
+    /// Starts the clients. They stop when the returned guard is dropped.
     pub(super) fn start<'scope>(
         &'scope self,
         scope: &'scope Scope<'scope, '_>,
@@ -71,24 +71,24 @@ impl Clients {
         Stop(&self.stop)
     }
 
-    /// How many operations had an answer.
-    pub(super) fn answered(&self) -> u64 {
-        self.answered.load(Ordering::Relaxed)
+    /// The number of operations that completed successfully.
+    pub(super) fn completed(&self) -> u64 {
+        self.completed.load(Ordering::Relaxed)
     }
 
     fn now(&self) -> u64 {
-        self.begin.elapsed().as_nanos() as u64
+        self.started.elapsed().as_nanos() as u64
     }
 
     fn process(&self) -> ProcessId {
         ProcessId(self.next_process.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// One client: it asks, waits for the answer, and changes the node now and then.
+    /// Runs one client, which sends one request at a time, and occasionally switches nodes.
     fn run(&self, mut random: Random) {
         let mut process = self.process();
         let mut client = None;
-        for turn in 0_u64.. {
+        for sequence in 0_u64.. {
             if self.stop.load(Ordering::Relaxed) {
                 return;
             }
@@ -99,36 +99,40 @@ impl Clients {
             let Some(connected) = &mut client else {
                 continue;
             };
+
             // New keys each second, so that the checker has short histories.
-            let second = self.begin.elapsed().as_secs();
+            let second = self.started.elapsed().as_secs();
             let key = format!("{second}.{}", random.below(KEYS));
-            let value = format!("{}.{turn};", process.0);
+            let value = format!("{}.{sequence};", process.0);
             // An append shows whether it was executed twice.
-            let (words, input) = match random.below(8) {
+            let (args, input) = match random.below(8) {
                 0 => (vec!["SET", &key, &value], KvInput::put(&*key, &*value)),
                 1..5 => (vec!["APPEND", &key, &value], KvInput::append(&*key, &*value)),
                 _ => (vec!["GET", &key], KvInput::get(&*key)),
             };
+
             self.keys.lock().expect("keys").insert(key.clone());
-            if self.ask(connected, process, &words, input).is_none() {
+            if self.execute(connected, process, &args, input).is_none() {
                 process = self.process();
                 client = None;
             }
         }
     }
 
-    /// Whether the operation was executed; `None`: nobody knows.
-    fn ask(
+    /// Sends and records an operation. Returns whether it was executed, or `None` if that is
+    /// unknown.
+    fn execute(
         &self,
         client: &mut Client,
         process: ProcessId,
-        words: &[&str],
+        args: &[&str],
         input: KvInput,
     ) -> Option<bool> {
         let recorder = || self.recorder.lock().expect("a recorder");
         let id = recorder().invoke(process, input, self.now());
         let id = id.expect("one operation at a time");
-        let reply = client.call_lines(words);
+        let reply = client.call_lines(args);
+
         let mut recorder = recorder();
         let now = self.now();
         let output = match reply.as_deref() {
@@ -145,26 +149,27 @@ impl Clients {
             Some([_]) => Some(KvOutput::Done),
             _ => None,
         };
+
         let Some(output) = output else {
             recorder.info(id, now).expect("an open operation");
             return None;
         };
         recorder.ok(id, output, now).expect("an open operation");
-        self.answered.fetch_add(1, Ordering::Relaxed);
+        self.completed.fetch_add(1, Ordering::Relaxed);
         Some(true)
     }
 
     /// Reads every key at a node, which must have recovered.
     pub(super) fn read_all(&self, port: u16) {
-        let begin = Instant::now();
+        let started = Instant::now();
         let mut process = self.process();
         let mut client = None;
         for key in &*self.keys.lock().expect("keys") {
             loop {
                 let connected = client.take().or_else(|| Client::connect(port));
                 if let Some(mut connected) = connected {
-                    let words = ["GET", key];
-                    match self.ask(&mut connected, process, &words, KvInput::get(&**key)) {
+                    let args = ["GET", key];
+                    match self.execute(&mut connected, process, &args, KvInput::get(&**key)) {
                         Some(true) => {
                             client = Some(connected);
                             break;
@@ -173,23 +178,27 @@ impl Clients {
                         None => process = self.process(),
                     }
                 }
-                assert!(begin.elapsed() < RECOVERY_MAX, "port {port} is not back");
+                assert!(
+                    started.elapsed() < RECOVERY_MAX,
+                    "the node on port {port} has not recovered"
+                );
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
     }
 
     /// Panics unless the history is linearizable. A violating history is kept for `concord check`.
-    pub(super) fn judge(self, folder: &Path, seed: u64) {
+    pub(super) fn assert_linearizable(self, dir: &Path, seed: u64) {
         let history = self.recorder.into_inner().expect("a history");
         let operations = history.finish();
         let model = KeyValue::new(Value::Nil);
-        let begin = Instant::now();
-        let mut keep_going = || begin.elapsed().as_secs() < 60;
+        let started = Instant::now();
+        let mut keep_going = || started.elapsed().as_secs() < 60;
         let verdict = check_linearizable(&model, &operations, &Limits::default(), &mut keep_going);
-        let breach = match verdict {
+
+        let failure = match verdict {
             Verdict::Holds(order) => {
-                return replay(&model, &operations, &order).expect("a certificate that holds");
+                return replay(&model, &operations, &order).expect("a valid certificate");
             }
             Verdict::Violated(violation) => {
                 let evidence = violation.operations.iter().map(|id| &operations[id.0]);
@@ -197,9 +206,10 @@ impl Clients {
             }
             Verdict::Unknown { reason, .. } => format!("undecided: {reason}"),
         };
-        let file = folder.join("history.jsonl");
+
+        let file = dir.join("history.jsonl");
         let history = History::from_operations(&model, &operations).expect("a history");
         std::fs::write(&file, write_json_lines(&history)).expect("a file");
-        panic!("seed {seed}: {}: {breach}", file.display());
+        panic!("seed {seed}: {}: {failure}", file.display());
     }
 }

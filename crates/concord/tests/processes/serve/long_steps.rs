@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use super::clients::Stop;
-use super::lost::{ask, caught_up};
-use super::{Client, Served, free_ports};
-use crate::common::folder;
+use super::lost::{call, wait_for_catch_up};
+use super::{Client, Server, free_ports};
+use crate::common::temp_dir;
 
 /// Twice the longest election timeout.
 const LONG: Duration = Duration::from_secs(2);
@@ -19,15 +19,16 @@ fn term(port: u16) -> String {
 }
 
 #[test]
-fn a_long_command_causes_no_election_and_fails_no_other_request() {
+fn long_command_causes_no_election_or_errors() {
     let port = free_ports();
-    // The limit leaves room for a machine that slows down during the test.
+    // The limit allows for a machine that slows down during the test.
     let options = ["--local", "3", "--step-limit", "25", "--port", &port.to_string()];
-    let served = Served::start(&folder("serve-long-step"), &options);
-    served.line("stop all");
+    let server = Server::start(&temp_dir("serve-long-step"), &options);
+    server.wait_for_line("stop all");
     let fill = "for n = 1, ARGV[1] do redis.call('ZADD', 'set', n, n) end";
-    assert_eq!(ask(port, &["EVAL", fill, "0", &MEMBERS.to_string()]), ["$-1"]);
-    caught_up(port);
+    assert_eq!(call(port, &["EVAL", fill, "0", &MEMBERS.to_string()]), ["$-1"]);
+    wait_for_catch_up(port);
+
     let (before, stop) = (term(port), AtomicBool::new(false));
     std::thread::scope(|scope| {
         let _stop = Stop(&stop);
@@ -43,23 +44,25 @@ fn a_long_command_causes_no_election_and_fails_no_other_request() {
                 }
             });
         }
-        // A transaction is one step. Its size doubles until it is long on this machine, allowing for a follower that applies it
-        // after the leader.
+
+        // A transaction is one step. Double its size until it takes long enough on this machine,
+        // allowing for a follower that applies it after the leader.
         let mut client = Client::connect(port).expect("a server");
         for count in (0..12).map(|doublings| 1 << doublings) {
             client.call_lines(&["MULTI"]).expect("a reply");
             for _ in 0..count {
                 client.call_lines(&["ZUNIONSTORE", "union", "2", "set", "set"]).expect("a reply");
             }
-            let begin = Instant::now();
+            let started = Instant::now();
             client.send(&["EXEC"]).expect("a server");
             assert_eq!(client.line(), Some(format!("*{count}")));
             (0..count).for_each(|_| assert_eq!(client.line(), Some(format!(":{MEMBERS}"))));
-            if begin.elapsed() > 2 * LONG {
+            if started.elapsed() > 2 * LONG {
                 return;
             }
         }
-        panic!("no transaction was long");
+        panic!("no transaction took long enough");
     });
+
     assert_eq!([0, 1, 2].map(|node| term(port + node)), [(); 3].map(|()| before.clone()));
 }

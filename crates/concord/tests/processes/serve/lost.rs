@@ -1,18 +1,18 @@
-//! Members that have lost their disks, and clusters that have lost a majority.
+//! Recovery from a lost data directory, and forced recovery after quorum loss.
 
 use std::fs;
 use std::path::Path;
 
-use super::{Client, Served, ctl, free_ports};
-use crate::common::folder;
+use super::{Client, Server, ctl, free_ports};
+use crate::common::temp_dir;
 
 /// The options of one of three members. Its data directory is named after its ID.
 fn member(port: u16, node: u16) -> Vec<String> {
-    listed(port, node, &[1, 2, 3])
+    member_options(port, node, &[1, 2, 3])
 }
 
-/// The same with another list of members.
-pub(super) fn listed(port: u16, node: u16, list: &[u16]) -> Vec<String> {
+/// The options of a node with this member list.
+pub(super) fn member_options(port: u16, node: u16, list: &[u16]) -> Vec<String> {
     let mut options = vec!["--node".to_owned(), node.to_string()];
     options.extend(["--data".to_owned(), node.to_string()]);
     for id in list {
@@ -22,27 +22,27 @@ pub(super) fn listed(port: u16, node: u16, list: &[u16]) -> Vec<String> {
     options
 }
 
-pub(super) fn start(folder: &Path, port: u16, node: u16) -> Served {
+pub(super) fn start(dir: &Path, port: u16, node: u16) -> Server {
     let options = member(port, node);
     let options: Vec<&str> = options.iter().map(String::as_str).collect();
-    let served = Served::start(folder, &options);
-    served.line("connect with");
-    served
+    let server = Server::start(dir, &options);
+    server.wait_for_line("connect with");
+    server
 }
 
-/// Asks until there is a leader.
-pub(super) fn ask(port: u16, words: &[&str]) -> Vec<String> {
+/// Sends a command, and retries until there is a leader.
+pub(super) fn call(port: u16, args: &[&str]) -> Vec<String> {
     for _ in 0..300 {
-        let reply = Client::connect(port).and_then(|mut client| client.call_lines(words));
+        let reply = Client::connect(port).and_then(|mut client| client.call_lines(args));
         match reply {
             Some(lines) if !lines[0].starts_with("-CLUSTERDOWN") => return lines,
             _ => std::thread::sleep(std::time::Duration::from_millis(50)),
         }
     }
-    panic!("no leader for {words:?}")
+    panic!("no leader for {args:?}")
 }
 
-/// The arguments of the printed commands.
+/// The arguments of each command that an error message suggests.
 fn commands(text: &str) -> Vec<Vec<String>> {
     // The advice names the binary that printed it.
     let name = Path::new(super::SERVER).file_stem().expect("a binary").display();
@@ -52,62 +52,63 @@ fn commands(text: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn a_node_that_lost_its_folder_is_refused_and_the_printed_commands_replace_it() {
-    let here = folder("serve-lost");
+fn wiped_node_is_rejected_and_can_be_replaced() {
+    let dir = temp_dir("serve-lost");
     let port = free_ports();
-    let mut nodes: Vec<Served> = (1..=3).map(|node| start(&here, port, node)).collect();
-    assert_eq!(ask(port, &["SET", "colour", "blue"]), ["+OK"]);
+    let mut nodes: Vec<Server> = (1..=3).map(|node| start(&dir, port, node)).collect();
+    assert_eq!(call(port, &["SET", "colour", "blue"]), ["+OK"]);
+
     // A node that still has its data directory rejoins.
     assert_eq!(nodes[2].terminate(), Some(0));
-    nodes[2] = start(&here, port, 3);
-    assert_eq!(ask(port + 2, &["GET", "colour"]), ["$4", "blue"]);
+    nodes[2] = start(&dir, port, 3);
+    assert_eq!(call(port + 2, &["GET", "colour"]), ["$4", "blue"]);
 
     assert_eq!(nodes[2].terminate(), Some(0));
-    fs::remove_dir_all(here.join("3")).expect("a folder");
+    fs::remove_dir_all(dir.join("3")).expect("a directory");
     let options = member(port, 3);
     let options = options.iter().map(String::as_str);
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-    let refused = super::server(&here, &options);
-    assert_eq!(refused.code, 2, "{refused:?}");
+    let rejected = super::run_server(&dir, &options);
+    assert_eq!(rejected.code, 2, "{rejected:?}");
     let reason = "with another folder: its disk was lost or replaced";
-    assert!(refused.err.contains(reason), "{refused:?}");
+    assert!(rejected.err.contains(reason), "{rejected:?}");
 
-    let commands = commands(&refused.err);
+    let commands = commands(&rejected.err);
     let [remove, join] = &commands[..] else {
-        panic!("two commands: {refused:?}");
+        panic!("two commands: {rejected:?}");
     };
     let remove: Vec<&str> = remove.iter().map(String::as_str).collect();
-    assert_eq!(super::server(&here, &remove).code, 0);
+    assert_eq!(super::run_server(&dir, &remove).code, 0);
     let join: Vec<&str> = join.iter().map(String::as_str).skip(1).collect();
-    let joined = Served::start(&here, &join);
-    // The number of the lost node is not given again.
-    joined.line("node 4 is a member");
-    assert_eq!(ask(port + 2, &["GET", "colour"]), ["$4", "blue"]);
+    let joined = Server::start(&dir, &join);
+    // The ID of the lost node is not reused.
+    joined.wait_for_line("node 4 is a member");
+    assert_eq!(call(port + 2, &["GET", "colour"]), ["$4", "blue"]);
     let (text, code) = ctl(port, &["status"]);
     assert!(code == 0 && text.lines().count() == 4, "{text}");
 }
 
 #[test]
-fn a_local_cluster_goes_on_without_a_node_that_lost_its_folder() {
-    let here = folder("serve-local-lost");
+fn local_cluster_continues_without_wiped_node() {
+    let dir = temp_dir("serve-local-lost");
     let port = free_ports();
     let number = port.to_string();
-    let start = || Served::start(&here, &["--local", "3", "--port", &number]);
-    let mut served = start();
-    served.line("stop all");
-    assert_eq!(ask(port, &["SET", "colour", "blue"]), ["+OK"]);
-    caught_up(port);
-    assert_eq!(served.terminate(), Some(0));
-    fs::remove_dir_all(here.join("concord-data/3")).expect("a folder");
+    let start = || Server::start(&dir, &["--local", "3", "--port", &number]);
+    let mut server = start();
+    server.wait_for_line("stop all");
+    assert_eq!(call(port, &["SET", "colour", "blue"]), ["+OK"]);
+    wait_for_catch_up(port);
+    assert_eq!(server.terminate(), Some(0));
+    fs::remove_dir_all(dir.join("concord-data/3")).expect("a directory");
 
-    let served = start();
-    let line = served.line("node 3 has exited");
+    let server = start();
+    let line = server.wait_for_line("node 3 has exited");
     assert!(line.ends_with("is not started again"), "{line}");
-    assert_eq!(ask(port, &["GET", "colour"]), ["$4", "blue"]);
+    assert_eq!(call(port, &["GET", "colour"]), ["$4", "blue"]);
 }
 
 /// Waits until each of the three members has applied the whole log.
-pub(super) fn caught_up(port: u16) {
+pub(super) fn wait_for_catch_up(port: u16) {
     for _ in 0..300 {
         let (text, _) = ctl(port, &["status", "--json"]);
         let applied = text.lines().map(|line| {
@@ -124,46 +125,48 @@ pub(super) fn caught_up(port: u16) {
 }
 
 #[test]
-fn a_survivor_goes_on_alone_with_all_that_it_had() {
-    let here = folder("serve-rescue");
+fn forced_recovery_keeps_data_of_survivor() {
+    let dir = temp_dir("serve-rescue");
     let port = free_ports();
-    let mut nodes: Vec<Served> = (1..=3).map(|node| start(&here, port, node)).collect();
+    let mut nodes: Vec<Server> = (1..=3).map(|node| start(&dir, port, node)).collect();
     let elements: Vec<String> = (0..40).map(|element| format!("e{element}")).collect();
     for element in &elements {
-        let reply = ask(port + 1, &["RPUSH", "list", element]);
+        let reply = call(port + 1, &["RPUSH", "list", element]);
         assert!(reply[0].starts_with(':'), "{reply:?}");
     }
-    caught_up(port);
-    let running = super::server(&here, &["ctl", "rescue", "1"]);
+    wait_for_catch_up(port);
+    let running = super::run_server(&dir, &["ctl", "rescue", "1"]);
     assert!(running.code == 2 && running.err.contains("another process"));
-    // Two of three are gone for good.
+
+    // Two of the three nodes are lost permanently.
     nodes.truncate(1);
     nodes.clear();
 
-    let asked = super::server(&here, &["ctl", "rescue", "1"]);
-    assert_eq!(asked.code, 2, "{asked:?}");
-    assert!(asked.out.contains("are lost") && asked.err.contains("--accept-loss"));
-    assert!(!here.join("1-before-rescue").exists());
-    let done = super::server(&here, &["ctl", "rescue", "1", "--accept-loss"]);
+    let dry_run = super::run_server(&dir, &["ctl", "rescue", "1"]);
+    assert_eq!(dry_run.code, 2, "{dry_run:?}");
+    assert!(dry_run.out.contains("are lost") && dry_run.err.contains("--accept-loss"));
+    assert!(!dir.join("1-before-rescue").exists());
+    let done = super::run_server(&dir, &["ctl", "rescue", "1", "--accept-loss"]);
     assert_eq!(done.code, 0, "{done:?}");
-    let copied = super::server(&here, &["ctl", "rescue", "1-before-rescue"]);
-    assert_eq!(copied.out, asked.out, "the folder as it was");
+    let copied = super::run_server(&dir, &["ctl", "rescue", "1-before-rescue"]);
+    assert_eq!(copied.out, dry_run.out, "the copy has the original state");
 
-    let _one = start(&here, port, 1);
-    let list = ask(port, &["LRANGE", "list", "0", "-1"]);
+    let _one = start(&dir, port, 1);
+    let list = call(port, &["LRANGE", "list", "0", "-1"]);
     let list: Vec<&String> = list.iter().skip(2).step_by(2).collect();
     assert_eq!(list, elements.iter().collect::<Vec<_>>());
-    assert_eq!(ask(port, &["RPUSH", "list", "more"]), [":41"]);
-    // A lost member comes back with its disk.
+    assert_eq!(call(port, &["RPUSH", "list", "more"]), [":41"]);
+
+    // A lost member returns with its data directory.
     let options = member(port, 2);
     let options = options.iter().map(String::as_str);
     let options: Vec<&str> = ["serve"].into_iter().chain(options).collect();
-    let refused = super::server(&here, &options);
-    assert!(refused.code == 2 && refused.err.contains("given up"), "{refused:?}");
+    let rejected = super::run_server(&dir, &options);
+    assert!(rejected.code == 2 && rejected.err.contains("given up"), "{rejected:?}");
 
     let (contact, own) = (format!("127.0.0.1:{port}"), (port + 1).to_string());
     let join = ["--join", &contact, "--port", &own, "--data", "new"];
-    let joined = Served::start(&here, &join);
-    joined.line("node 4 is a member");
-    assert_eq!(ask(port + 1, &["LLEN", "list"]), [":41"]);
+    let joined = Server::start(&dir, &join);
+    joined.wait_for_line("node 4 is a member");
+    assert_eq!(call(port + 1, &["LLEN", "list"]), [":41"]);
 }

@@ -10,10 +10,10 @@
 //! test for longer, with small disks that can fill. `CONCORD_HOSTS_STORIES=rescue,join` selects
 //! procedures.
 
+mod blackhole;
 mod leases;
-mod silence;
+mod procedures;
 mod site;
-mod stories;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,210 +23,223 @@ use std::time::{Duration, Instant};
 
 use super::clients::Clients;
 use super::hosts::Settings;
-use super::{PATIENCE, SERVER};
-use crate::common::folder;
+use super::{SERVER, TIMEOUT};
+use crate::common::temp_dir;
 use leases::Leases;
-use site::{Node, PLACES, Site};
-use stories::STORIES;
+use procedures::PROCEDURES;
+use site::{MACHINES, Node, Site};
 use testkit::Random;
 
-const FOUNDERS: u32 = 3;
+const INITIAL_MEMBERS: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// The person, and the member that is absent beside the work.
+/// A simulated operator, with the cluster that it manages.
 struct Operator {
     site: Site,
     random: Random,
     /// The member that is paused independently of the procedure, and until when.
-    absent: Option<(usize, Instant)>,
-    /// Former members, with the place of each.
-    attic: Vec<(usize, Node)>,
+    paused: Option<(usize, Instant)>,
+    /// Former members, each with the index of its machine.
+    retired: Vec<(usize, Node)>,
     /// A counter for directory names and unused node IDs.
-    folders: u32,
-    begin: Instant,
+    counter: u32,
+    started: Instant,
 }
 
 impl Operator {
-    /// Founds the cluster.
+    /// Bootstraps the cluster.
     fn new(site: Site, seed: u64) -> Self {
         let mut operator = Self {
             site,
             random: Random::new(seed),
-            absent: None,
-            attic: Vec::new(),
-            folders: 0,
-            begin: Instant::now(),
+            paused: None,
+            retired: Vec::new(),
+            counter: 0,
+            started: Instant::now(),
         };
-        let address = |number| operator.site.address(number as usize - 1);
-        let members: Vec<_> = (1..=FOUNDERS).map(|number| (number, address(number))).collect();
-        for (place, &(number, _)) in members.iter().enumerate() {
-            let data = operator.new_folder(place);
-            let node = operator.site.nodes[place].insert(Node::listed(number, data, &members));
+
+        let address = |id| operator.site.address(id as usize - 1);
+        let members: Vec<_> = (1..=INITIAL_MEMBERS).map(|id| (id, address(id))).collect();
+        for (machine, &(id, _)) in members.iter().enumerate() {
+            let data = operator.new_data_dir(machine);
+            let node = operator.site.nodes[machine].insert(Node::with_members(id, data, &members));
             node.start();
         }
         operator.check();
         operator
     }
 
-    fn new_folder(&mut self, place: usize) -> PathBuf {
-        self.folders += 1;
-        self.site.disk(place).join(format!("data-{}", self.folders))
+    fn new_data_dir(&mut self, machine: usize) -> PathBuf {
+        self.counter += 1;
+        self.site.disk(machine).join(format!("data-{}", self.counter))
     }
 
-    fn say(&self, text: &str) {
-        println!("{:5.1} s: {text}", self.begin.elapsed().as_secs_f64());
+    fn log(&self, text: &str) {
+        println!("{:5.1} s: {text}", self.started.elapsed().as_secs_f64());
     }
 
-    fn coin(&mut self) -> bool {
+    fn coin_flip(&mut self) -> bool {
         self.random.below(2) == 0
     }
 
-    /// A member that is there.
+    /// A random member that is not paused.
     fn pick(&mut self) -> usize {
         let mut members = self.site.members();
-        members.retain(|&place| self.absent.is_none_or(|(absent, _)| absent != place));
-        let at = self.random.below(members.len() as u64) as usize;
-        members[at]
+        members.retain(|&machine| self.paused.is_none_or(|(paused, _)| paused != machine));
+        let index = self.random.below(members.len() as u64) as usize;
+        members[index]
     }
 
     /// Pauses a member during the next procedure.
-    fn leave_one_out(&mut self) {
-        let place = self.pick();
+    fn pause_member(&mut self) {
+        let machine = self.pick();
         let pause = Duration::from_millis(300 + self.random.below(3_000));
-        let node = self.site.node(place);
+        let node = self.site.node(machine);
         node.signal("-STOP");
-        let text = format!("node {} stands still for {pause:?}", node.number);
-        self.say(&text);
-        self.absent = Some((place, Instant::now() + pause));
+        let text = format!("node {} is paused for {pause:?}", node.id);
+        self.log(&text);
+        self.paused = Some((machine, Instant::now() + pause));
     }
 
-    /// Ends the absence if it is due, or in any case.
-    fn bring_back(&mut self, is_due: bool) {
-        let is_over = |&mut (_, end): &mut (usize, Instant)| is_due || end <= Instant::now();
-        if let Some((place, _)) = self.absent.take_if(is_over) {
-            self.site.node(place).signal("-CONT");
+    /// Resumes the paused member if its pause is over, or if `force` is set.
+    fn resume_paused(&mut self, force: bool) {
+        let is_over = |&mut (_, end): &mut (usize, Instant)| force || end <= Instant::now();
+        if let Some((machine, _)) = self.paused.take_if(is_over) {
+            self.site.node(machine).signal("-CONT");
         }
     }
 
-    fn pass(&mut self, pause: Duration) {
+    fn sleep(&mut self, pause: Duration) {
         let end = Instant::now() + pause;
         while Instant::now() < end {
             std::thread::sleep(PAUSE.min(pause));
-            self.bring_back(false);
+            self.resume_paused(false);
         }
     }
 
-    /// Lets a part of this time pass.
-    fn pass_some(&mut self, most_ms: u64) {
-        let pause = self.random.below(most_ms);
-        self.pass(Duration::from_millis(pause));
+    /// Sleeps for a random time below `max_ms`.
+    fn sleep_random(&mut self, max_ms: u64) {
+        let pause = self.random.below(max_ms);
+        self.sleep(Duration::from_millis(pause));
     }
 
-    fn until<T>(&mut self, what: &str, mut found: impl FnMut(&mut Self) -> Option<T>) -> T {
-        let begin = Instant::now();
+    fn wait_until<T>(
+        &mut self,
+        description: &str,
+        mut found: impl FnMut(&mut Self) -> Option<T>,
+    ) -> T {
+        let started = Instant::now();
         loop {
             if let Some(found) = found(self) {
                 return found;
             }
-            assert!(begin.elapsed() < PATIENCE, "{what}: never\n{}", self.last_words());
-            self.pass(PAUSE);
+            assert!(
+                started.elapsed() < TIMEOUT,
+                "timed out waiting until {description}\n{}",
+                self.log_tails()
+            );
+            self.sleep(PAUSE);
         }
     }
 
     /// The end of each log.
-    fn last_words(&self) -> String {
-        let files = fs::read_dir(&self.site.folder).expect("a folder").flatten();
+    fn log_tails(&self) -> String {
+        let files = fs::read_dir(&self.site.dir).expect("a directory").flatten();
         let logs = files.map(|file| file.path()).filter(|file| file.extension().is_some());
-        let words = logs.map(|log| {
-            let said = fs::read_to_string(&log).unwrap_or_default();
-            let lines: Vec<&str> = said.lines().collect();
+        let tails = logs.map(|log| {
+            let content = fs::read_to_string(&log).unwrap_or_default();
+            let lines: Vec<&str> = content.lines().collect();
             let last = &lines[lines.len().saturating_sub(12)..];
             format!("{}:\n{}\n", log.display(), last.join("\n"))
         });
-        words.collect()
+        tails.collect()
     }
 
-    /// Runs `concord` to its end; its exit code, and all that it printed.
+    /// Runs `concord` to completion. Returns its exit code and all its output.
     fn run(&mut self, arguments: &[String]) -> (i32, String) {
         let mut command = Command::new(SERVER);
         command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut process = command.spawn().expect("the binary runs");
-        self.until(&arguments.join(" "), |_| process.try_wait().expect("a state"));
-        let output = process.wait_with_output().expect("an end");
+        self.wait_until(&arguments.join(" "), |_| process.try_wait().expect("the process status"));
+        let output = process.wait_with_output().expect("the process exits");
         let text = [output.stdout, output.stderr].concat();
         (output.status.code().unwrap_or(-1), String::from_utf8_lossy(&text).into_owned())
     }
 
-    fn ctl(&mut self, place: usize, arguments: &[&str]) -> (i32, String) {
-        let server = self.site.address(place);
-        let words = ["ctl", "--server", &server].into_iter().chain(arguments.iter().copied());
-        self.run(&words.map(str::to_owned).collect::<Vec<_>>())
+    fn ctl(&mut self, machine: usize, arguments: &[&str]) -> (i32, String) {
+        let server = self.site.address(machine);
+        let args = ["ctl", "--server", &server].into_iter().chain(arguments.iter().copied());
+        self.run(&args.map(str::to_owned).collect::<Vec<_>>())
     }
 
-    /// No healthy node has ended, each serves its clients, and the operator sees a healthy cluster.
+    /// Asserts that every member is running and accepts writes, and that `ctl status` succeeds.
     fn check(&mut self) {
-        self.bring_back(true);
-        for place in self.site.members() {
-            self.until("a write is acknowledged", |operator| {
-                let node = operator.site.node(place);
-                let ended = node.ended();
-                assert!(ended.is_none(), "node {} has ended:\n{}", node.number, node.said());
-                operator.site.takes_writes(place).then_some(())
+        self.resume_paused(true);
+        for machine in self.site.members() {
+            self.wait_until("a write is acknowledged", |operator| {
+                let node = operator.site.node(machine);
+                let exit_code = node.exit_code();
+                assert!(exit_code.is_none(), "node {} has exited:\n{}", node.id, node.output());
+                operator.site.accepts_writes(machine).then_some(())
             });
         }
-        let place = self.pick();
+
+        let machine = self.pick();
         let mut last = String::new();
-        let begin = Instant::now();
-        while begin.elapsed() < PATIENCE {
-            let (code, text) = self.ctl(place, &["status"]);
+        let started = Instant::now();
+        while started.elapsed() < TIMEOUT {
+            let (code, text) = self.ctl(machine, &["status"]);
             if code == 0 {
                 return;
             }
             last = text;
         }
-        panic!("concord ctl status finds something wrong:\n{last}\n{}", self.last_words());
+        panic!("concord ctl status reports a problem:\n{last}\n{}", self.log_tails());
     }
 }
 
-/// Runs stories for the time of a seed, and counts them.
+/// Runs procedures for the duration of one seed, and counts them.
 fn run(settings: &Settings, seed: u64, done: &mut BTreeMap<&'static str, u32>) {
-    let folder = folder("serve-operators");
-    println!("seed {seed}, in {}", folder.display());
-    let mut operator = Operator::new(Site::new(folder.clone()), seed);
-    let clients = Clients::new(operator.site.port, PLACES as u64);
+    let dir = temp_dir("serve-operators");
+    println!("seed {seed}, in {}", dir.display());
+    let mut operator = Operator::new(Site::new(dir.clone()), seed);
+    let clients = Clients::new(operator.site.port, MACHINES as u64);
     let leases = Leases::new(operator.site.port);
+
     std::thread::scope(|scope| {
         let _stop = clients.start(scope, seed);
         let _stop = leases.start(scope);
         let end = Instant::now() + Duration::from_secs(settings.seconds);
-        let mut deck: Vec<_> = Vec::new();
-        // For a closer look at some of them.
+        let mut remaining: Vec<_> = Vec::new();
+        // Restricts the run to some procedures, for debugging.
         let wanted = std::env::var("CONCORD_HOSTS_STORIES").ok();
         while Instant::now() < end {
-            if deck.is_empty() {
-                deck = STORIES.to_vec();
-                deck.retain(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted.contains(name)));
+            if remaining.is_empty() {
+                remaining = PROCEDURES.to_vec();
+                remaining
+                    .retain(|(name, _)| wanted.as_ref().is_none_or(|wanted| wanted.contains(name)));
             }
-            let place = operator.random.below(deck.len() as u64) as usize;
-            let (name, story) = deck.swap_remove(place);
-            if story(&mut operator) {
+            let index = operator.random.below(remaining.len() as u64) as usize;
+            let (name, procedure) = remaining.swap_remove(index);
+            if procedure(&mut operator) {
                 *done.entry(name).or_default() += 1;
                 operator.check();
             }
         }
     });
-    for place in operator.site.members() {
-        clients.read_all(operator.site.port_of(place));
+
+    for machine in operator.site.members() {
+        clients.read_all(operator.site.port_of(machine));
     }
-    println!("seed {seed}: {} answers, {} leases", clients.answered(), leases.ended());
+    println!("seed {seed}: {} operations, {} leases", clients.completed(), leases.expired());
     drop(operator);
-    clients.judge(&folder, seed);
-    let _ = fs::remove_dir_all(folder);
+    clients.assert_linearizable(&dir, seed);
+    let _ = fs::remove_dir_all(dir);
 }
 
 #[test]
 #[ignore = "takes minutes: see `cargo xtask hosts --operators`"]
-fn operators_lose_nothing_and_stop_no_healthy_majority() {
+fn operator_actions_preserve_data_and_availability() {
     let settings = Settings::read(20);
     let mut done = BTreeMap::new();
     for seed in settings.first_seed..settings.first_seed + settings.seeds {

@@ -2,67 +2,68 @@
 
 use std::path::Path;
 
-use super::lost::{ask, caught_up, start};
-use super::{Client, Served, ctl, free_ports};
-use crate::common::{Ran, folder};
+use super::lost::{call, start, wait_for_catch_up};
+use super::{Client, Server, ctl, free_ports};
+use crate::common::{RunOutput, temp_dir};
 
 /// Runs the commands of the runbook's section on the data directory of node 1.
-fn follow_runbook(here: &Path, index: &str) -> Vec<Ran> {
+fn follow_runbook(dir: &Path, index: &str) -> Vec<RunOutput> {
     let page = include_str!("../../../../concord-server/docs/operate.md");
     let (_, section) = page.split_once("## An entry that no node can apply").expect("the section");
     let (section, _) = section.split_once("\n## ").expect("the next section");
     let commands = section.lines().filter_map(|line| line.trim().strip_prefix("$ concord-server "));
     let run = |command: &str| {
         let command = command.replace("/var/lib/concord", "1").replace("4711", index);
-        super::server(here, &command.split(' ').collect::<Vec<_>>())
+        super::run_server(dir, &command.split(' ').collect::<Vec<_>>())
     };
     commands.map(run).collect()
 }
 
 #[test]
-fn the_runbook_recovers_the_state_before_an_entry() {
-    let here = folder("serve-before");
+fn runbook_recovers_state_before_bad_entry() {
+    let dir = temp_dir("serve-before");
     let port = free_ports();
-    let nodes: Vec<Served> = (1..=3).map(|node| start(&here, port, node)).collect();
-    assert_eq!(ask(port, &["RPUSH", "list", "kept"]), [":1"]);
+    let nodes: Vec<Server> = (1..=3).map(|node| start(&dir, port, node)).collect();
+    assert_eq!(call(port, &["RPUSH", "list", "kept"]), [":1"]);
     // The revision of a key is the index of the entry that wrote it.
     let script = "redis.call('FLUSHALL') redis.call('SET', 'k', 1) return redis.call('OBJECT', 'REVISION', 'k')";
-    let index = ask(port, &["EVAL", script, "0"]).remove(0).split_off(1);
-    assert_eq!(ask(port, &["RPUSH", "list", "dropped"]), [":1"]);
-    caught_up(port);
+    let index = call(port, &["EVAL", script, "0"]).remove(0).split_off(1);
+    assert_eq!(call(port, &["RPUSH", "list", "dropped"]), [":1"]);
+    wait_for_catch_up(port);
     drop(nodes);
 
-    for ran in follow_runbook(&here, "1000000") {
-        assert!(ran.code == 2 && ran.err.contains("log ends with entry"), "{ran:?}");
+    for output in follow_runbook(&dir, "1000000") {
+        assert!(output.code == 2 && output.err.contains("log ends with entry"), "{output:?}");
     }
-    assert!(!here.join("before.resp").exists() && !here.join("1-before-rescue").exists());
-    let [backup, review, rescue] = &follow_runbook(&here, &index)[..] else {
+    assert!(!dir.join("before.resp").exists() && !dir.join("1-before-rescue").exists());
+
+    let [backup, review, rescue] = &follow_runbook(&dir, &index)[..] else {
         panic!("the runbook has three commands");
     };
-    for (ran, code) in [(backup, 0), (review, 2), (rescue, 0)] {
+    for (output, code) in [(backup, 0), (review, 2), (rescue, 0)] {
         let dropped = format!("entry {index} (EVAL) and all later ones");
-        assert!(ran.code == code && ran.out.contains(&dropped), "{ran:?}");
+        assert!(output.code == code && output.out.contains(&dropped), "{output:?}");
     }
     assert!(review.err.contains(&format!("--before {index} --accept-loss")), "{review:?}");
-    let copy = super::server(&here, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
+    let copy = super::run_server(&dir, &["ctl", "rescue", "1-before-rescue", "--before", &index]);
     assert_eq!(copy.out, review.out, "the copy has the whole log");
 
     let has_earlier_state = |port| {
-        assert_eq!(ask(port, &["LRANGE", "list", "0", "-1"]), ["*1", "$4", "kept"]);
-        assert_eq!(ask(port, &["DBSIZE"]), [":1"]);
+        assert_eq!(call(port, &["LRANGE", "list", "0", "-1"]), ["*1", "$4", "kept"]);
+        assert_eq!(call(port, &["DBSIZE"]), [":1"]);
     };
     // The entry stays dropped after a restart.
-    drop(start(&here, port, 1));
-    let _first = start(&here, port, 1);
+    drop(start(&dir, port, 1));
+    let _first = start(&dir, port, 1);
     has_earlier_state(port);
     let (contact, own) = (format!("127.0.0.1:{port}"), (port + 1).to_string());
-    let joined = Served::start(&here, &["--join", &contact, "--port", &own, "--data", "new"]);
-    joined.line("node 4 is a member");
+    let joined = Server::start(&dir, &["--join", &contact, "--port", &own, "--data", "new"]);
+    joined.wait_for_line("node 4 is a member");
     has_earlier_state(port + 1);
 
     let mut client = Client::connect(port).expect("a server");
     assert_eq!(client.call_lines(&["FLUSHALL"]).expect("a reply"), ["+OK"]);
-    let (text, code) = ctl(port, &["restore", here.join("before.resp").to_str().expect("a path")]);
+    let (text, code) = ctl(port, &["restore", dir.join("before.resp").to_str().expect("a path")]);
     assert_eq!(code, 0, "{text}");
     has_earlier_state(port);
 }

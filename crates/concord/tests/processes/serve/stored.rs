@@ -10,8 +10,8 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 
-use super::{Client, Served, ctl, free_ports};
-use crate::common::folder;
+use super::{Client, Server, ctl, free_ports};
+use crate::common::temp_dir;
 
 fn unpack(name: &str, target: &Path) {
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/serve-55605d8");
@@ -24,17 +24,18 @@ fn unpack(name: &str, target: &Path) {
 /// Waits for a leader, and compares the keys.
 fn check_keys(port: u16) {
     let mut client = Client::connect(port).expect("a server");
-    let mut ask = |words: &str| {
-        let words: Vec<&str> = words.split(' ').collect();
+    let mut call = |args: &str| {
+        let args: Vec<&str> = args.split(' ').collect();
         for _ in 0..10 {
-            let reply = client.call_lines(&words).expect("a reply");
+            let reply = client.call_lines(&args).expect("a reply");
             if !reply[0].starts_with("-CLUSTERDOWN") {
                 return reply.join(" ");
             }
         }
         panic!("no leader")
     };
-    for (question, answer) in [
+
+    for (command, expected_reply) in [
         ("DBSIZE", ":57"),
         ("GET colour", "$4 blue"),
         ("GET after", "$7 removal"),
@@ -46,16 +47,16 @@ fn check_keys(port: u16) {
         ("LRANGE list 0 -1", "*4 $1 z $1 a $1 b $1 c"),
         ("EXPIRETIME until", ":4102444800"),
     ] {
-        assert_eq!(ask(question), answer, "{question}");
+        assert_eq!(call(command), expected_reply, "{command}");
     }
 }
 
 #[test]
-fn a_folder_and_a_backup_of_an_earlier_build_open_whole() {
-    let here = folder("serve-stored");
+fn old_data_directory_and_backup_are_readable() {
+    let dir = temp_dir("serve-stored");
     let port = free_ports();
-    let data = here.join("data");
-    fs::create_dir(&data).expect("a folder");
+    let data = dir.join("data");
+    fs::create_dir(&data).expect("a directory");
     for name in ["00000000000000000001.log", "identity"] {
         unpack(name, &data.join(name));
     }
@@ -67,19 +68,21 @@ fn a_folder_and_a_backup_of_an_earlier_build_open_whole() {
             .replace(&format!("@{old}"), &format!("@{new}"))
     });
     fs::write(data.join("node.toml"), options).expect("a file");
-    let mut served = Served::start(&here, &["--data", "data"]);
-    served.line("connect with");
+
+    let mut server = Server::start(&dir, &["--data", "data"]);
+    server.wait_for_line("connect with");
     check_keys(port + 1);
 
     // The data directory of a stopped node gives a backup with the same keys.
-    assert_eq!(served.terminate(), Some(0));
-    let backup = super::server(&here, &["ctl", "backup", "--folder", "data", "new.resp"]);
+    assert_eq!(server.terminate(), Some(0));
+    let backup = super::run_server(&dir, &["ctl", "backup", "--folder", "data", "new.resp"]);
     assert!(backup.code == 0 && backup.out.contains("all writes up to entry"), "{backup:?}");
-    unpack("backup.resp", &here.join("old.resp"));
-    let served = Served::start(&here, &["--data", "empty", "--port", &port.to_string()]);
-    served.line("connect with");
+
+    unpack("backup.resp", &dir.join("old.resp"));
+    let server = Server::start(&dir, &["--data", "empty", "--port", &port.to_string()]);
+    server.wait_for_line("connect with");
     for name in ["old.resp", "new.resp"] {
-        let file = here.join(name);
+        let file = dir.join(name);
         let file = file.to_str().expect("a path");
         let (text, code) = ctl(port, &["restore", file]);
         assert_eq!(code, 0, "{text}");
@@ -90,25 +93,27 @@ fn a_folder_and_a_backup_of_an_earlier_build_open_whole() {
 }
 
 #[test]
-fn a_restore_that_was_interrupted_is_marked_and_runs_again() {
-    let here = folder("serve-restore");
+fn interrupted_restore_is_detected_and_can_be_retried() {
+    let dir = temp_dir("serve-restore");
     let port = free_ports();
-    let served = Served::start(&here, &["--port", &port.to_string()]);
-    served.line("connect with");
-    let file = here.join("old.resp");
+    let server = Server::start(&dir, &["--port", &port.to_string()]);
+    server.wait_for_line("connect with");
+    let file = dir.join("old.resp");
     unpack("backup.resp", &file);
     let file = file.to_str().expect("a path");
     let mut client = Client::connect(port).expect("a server");
-    let mut tell = |words: &[&str]| {
-        let reply = client.call_lines(words).expect("a reply");
+    let mut execute = |args: &[&str]| {
+        let reply = client.call_lines(args).expect("a reply");
         assert!(!reply[0].starts_with('-'), "{reply:?}");
     };
-    // So far another restore came, and this one.
-    tell(&["RPUSH", "list", "z", "a"]);
-    tell(&["SET", "concord:restore", "end of backup after 1"]);
+
+    // Simulate an interrupted restore: first of another backup, then of this one.
+    execute(&["RPUSH", "list", "z", "a"]);
+    execute(&["SET", "concord:restore", "end of backup after 1"]);
     let (text, code) = ctl(port, &["restore", file]);
     assert!(code == 2 && text.contains("another backup was interrupted"), "{code}: {text}");
-    tell(&["SET", "concord:restore", "end of backup after 228293"]);
+
+    execute(&["SET", "concord:restore", "end of backup after 228293"]);
     let (text, code) = ctl(port, &["status"]);
     assert!(code == 1 && text.contains("was interrupted"), "{code}: {text}");
     let (text, code) = ctl(port, &["restore", file]);
@@ -118,18 +123,19 @@ fn a_restore_that_was_interrupted_is_marked_and_runs_again() {
 }
 
 #[test]
-fn streams_functions_and_large_values_are_restored_and_restored_again() {
-    let here = folder("serve-restore-types");
+fn restore_handles_streams_functions_and_large_values() {
+    let dir = temp_dir("serve-restore-types");
     let port = free_ports();
-    let served = Served::start(&here, &["--port", &port.to_string()]);
-    served.line("connect with");
-    let ask = |words: &[&str]| {
-        let reply = super::lost::ask(port, words);
-        assert!(!reply[0].starts_with('-'), "{}: {reply:?}", words[0]);
+    let server = Server::start(&dir, &["--port", &port.to_string()]);
+    server.wait_for_line("connect with");
+    let call = |args: &[&str]| {
+        let reply = super::lost::call(port, args);
+        assert!(!reply[0].starts_with('-'), "{}: {reply:?}", args[0]);
         reply.join(" ")
     };
-    // The test's client reads no nested arrays.
-    let eval = |script: &str| ask(&["EVAL", script, "0"]);
+
+    // The test client cannot parse nested arrays.
+    let eval = |script: &str| call(&["EVAL", script, "0"]);
     eval(
         "for n = 1, 3 do redis.call('XADD', 'jobs', n, 'job', n) end
          redis.call('XGROUP', 'CREATE', 'jobs', 'workers', 0)
@@ -138,41 +144,44 @@ fn streams_functions_and_large_values_are_restored_and_restored_again() {
          redis.call('XGROUP', 'CREATE', 'empty', 'workers', '$', 'MKSTREAM')
          redis.call('EXPIREAT', 'jobs', 4102444800)",
     );
-    ask(&[
+    call(&[
         "FUNCTION",
         "LOAD",
         "#!lua name=a\nredis.register_function('f', function() return 7 end)",
     ]);
     // Together with its key, this value exceeds the size of a request.
     let key = "k".repeat(70_000);
-    ask(&["SETRANGE", &key, "8388607", "x"]);
+    call(&["SETRANGE", &key, "8388607", "x"]);
+
     let state = || {
         let streams = "return cjson.encode{redis.call('XPENDING', 'jobs', 'workers'),
             redis.call('XINFO', 'STREAM', 'jobs'), redis.call('XINFO', 'GROUPS', 'empty')}";
-        let large = ask(&["GETRANGE", &key, "8388607", "-1"]);
+        let large = call(&["GETRANGE", &key, "8388607", "-1"]);
         [
             eval(streams),
-            ask(&["EXPIRETIME", "jobs"]),
-            ask(&["FCALL", "f", "0"]),
+            call(&["EXPIRETIME", "jobs"]),
+            call(&["FCALL", "f", "0"]),
             large,
-            ask(&["DBSIZE"]),
+            call(&["DBSIZE"]),
         ]
     };
     let expected = state();
-    let file = here.join("keys.resp");
+
+    let file = dir.join("keys.resp");
     let run = |action| {
         let (text, code) = ctl(port, &[action, file.to_str().expect("a path")]);
         assert_eq!(code, 0, "{text}");
     };
     run("backup");
-    ask(&["FLUSHALL"]);
-    ask(&["FUNCTION", "FLUSH"]);
+    call(&["FLUSHALL"]);
+    call(&["FUNCTION", "FLUSH"]);
     run("restore");
     assert_eq!(state(), expected);
-    // An interruption just before the marker is deleted.
+
+    // Simulate an interruption just before the marker is deleted.
     let bytes = fs::read(&file).expect("the backup");
     let end = String::from_utf8_lossy(&bytes[bytes.len() - 80..]).into_owned();
-    ask(&["SET", "concord:restore", end.lines().last().expect("an end")]);
+    call(&["SET", "concord:restore", end.lines().last().expect("the trailer")]);
     run("restore");
     assert_eq!(state(), expected);
 }

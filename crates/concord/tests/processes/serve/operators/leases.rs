@@ -6,22 +6,23 @@ use std::time::{Duration, Instant};
 
 use super::super::Client;
 use super::super::clients::Stop;
-use super::PLACES;
+use super::MACHINES;
 
 const LEASE: Duration = Duration::from_millis(1_500);
-/// A new leader counts on from the last entry, and there is one every ten seconds. Only time with answers counts here.
+/// The maximum delay of an expiry. A new leader resumes the clock from the last log entry, and
+/// there is an entry every ten seconds. Only the time in which the cluster responds is counted.
 const DELAY_MAX: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) struct Leases {
     port: u16,
     stop: AtomicBool,
-    ended: AtomicU64,
+    expired: AtomicU64,
 }
 
 impl Leases {
     pub(super) fn new(port: u16) -> Self {
-        Self { port, stop: AtomicBool::new(false), ended: AtomicU64::new(0) }
+        Self { port, stop: AtomicBool::new(false), expired: AtomicU64::new(0) }
     }
 
     pub(super) fn start<'scope>(&'scope self, scope: &'scope Scope<'scope, '_>) -> Stop<'scope> {
@@ -29,52 +30,54 @@ impl Leases {
         Stop(&self.stop)
     }
 
-    pub(super) fn ended(&self) -> u64 {
-        self.ended.load(Ordering::Relaxed)
+    pub(super) fn expired(&self) -> u64 {
+        self.expired.load(Ordering::Relaxed)
     }
 
     fn run(&self) {
-        while self.ask(0, &["SET", "session", "alive", "EX", "86400"]).as_deref() != Some("+OK") {
+        while self.call(0, &["SET", "session", "alive", "EX", "86400"]).as_deref() != Some("+OK") {
             if self.stop.load(Ordering::Relaxed) {
                 return;
             }
         }
-        for turn in 0_u16.. {
-            let begin = Instant::now();
+
+        for round in 0_u16.. {
+            let started = Instant::now();
             let limit = LEASE.as_millis().to_string();
-            let lock = format!("lock:{turn}");
-            let taken = self.ask(turn, &["SET", &lock, "one", "NX", "PX", &limit]);
+            let lock = format!("lock:{round}");
+            let taken = self.call(round, &["SET", &lock, "one", "NX", "PX", &limit]);
             if taken.as_deref() == Some("+OK") {
-                self.outlast(turn, &lock, begin);
+                self.wait_for_expiry(round, &lock, started);
             }
             if self.stop.load(Ordering::Relaxed) {
                 return;
             }
-            let session = self.ask(turn, &["GET", "session"]);
-            assert!(session.as_deref() != Some("$-1"), "a key that lasts a day is gone");
+            let session = self.call(round, &["GET", "session"]);
+            assert!(session.as_deref() != Some("$-1"), "a key with a TTL of one day has expired");
         }
     }
 
-    /// Waits for the end of a lock that was asked for at `begin`.
-    fn outlast(&self, turn: u16, lock: &str, begin: Instant) {
+    /// Waits until a lock that was requested at `started` expires.
+    fn wait_for_expiry(&self, round: u16, lock: &str, started: Instant) {
         let mut held = Duration::ZERO;
-        for node in turn.. {
+        for node in round.. {
             if self.stop.load(Ordering::Relaxed) {
                 return;
             }
             std::thread::sleep(PAUSE);
-            let asked = Instant::now();
-            let reply = self.ask(node, &["SET", lock, "two", "NX", "PX", "600000"]);
+            let sent = Instant::now();
+            let reply = self.call(node, &["SET", lock, "two", "NX", "PX", "600000"]);
+
             match reply.as_deref() {
                 Some("+OK") => {
-                    let lasted = begin.elapsed();
+                    let lasted = started.elapsed();
                     assert!(lasted >= LEASE, "a lock of {LEASE:?} was free after {lasted:?}");
-                    self.ended.fetch_add(1, Ordering::Relaxed);
+                    self.expired.fetch_add(1, Ordering::Relaxed);
                     return;
                 }
                 // A request that took longer has waited for a leader.
-                Some("$-1") if asked.elapsed() < 4 * PAUSE => held += PAUSE + asked.elapsed(),
-                // It may have been taken now.
+                Some("$-1") if sent.elapsed() < 4 * PAUSE => held += PAUSE + sent.elapsed(),
+                // This request may have acquired the lock.
                 Some(error) if error.starts_with("-UNKNOWN") => return,
                 None => return,
                 _ => {}
@@ -83,11 +86,11 @@ impl Leases {
         }
     }
 
-    /// The first line of the reply; `None`: nobody knows.
-    fn ask(&self, turn: u16, words: &[&str]) -> Option<String> {
-        let port = self.port + turn % PLACES as u16;
+    /// The first line of the reply, or `None` if the outcome is unknown.
+    fn call(&self, round: u16, args: &[&str]) -> Option<String> {
+        let port = self.port + round % MACHINES as u16;
         match Client::connect(port) {
-            Some(mut client) => client.call_lines(words).map(|mut reply| reply.swap_remove(0)),
+            Some(mut client) => client.call_lines(args).map(|mut reply| reply.swap_remove(0)),
             None => {
                 std::thread::sleep(PAUSE);
                 Some("-CLUSTERDOWN no connection".into())

@@ -6,25 +6,26 @@ use planner::outcome::{Answered, Cost, LostRanges, Outcome, Percentiles, Timing,
 use planner::text::rounded;
 
 /// Times with a smaller relative difference are shown as one.
-const SAME: f64 = 0.05;
+const RELATIVE_TOLERANCE: f64 = 0.05;
 
 /// The maximum number of indispensable nodes that are named.
 const NEEDED_MAX: usize = 4;
 
-/// The sentences, each a line if it is short enough.
-pub(in crate::plan) fn answers(outcome: &Outcome, given: Given) -> Vec<String> {
+/// The sentences of the summary.
+pub(in crate::plan) fn summary(outcome: &Outcome, given: Given) -> Vec<String> {
     let mut lines = Vec::new();
     let facts = &outcome.facts;
     if !facts.fresh_reads.is_empty() {
-        lines.push(format!("fresh reads: {}{}", facts.fresh_reads, seen(outcome)));
+        lines.push(format!("fresh reads: {}{}", facts.fresh_reads, visibility(outcome)));
     }
     if let Some(nodes) = facts.write_durability {
-        let kept = survived(nodes, facts.write_zone_durability, None, "a zone");
+        let kept = tolerated(nodes, facts.write_zone_durability, None, "a zone");
         lines.push(format!("keeps an acknowledged write through {kept}"));
     }
-    lines.extend(answered(outcome));
+    lines.extend(fault_tolerance(outcome));
     lines.extend(outcome.lost_ranges.iter().flat_map(lost_ranges));
     lines.extend(cuts(&facts.zone_cuts));
+
     if let Some(cost) = &outcome.cost {
         lines.extend(load(cost, outcome.timing.as_ref(), given));
     }
@@ -37,6 +38,7 @@ pub(in crate::plan) fn answers(outcome: &Outcome, given: Given) -> Vec<String> {
             "learners ({learners}) never vote: they do not help writes through failures"
         ));
     }
+
     let failure = &outcome.failure;
     if let (Some(read), Some(write)) = (failure.read_unavailability, failure.write_unavailability) {
         lines.push(if read == write {
@@ -55,19 +57,19 @@ pub(in crate::plan) fn answers(outcome: &Outcome, given: Given) -> Vec<String> {
     lines
 }
 
-/// How likely a read sees a write, if the quorums do not make it certain.
-fn seen(outcome: &Outcome) -> String {
+/// Describes the probability that a read sees a write, unless the quorums guarantee it.
+fn visibility(outcome: &Outcome) -> String {
     let Some(timing) = &outcome.timing else {
         return String::new();
     };
-    let is_sure = timing.consistent_within_versions.is_empty();
+    let is_guaranteed = timing.consistent_within_versions.is_empty();
     let at = timing.consistent_at.iter();
     let at = at.filter_map(|(t, share)| Some((t.parse::<f64>().ok()?, *share)));
     let first = at.min_by(|one, other| one.0.total_cmp(&other.0));
-    let Some((t_ms, share)) = first.filter(|_| !is_sure) else {
+    let Some((t_ms, share)) = first.filter(|_| !is_guaranteed) else {
         return String::new();
     };
-    let share = share_of(share, false);
+    let share = format_percent(share, false);
     let when =
         if t_ms == 0.0 { "at once".to_owned() } else { format!("after {} ms", rounded(t_ms)) };
     let late = timing.t_visibility_999_ms.filter(|ms| *ms > t_ms);
@@ -76,40 +78,45 @@ fn seen(outcome: &Outcome) -> String {
 }
 
 /// Formats a percentage, without rounding an uncertain share up to 100.
-pub(super) fn share_of(share: f64, is_sure: bool) -> String {
+pub(super) fn format_percent(share: f64, is_guaranteed: bool) -> String {
     let text = rounded(100.0 * share);
-    if text == "100" && !(is_sure && share == 1.0) { "above 99.99".to_owned() } else { text }
+    if text == "100" && !(is_guaranteed && share == 1.0) { "above 99.99".to_owned() } else { text }
 }
 
-/// Which failures both operations survive, or each of them.
-fn answered(outcome: &Outcome) -> Vec<String> {
+/// Describes the failures that reads and writes tolerate, in one sentence if they are the same.
+fn fault_tolerance(outcome: &Outcome) -> Vec<String> {
     let (failure, facts) = (&outcome.failure, &outcome.facts);
     if let Some(nodes) = facts.resilience_within_zone {
         let after = count(nodes, "failure");
         return vec![format!("answers reads and writes in each zone after {after} there")];
     }
+
     let reads = failure.read_resilience.map(|nodes| {
         let zones = failure.read_zone_resilience;
         let fatal = fatal_zones(&facts.zone_cuts, |cut| cut.reads);
-        let after = survived(nodes, zones, facts.read_resilience_beside_zone, &fatal);
+        let after = tolerated(nodes, zones, facts.read_resilience_beside_zone, &fatal);
         format!("{after}{}", needs(&facts.reads_need))
     });
     let writes = failure.write_resilience.map(|nodes| {
         let zones = failure.write_zone_resilience;
         let fatal = fatal_zones(&facts.zone_cuts, |cut| cut.writes);
-        let after = survived(nodes, zones, facts.write_resilience_beside_zone, &fatal);
+        let after = tolerated(nodes, zones, facts.write_resilience_beside_zone, &fatal);
         format!("{after}{}", needs(&facts.writes_need))
     });
+
     let mut lines = match (reads, writes) {
         (Some(reads), Some(writes)) if reads == writes => {
             vec![format!("answers reads and writes after {reads}")]
         }
         (reads, writes) => {
             let each = [("reads", reads), ("writes", writes)].into_iter();
-            each.filter_map(|(what, after)| Some(format!("answers {what} after {}", after?)))
-                .collect()
+            each.filter_map(|(operation, after)| {
+                Some(format!("answers {operation} after {}", after?))
+            })
+            .collect()
         }
     };
+
     let elected = facts.election_resilience;
     if let Some(elected) = elected.filter(|elected| Some(*elected) > failure.read_resilience) {
         let after = count(elected, "failure");
@@ -125,13 +132,14 @@ fn answered(outcome: &Outcome) -> Vec<String> {
     lines
 }
 
-/// How likely failures stop ranges, if there are more servers than replicas.
+/// Describes the probability that failures make ranges unavailable, if there are more servers than
+/// replicas.
 fn lost_ranges(lost: &LostRanges) -> Vec<String> {
     let (servers, down) = (lost.servers, lost.down);
     if lost.share == 0.0 {
         return vec![format!("{down} of {servers} servers down: every range has its quorum")];
     }
-    let percent = |share: f64| share_of(share, lost.share == 1.0);
+    let percent = |share: f64| format_percent(share, lost.share == 1.0);
     let share = percent(lost.share);
     let mut lines =
         vec![format!("{down} of {servers} servers down: {share} % of the ranges have no quorum")];
@@ -159,29 +167,31 @@ fn needs(nodes: &[String]) -> String {
     }
 }
 
-/// The zones whose loss stops an operation, by name unless they are all, or unknown.
-fn fatal_zones(cuts: &[ZoneCut], answered: impl Fn(&ZoneCut) -> Answered) -> String {
-    let lost = |zone: &str, goes_on: bool| (!goes_on).then(|| zone.to_owned());
+/// Names the zones whose loss makes an operation unavailable. Returns "a zone" if that applies to
+/// every zone, or if none is known.
+fn fatal_zones(cuts: &[ZoneCut], available: impl Fn(&ZoneCut) -> Answered) -> String {
+    let lost = |zone: &str, is_available: bool| (!is_available).then(|| zone.to_owned());
     let (all, fatal): (usize, Vec<String>) = match cuts {
-        // Two zones: without the one, the other is left.
+        // With two zones, one cut describes the loss of either.
         [cut] => {
             let each = [
-                lost(&cut.zone, answered(cut).outside),
-                lost(&cut.others.join(", "), answered(cut).inside),
+                lost(&cut.zone, available(cut).outside),
+                lost(&cut.others.join(", "), available(cut).inside),
             ];
             (2, each.into_iter().flatten().collect())
         }
         _ => {
             let each = cuts.iter();
-            let fatal = each.filter_map(|cut| lost(&cut.zone, answered(cut).outside));
+            let fatal = each.filter_map(|cut| lost(&cut.zone, available(cut).outside));
             (cuts.len(), fatal.collect())
         }
     };
     if fatal.is_empty() || fatal.len() == all { "a zone".to_owned() } else { fatal.join(" or ") }
 }
 
-/// As in `2 failures, or the loss of a zone and a node`. The zones that are too much are `fatal`.
-fn survived(nodes: usize, zones: Option<usize>, beside: Option<usize>, fatal: &str) -> String {
+/// Formats the tolerated failures, as in `2 failures, or the loss of a zone and a node`. `fatal`
+/// names the zones whose loss is not tolerated.
+fn tolerated(nodes: usize, zones: Option<usize>, beside: Option<usize>, fatal: &str) -> String {
     let nodes = count(nodes, "failure");
     let more = beside.filter(|more| *more > 0);
     let more = more.map(|more| match more {
@@ -207,50 +217,52 @@ fn count(count: usize, one: &str) -> String {
 /// line.
 fn cuts(cuts: &[ZoneCut]) -> Vec<String> {
     if let [cut] = cuts {
-        let place = |answered: Answered| match (answered.inside, answered.outside) {
+        let location = |available: Answered| match (available.inside, available.outside) {
             (true, true) => "in both".to_owned(),
             (false, false) => "in neither".to_owned(),
             (true, false) => format!("only in {}", cut.zone),
             (false, true) => format!("only in {}", cut.others.join(", ")),
         };
-        let answered = both(cut, place);
+        let available = both(cut, location);
         let others = cut.others.join(", ");
-        return vec![format!("no link between {} and {others}: {answered}", cut.zone)];
+        return vec![format!("no link between {} and {others}: {available}", cut.zone)];
     }
+
     let mut folded: Vec<(Vec<&str>, String)> = Vec::new();
     for cut in cuts {
-        let place = |answered: Answered| {
-            let place = match (answered.inside, answered.outside) {
+        let location = |available: Answered| {
+            let location = match (available.inside, available.outside) {
                 (true, true) => "everywhere",
                 (false, false) => "nowhere",
                 (true, false) => "only there",
                 (false, true) => "everywhere else",
             };
-            place.to_owned()
+            location.to_owned()
         };
-        let answered = both(cut, place);
-        match folded.iter_mut().find(|(_, known)| *known == answered) {
+        let available = both(cut, location);
+        match folded.iter_mut().find(|(_, known)| *known == available) {
             Some((zones, _)) => zones.push(&cut.zone),
-            None => folded.push((vec![&cut.zone], answered)),
+            None => folded.push((vec![&cut.zone], available)),
         }
     }
-    let told = folded.into_iter().map(|(zones, answered)| {
+
+    let lines = folded.into_iter().map(|(zones, available)| {
         let zones = match zones.as_slice() {
             [one] => (*one).to_owned(),
             all if all.len() == cuts.len() => "any one zone".to_owned(),
             [others @ .., last] => format!("{} or {last}", others.join(", ")),
             [] => String::new(),
         };
-        format!("{zones} cut off: {answered}")
+        format!("{zones} cut off: {available}")
     });
-    told.collect()
+    lines.collect()
 }
 
-fn both(cut: &ZoneCut, place: impl Fn(Answered) -> String) -> String {
+fn both(cut: &ZoneCut, location: impl Fn(Answered) -> String) -> String {
     if cut.reads == cut.writes {
-        format!("reads and writes {}", place(cut.reads))
+        format!("reads and writes {}", location(cut.reads))
     } else {
-        format!("reads {}, writes {}", place(cut.reads), place(cut.writes))
+        format!("reads {}, writes {}", location(cut.reads), location(cut.writes))
     }
 }
 
@@ -273,10 +285,10 @@ fn load(cost: &Cost, timing: Option<&Timing>, given: Given) -> Option<String> {
     Some(format!("{load}; each contacts {contacted} nodes{latency}"))
 }
 
-/// The times of the clients, by their zones if those differ.
+/// Describes the client latency, per zone if it differs between zones.
 fn latency(timing: &Timing, outcome: &Outcome) -> Vec<String> {
-    let is_same = |one: f64, other: f64| (one - other).abs() <= SAME * one.max(other);
-    let places = timing.latency_from.as_slice();
+    let is_same = |one: f64, other: f64| (one - other).abs() <= RELATIVE_TOLERANCE * one.max(other);
+    let origins = timing.latency_from.as_slice();
     // The nearest copy may be stale, so it is mentioned only if it is faster.
     let stale = |zone: &str, read: &Percentiles| {
         let mut each = outcome.stale_reads_from.iter();
@@ -285,25 +297,28 @@ fn latency(timing: &Timing, outcome: &Outcome) -> Vec<String> {
         let p50 = p50.filter(|p50| *p50 < read.p50 && !is_same(*p50, read.p50));
         p50.map_or_else(String::new, |p50| format!("; stale reads {} ms", rounded(p50)))
     };
+
     let differ = |of: fn(&(&Percentiles, &Percentiles)) -> f64| {
-        let mut times = places.iter().map(|place| of(&(&place.read_latency, &place.write_latency)));
+        let mut times =
+            origins.iter().map(|origin| of(&(&origin.read_latency, &origin.write_latency)));
         let first = times.next().unwrap_or_default();
         times.any(|time| !is_same(first, time))
     };
-    if places.len() > 1 && (differ(|(read, _)| read.p50) || differ(|(_, write)| write.p50)) {
-        let each = places.iter().map(|place| {
+    if origins.len() > 1 && (differ(|(read, _)| read.p50) || differ(|(_, write)| write.p50)) {
+        let each = origins.iter().map(|origin| {
             let [read, write] =
-                [&place.read_latency, &place.write_latency].map(|of| rounded(of.p50));
-            let stale = stale(&place.zone, &place.read_latency);
-            format!("from {}: reads {read} ms, writes {write} ms{stale}", place.zone)
+                [&origin.read_latency, &origin.write_latency].map(|of| rounded(of.p50));
+            let stale = stale(&origin.zone, &origin.read_latency);
+            format!("from {}: reads {read} ms, writes {write} ms{stale}", origin.zone)
         });
         return each.collect();
     }
-    let (read, write) = match places {
-        [place, ..] => (&place.read_latency, &place.write_latency),
+
+    let (read, write) = match origins {
+        [origin, ..] => (&origin.read_latency, &origin.write_latency),
         [] => (&timing.read_latency, &timing.write_latency),
     };
-    let told = |of: &Percentiles| {
+    let format_latency = |of: &Percentiles| {
         let median = rounded(of.p50);
         if is_same(of.p50, of.p99) {
             format!("{median} ms")
@@ -311,9 +326,9 @@ fn latency(timing: &Timing, outcome: &Outcome) -> Vec<String> {
             format!("{median} ms (p99 {})", rounded(of.p99))
         }
     };
-    let (from, stale) = match places {
-        [place] => (format!("from {}: ", place.zone), stale(&place.zone, read)),
+    let (from, stale) = match origins {
+        [origin] => (format!("from {}: ", origin.zone), stale(&origin.zone, read)),
         _ => (String::new(), String::new()),
     };
-    vec![format!("{from}reads {}, writes {}{stale}", told(read), told(write))]
+    vec![format!("{from}reads {}, writes {}{stale}", format_latency(read), format_latency(write))]
 }

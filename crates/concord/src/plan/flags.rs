@@ -8,12 +8,12 @@ use strategy::Objective;
 
 use crate::exit::BadInput;
 
-/// The most numbers of replicas in one table.
+/// The maximum number of cluster sizes in one table.
 const SIZES_MAX: usize = 64;
 
 /// One candidate, from flags.
 #[derive(clap::Args, Debug)]
-pub(super) struct Small {
+pub(super) struct PlanFlags {
     /// The read quorums: `*` means all of, `+` any of, as in '(a*b)+(c*d)' or choose(2, a, b, c).
     #[arg(long, value_name = "EXPRESSION", conflicts_with_all = ["file", "replicas", "read", "write"])]
     expr: Option<String>,
@@ -41,7 +41,7 @@ pub(super) struct Small {
     #[arg(long, value_name = "N", requires = "servers")]
     down: Option<u32>,
     /// Message delays as published for a real store: lnkd-ssd, lnkd-disk, ymmr or wan.
-    #[arg(long, value_name = "FIT", conflicts_with = "file", value_parser = fit_named)]
+    #[arg(long, value_name = "FIT", conflicts_with = "file", value_parser = parse_fit)]
     fit: Option<Fit>,
     /// The probability that a node is down.
     #[arg(long, value_name = "P", conflicts_with = "file", value_parser = probability)]
@@ -82,7 +82,7 @@ impl Optimize {
     }
 }
 
-fn fit_named(name: &str) -> Result<Fit, String> {
+fn parse_fit(name: &str) -> Result<Fit, String> {
     let found = Fit::ALL.into_iter().find(|fit| fit.name() == name);
     found.ok_or_else(|| format!("the fits are {}", Fit::ALL.map(Fit::name).join(", ")))
 }
@@ -97,20 +97,20 @@ fn capacity(text: &str) -> Result<f64, String> {
     number.ok_or_else(|| "a number above 0 and at most 1e12".to_owned())
 }
 
-impl Small {
-    /// Whether several numbers of replicas are compared.
+impl PlanFlags {
+    /// Whether several cluster sizes are compared.
     pub(super) const fn is_table(&self) -> bool {
         self.replicas.len() > 1 && self.servers.is_none()
     }
 
-    /// The question of several numbers of replicas in a few words: `3, 4 and 5 nodes`.
+    /// The title of a comparison of cluster sizes, such as `3, 4 and 5 nodes`.
     pub(super) fn title(&self) -> Option<String> {
         let (last, others) = self.replicas.split_last()?;
         let others: Vec<String> = others.iter().map(u32::to_string).collect();
         (!others.is_empty()).then(|| format!("{} and {last} nodes", others.join(", ")))
     }
 
-    /// The plan, if the flags ask for one.
+    /// The plan that the flags describe, if any.
     pub(super) fn plan(&self) -> Result<Option<Plan>, BadInput> {
         if let Some(reads) = &self.expr {
             return self.of_expression(reads).map(Some);
@@ -122,9 +122,10 @@ impl Small {
             let message = format!("at most {SIZES_MAX} numbers of replicas");
             return Err(BadInput::at("--n", message));
         }
+
         let candidates = self.replicas.iter().map(|n| self.of_counts(*n));
         let candidates = candidates.collect::<Result<_, _>>()?;
-        let nodes = (1..=most).map(|place| self.node(format!("n{place}")));
+        let nodes = (1..=most).map(|index| self.node(format!("n{index}")));
         self.plan_of(nodes.collect(), candidates).map(Some)
     }
 
@@ -140,6 +141,7 @@ impl Small {
         let read = parsed("--expr", reads)?;
         let writes = self.writes.as_deref();
         let write = writes.map(|text| parsed("--writes", text)).transpose()?;
+
         let names = read.nodes().chain(write.iter().flat_map(Expression::nodes));
         let mut names: Vec<String> = names.cloned().collect();
         names.sort();
@@ -154,6 +156,7 @@ impl Small {
             );
             return Err(BadInput::at("--expr", message));
         }
+
         let nodes: Vec<Node> = names.into_iter().map(|name| self.node(name)).collect();
         let flag = if write.is_some() { "--writes" } else { "--expr" };
         let candidate = Candidate::of_expressions(flag, reads, &read, write.as_ref(), &nodes)?;
@@ -171,6 +174,7 @@ impl Small {
             (None, Some(w)) => (other(w), w),
             (None, None) => (majority, majority),
         };
+
         for (flag, count) in [("--r", r), ("--w", w)] {
             if !(1..=replicas).contains(&count) {
                 let message =
@@ -196,6 +200,7 @@ impl Small {
             let message = "latency is known only if each node has its `latency_ms`, in a file";
             return Err(BadInput::at("--optimize", message));
         }
+
         let objective = self.optimize.map_or(Objective::Load, Optimize::objective);
         let failures = self.failures.map_or(0, usize::from);
         let candidates = candidates.into_iter();
@@ -211,8 +216,9 @@ impl Small {
         if let Some(servers) = self.servers {
             plan = plan.with_servers(servers, self.ranges, self.down)?;
         }
+
         plan.given.is_capacity = self.read_capacity.or(self.write_capacity).is_some();
-        // The load is the question of an expression.
+        // Always show the load of an expression, since that is its main result.
         plan.given.is_workload |= self.expr.is_some();
         Ok(plan)
     }

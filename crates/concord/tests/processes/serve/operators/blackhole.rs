@@ -1,22 +1,25 @@
-//! A network that silently drops packets, as a firewall does.
+//! Network blackholes, which silently drop packets as a firewall does.
 
 use std::fs;
 use std::process::Command;
 
-/// Ends when it is dropped.
-pub(super) struct Silence(());
+/// An active blackhole. Dropping it restores the network.
+pub(super) struct Blackhole(());
 
-impl Silence {
-    /// Drops all packets, or those to the node with this port for clients. `None`: this machine is not ours alone, or cannot do it.
+impl Blackhole {
+    /// Drops all packets, or those to the node with this client port. Returns `None` outside a
+    /// private network namespace, or if `tc` fails.
     pub(super) fn begin(port: Option<u16>) -> Option<Self> {
-        if !is_apart() {
+        if !is_isolated() {
             return None;
         }
-        // Its end takes back whatever was set.
-        let silence = Self(());
+
+        // Create the guard first, so that a partial setup is undone too.
+        let guard = Self(());
         let Some(port) = port else {
-            return tc("qdisc add dev lo root blackhole").then_some(silence);
+            return tc("qdisc add dev lo root blackhole").then_some(guard);
         };
+
         let filter = |port| {
             let which = format!("u32 match ip dport {port} 0xffff");
             format!("filter add dev lo parent 1: protocol ip {which} flowid 1:2")
@@ -29,22 +32,23 @@ impl Silence {
             &filter(port),
             &filter(port + 1_000),
         ];
-        lines.iter().all(|line| tc(line)).then_some(silence)
+        lines.iter().all(|line| tc(line)).then_some(guard)
     }
 }
 
-impl Drop for Silence {
+impl Drop for Blackhole {
     fn drop(&mut self) {
         let _ = tc("qdisc del dev lo root");
     }
 }
 
-fn tc(words: &str) -> bool {
-    Command::new("tc").args(words.split(' ')).status().is_ok_and(|status| status.success())
+fn tc(args: &str) -> bool {
+    Command::new("tc").args(args.split(' ')).status().is_ok_and(|status| status.success())
 }
 
-/// Whether this process has a network of its own, as `cargo xtask hosts` makes it: nobody else uses its loopback device.
-fn is_apart() -> bool {
+/// Whether this process has its own network namespace, as under `cargo xtask hosts`, so that
+/// nothing else uses its loopback device.
+fn is_isolated() -> bool {
     let devices = fs::read_to_string("/proc/net/dev").unwrap_or_default();
     let mut names = devices.lines().filter_map(|line| line.split_once(':')).map(|(name, _)| name);
     std::env::var_os("CONCORD_HOSTS_MOUNTS").is_some() && names.all(|name| name.trim() == "lo")

@@ -3,59 +3,68 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use crate::common::{Ran, concord, folder};
+use crate::common::{RunOutput, concord, temp_dir};
 
-fn check(name: &str, file: &str, text: impl AsRef<[u8]>, flags: &[&str]) -> Ran {
-    let here = folder(name);
-    std::fs::write(here.join(file), text).expect("a file for the test");
-    concord(&here, &[&["check", file][..], flags].concat())
+fn check(name: &str, file: &str, text: impl AsRef<[u8]>, flags: &[&str]) -> RunOutput {
+    let dir = temp_dir(name);
+    std::fs::write(dir.join(file), text).expect("a test file");
+    concord(&dir, &[&["check", file][..], flags].concat())
 }
 
 const KEYED: &str = "0\t:invoke\t:write\t[1 5]\n0\t:ok\t:write\t[1 5]\n1\t:invoke\t:write\t[2 7]
 1\t:ok\t:write\t[2 7]\n0\t:invoke\t:read\t[1 nil]\n0\t:ok\t:read\t[1 5]\n";
 
 #[test]
-fn independent_keys_are_recognized_and_said() {
+fn independent_keys_are_detected_and_noted() {
     let run = |flags: &[&str]| {
         let flags = [&["--model", "register"], flags].concat();
         check("reading-keys", "history.txt", KEYED, &flags)
     };
-    let ran = run(&[]);
-    assert!(ran.code == 0 && ran.out.contains("[key value]"), "{ran:?}");
+
+    let output = run(&[]);
+    assert!(output.code == 0 && output.out.contains("[key value]"), "{output:?}");
     let assumed = run(&["--json"]).json()[0]["assumed"].to_string();
     assert!(assumed.contains("--keys field"), "{assumed}");
     assert_eq!(run(&["--keys", "field"]).code, 1);
-    let ran = run(&["--keys", "value"]);
-    assert!(ran.code == 0 && !ran.out.contains("assumed"), "{ran:?}");
+    let output = run(&["--keys", "value"]);
+    assert!(output.code == 0 && !output.out.contains("assumed"), "{output:?}");
 }
 
 #[test]
-fn a_violation_names_the_option_under_which_the_history_holds() {
-    let read = |answer: &str| format!("0\t:invoke\t:read\tnil\n0\t:ok\t:read\t{answer}\n");
-    let run = |answer: &str, flags: &[&str]| {
+fn hint_names_option_that_removes_violation() {
+    let read = |result: &str| format!("0\t:invoke\t:read\tnil\n0\t:ok\t:read\t{result}\n");
+    let run = |result: &str, flags: &[&str]| {
         let flags = [&["--model", "register"], flags].concat();
-        check("reading-hint", "history.txt", read(answer), &flags)
+        check("reading-hint", "history.txt", read(result), &flags)
     };
+
     let nil = run("nil", &["--initial", "0"]);
     assert!(nil.code == 1 && nil.out.contains("holds with --nil-reads unknown"), "{nil:?}");
     assert_eq!(run("nil", &["--initial", "0", "--nil-reads", "unknown"]).code, 0);
-    let began = run("0", &["--json"]);
-    assert!(began.json()[0]["hint"].to_string().contains("holds with --initial 0"), "{began:?}");
+    let preexisting = run("0", &["--json"]);
+    assert!(
+        preexisting.json()[0]["hint"].to_string().contains("holds with --initial 0"),
+        "{preexisting:?}"
+    );
+
     let written = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n".to_owned() + &read("9");
-    let ran = check("reading-hint", "h.txt", written, &["--model", "register"]);
-    assert!(ran.code == 1 && !ran.out.contains("--initial"), "no option would help: {ran:?}");
+    let output = check("reading-hint", "h.txt", written, &["--model", "register"]);
+    assert!(
+        output.code == 1 && !output.out.contains("--initial"),
+        "no option would help: {output:?}"
+    );
 }
 
 #[test]
-fn the_order_that_explains_a_history_is_data() {
-    let ran = check("reading-order", "history.txt", KEYED, &["--model", "register", "--json"]);
+fn json_includes_linearization_order() {
+    let output = check("reading-order", "history.txt", KEYED, &["--model", "register", "--json"]);
     let order = serde_json::json!([[1, 5], [3]]);
-    assert_eq!(ran.json()[0]["order"], order, "{ran:?}");
+    assert_eq!(output.json()[0]["order"], order, "{output:?}");
 }
 
-// Appends of one key side by side, in any order, and a read of another key that is wrong by itself.
+// One key has concurrent appends, which are slow to check. Another key has an invalid read.
 #[test]
-fn a_violated_key_does_not_wait_for_a_hard_one() {
+fn hard_key_does_not_delay_violation() {
     let event = |process: u8, kind: &str, f: &str, key: &str, value: &str| {
         format!(
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"key\":\"{key}\",\"value\":{value}}}\n"
@@ -71,26 +80,27 @@ fn a_violated_key_does_not_wait_for_a_hard_one() {
     text += &event(0, "ok", "get", "a", "\"never\"");
     text += &event(60, "invoke", "get", "b", "null");
     text += &event(60, "ok", "get", "b", "5");
+
     let flags = ["--model", "kv", "--jobs", "1", "--timeout", "60"];
-    let ran = check("reading-turns", "h.jsonl", text, &flags);
-    assert!(ran.code == 1 && ran.out.contains("get \"b\""), "{ran:?}");
+    let output = check("reading-turns", "h.jsonl", text, &flags);
+    assert!(output.code == 1 && output.out.contains("get \"b\""), "{output:?}");
 }
 
 #[test]
-fn no_operation_is_not_success() {
+fn empty_history_is_unknown() {
     for (text, flags) in
         [("[]", &["--model", "register"][..]), ("; nothing\n[]", &["--consistency", "all"])]
     {
-        let ran = check("reading-nothing", "h.edn", text, flags);
-        assert!(ran.code == 3 && ran.out.contains("no operation"), "{ran:?}");
+        let output = check("reading-nothing", "h.edn", text, flags);
+        assert!(output.code == 3 && output.out.contains("no operation"), "{output:?}");
     }
 }
 
 #[test]
-fn a_run_of_jepsen_and_the_folder_above_it_are_judged_by_their_history() {
-    let here = folder("reading-store");
-    let run = here.join("store/etcd/20260102T030405");
-    std::fs::create_dir_all(run.join("n1")).expect("folders");
+fn jepsen_store_directories_are_searched() {
+    let dir = temp_dir("reading-store");
+    let run = dir.join("store/etcd/20260102T030405");
+    std::fs::create_dir_all(run.join("n1")).expect("directories");
     let edn =
         "{:process 0, :type :invoke, :f :read}\n{:process 0, :type :ok, :f :read, :value nil}\n";
     for (name, text) in [
@@ -101,25 +111,28 @@ fn a_run_of_jepsen_and_the_folder_above_it_are_judged_by_their_history() {
     ] {
         std::fs::write(run.join(name), text).expect("a file");
     }
-    for place in ["store", "store/etcd", "store/etcd/20260102T030405"] {
-        let ran = concord(&here, &["check", place, "--model", "register"]);
+
+    for path in ["store", "store/etcd", "store/etcd/20260102T030405"] {
+        let output = concord(&dir, &["check", path, "--model", "register"]);
         assert!(
-            ran.code == 0 && ran.out.contains("history.edn  (1 operation,"),
-            "{place}: {ran:?}"
+            output.code == 0 && output.out.contains("history.edn  (1 operation,"),
+            "{path}: {output:?}"
         );
     }
-    std::fs::remove_file(run.join("history.edn")).expect("it was there");
-    let ran = concord(&here, &["check", "store", "--model", "register"]);
-    assert!(ran.code == 0 && ran.out.contains("history.txt  (3 operations"), "{ran:?}");
+
+    std::fs::remove_file(run.join("history.edn")).expect("the history file");
+    let output = concord(&dir, &["check", "store", "--model", "register"]);
+    assert!(output.code == 0 && output.out.contains("history.txt  (3 operations"), "{output:?}");
 }
 
 #[test]
-fn compressed_files_and_standard_input_are_read() {
-    let mut packed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
-    packed.write_all(KEYED.as_bytes()).expect("memory");
-    let packed = packed.finish().expect("memory");
-    let ran = check("reading-gzip", "history.txt.gz", packed, &["--model", "register"]);
-    assert!(ran.code == 0 && ran.out.contains("3 operations"), "{ran:?}");
+fn reads_gzip_and_standard_input() {
+    let mut compressed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+    compressed.write_all(KEYED.as_bytes()).expect("gzip into memory");
+    let compressed = compressed.finish().expect("gzip into memory");
+    let output = check("reading-gzip", "history.txt.gz", compressed, &["--model", "register"]);
+    assert!(output.code == 0 && output.out.contains("3 operations"), "{output:?}");
+
     let mut child = Command::new(env!("CARGO_BIN_EXE_concord"))
         .args(["check", "-", "--model", "register"])
         .stdin(Stdio::piped())
@@ -129,12 +142,12 @@ fn compressed_files_and_standard_input_are_read() {
     let mut pipe = child.stdin.take().expect("a pipe");
     pipe.write_all(KEYED.as_bytes()).expect("an open pipe");
     drop(pipe);
-    let ran = child.wait_with_output().expect("an end");
-    assert!(ran.status.success() && String::from_utf8_lossy(&ran.stdout).contains("holds"));
+    let output = child.wait_with_output().expect("the output");
+    assert!(output.status.success() && String::from_utf8_lossy(&output.stdout).contains("holds"));
 }
 
 #[test]
-fn what_is_no_history_is_called_by_its_name() {
+fn error_describes_unrecognized_input() {
     for (text, name) in [
         ("process,type,f\n0,invoke,read\n", "a table (CSV)"),
         ("# Results\n\nAll is well.\n", "It begins with \"# Results\""),
@@ -143,8 +156,8 @@ fn what_is_no_history_is_called_by_its_name() {
             "expected an event with a process, found the fields type, f, thread",
         ),
     ] {
-        let ran = check("reading-names", "h.txt", text, &["--model", "register"]);
-        assert!(ran.code == 2 && ran.err.contains(name), "{ran:?}");
+        let output = check("reading-names", "h.txt", text, &["--model", "register"]);
+        assert!(output.code == 2 && output.err.contains(name), "{output:?}");
     }
 }
 
@@ -155,14 +168,14 @@ const JSON: &str = r#"{"process":0,"type":"invoke","f":"write","value":"é"}
 "#;
 
 #[test]
-fn text_is_read_as_people_save_it() {
-    let wide: Vec<u8> = JSON.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let marked =
+fn reads_utf16_and_bare_carriage_returns() {
+    let little_endian: Vec<u8> = JSON.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let with_bom =
         [&[0xfe, 0xff][..], &JSON.encode_utf16().flat_map(u16::to_be_bytes).collect::<Vec<_>>()];
-    for bytes in [wide, marked.concat(), JSON.replace('\n', "\r").into()] {
-        let ran = check("reading-text", "h.jsonl", bytes, &["--json"]);
-        assert_eq!(ran.json()[0]["operations"], 2, "{ran:?}");
-        assert_eq!(ran.json()[0]["order"], serde_json::json!([[1, 3]]), "{ran:?}");
+    for bytes in [little_endian, with_bom.concat(), JSON.replace('\n', "\r").into()] {
+        let output = check("reading-text", "h.jsonl", bytes, &["--json"]);
+        assert_eq!(output.json()[0]["operations"], 2, "{output:?}");
+        assert_eq!(output.json()[0]["order"], serde_json::json!([[1, 3]]), "{output:?}");
     }
 }
 
@@ -170,43 +183,53 @@ fn text_is_read_as_people_save_it() {
 fn clients_may_have_names() {
     let named = JSON.replace("\"process\":0", "\"client\":\"ann\"");
     let named = named.replace("\"process\":1", "\"client\":\"bob\"");
-    let ran = check("reading-clients", "h.jsonl", &named, &[]);
-    assert!(ran.code == 0 && ran.out.contains("process 0 is ann, process 1 is bob"), "{ran:?}");
+    let output = check("reading-clients", "h.jsonl", &named, &[]);
+    assert!(
+        output.code == 0 && output.out.contains("process 0 is ann, process 1 is bob"),
+        "{output:?}"
+    );
     let mixed = named + "{\"client\":2,\"type\":\"invoke\",\"f\":\"read\"}\n";
-    let ran = check("reading-clients", "h.jsonl", mixed, &[]);
-    assert!(ran.code == 2 && ran.err.contains("line 5") && ran.err.contains("a client"), "{ran:?}");
+    let output = check("reading-clients", "h.jsonl", mixed, &[]);
+    assert!(
+        output.code == 2 && output.err.contains("line 5") && output.err.contains("a client"),
+        "{output:?}"
+    );
 }
 
 #[test]
-fn one_line_an_operation_has_its_start_and_its_end() {
+fn single_line_operations_use_start_and_end() {
     let line = |client: u8, f: &str, value: &str, start: &str, end: &str| {
         format!(
             "{{\"client\":{client},\"f\":\"{f}\",\"value\":{value},\"start\":{start},\"end\":{end}}}\n"
         )
     };
     let run = |text: String, flags: &[&str]| check("reading-whole", "h.jsonl", text, flags);
+
     let written = line(0, "write", "1", "0.25", "0.75");
-    // The lines are in the order of the ends.
-    let beside = written.clone() + &line(1, "read", "null", "0.5", "1.0");
-    let behind = written.clone() + &line(1, "read", "null", "0.8", "1.0");
-    assert_eq!(run(beside.clone(), &[]).code, 0);
-    assert_eq!(run(behind, &[]).code, 1);
+    // The lines are sorted by end time.
+    let concurrent = written.clone() + &line(1, "read", "null", "0.5", "1.0");
+    let later = written.clone() + &line(1, "read", "null", "0.8", "1.0");
+    assert_eq!(run(concurrent.clone(), &[]).code, 0);
+    assert_eq!(run(later, &[]).code, 1);
+
     let open = line(0, "write", "1", "0.25", "null") + &line(1, "read", "1", "0.8", "1.0");
-    assert_eq!(run(open, &[]).code, 0, "it may have happened");
-    let ran = run(beside, &["--order", "lines"]);
-    assert!(ran.code == 2 && ran.err.contains("whole operation"), "{ran:?}");
+    assert_eq!(run(open, &[]).code, 0, "an indeterminate write may take effect");
+    let output = run(concurrent, &["--order", "lines"]);
+    assert!(output.code == 2 && output.err.contains("whole operation"), "{output:?}");
+
     let mixed = written + &line(1, "read", "1", "800", "900");
-    let ran = run(mixed, &[]);
-    assert!(ran.code == 2 && ran.err.contains("decimal point"), "{ran:?}");
+    let output = run(mixed, &[]);
+    assert!(output.code == 2 && output.err.contains("decimal point"), "{output:?}");
+
     let steps = |value: &str, start, end| line(start, "txn", value, &start.to_string(), end);
     let lost = steps("[[\"r\",\"x\",null],[\"w\",\"x\",1]]", 1, "5")
         + &steps("[[\"r\",\"x\",null],[\"w\",\"x\",2]]", 2, "6");
-    let ran = run(lost, &[]);
-    assert!(ran.code == 1 && ran.out.contains("lost-update"), "{ran:?}");
+    let output = run(lost, &[]);
+    assert!(output.code == 1 && output.out.contains("lost-update"), "{output:?}");
 }
 
 #[test]
-fn the_order_of_the_lines_counts_where_that_is_asked_for() {
+fn order_lines_ignores_timestamps() {
     let event = |process: u8, kind: &str, f: &str, value: &str, time: u8| {
         format!(
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value},\"time\":{time}}}\n"
@@ -216,36 +239,37 @@ fn the_order_of_the_lines_counts_where_that_is_asked_for() {
         + &event(0, "ok", "write", "1", 110)
         + &event(1, "invoke", "read", "null", 50)
         + &event(1, "ok", "read", "1", 60);
-    let ran = check("reading-clocks", "h.jsonl", &text, &[]);
-    assert!(ran.code == 1 && ran.out.contains("it holds with --order lines"), "{ran:?}");
-    assert!(ran.out.contains("had returned 1 before the write in line 1"), "{ran:?}");
+
+    let output = check("reading-clocks", "h.jsonl", &text, &[]);
+    assert!(output.code == 1 && output.out.contains("it holds with --order lines"), "{output:?}");
+    assert!(output.out.contains("had returned 1 before the write in line 1"), "{output:?}");
     assert_eq!(check("reading-clocks", "h.jsonl", &text, &["--order", "lines"]).code, 0);
 }
 
-// A recorder that writes numbers and reads text is wrong, and no option may hide it.
+// A recorder that writes numbers and reads text has a bug, which no hint may hide.
 #[test]
-fn a_number_read_as_text_is_no_older_value() {
+fn type_mismatch_gets_no_initial_value_hint() {
     let text = "{:process 0, :type :invoke, :f :put, :key :x, :value 1}\n\
                 {:process 1, :type :invoke, :f :get, :key :x, :value nil}\n\
                 {:process 0, :type :ok, :f :put, :key :x, :value 1}\n\
                 {:process 1, :type :ok, :f :get, :key :x, :value \"1\"}\n";
-    let ran = check("reading-types", "h.edn", text, &[]);
-    assert!(ran.code == 1 && ran.out.contains("read as text"), "{ran:?}");
-    assert!(!ran.out.contains("--initial"), "{ran:?}");
+    let output = check("reading-types", "h.edn", text, &[]);
+    assert!(output.code == 1 && output.out.contains("read as text"), "{output:?}");
+    assert!(!output.out.contains("--initial"), "{output:?}");
 }
 
 #[test]
-fn an_element_that_an_add_refused_is_not_late() {
+fn failed_add_gets_no_set_full_hint() {
     let text = "{:process 0, :type :invoke, :f :add, :value 1}\n\
                 {:process 0, :type :fail, :f :add, :value 1}\n\
                 {:process 0, :type :invoke, :f :read, :value nil}\n\
                 {:process 0, :type :ok, :f :read, :value [1]}\n";
-    let ran = check("reading-refused", "h.edn", text, &["--model", "set"]);
-    assert!(ran.code == 1 && !ran.out.contains("set-full"), "{ran:?}");
+    let output = check("reading-refused", "h.edn", text, &["--model", "set"]);
+    assert!(output.code == 1 && !output.out.contains("set-full"), "{output:?}");
 }
 
 #[test]
-fn an_object_that_was_in_use_before_is_recognized() {
+fn preexisting_values_hold_with_initial_unknown() {
     let pair = |f: &str, key: &str, call: &str, ok: &str| {
         let event = |kind: &str, value: &str| {
             format!("{{:process 0, :type :{kind}, :f :{f}, :key :{key}, :value {value}}}\n")
@@ -259,38 +283,45 @@ fn an_object_that_was_in_use_before_is_recognized() {
         + &pair("read", "a", "nil", "[9 1]")
         + &pair("read", "a", "nil", "[1 9]");
     let queue = pair("enqueue", "a", "1", "1") + &pair("dequeue", "a", "nil", "9");
+
     let unknown = ["--initial", "unknown"];
     for (text, model) in [(&store, "kv"), (&set, "set"), (&queue, "queue")] {
-        let ran = check("reading-used", "h.edn", text, &["--model", model]);
+        let output = check("reading-used", "h.edn", text, &["--model", model]);
         assert!(
-            ran.code == 1 && ran.out.contains("it holds with --initial unknown"),
-            "{model}: {ran:?}"
+            output.code == 1 && output.out.contains("it holds with --initial unknown"),
+            "{model}: {output:?}"
         );
-        let ran =
+        let output =
             check("reading-used", "h.edn", text, &[&["--model", model][..], &unknown].concat());
-        assert_eq!(ran.code, 0, "{model}: {ran:?}");
+        assert_eq!(output.code, 0, "{model}: {output:?}");
     }
-    // What is read after it was replaced is no older value.
+
+    // An unknown initial value does not explain a read of it after it was overwritten.
     let stale = store + &pair("get", "a", "nil", "41");
     assert_eq!(check("reading-used", "h.edn", stale, &unknown).code, 1);
+
     let rows = "{:type :ok, :value [[:r 1 41] [:r 2 42] [:r 3 [7]]]}";
-    let ran = check("reading-used", "h.edn", rows, &[]);
-    assert!(ran.code == 1 && ran.out.contains("it holds with --initial unknown"), "{ran:?}");
+    let output = check("reading-used", "h.edn", rows, &[]);
+    assert!(
+        output.code == 1 && output.out.contains("it holds with --initial unknown"),
+        "{output:?}"
+    );
     assert_eq!(check("reading-used", "h.edn", rows, &unknown).code, 0);
-    let refused = check(
+
+    let rejected = check(
         "reading-used",
         "h.edn",
         pair("add", "a", "1", "1"),
         &["--model", "counter", "--initial", "unknown"],
     );
-    assert_eq!(refused.code, 2, "{refused:?}");
+    assert_eq!(rejected.code, 2, "{rejected:?}");
 }
 
-/// Operations as `process kind function key value`, one a line.
-fn lines_of(text: &str) -> String {
+/// Converts lines of the form `process kind function key value` to JSON Lines.
+fn json_lines(text: &str) -> String {
     let line = |line: &str| {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let [process, kind, function, key, value] = words[..] else { panic!("{line}") };
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [process, kind, function, key, value] = fields[..] else { panic!("{line}") };
         format!(
             "{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"{function}\",\"key\":\"{key}\",\"value\":{value}}}\n"
         )
@@ -299,19 +330,19 @@ fn lines_of(text: &str) -> String {
 }
 
 #[test]
-fn a_map_is_never_assumed() {
-    for answer in ["3", "null"] {
-        let text = lines_of(&format!(
-            "0 invoke put x 3\n0 ok put x {answer}\n0 invoke remove x null\n0 ok remove x null\n\
+fn map_model_is_never_detected() {
+    for result in ["3", "null"] {
+        let text = json_lines(&format!(
+            "0 invoke put x 3\n0 ok put x {result}\n0 invoke remove x null\n0 ok remove x null\n\
              1 invoke get x null\n1 ok get x null"
         ));
-        let ran = check("reading-map", "h.jsonl", &text, &[]);
-        assert!(ran.code == 2 && ran.err.contains("Name it with --model"), "{ran:?}");
+        let output = check("reading-map", "h.jsonl", &text, &[]);
+        assert!(output.code == 2 && output.err.contains("Name it with --model"), "{output:?}");
     }
 }
 
-/// Two writes that last, and reads of 3, 1, 3 and 1 beside them: one of the values was there before.
-const BESIDE: &str = "0 invoke put x 3\n1 invoke put x 1\n2 invoke get x null\n5 invoke get x null\n5 ok get x 3\n2 ok get x 1\n\
+/// Two long writes, and concurrent reads of 3, 1, 3 and 1. One of these must be the initial value.
+const CONCURRENT_READS: &str = "0 invoke put x 3\n1 invoke put x 1\n2 invoke get x null\n5 invoke get x null\n5 ok get x 3\n2 ok get x 1\n\
                       2 invoke get x null\n2 ok get x 3\n2 invoke get x null\n2 ok get x 1\n0 ok put x 3\n1 ok put x 1\n";
 
 /// A read of a value that was certainly replaced.
@@ -322,71 +353,74 @@ fn stale(key: &str) -> String {
 }
 
 #[test]
-fn all_models_are_judged_with_a_beginning_that_explains_the_history() {
-    let text = lines_of(&(BESIDE.to_owned() + &stale("a")));
+fn consistency_all_tries_other_initial_states() {
+    let text = json_lines(&(CONCURRENT_READS.to_owned() + &stale("a")));
     let flags = ["--model", "kv", "--initial", "unknown", "--json", "--consistency"];
     for (level, code) in [("linearizable", 1), ("sequential", 0), ("all", 0)] {
-        let ran = check("reading-begun", "h.jsonl", &text, &[&flags[..], &[level]].concat());
-        assert_eq!(ran.code, code, "{level}: {ran:?}");
+        let output = check("reading-begun", "h.jsonl", &text, &[&flags[..], &[level]].concat());
+        assert_eq!(output.code, code, "{level}: {output:?}");
         if level == "all" {
-            let models = &ran.json()[0]["models"];
-            assert_eq!(models["sequential"], "holds", "{ran:?}");
-            assert_eq!(models["linearizable"], "violated", "{ran:?}");
+            let models = &output.json()[0]["models"];
+            assert_eq!(models["sequential"], "holds", "{output:?}");
+            assert_eq!(models["linearizable"], "violated", "{output:?}");
         }
     }
 }
 
 #[test]
-fn the_evidence_is_one_however_the_object_began() {
-    let text = lines_of(&(BESIDE.to_owned() + &stale("x")));
+fn evidence_is_valid_for_every_initial_state() {
+    let text = json_lines(&(CONCURRENT_READS.to_owned() + &stale("x")));
     let flags = ["--model", "kv", "--initial", "unknown"];
-    let ran = check("reading-proof", "h.jsonl", &text, &flags);
-    assert!(ran.code == 1 && ran.out.contains("line 17"), "{ran:?}");
-    assert!(!ran.out.contains("line 7"), "{ran:?}");
+    let output = check("reading-proof", "h.jsonl", &text, &flags);
+    assert!(output.code == 1 && output.out.contains("line 17"), "{output:?}");
+    assert!(!output.out.contains("line 7"), "{output:?}");
 }
 
 #[test]
-fn a_queue_that_was_in_use_is_convicted_only_if_no_contents_explain_it() {
+fn queue_violation_considers_all_initial_contents() {
     let run = |model: &str, text: &str, flags: &[&str]| {
         let flags = [&["--model", model, "--initial", "unknown"], flags].concat();
-        check("reading-queue", "h.jsonl", lines_of(text), &flags)
+        check("reading-queue", "h.jsonl", json_lines(text), &flags)
     };
     let take = |value: &str| format!("1 invoke dequeue q null\n1 ok dequeue q {value}\n");
     let put = |value: u8| format!("0 invoke enqueue q {value}\n0 ok enqueue q {value}\n");
+
     // The 2 may have been there before.
     let early = put(1) + &put(2) + &take("2") + &take("1");
-    let ran = run("queue", &early, &[]);
-    assert!(ran.code == 3 && ran.out.contains("had been there before"), "{ran:?}");
+    let output = run("queue", &early, &[]);
+    assert!(output.code == 3 && output.out.contains("had been there before"), "{output:?}");
     assert_ne!(run("queue", &early, &["--consistency", "all"]).code, 1);
-    // An empty queue settles that.
+
+    // Once the queue was seen empty, no initial contents remain.
     assert_eq!(run("queue", &(take("7") + &take("null") + &early), &[]).code, 1);
     assert_eq!(run("queue", &(take("7") + &take("null") + &take("9")), &[]).code, 1);
-    // The last value that was pushed lies on all earlier ones.
+
+    // A pushed value is above all initial contents.
     let stack = "0 invoke push s 1\n0 ok push s 1\n1 invoke pop s null\n1 ok pop s 9";
     assert_eq!(run("stack", stack, &[]).code, 1);
 }
 
 /// Jepsen's workloads `sequential` and `comments`.
 #[test]
-fn a_read_that_answers_with_a_list_of_what_was_written_is_none_of_a_register() {
+fn list_reads_rule_out_register_model() {
     let written = |value: &str| format!("0 invoke write k {value}\n0 ok write k {value}\n");
     let read = |value: &str| format!("1 invoke read k null\n1 ok read k {value}");
-    let run = |text: &str| check("reading-lists", "h.jsonl", lines_of(text), &[]);
-    let ran = run(&(written("1") + &written("2") + &read("[1,2]")));
-    assert!(ran.code == 2 && ran.err.contains("lists of what was written"), "{ran:?}");
+    let run = |text: &str| check("reading-lists", "h.jsonl", json_lines(text), &[]);
+    let output = run(&(written("1") + &written("2") + &read("[1,2]")));
+    assert!(output.code == 2 && output.err.contains("lists of what was written"), "{output:?}");
     assert_eq!(run(&(written("[1,2]") + &read("[1,2]"))).code, 0);
 }
 
 #[test]
-fn functions_with_other_names_are_told_their_own() {
+fn error_suggests_standard_function_names() {
     let text = "0 invoke SET k 1\n0 ok SET k 1\n0 invoke GET k null\n0 ok GET k 1";
-    let ran = check("reading-words", "h.jsonl", lines_of(text), &[]);
-    assert!(ran.code == 2 && ran.err.contains("a kv has get, put"), "{ran:?}");
+    let output = check("reading-words", "h.jsonl", json_lines(text), &[]);
+    assert!(output.code == 2 && output.err.contains("a kv has get, put"), "{output:?}");
 }
 
-/// What a row held first is open if it was only read while its values were written.
+/// The initial value of a row is ambiguous if all its reads were concurrent with writes.
 #[test]
-fn rows_that_may_have_begun_otherwise_convict_nobody() {
+fn ambiguous_initial_rows_make_verdict_unknown() {
     let event = |process: u8, kind: &str, steps: &str| {
         format!("{{:process {process}, :type :{kind}, :f :txn, :value [{steps}]}}\n")
     };
@@ -395,6 +429,7 @@ fn rows_that_may_have_begun_otherwise_convict_nobody() {
     };
     let read = |value: &str| both(2, "[:r :x nil]", &format!("[:r :x {value}]"));
     let write = |value: u8| both(3, &format!("[:w :x {value}]"), &format!("[:w :x {value}]"));
+
     let row = event(0, "invoke", "[:w :x 3]")
         + &event(1, "invoke", "[:w :x 1]")
         + &["3", "1", "3"].map(read).concat()
@@ -405,20 +440,22 @@ fn rows_that_may_have_begun_otherwise_convict_nobody() {
         + &event(0, "ok", "[:append :x 2]")
         + &both(1, "[:append :x 1]", "[:append :x 1]")
         + &read("[1 2 1]");
+
     let run = |text: &str, flags: &[&str]| {
         let flags = [&["--initial", "unknown"], flags].concat();
         check("reading-open", "h.edn", text, &flags)
     };
     for text in [&row, &list] {
-        let ran = run(text, &[]);
+        let output = run(text, &[]);
         assert!(
-            ran.code == 3 && ran.out.contains("no read determines the initial state"),
-            "{ran:?}"
+            output.code == 3 && output.out.contains("no read determines the initial state"),
+            "{output:?}"
         );
         let all = run(text, &["--consistency", "all", "--json"]);
         assert!(all.code != 1 && !all.out.contains("violated"), "{all:?}");
     }
-    // These were certainly replaced, whatever was there before.
+
+    // These reads return overwritten values, whatever the initial state was.
     assert_eq!(run(&(row + &write(5) + &write(6) + &read("5")), &[]).code, 1);
     let known = read("9") + &write(1) + &read("9");
     assert_eq!(run(&known, &["--consistency", "strong-session-serializable"]).code, 0);
@@ -426,7 +463,7 @@ fn rows_that_may_have_begun_otherwise_convict_nobody() {
 }
 
 #[test]
-fn replicas_that_differ_in_the_end_are_named() {
+fn convergence_names_diverged_replicas() {
     let pair = |process: u8, f: &str, call: &str, ok: &str| {
         let event = |kind: &str, value: &str| {
             format!("{{:process {process}, :type :{kind}, :f :{f}, :key :x, :value {value}}}\n")
@@ -436,25 +473,33 @@ fn replicas_that_differ_in_the_end_are_named() {
     let written = pair(0, "put", "1", "1") + &pair(1, "put", "2", "2");
     let read = |process, value| pair(process, "get", "nil", value);
     let flags = ["--consistency", "convergence"];
+
     let differ = written.clone() + &read(0, "1") + &read(1, "2") + &read(2, "2");
-    let ran = check("reading-replicas", "h.edn", &differ, &flags);
-    assert!(ran.code == 1, "{ran:?}");
-    assert!(ran.out.contains("since line 7: process 0 reads 1; processes 1, 2 read 2"), "{ran:?}");
+    let output = check("reading-replicas", "h.edn", &differ, &flags);
+    assert!(output.code == 1, "{output:?}");
+    assert!(
+        output.out.contains("since line 7: process 0 reads 1; processes 1, 2 read 2"),
+        "{output:?}"
+    );
     let late = check("reading-replicas", "h.edn", differ + &read(0, "2"), &flags);
     assert!(late.code == 0 && late.out.contains("they agree since line 11"), "{late:?}");
-    assert_eq!(check("reading-replicas", "h.edn", written, &flags).code, 3, "nobody read");
+    assert_eq!(check("reading-replicas", "h.edn", written, &flags).code, 3, "there are no reads");
 }
 
 #[test]
-fn files_of_tools_that_keep_sessions_say_so() {
+fn plume_history_gets_session_order_note() {
     let stale = "w(0,1,1,1)\nw(1,1,1,1)\nw(0,2,2,2)\nr(0,2,1,3)\nr(0,1,1,4)\n";
-    let ran = check("reading-plume", "h.plume", stale, &["--consistency", "causal-transactions"]);
-    assert!(ran.code == 0, "{ran:?}");
-    assert!(ran.out.contains("that is violated: strong-session-causal-transactions"), "{ran:?}");
+    let output =
+        check("reading-plume", "h.plume", stale, &["--consistency", "causal-transactions"]);
+    assert!(output.code == 0, "{output:?}");
+    assert!(
+        output.out.contains("that is violated: strong-session-causal-transactions"),
+        "{output:?}"
+    );
 }
 
 #[test]
-fn fields_without_a_meaning_are_named_when_the_history_is_violated() {
+fn violation_lists_ignored_fields() {
     let event = |kind: &str, f: &str, key: u8, value: &str| {
         format!(
             "{{\"process\":0,\"type\":\"{kind}\",\"f\":\"{f}\",\"register\":{key},\"value\":{value}}}\n"
@@ -464,36 +509,41 @@ fn fields_without_a_meaning_are_named_when_the_history_is_violated() {
     let write =
         |key, value| event("invoke", "write", key, value) + &event("ok", "write", key, value);
     let text = write(1, "5") + &write(2, "7") + &pair("read", 1, "5");
-    let ran = check("reading-fields", "h.jsonl", text, &["--model", "register"]);
-    assert!(ran.code == 1 && ran.out.contains("the field register says nothing"), "{ran:?}");
+    let output = check("reading-fields", "h.jsonl", text, &["--model", "register"]);
+    assert!(
+        output.code == 1 && output.out.contains("the field register says nothing"),
+        "{output:?}"
+    );
 }
 
 #[test]
-fn rows_loaded_before_the_test_and_one_object_of_transactions() {
+fn transactions_support_initial_and_multi_register() {
     let event = |kind: &str, steps: &str| {
         format!("{{:process 0, :type :{kind}, :f :txn, :value [{steps}]}}\n")
     };
     let text = event("invoke", "[:read :x nil]") + &event("ok", "[:read :x 0]");
+
     for (flags, code) in [
         (&[][..], 1),
         (&["--initial", "0"], 0),
         (&["--initial", "0", "--model", "multi-register"], 0),
         (&["--initial", "1", "--model", "multi-register"], 1),
     ] {
-        let ran = check("reading-rows", "h.edn", &text, flags);
-        assert_eq!(ran.code, code, "{flags:?}: {ran:?}");
+        let output = check("reading-rows", "h.edn", &text, flags);
+        assert_eq!(output.code, code, "{flags:?}: {output:?}");
     }
-    // Half of a write, which no order of transactions of one object explains.
+
+    // The read sees half of a write, which no order of the transactions explains.
     let write = "{:process 1 :type :invoke :f :txn :value [[:w 1 3] [:w 2 3]]}{:process 1 :type :ok :f :txn :value [[:w 1 3] [:w 2 3]]}";
     let read = "{:process 0 :type :invoke :f :txn :value [[:r 1 nil] [:r 2 nil]]}{:process 0 :type :ok :f :txn :value [[:r 1 3] [:r 2 nil]]}";
-    let ran =
+    let output =
         check("reading-half", "h.edn", format!("{write}{read}"), &["--model", "multi-register"]);
-    assert!(ran.code == 1 && ran.out.contains("multi-register"), "{ran:?}");
+    assert!(output.code == 1 && output.out.contains("multi-register"), "{output:?}");
 }
 
 /// Two replicas that exchange their elements in the background, as in Maelstrom's broadcast.
 #[test]
-fn a_set_may_be_late_and_must_lose_nothing() {
+fn set_full_allows_delay_but_not_loss() {
     let run = |last: &str, flags: &[&str]| {
         let event = |process: u8, kind: &str, f: &str, value: &str, time: u64| {
             format!(
@@ -508,6 +558,7 @@ fn a_set_may_be_late_and_must_lose_nothing() {
             + &both(1, "read", "nil", last, 9_000_000);
         check("reading-late", "h.edn", text, flags)
     };
+
     let full = ["--model", "set-full"];
     let late = run("[7]", &full);
     assert!(late.code == 0 && late.out.starts_with("holds"), "{late:?}");
@@ -515,16 +566,17 @@ fn a_set_may_be_late_and_must_lose_nothing() {
     assert_eq!(json.json()[0]["visible_after_ms"]["max"], 4.000001, "{json:?}");
     let lost = run("[]", &full);
     assert!(lost.code == 1 && lost.out.contains("Lost, though added"), "{lost:?}");
-    // As a linearizable set it is violated, and the hint names the weaker promise.
+
+    // It is not a linearizable set, and the hint names the weaker model.
     let strict = run("[7]", &["--model", "set"]);
     assert!(strict.code == 1 && strict.out.contains("--model set-full"), "{strict:?}");
-    let refused = run("[7]", &["--model", "set-full", "--consistency", "sequential"]);
-    assert_eq!(refused.code, 2, "{refused:?}");
+    let rejected = run("[7]", &["--model", "set-full", "--consistency", "sequential"]);
+    assert_eq!(rejected.code, 2, "{rejected:?}");
 }
 
-/// The counters and logs of Maelstrom have the rules of its own checkers.
+/// Maelstrom's counters and logs are checked by the same rules as in Maelstrom.
 #[test]
-fn workloads_have_rules_and_faults_of_their_own() {
+fn workload_checkers_report_their_anomalies() {
     let pair = |process, f, call: &str, ok: &str| {
         format!("{process}\t:invoke\t:{f}\t{call}\n{process}\t:ok\t:{f}\t{ok}\n")
     };
@@ -533,6 +585,7 @@ fn workloads_have_rules_and_faults_of_their_own() {
             pair(0, "add", "3", "3") + &pair(1, "read", "nil", "0") + &pair(1, "read", "nil", last);
         check("reading-counter", "history.txt", text, flags)
     };
+
     let late = counter("3", &["--model", "g-counter"]);
     assert!(late.code == 0 && late.out.contains("model pn-counter"), "{late:?}");
     let wrong = counter("2", &["--model", "pn-counter"]);
@@ -542,8 +595,8 @@ fn workloads_have_rules_and_faults_of_their_own() {
     );
     let strict = counter("3", &["--model", "counter"]);
     assert!(strict.code == 1 && strict.out.contains("holds with --model pn-counter"), "{strict:?}");
-    let refused = counter("3", &["--model", "pn-counter", "--consistency", "causal"]);
-    assert!(refused.code == 2 && refused.err.contains("rules of its own"), "{refused:?}");
+    let rejected = counter("3", &["--model", "pn-counter", "--consistency", "causal"]);
+    assert!(rejected.code == 2 && rejected.err.contains("rules of its own"), "{rejected:?}");
 
     let log = pair(0, "send", "[[:send \"9\" 1]]", "[[:send \"9\" [0 1]]]")
         + &pair(0, "send", "[[:send \"9\" 2]]", "[[:send \"9\" [1 2]]]")
@@ -556,11 +609,11 @@ fn workloads_have_rules_and_faults_of_their_own() {
 }
 
 #[test]
-fn a_history_that_takes_more_than_the_memory_is_unknown() {
+fn oversized_history_is_unknown() {
     let pair = "0\t:invoke\t:write\t1\n0\t:ok\t:write\t1\n";
     let flags = ["--model", "register", "--memory", "1", "--json"];
-    let ran = check("reading-memory", "h.txt", pair.repeat(50_000), &flags);
-    assert_eq!(ran.code, 3, "{ran:?}");
-    let reason = ran.json()[0]["reason"].to_string();
+    let output = check("reading-memory", "h.txt", pair.repeat(50_000), &flags);
+    assert_eq!(output.code, 3, "{output:?}");
+    let reason = output.json()[0]["reason"].to_string();
     assert!(reason.contains("(1 MB, --memory) while the history was read"), "{reason}");
 }

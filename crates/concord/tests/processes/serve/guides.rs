@@ -4,18 +4,18 @@ use std::fs;
 use std::process::Command;
 use std::time::Instant;
 
-use super::{Client, PATIENCE, SERVER, Served, free_ports};
-use crate::common::folder;
+use super::{Client, SERVER, Server, TIMEOUT, free_ports};
+use crate::common::temp_dir;
 use crate::common::tools::SYSTEMD_ANALYZE;
 
-/// Words of the page that stand for any text.
+/// The placeholders in the runbook's messages, which match any text.
 const VARIABLES: [&str; 4] = ["ADDRESS", "DIRECTION", "N", "REASON"];
 
 const DEPLOY: &str = include_str!("../../../../concord-server/docs/deploy.md");
 const OPERATE: &str = include_str!("../../../../concord-server/docs/operate.md");
 
-/// Checks that the first column of a table has each message.
-pub(super) fn has_a_row_for_each(log: &str) {
+/// Asserts that the runbook's table has a row for each line of the log.
+pub(super) fn assert_log_is_documented(log: &str) {
     let (_, messages) = OPERATE.split_once("## Log messages").expect("the section");
     let rows = messages.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
     let patterns: Vec<Vec<String>> = rows
@@ -29,13 +29,14 @@ pub(super) fn has_a_row_for_each(log: &str) {
     let fits = |text: &str, pattern: &[String]| {
         let mut rest = text;
         pattern.iter().all(|part| match rest.find(part.as_str()) {
-            Some(at) => {
-                rest = &rest[at + part.len()..];
+            Some(index) => {
+                rest = &rest[index + part.len()..];
                 true
             }
             None => false,
         })
     };
+
     for line in log.lines() {
         let text = line.split(' ').skip(6).collect::<Vec<_>>().join(" ");
         let is_known = patterns.iter().any(|pattern| fits(&text, pattern));
@@ -44,14 +45,15 @@ pub(super) fn has_a_row_for_each(log: &str) {
 }
 
 #[test]
-fn the_unit_starts_reloads_and_stops_a_node() {
-    let here = folder("serve-unit");
+fn systemd_unit_starts_reloads_and_stops_node() {
+    let dir = temp_dir("serve-unit");
     let port = free_ports();
     let block = |kind: &str| {
         let start = DEPLOY.find(&format!("```{kind}\n")).expect(kind) + kind.len() + 4;
         DEPLOY[start..].split("```").next().expect(kind).to_owned()
     };
-    fs::write(here.join("secret"), "open sesame").expect("a file");
+
+    fs::write(dir.join("secret"), "open sesame").expect("a file");
     let options = block("toml")
         .replace("/var/lib/concord", "data")
         .replace("/etc/concord/secret", "secret")
@@ -59,27 +61,29 @@ fn the_unit_starts_reloads_and_stops_a_node() {
         .replace("10.0.0.1:6379", &format!("127.0.0.1:{port}"))
         .replace("10.0.0.2:6379", &format!("127.0.0.1:{}", port + 1))
         .replace("10.0.0.3:6379", &format!("127.0.0.1:{}", port + 2));
-    fs::write(here.join("node.toml"), options).expect("a file");
+    fs::write(dir.join("node.toml"), options).expect("a file");
+
     let unit = block("ini").replace("/usr/local/bin/concord-server", SERVER);
-    let file = here.join("concord.service");
+    let file = dir.join("concord.service");
     fs::write(&file, &unit).expect("a file");
     if let Some(mut analyze) = SYSTEMD_ANALYZE.command() {
-        let ran = analyze.arg("verify").arg(&file).output().expect("a verdict");
-        assert!(ran.status.success() && ran.stderr.is_empty(), "{ran:?}");
+        let output = analyze.arg("verify").arg(&file).output().expect("systemd-analyze runs");
+        assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     }
 
     let line = |name: &str| unit.lines().find_map(|line| line.strip_prefix(name)).expect(name);
     let start = line("ExecStart=").replace("/etc/concord/node.toml", "node.toml");
     let words: Vec<&str> = start.split(' ').collect();
-    let mut served = Served::start_binary(words[0].as_ref(), &here, &words[2..]);
+    let mut server = Server::start_binary(words[0].as_ref(), &dir, &words[2..]);
     assert_eq!(words[1], "serve");
-    served.line("connect with");
-    let reload = line("ExecReload=").replace("$MAINPID", &served.process.id().to_string());
+    server.wait_for_line("connect with");
+
+    let reload = line("ExecReload=").replace("$MAINPID", &server.process.id().to_string());
     let words: Vec<&str> = reload.split(' ').collect();
     assert!(Command::new(words[0]).args(&words[1..]).status().expect("a reload").success());
-    let begin = Instant::now();
+    let started = Instant::now();
     while Client::connect(port + 4).is_none() {
-        assert!(begin.elapsed() < PATIENCE, "no metrics");
+        assert!(started.elapsed() < TIMEOUT, "no metrics");
     }
-    assert_eq!(served.terminate(), Some(0));
+    assert_eq!(server.terminate(), Some(0));
 }
