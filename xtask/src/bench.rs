@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use crate::workspace::{Target, Workspace};
-use crate::{Answer, shell};
+use crate::{TaskResult, shell};
 
 /// The suffix of a benchmark's `madsim` binary. `madsim` replaces the clock and random source of
 /// its whole process, and needs its own `cfg` flag, so it is built separately.
@@ -61,7 +61,7 @@ pub(crate) struct Args {
     options: Vec<OsString>,
 }
 
-pub(crate) fn run(args: &Args) -> Answer {
+pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     let benches = workspace.package("benches").ok_or("there is no package benches")?;
     let is_program = |target: &&Target| target.kind.iter().any(|kind| kind == "bin");
@@ -69,10 +69,12 @@ pub(crate) fn run(args: &Args) -> Answer {
         benches.targets.iter().filter(is_program).map(|target| target.name.as_str()).collect();
     let names: Vec<&str> =
         programs.iter().copied().filter(|name| !name.ends_with(MADSIM)).collect();
+
     if args.list {
         names.iter().for_each(|name| println!("{name}"));
         return Ok(true);
     }
+
     let chosen = match args.name.as_deref() {
         None => names,
         Some(name) if names.contains(&name) => vec![name],
@@ -86,10 +88,10 @@ pub(crate) fn run(args: &Args) -> Answer {
 
     let mut succeeded = true;
     for name in chosen {
-        let half = format!("{name}{MADSIM}");
+        let madsim_binary = format!("{name}{MADSIM}");
         let mut command = benchmark(&workspace, name, args);
-        if programs.contains(&half.as_str()) {
-            command.env(MADSIM_PROGRAM, build_madsim(&workspace, &half)?);
+        if programs.contains(&madsim_binary.as_str()) {
+            command.env(MADSIM_PROGRAM, build_madsim(&workspace, &madsim_binary)?);
         }
         if matches!(name, "serve" | "state") {
             let server = build(&workspace, &["--bin=concord"], "concord")?;
@@ -108,27 +110,29 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
     let profile = match name {
         // This profile optimises only the code that a merge runs.
         "merge" | "crdt" => "bench",
-        // It measures other programs.
+        // This benchmark only measures other processes.
         "state" => "release",
         _ => "measured",
     };
+
     let mut command = workspace.cargo(&["run", "--profile", profile, "--package", "benches"]);
     match name {
-        // Its peers are in every build.
+        // The competing libraries are in every build.
         "merge" => &mut command,
         "crdt" => command.args(["--features", "crdt"]),
-        // One of its peers states a newer compiler than it needs.
+        // minerva declares a newer minimum Rust version than it needs.
         "clocks" => {
-            enable_peer(workspace, &mut command, "minerva");
+            enable_cfg(workspace, &mut command, "minerva");
             command.args(["--features", "peers", "--ignore-rust-version"])
         }
         "raft" => command.args(["--features", "consensus"]),
-        // Its one peer builds without the others.
+        // Build only quoracle, not all competing libraries.
         "cap-model" => command.args(["--features", "quoracle"]),
-        // Its peers are installed system programs.
+        // The competing servers are installed on the system.
         "serve" | "state" => command.args(["--features", name]),
         _ => command.args(["--features", "peers"]),
     };
+
     command.args(["--bin", name, "--"]);
     command.args(args.quick.then_some("--quick"));
     command.args(args.json.then_some("--json"));
@@ -147,12 +151,12 @@ fn build(workspace: &Workspace, selection: &[&str], program: &str) -> Result<Pat
     Ok(workspace.program("release", program))
 }
 
-/// Sets the cfg flag of a peer. The flag changes every crate of the build, so that gets its own
-/// target directory, which is returned.
-fn enable_peer(workspace: &Workspace, command: &mut Command, peer: &str) -> PathBuf {
-    let target = workspace.scratch().join(peer);
+/// Sets the cfg flag that enables a competing library, and returns the target directory. The flag
+/// affects every crate, so the build gets a separate directory.
+fn enable_cfg(workspace: &Workspace, command: &mut Command, cfg: &str) -> PathBuf {
+    let target = workspace.scratch().join(cfg);
     let flags = std::env::var("RUSTFLAGS").unwrap_or_default();
-    command.env("RUSTFLAGS", format!("{flags} --cfg {peer}").trim());
+    command.env("RUSTFLAGS", format!("{flags} --cfg {cfg}").trim());
     command.arg("--target-dir").arg(&target);
     target
 }
@@ -160,7 +164,7 @@ fn enable_peer(workspace: &Workspace, command: &mut Command, peer: &str) -> Path
 fn build_madsim(workspace: &Workspace, name: &str) -> Result<PathBuf, String> {
     let mut command = workspace.cargo(&["build", "--profile", "measured", "--package", "benches"]);
     command.args(["--features", "suite", "--bin", name]);
-    let target = enable_peer(workspace, &mut command, "madsim");
+    let target = enable_cfg(workspace, &mut command, "madsim");
     if !shell::show(command)? {
         return Err(format!("{name} does not build"));
     }

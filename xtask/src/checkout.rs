@@ -1,4 +1,4 @@
-//! The files of an earlier commit, beside the working tree.
+//! Checks out an earlier commit into a scratch directory, without changing the working tree.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,11 +30,11 @@ impl Checkout {
 
         // Use a separate git index, to leave the user's unchanged.
         let index = scratch.join("index");
-        let git = |words: &[&str]| {
+        let git = |arguments: &[&str]| {
             let mut command = Command::new("git");
             // Earlier commits have no `.gitattributes`.
             command.args(["-c", "core.autocrlf=false"]);
-            command.current_dir(&workspace.root).args(words);
+            command.current_dir(&workspace.root).args(arguments);
             command.env("GIT_INDEX_FILE", &index);
             command
         };
@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shallow_clone_is_told_how_to_fetch_the_commit() {
+    fn shallow_clone_error_suggests_unshallow() {
         assert!(missing("5f63ea6", true).contains("git fetch --unshallow"));
         assert!(!missing("5f63ea6", false).contains("shallow"));
     }

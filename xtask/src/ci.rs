@@ -12,7 +12,6 @@
 //! servers mostly wait for timers and disks, so the long tests and standalone builds run alongside
 //! them at a lower priority. The ordinary tests run alone.
 
-pub(crate) mod alone;
 mod campaigns;
 mod cargo;
 mod defaults;
@@ -22,11 +21,12 @@ mod no_std;
 mod platforms;
 mod processes;
 mod report;
+pub(crate) mod standalone;
 mod stop;
 mod tidy;
 
 pub(crate) use cargo::{PROGRAMS, ignored_tests};
-pub(crate) use processes::Shipped;
+pub(crate) use processes::ReleaseBinaries;
 
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
@@ -35,7 +35,7 @@ use std::{process, thread};
 use crate::findings::Findings;
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
-use crate::{Answer, compat, dist, mutants};
+use crate::{TaskResult, compat, dist, mutants};
 use report::Outcome;
 
 /// `cargo xtask ci`.
@@ -102,7 +102,7 @@ const TESTS: Step = step("tests", "every ordinary test passes", cargo::tests);
 const DOCTESTS: Step = step("doctests", "every documented example runs", cargo::doctests);
 const EXAMPLES: Step = step("examples", "every example program runs", examples::step);
 
-/// What `cargo xtask ci` runs.
+/// The default steps of `cargo xtask ci`.
 const FIRST: &[Group] = &[
     &[
         FORMAT,
@@ -116,21 +116,21 @@ const FIRST: &[Group] = &[
     &[step("seeds", "every protocol holds in a short campaign", campaigns::short), CLIPPY],
 ];
 
-/// What `--all` adds.
+/// The steps that `--all` adds.
 const REST: &[Group] = &[
     &[
         DOCTESTS,
         EXAMPLES,
         step("benches", "the tests of the benchmarks pass", cargo::benches),
-        step("baseline", "clocks are right without vector instructions", cargo::baseline),
-        step("clippy-rest", "no warnings in tests or without features", cargo::clippy_of_the_rest),
+        step("baseline", "clocks passes its tests without SIMD", cargo::baseline),
+        step("clippy-rest", "no warnings in tests or without features", cargo::clippy_rest),
         step("docs", "the documentation builds, no warning", cargo::docs),
-        step("dist", "the archive for machines without Rust runs", dist::step),
+        step("dist", "the binaries in the release archive run", dist::step),
     ],
     &[
         step("long-tests", "campaigns and exhaustive cases hold", cargo::long_tests),
-        step("processes", "real servers, clients and browsers work", processes::of_concord),
-        step("picked-alone", "each crate builds standalone", alone::step),
+        step("processes", "real servers, clients and browsers work", processes::concord_step),
+        step("picked-alone", "each crate builds standalone", standalone::step),
         step("no-std", "the no_std crates compile without std", no_std::step),
     ],
     &[
@@ -139,11 +139,11 @@ const REST: &[Group] = &[
             "the main campaign passes, and matches the documented output",
             campaigns::step,
         ),
-        step("servers", "containers, host names and imports work", processes::of_the_server),
+        step("servers", "containers, host names and imports work", processes::server_step),
         step("compat", "the programs of the last release compile", compat::step),
         step(
             "determinism",
-            "one seed, one hash: two processes, debug and release",
+            "a seed has the same hash across processes and profiles",
             campaigns::determinism_step,
         ),
     ],
@@ -152,7 +152,7 @@ const REST: &[Group] = &[
 /// The last line of a plain `cargo xtask ci`.
 const REST_HINT: &str = "`cargo xtask ci --rest` adds doctests, examples, long tests, real servers and release campaigns.";
 
-/// What `--platforms` runs. Steps with the same toolchain would wait for each other's lock.
+/// The steps of `--platforms`. Steps with the same toolchain would wait for each other's lock.
 const PLATFORMS: &[Group] = &[
     &[
         step("minimum-rust", "everything compiles with the oldest Rust", platforms::minimum_rust),
@@ -166,15 +166,16 @@ const PLATFORMS: &[Group] = &[
     ],
 ];
 
-/// What `--package` runs.
+/// The steps of `--package`.
 const PACKAGE: &[Group] = &[&[FORMAT, COMPILE], &[TESTS], &[DOCTESTS], &[EXAMPLES], &[CLIPPY]];
 
-pub(crate) fn run(args: &Args) -> Answer {
+pub(crate) fn run(args: &Args) -> TaskResult {
     if args.list {
         print!("{}", list());
         return Ok(true);
     }
-    let groups = chosen(args)?;
+
+    let groups = selected_groups(args)?;
     let mut workspace = Workspace::load()?;
     workspace.times = args.times;
     workspace.is_incremental = args.incremental;
@@ -185,7 +186,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     let start = Instant::now();
     let mut outcomes = Vec::new();
     for group in groups {
-        outcomes.extend(side_by_side(&group, &workspace, limit, &stop)?);
+        outcomes.extend(run_group(&group, &workspace, limit, &stop)?);
     }
 
     print!("\n{}", report::summary(&outcomes, start.elapsed()));
@@ -215,15 +216,16 @@ fn list() -> Table {
     table
 }
 
-/// Prints each step as it finishes, and calls `stop` while any exceeds `limit`.
-fn side_by_side(
+/// Runs a group of steps in parallel. Prints each step as it finishes, and calls `stop` repeatedly
+/// while any exceeds `limit`.
+fn run_group(
     group: &[&'static Step],
     workspace: &Workspace,
     limit: Duration,
     stop: &dyn Fn() -> Result<(), String>,
 ) -> Result<Vec<Outcome>, String> {
     let deadline = Instant::now() + limit;
-    let (sender, ended) = mpsc::channel();
+    let (sender, finished) = mpsc::channel();
     thread::scope(|scope| {
         let start = |step: &'static Step| {
             let sender = sender.clone();
@@ -238,15 +240,15 @@ fn side_by_side(
         let mut outcomes = Vec::new();
         let mut stops = 0;
         loop {
-            let is_late = stops > 0;
+            let is_overdue = stops > 0;
             let left = deadline.saturating_duration_since(Instant::now());
             report::status(&format!("running {}", running.join(", ")));
-            let received = ended.recv_timeout(if is_late { STOP_PAUSE } else { left });
+            let received = finished.recv_timeout(if is_overdue { STOP_PAUSE } else { left });
             report::status("");
 
             match received {
                 Ok(mut outcome) => {
-                    if is_late {
+                    if is_overdue {
                         let limit = seconds(limit);
                         let failure = format!("stopped after {limit} s: see --minutes-max");
                         outcome.findings.failures.push(failure);
@@ -261,7 +263,7 @@ fn side_by_side(
                         (stops < STOPS_MAX).then_some(()).ok_or("its output stays open".to_owned())
                     });
                     if let Err(error) = stopped {
-                        // The scope would wait for the step for ever.
+                        // The scope would wait for the step forever.
                         let late = running.join(", ");
                         eprintln!("error: {late} hangs, and cannot be stopped: {error}");
                         process::exit(2);
@@ -286,7 +288,7 @@ fn timed(step: &Step, workspace: &Workspace) -> Outcome {
 }
 
 /// The groups to run, with the steps of each.
-fn chosen(args: &Args) -> Result<Vec<Vec<&'static Step>>, String> {
+fn selected_groups(args: &Args) -> Result<Vec<Vec<&'static Step>>, String> {
     let lists: &[&[Group]] = if args.package.is_some() {
         &[PACKAGE]
     } else if args.rest {
@@ -321,30 +323,30 @@ fn without_alias(name: &str) -> &str {
 mod tests {
     use super::*;
 
-    fn names(words: &[&str]) -> Result<Vec<&'static str>, String> {
+    fn names(arguments: &[&str]) -> Result<Vec<&'static str>, String> {
         #[derive(clap::Parser)]
         struct Line {
             #[command(flatten)]
             args: Args,
         }
-        let line = <Line as clap::Parser>::try_parse_from([&["ci"], words].concat());
-        let groups = chosen(&line.map_err(|error| error.to_string())?.args)?;
+        let line = <Line as clap::Parser>::try_parse_from([&["ci"], arguments].concat());
+        let groups = selected_groups(&line.map_err(|error| error.to_string())?.args)?;
         Ok(groups.into_iter().flatten().map(|step| step.name).collect())
     }
 
     #[test]
-    fn an_unknown_step_is_refused_with_the_names_of_all() {
+    fn unknown_step_error_lists_valid_steps() {
         let error = names(&["--only", "formt"]).unwrap_err();
         assert!(error.contains("formt") && error.contains("format"), "{error}");
     }
 
     #[test]
-    fn chosen_steps_keep_the_order_of_the_gate() {
+    fn selected_steps_keep_default_order() {
         assert_eq!(names(&["--only", "dist,tests,format"]).unwrap(), ["format", "tests", "dist"]);
     }
 
     #[test]
-    fn both_halves_together_are_all_steps() {
+    fn all_runs_default_and_rest_steps() {
         let (first, rest) = (names(&[]).unwrap(), names(&["--rest"]).unwrap());
         assert!(first.contains(&"tests") && rest.contains(&"long-tests"));
         assert_eq!(names(&["--all"]).unwrap(), [first, rest].concat());
@@ -352,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn one_package_gets_only_the_steps_that_can_check_it_alone() {
+    fn package_option_selects_per_crate_steps() {
         let steps = names(&["--package", "clocks"]).unwrap();
         assert_eq!(steps, ["format", "compile", "tests", "doctests", "examples", "clippy"]);
         assert_eq!(names(&["--package", "clocks", "--only", "tests"]).unwrap(), ["tests"]);
@@ -363,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn the_workflow_runs_every_step() {
+    fn github_workflow_runs_every_step() {
         let path = Workspace::load().unwrap().root.join(".github/workflows/ci.yml");
         let workflow = crate::workspace::read(&path).unwrap();
         assert!(workflow.contains("run: cargo xtask ci\n"));
@@ -377,20 +379,20 @@ mod tests {
     }
 
     #[test]
-    fn a_step_that_panics_ends_the_gate_with_an_error() {
+    fn panicking_step_returns_error() {
         const GOOD: &Step = &step("good", "", |_| Findings::default());
         const BAD: &Step = &step("bad", "", |_| panic!("on purpose"));
         let workspace = Workspace::load().unwrap();
-        let run = |group| side_by_side(group, &workspace, Duration::from_secs(60), &|| Ok(()));
+        let run = |group| run_group(group, &workspace, Duration::from_secs(60), &|| Ok(()));
         assert_eq!(run(&[GOOD]).unwrap().len(), 1);
         assert_eq!(run(&[BAD, GOOD]).unwrap_err(), "a step panicked");
     }
 
     #[test]
-    fn a_step_that_does_not_end_is_stopped_and_fails() {
+    fn hung_step_is_killed_and_fails() {
         use std::sync::atomic::{AtomicU32, Ordering::SeqCst};
         static STOPS: AtomicU32 = AtomicU32::new(0);
-        // Both of its commands hang.
+        // Simulates a step with two commands that both hang.
         const HANGS: &Step = &step("hangs", "", |_| {
             while STOPS.load(SeqCst) < 2 {
                 thread::sleep(Duration::from_millis(5));
@@ -401,8 +403,9 @@ mod tests {
             STOPS.fetch_add(1, SeqCst);
             Ok(())
         };
+
         let (workspace, limit) = (Workspace::load().unwrap(), Duration::from_millis(100));
-        let results = side_by_side(&[HANGS], &workspace, limit, &stop).unwrap();
+        let results = run_group(&[HANGS], &workspace, limit, &stop).unwrap();
         assert_eq!(results[0].findings.failures, ["stopped after 0.1 s: see --minutes-max"]);
         assert!(STOPS.load(SeqCst) >= 2);
     }

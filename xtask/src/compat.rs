@@ -16,17 +16,17 @@ pub(crate) use examples::step;
 use std::fs;
 use std::path::PathBuf;
 
-use crate::Answer;
+use crate::TaskResult;
 use crate::mirror::{self, Files, mirror};
 use crate::table::Table;
 use crate::workspace::Workspace;
 use amendments::{AMENDMENTS, amended};
 use earlier::{Earlier, Member};
-use exceptions::{Exception, exceptions, settle};
+use exceptions::{Exception, exceptions, reconcile};
 use programs::Tree;
 
-/// The first release, from which on public items, flags and formats are stable.
-const PROMISED: &str = "5f63ea6";
+/// The first release. Public items, flags and formats have been stable since then.
+const FIRST_RELEASE: &str = "5f63ea6";
 
 /// The newest release.
 const NEWEST: &str = "a0a09a95";
@@ -53,14 +53,15 @@ pub(crate) struct Args {
     binary: Option<PathBuf>,
 }
 
-pub(crate) fn run(args: &Args) -> Answer {
+pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     if let Some(binary) = &args.binary {
         return upgrades::run(&workspace, binary);
     }
+
     let scratch = workspace.scratch().join("compat");
     let earlier = Earlier::check_out(&workspace, &args.revision, &scratch)?;
-    let members = chosen(&earlier, &args.package)?;
+    let members = selected(&earlier, &args.package)?;
     let tree = Tree { root: scratch.join("tree"), target: scratch.join("target") };
     mirror(&tree.root, &files(&workspace, &earlier)?)?;
 
@@ -70,38 +71,44 @@ pub(crate) fn run(args: &Args) -> Answer {
         let outcome = if args.no_run {
             tree.check(member)?
         } else {
-            tree.run(member, &tree.root.join(member.folder(&earlier.root)))?
+            tree.run(member, &tree.root.join(member.dir(&earlier.root)))?
         };
-        let (open, idle) = settle(&outcome.breaks, &exceptions(&member.name, &earlier.commit));
-        for found in &open {
-            println!("BROKEN {}: {}\n{}\n", member.name, found.place, found.evidence);
+
+        let (unexpected, unused) =
+            reconcile(&outcome.breaks, &exceptions(&member.name, &earlier.commit));
+        for found in &unexpected {
+            println!("BROKEN {}: {}\n{}\n", member.name, found.location, found.evidence);
         }
-        // A later commit may have the improved test. A test that did not run tells nothing.
-        let is_known = |exception: &&Exception| {
-            earlier.commit.starts_with(PROMISED)
-                && exception.is_of_the_first_release()
-                && !(args.no_run && exception.is_of_a_test())
+
+        // Report an unused exception only for the first release, because a later commit may already
+        // have the updated test, and only if the test ran.
+        let is_stale = |exception: &&Exception| {
+            earlier.commit.starts_with(FIRST_RELEASE)
+                && exception.is_in_first_release()
+                && !(args.no_run && exception.is_test_failure())
         };
-        let idle: Vec<_> = idle.iter().filter(is_known).collect();
-        for exception in &idle {
-            let (place, reason) = (exception.place, exception.reason);
-            println!("NOT NEEDED: the exception {}: {place} ({reason})\n", member.name);
+        let unused: Vec<_> = unused.iter().filter(is_stale).collect();
+        for exception in &unused {
+            let (location, reason) = (exception.location, exception.reason);
+            println!("NOT NEEDED: the exception {}: {location} ({reason})\n", member.name);
         }
-        failures += open.len() + idle.len();
+        failures += unexpected.len() + unused.len();
+
         table.row([
             member.name.clone(),
             outcome.compiled.to_string(),
             outcome.passed.to_string(),
-            (outcome.breaks.len() - open.len()).to_string(),
-            open.len().to_string(),
+            (outcome.breaks.len() - unexpected.len()).to_string(),
+            unexpected.len().to_string(),
         ]);
     }
+
     print!("{table}");
     println!("rolling upgrades: NOT RUN without `--binary`");
     Ok(failures == 0)
 }
 
-fn chosen<'a>(earlier: &'a Earlier, names: &[String]) -> Result<Vec<&'a Member>, String> {
+fn selected<'a>(earlier: &'a Earlier, names: &[String]) -> Result<Vec<&'a Member>, String> {
     let members = &earlier.members;
     if let Some(name) = names.iter().find(|name| members.iter().all(|member| member.name != **name))
     {
@@ -109,55 +116,60 @@ fn chosen<'a>(earlier: &'a Earlier, names: &[String]) -> Result<Vec<&'a Member>,
         let known = known.join(", ");
         return Err(format!("{} has no package {name}; it has {known}", earlier.commit));
     }
-    let chosen = members.iter().filter(|member| names.is_empty() || names.contains(&member.name));
-    Ok(chosen.collect())
+    let selected = members.iter().filter(|member| names.is_empty() || names.contains(&member.name));
+    Ok(selected.collect())
 }
 
 /// The current files, with the tests, examples and pages of the earlier commit.
 fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
-    let is_promised = earlier.commit.starts_with(PROMISED);
-    let amendments = if is_promised { AMENDMENTS } else { &[] };
+    let is_first_release = earlier.commit.starts_with(FIRST_RELEASE);
+    let amendments = if is_first_release { AMENDMENTS } else { &[] };
     let mut files = mirror::files(workspace)?;
     // Tests read pages, and READMEs include other files, which may have moved since.
     for file in earlier.files.iter().filter(|it| it.ends_with(".md") || it.ends_with(".rs.txt")) {
         let bytes = fs::read(earlier.root.join(file));
         files.insert(file.clone(), bytes.map_err(|error| format!("{file}: {error}"))?);
     }
+
     for member in &earlier.members {
-        let folder = member.folder(&earlier.root);
-        let Some(today) = workspace.package(&member.name) else {
+        let dir = member.dir(&earlier.root);
+        let Some(current) = workspace.package(&member.name) else {
             continue;
         };
-        // Today's manifest may name today's examples, and cargo rejects it without them.
-        let examples = format!("{folder}/examples/");
-        files.retain(|file, _| !is_program(file, &folder) || file.starts_with(&examples));
-        for file in earlier.files.iter().filter(|file| is_program(file, &folder)) {
+
+        // The current manifest may list the current examples, and Cargo fails if they are missing.
+        let examples = format!("{dir}/examples/");
+        files.retain(|file, _| !is_program(file, &dir) || file.starts_with(&examples));
+        for file in earlier.files.iter().filter(|file| is_program(file, &dir)) {
             let bytes = fs::read(earlier.root.join(file));
             let bytes = bytes.map_err(|error| format!("{file}: {error}"))?;
             files.insert(file.clone(), amended(file, bytes, amendments)?);
         }
-        // It also names the test binaries with `test = false`, which an earlier commit may not have.
-        for test in today.targets.iter().filter(|it| it.kind == ["test"] && !it.test) {
-            let main = format!("{folder}/tests/{}/main.rs", test.name);
-            let single_file = format!("{folder}/tests/{}.rs", test.name);
+
+        // The manifest also lists test binaries with `test = false`, which an earlier commit may
+        // lack.
+        for test in current.targets.iter().filter(|it| it.kind == ["test"] && !it.test) {
+            let main = format!("{dir}/tests/{}/main.rs", test.name);
+            let single_file = format!("{dir}/tests/{}.rs", test.name);
             if !files.contains_key(&single_file) {
                 files.entry(main).or_insert_with(|| b"//! No tests.\n".to_vec());
             }
         }
-        if let Some(library) = files.get_mut(&format!("{folder}/src/lib.rs")) {
+
+        if let Some(library) = files.get_mut(&format!("{dir}/src/lib.rs")) {
             library.extend(README_MODULE.bytes());
         }
-        if let Some(manifest) = files.get_mut(&format!("{folder}/Cargo.toml")) {
-            let more = member.missing_dependencies(today, &earlier.root);
+        if let Some(manifest) = files.get_mut(&format!("{dir}/Cargo.toml")) {
+            let more = member.missing_dependencies(current, &earlier.root);
             manifest.extend(more.into_bytes());
         }
     }
     Ok(files)
 }
 
-/// Whether a file of the package in `folder` uses only its public API.
-fn is_program(file: &str, folder: &str) -> bool {
-    let inside = file.strip_prefix(folder).and_then(|file| file.strip_prefix('/'));
+/// Whether a file of the package in `dir` uses only its public API.
+fn is_program(file: &str, dir: &str) -> bool {
+    let inside = file.strip_prefix(dir).and_then(|file| file.strip_prefix('/'));
     inside.is_some_and(|file| {
         file == "README.md" || file.starts_with("tests/") || file.starts_with("examples/")
     })
@@ -168,13 +180,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tests_examples_and_the_readme_are_programs_and_sources_are_not() {
-        let folder = "crates/kv";
+    fn programs_are_tests_examples_and_readme() {
+        let dir = "crates/kv";
         for file in ["crates/kv/tests/a/b.rs", "crates/kv/examples/a.rs", "crates/kv/README.md"] {
-            assert!(is_program(file, folder), "{file}");
+            assert!(is_program(file, dir), "{file}");
         }
         for file in ["crates/kv/src/lib.rs", "crates/kv-more/README.md", "README.md"] {
-            assert!(!is_program(file, folder), "{file}");
+            assert!(!is_program(file, dir), "{file}");
         }
     }
 }

@@ -2,7 +2,7 @@
 //! shell completions and licences.
 //!
 //! 1. `concord` is the binary that `cargo build --release` makes.
-//! 2. `concord-server` is built by a Cargo invocation of its own, because Cargo unifies features and
+//! 2. `concord-server` is built by a separate Cargo invocation, because Cargo unifies features and
 //!    `concord` enables `weaken`. `cargo tree` confirms that the server does not have that feature.
 //! 3. `LICENSES.txt` holds the licence of every crate that is linked into them.
 //! 4. The archive is unpacked again, and both binaries are run in an empty environment.
@@ -14,7 +14,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::Answer;
+use crate::TaskResult;
 use crate::campaign::{Profile, build};
 use crate::findings::Findings;
 use crate::shell;
@@ -31,7 +31,7 @@ const WEAKENING: [&str; 5] =
 #[command(after_help = "Example: cargo xtask dist")]
 pub(crate) struct Args {}
 
-pub(crate) fn run(_: &Args) -> Answer {
+pub(crate) fn run(_: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     let archive = archive(&workspace)?;
     eprintln!("{}", sizes(&workspace, &archive)?.join("; "));
@@ -60,19 +60,21 @@ fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
     let server = build_server(workspace)?;
     let host = host()?;
     let name = format!("concord-{}-{host}", env!("CARGO_PKG_VERSION"));
+
     let out = workspace.scratch().join("dist");
-    let folder = out.join(&name);
+    let dir = out.join(&name);
     // A file of an earlier run must not stay in the archive.
-    let _ = fs::remove_dir_all(&folder);
-    fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
-    add_package(workspace, "concord", program.path(), &folder)?;
-    add_package(workspace, SERVER, &server, &folder)?;
+    let _ = fs::remove_dir_all(&dir);
+    fs::create_dir_all(&dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+
+    add_package(workspace, "concord", program.path(), &dir)?;
+    add_package(workspace, SERVER, &server, &dir)?;
     for file in ["README.md", "LICENSE-APACHE", "LICENSE-MIT"] {
-        copy(&workspace.root.join("crates/concord").join(file), &folder.join(file))?;
+        copy(&workspace.root.join("crates/concord").join(file), &dir.join(file))?;
     }
-    write(&folder.join("LICENSES.txt"), licenses::text(workspace, &host)?.as_bytes())?;
+    write(&dir.join("LICENSES.txt"), licenses::text(workspace, &host)?.as_bytes())?;
     let mut manual = Command::new(program.path());
-    manual.args(["manual", "."]).current_dir(&folder);
+    manual.args(["manual", "."]).current_dir(&dir);
     shell::check(manual)?;
 
     let archive = out.join(format!("{name}.tar.gz"));
@@ -119,33 +121,34 @@ fn add_package(
     workspace: &Workspace,
     package: &str,
     binary: &Path,
-    folder: &Path,
+    dir: &Path,
 ) -> Result<(), String> {
-    copy(binary, &folder.join(format!("{package}{}", env::consts::EXE_SUFFIX)))?;
+    copy(binary, &dir.join(format!("{package}{}", env::consts::EXE_SUFFIX)))?;
     let docs = format!("crates/{package}/docs/");
     for file in workspace.files()? {
         if let Some(name) = file.strip_prefix(&docs) {
             let source = workspace.root.join(&file);
             let bytes = fs::read(source).map_err(|error| format!("{file}: {error}"))?;
-            write(&folder.join("docs").join(name), &bytes)?;
+            write(&dir.join("docs").join(name), &bytes)?;
         }
     }
     Ok(())
 }
 
 /// Unpacks the archive, and runs both binaries in an empty environment.
-fn smoke_test(archive: &Path, folder: &Path, name: &str) -> Result<(), String> {
-    let _ = fs::remove_dir_all(folder);
-    fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+fn smoke_test(archive: &Path, dir: &Path, name: &str) -> Result<(), String> {
+    let _ = fs::remove_dir_all(dir);
+    fs::create_dir_all(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
     let mut tar = Command::new("tar");
-    tar.arg("-xzf").arg(archive).arg("-C").arg(folder);
+    tar.arg("-xzf").arg(archive).arg("-C").arg(dir);
     shell::check(tar)?;
+
     for (binary, arguments, expected) in [
         ("concord", &["sim", "--protocol", "raft", "--seed", "1"][..], "holds"),
         (SERVER, &["--version"], SERVER),
     ] {
         let file = format!("{binary}{}", env::consts::EXE_SUFFIX);
-        let mut command = Command::new(folder.join(name).join(file));
+        let mut command = Command::new(dir.join(name).join(file));
         command.args(arguments).env_clear();
         let printed = shell::check(command)?;
         if !printed.contains(expected) {
@@ -179,7 +182,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_server_with_weaken_or_without_transport_is_rejected() {
+    fn weaken_feature_or_missing_transport_is_rejected() {
         let tree = |features| format!("concord_server default,tls\ntransport {features}\n");
         assert_eq!(check_not_weakened(&tree("codec,std")), Ok(()));
         assert!(check_not_weakened(&tree("codec,std,weaken")).is_err());

@@ -5,7 +5,7 @@ use std::iter::Sum;
 /// The result of a step.
 #[derive(Debug, Default)]
 pub(crate) struct Findings {
-    /// Each fails the step.
+    /// Error messages. The step fails if there are any.
     pub(crate) failures: Vec<String>,
     /// Tools that are not installed, and what was done instead.
     pub(crate) absent: Vec<String>,
@@ -13,11 +13,11 @@ pub(crate) struct Findings {
     pub(crate) notes: Vec<String>,
     pub(crate) tests: TestCounts,
     /// Whether the step could not run at all, because a tool is missing.
-    pub(crate) idle: bool,
+    pub(crate) is_skipped: bool,
 }
 
 impl Findings {
-    /// Runs one part of a step: an error is a failure.
+    /// Records `outcome` as a failure if it is an error.
     pub(crate) fn expect(&mut self, outcome: Result<impl Sized, String>) {
         if let Err(failure) = outcome {
             self.failures.push(failure);
@@ -29,7 +29,7 @@ impl Findings {
     }
 
     pub(crate) const fn verdict(&self) -> &'static str {
-        match (self.failures.is_empty(), self.idle) {
+        match (self.failures.is_empty(), self.is_skipped) {
             (false, _) => "FAIL",
             (true, true) => "NOT RUN",
             (true, false) => "PASS",
@@ -54,7 +54,7 @@ pub(crate) struct TestCounts {
 impl TestCounts {
     /// Reads the output of nextest or of `cargo test`.
     pub(crate) fn parse(output: &str) -> Self {
-        // Nextest also quotes the result line of each test's process, so its summary comes first.
+        // Nextest also quotes the result line of each test's process, so its summary takes precedence.
         match output.lines().find(|line| line.trim_start().starts_with("Summary [")) {
             Some(summary) => Self::of_line(summary),
             None => {

@@ -2,17 +2,16 @@
 
 use std::process::Command;
 
-use crate::ci::Shipped;
+use crate::ci::ReleaseBinaries;
 use crate::workspace::Workspace;
-use crate::{Answer, shell};
+use crate::{TaskResult, shell};
 
-const FAULTS: &str =
-    "serve::hosts::processes_stay_linearizable_while_they_are_killed_paused_and_cut_off";
-const OPERATORS: &str = "serve::operators::operators_lose_nothing_and_stop_no_healthy_majority";
+const FAULTS: &str = "serve::hosts::cluster_stays_linearizable_under_process_and_network_faults";
+const OPERATORS: &str = "serve::operators::operator_actions_preserve_data_and_availability";
 
 /// Runs a command in unprivileged namespaces, where tests can mount small disks and have all ports
 /// to themselves.
-const APART: [&str; 6] = [
+const UNSHARE_ARGS: [&str; 6] = [
     "--map-root-user",
     "--mount",
     "--net",
@@ -43,19 +42,20 @@ pub(crate) struct Args {
     operators: bool,
 }
 
-pub(crate) fn run(args: &Args) -> Answer {
+pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     let test = if args.operators { OPERATORS } else { FAULTS };
     eprintln!("     the release binaries ...");
-    let shipped = Shipped::build(&workspace)?;
+    let binaries = ReleaseBinaries::build(&workspace)?;
 
     // Build first, because the namespace has no network.
-    let mut build = shipped.cargo_test(&workspace);
+    let mut build = binaries.cargo_test(&workspace);
     build.arg("--no-run");
     if !shell::show(build)? {
         return Ok(false);
     }
-    let mut command = apart(shipped.cargo_test(&workspace));
+
+    let mut command = in_namespaces(binaries.cargo_test(&workspace));
     command.args(["--", "--exact", test, "--include-ignored", "--nocapture"]);
     let settings = [
         ("SEEDS", args.seeds),
@@ -70,25 +70,26 @@ pub(crate) fn run(args: &Args) -> Answer {
 }
 
 /// Wraps the command in its own namespaces, if the system allows that.
-fn apart(command: Command) -> Command {
-    let mut trial = Command::new("unshare");
-    trial.args(APART).args(["sh", "true"]);
-    if !shell::works(trial) {
-        println!("unshare does not work here: no disk will be full");
+fn in_namespaces(command: Command) -> Command {
+    let mut probe = Command::new("unshare");
+    probe.args(UNSHARE_ARGS).args(["sh", "true"]);
+    if !shell::works(probe) {
+        println!("unshare is unavailable: full disks will not be tested");
         return command;
     }
-    let mut apart = Command::new("unshare");
-    apart.args(APART).arg("sh").arg(command.get_program()).args(command.get_args());
+
+    let mut unshare = Command::new("unshare");
+    unshare.args(UNSHARE_ARGS).arg("sh").arg(command.get_program()).args(command.get_args());
     for (name, value) in command.get_envs() {
         match value {
-            Some(value) => apart.env(name, value),
-            None => apart.env_remove(name),
+            Some(value) => unshare.env(name, value),
+            None => unshare.env_remove(name),
         };
     }
-    if let Some(folder) = command.get_current_dir() {
-        apart.current_dir(folder);
+    if let Some(dir) = command.get_current_dir() {
+        unshare.current_dir(dir);
     }
-    apart
+    unshare
 }
 
 #[cfg(test)]
@@ -96,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_tests_exist() {
+    fn referenced_tests_exist() {
         let workspace = Workspace::load().unwrap();
         for test in [FAULTS, OPERATORS] {
             let [.., module, name] = test.split("::").collect::<Vec<_>>()[..] else {

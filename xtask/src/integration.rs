@@ -20,7 +20,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use clap::value_parser;
 
-use crate::Answer;
+use crate::TaskResult;
 use crate::campaign::{self, Profile};
 use crate::ci::ignored_tests;
 use crate::workspace::Workspace;
@@ -76,7 +76,7 @@ pub(crate) struct Args {
     first_seed: Option<u64>,
 }
 
-pub(crate) fn run(args: &Args) -> Answer {
+pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     eprintln!("building the release binaries ...");
     let concord = campaign::build(&workspace, Profile::Release)?;

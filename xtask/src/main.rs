@@ -58,10 +58,10 @@ enum Task {
 }
 
 /// The result of a task: whether every check passed, or the reason why it could not be done.
-type Answer = Result<bool, String>;
+type TaskResult = Result<bool, String>;
 
 fn main() -> ExitCode {
-    let answer = match Cli::parse().task {
+    let result = match Cli::parse().task {
         Task::Ci(args) => ci::run(&args),
         Task::Integration(args) => integration::run(&args),
         Task::Hosts(args) => hosts::run(&args),
@@ -72,7 +72,7 @@ fn main() -> ExitCode {
         Task::Dist(args) => dist::run(&args),
         Task::Fix(args) => fix::run(&args),
     };
-    match answer {
+    match result {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
         Err(message) => {
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn cli_definition_is_valid() {
         Cli::command().debug_assert();
     }
 

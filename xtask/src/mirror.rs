@@ -19,18 +19,18 @@ pub(crate) fn files(workspace: &Workspace) -> Result<Files, String> {
     names.map(read).collect()
 }
 
-/// Synchronizes `folder` with `files`. Unchanged files are not touched, so cargo does not rebuild
+/// Synchronizes `dir` with `files`. Unchanged files are not touched, so cargo does not rebuild
 /// them.
-pub(crate) fn mirror(folder: &Path, files: &Files) -> Result<(), String> {
+pub(crate) fn mirror(dir: &Path, files: &Files) -> Result<(), String> {
     for (name, bytes) in files {
-        write(&folder.join(name), bytes)?;
+        write(&dir.join(name), bytes)?;
     }
-    let wanted = files.keys().map(|name| folder.join(name)).collect();
-    remove_others(folder, &wanted).map_err(|error| format!("{}: {error}", folder.display()))
+    let wanted = files.keys().map(|name| dir.join(name)).collect();
+    remove_others(dir, &wanted).map_err(|error| format!("{}: {error}", dir.display()))
 }
 
-fn remove_others(folder: &Path, wanted: &BTreeSet<PathBuf>) -> std::io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+fn remove_others(dir: &Path, wanted: &BTreeSet<PathBuf>) -> std::io::Result<()> {
+    for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         if path.is_dir() {
             remove_others(&path, wanted)?;

@@ -4,36 +4,36 @@
 //! Mutants are defined in each crate's `tests/mutants.toml`, and applied to a copy of the
 //! workspace. For each mutant:
 //!
-//! 1. The named test must pass on the unchanged source (otherwise `NO BASELINE`).
+//! 1. The named test must exist and pass on the unchanged source (otherwise `NO BASELINE`).
 //! 2. The change must apply exactly once (otherwise `DOES NOT APPLY`).
 //! 3. The changed source must compile, because a compile error says nothing about the tests
 //!    (otherwise `DOES NOT COMPILE`).
-//! 4. The named test must fail within a minute (`KILLED`; otherwise `SURVIVED`, `TIMED OUT` or
-//!    `CRASHED`).
+//! 4. The named test must fail within a minute (`KILLED`). Otherwise it passed (`SURVIVED`), hung
+//!    (`TIMED OUT`), or its binary exited for another reason (`CRASHED`).
 //!
-//! A mutant that names no test must be found by its campaign.
+//! A mutant without a named test must be detected by its simulation campaign.
 
 mod apply;
 mod copy;
 mod files;
-mod fit;
-mod hunt;
 mod kill;
 mod parse;
+mod simulate;
 mod table;
+mod validation;
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use crate::Answer;
+use crate::TaskResult;
 use crate::findings::Findings;
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
 use copy::Copy;
-use fit::misfits;
 use kill::Verdict;
 use table::{Mutant, Test};
+use validation::validate;
 
 /// `cargo xtask mutants`.
 #[derive(Debug, clap::Args)]
@@ -64,7 +64,7 @@ pub(crate) struct Args {
     simulator: bool,
 }
 
-/// One of several consecutive parts of the list. Neighbours share a crate, and so most of a build.
+/// A contiguous part of the mutant list. Adjacent mutants share a crate, and so most of a build.
 #[derive(Clone, Copy, Debug)]
 struct Shard {
     index: usize,
@@ -87,13 +87,14 @@ impl Shard {
     }
 }
 
-pub(crate) fn run(args: &Args) -> Answer {
+pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     let (all, errors) = files::all(&workspace);
     if !errors.is_empty() {
         return Err(errors.join("\n"));
     }
-    let mut mutants = chosen(&all, &args.names, args.package.as_deref())?;
+
+    let mut mutants = selected(&all, &args.names, args.package.as_deref())?;
     if let Some(shard) = args.shard {
         mutants = shard.of(&mutants).to_vec();
     }
@@ -101,16 +102,17 @@ pub(crate) fn run(args: &Args) -> Answer {
         list(&mutants);
         return Ok(true);
     }
-    let misfits = misfits(&workspace, &mutants);
-    for misfit in &misfits {
-        println!("DOES NOT APPLY {misfit}");
+
+    let invalid = validate(&workspace, &mutants);
+    for error in &invalid {
+        println!("DOES NOT APPLY {error}");
     }
     if args.apply_only {
-        println!("{} mutants, {} do not apply", mutants.len(), misfits.len());
-        return Ok(misfits.is_empty());
+        println!("{} mutants, {} do not apply", mutants.len(), invalid.len());
+        return Ok(invalid.is_empty());
     }
     if args.simulator {
-        return hunt::run(&workspace, &mutants);
+        return simulate::run(&workspace, &mutants);
     }
 
     let tested = mutants.iter().filter_map(|mutant| Some((*mutant, mutant.killed_by.as_ref()?)));
@@ -118,7 +120,7 @@ pub(crate) fn run(args: &Args) -> Answer {
     let are_killed = tested.is_empty() || report(&kill_all(&workspace, &tested, args.jobs)?);
 
     mutants.retain(|mutant| mutant.killed_by.is_none());
-    let are_found = mutants.is_empty() || hunt::run(&workspace, &mutants)?;
+    let are_found = mutants.is_empty() || simulate::run(&workspace, &mutants)?;
     Ok(are_killed && are_found)
 }
 
@@ -126,22 +128,22 @@ pub(crate) fn run(args: &Args) -> Answer {
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let (all, mut failures) = files::all(workspace);
     let mutants: Vec<&Mutant> = all.iter().collect();
-    failures.extend(misfits(workspace, &mutants));
+    failures.extend(validate(workspace, &mutants));
     let mut findings = Findings { failures, ..Findings::default() };
     findings.note(format!("{} mutants", mutants.len()));
     findings
 }
 
 /// The mutants of `package` that match a name, or all if there is no name. Every name must match.
-fn chosen<'a>(
+fn selected<'a>(
     all: &'a [Mutant],
     names: &[String],
     package: Option<&str>,
 ) -> Result<Vec<&'a Mutant>, String> {
     let mut mutants: Vec<_> = all.iter().collect();
     if let Some(package) = package {
-        let folder = format!("crates/{package}/");
-        mutants.retain(|mutant| mutant.edits[0].file.starts_with(&folder));
+        let dir = format!("crates/{package}/");
+        mutants.retain(|mutant| mutant.edits[0].file.starts_with(&dir));
         if mutants.is_empty() {
             return Err(format!("no crate {package:?} has mutants"));
         }
@@ -150,7 +152,7 @@ fn chosen<'a>(
     let is_unused = |name: &&String| !mutants.iter().any(|mutant| mutant.name.contains(*name));
     if let Some(name) = names.iter().find(is_unused) {
         let scope = package.map(|package| format!(" of {package:?}")).unwrap_or_default();
-        return Err(format!("no mutant{scope} is named like {name:?}"));
+        return Err(format!("no mutant{scope} matches {name:?}"));
     }
     if !names.is_empty() {
         mutants.retain(|mutant| names.iter().any(|name| mutant.name.contains(name)));
@@ -189,15 +191,17 @@ fn kill_all<'a>(
     let jobs = jobs.clamp(1, mutants.len().max(1));
     let copies = (1..=jobs).map(|index| Copy::make(workspace, &format!("worker-{index}")));
     let copies = copies.collect::<Result<Vec<_>, _>>()?;
-    let unfit = share(&copies, mutants, |copy, (mutant, test)| {
-        let unfit = kill::baseline(copy, test)?;
-        let state = if unfit.is_some() { "no baseline" } else { "baseline passes" };
+
+    let baselines = parallel_map(&copies, mutants, |copy, (mutant, test)| {
+        let failure = kill::baseline(copy, test)?;
+        let state = if failure.is_some() { "no baseline" } else { "baseline passes" };
         eprintln!("     {}: {state}", mutant.name);
-        Ok(unfit)
+        Ok(failure)
     })?;
-    let jobs: Vec<_> = mutants.iter().copied().zip(unfit).collect();
-    share(&copies, &jobs, |copy, ((mutant, test), unfit)| {
-        let (verdict, elapsed) = match unfit {
+
+    let jobs: Vec<_> = mutants.iter().copied().zip(baselines).collect();
+    parallel_map(&copies, &jobs, |copy, ((mutant, test), failure)| {
+        let (verdict, elapsed) = match failure {
             Some(verdict) => (verdict.clone(), Duration::ZERO),
             None => kill::kill(copy, mutant, test)?,
         };
@@ -207,31 +211,33 @@ fn kill_all<'a>(
 }
 
 /// Distributes `items` over the copies, with one thread each. Results are in item order.
-fn share<T: Sync, R: Send>(
+fn parallel_map<T: Sync, R: Send>(
     copies: &[Copy],
     items: &[T],
     work: impl Fn(&Copy, &T) -> Result<R, String> + Sync,
 ) -> Result<Vec<R>, String> {
     let next = AtomicUsize::new(0);
-    let answer = |copy| {
-        let mut answers = Vec::new();
+    let worker = |copy| {
+        let mut results = Vec::new();
         while let index = next.fetch_add(1, Ordering::Relaxed)
             && let Some(item) = items.get(index)
         {
-            answers.push((index, work(copy, item)?));
+            results.push((index, work(copy, item)?));
         }
-        Ok::<_, String>(answers)
+        Ok::<_, String>(results)
     };
-    let shares = thread::scope(|scope| {
-        let threads: Vec<_> = copies.iter().map(|copy| scope.spawn(|| answer(copy))).collect();
+
+    let batches = thread::scope(|scope| {
+        let threads: Vec<_> = copies.iter().map(|copy| scope.spawn(|| worker(copy))).collect();
         let joined = threads.into_iter().map(|thread| thread.join());
         joined
-            .map(|share| share.unwrap_or_else(|_| Err("a worker panicked".to_owned())))
+            .map(|batch| batch.unwrap_or_else(|_| Err("a worker panicked".to_owned())))
             .collect::<Result<Vec<_>, _>>()
     })?;
-    let mut answers: Vec<_> = shares.into_iter().flatten().collect();
-    answers.sort_by_key(|(index, _)| *index);
-    Ok(answers.into_iter().map(|(_, answer)| answer).collect())
+
+    let mut results: Vec<_> = batches.into_iter().flatten().collect();
+    results.sort_by_key(|(index, _)| *index);
+    Ok(results.into_iter().map(|(_, result)| result).collect())
 }
 
 fn report(rows: &[Row<'_>]) -> bool {
@@ -245,6 +251,7 @@ fn report(rows: &[Row<'_>]) -> bool {
             println!("{}: {}\n{evidence}\n", row.verdict.name(), row.mutant.name);
         }
     }
+
     println!("{table}");
     let alive = rows.iter().filter(|row| !matches!(row.verdict, Verdict::Killed)).count();
     println!("{} mutants, {alive} not killed", rows.len());
@@ -256,8 +263,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_mutant_is_refused() {
-        assert!(chosen(&[], &["no such mutant".to_owned()], None).is_err());
+    fn unknown_mutant_is_rejected() {
+        assert!(selected(&[], &["no such mutant".to_owned()], None).is_err());
     }
 
     #[test]

@@ -19,11 +19,12 @@ pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Ve
         let line = readme.lines().find(of_protocol)?;
         let words = line.split_whitespace().enumerate();
         // The eighth column is events per second.
-        let steady = words.filter(|(column, _)| *column != 7);
-        Some(steady.map(|(_, word)| word.to_owned()).collect())
+        let deterministic = words.filter(|(column, _)| *column != 7);
+        Some(deterministic.map(|(_, word)| word.to_owned()).collect())
     };
+
     let differs = |campaign: &Campaign| {
-        let row = campaign.steady_row();
+        let row = campaign.deterministic_row();
         (shown(campaign).as_ref() != Some(&row))
             .then(|| format!("{SIM_PAGE} should show, with events per second: {}", row.join(" ")))
     };
@@ -47,8 +48,8 @@ pub(crate) fn differs_from_explore(readme: &str, printed: &str) -> Option<String
         return Some(format!("{EXPLORE_PAGE} shows no table of `concord explore`"));
     }
     let printed: Vec<&str> = printed.lines().collect();
-    let place = (0..shown.len().max(printed.len())).find(|&at| shown.get(at) != printed.get(at))?;
-    let (shown, printed) = (shown.get(place), printed.get(place));
+    let index = (0..shown.len().max(printed.len())).find(|&at| shown.get(at) != printed.get(at))?;
+    let (shown, printed) = (shown.get(index), printed.get(index));
     let text = |line: Option<&&str>| line.map_or("nothing", |line| *line).to_owned();
     let (shown, printed) = (text(shown), text(printed));
     Some(format!(
@@ -56,11 +57,11 @@ pub(crate) fn differs_from_explore(readme: &str, printed: &str) -> Option<String
     ))
 }
 
-/// Returns the lines of all `text` code blocks that contain `words`.
-fn block<'a>(readme: &'a str, words: &str) -> Vec<&'a str> {
+/// Returns the lines of all `text` code blocks that contain `marker`.
+fn block<'a>(readme: &'a str, marker: &str) -> Vec<&'a str> {
     let blocks = readme.split("```text\n").skip(1);
     let blocks = blocks.filter_map(|block| block.split("```").next());
-    blocks.filter(|block| block.contains(words)).flat_map(str::lines).collect()
+    blocks.filter(|block| block.contains(marker)).flat_map(str::lines).collect()
 }
 
 #[cfg(test)]
@@ -71,7 +72,7 @@ mod tests {
     const README: &str = "The availability of `raft`:\n```text\nprotocol nodes\nraft  5  40  9  1  2  700  123456  3 s  holds\n```\n\
         ```text\nprotocol availability\nraft none\n```\n";
 
-    fn ran() -> Vec<Campaign> {
+    fn sample_run() -> Vec<Campaign> {
         parse(
             r#"{"protocol": "raft", "nodes": 5, "seeds": 40, "verdict": "holds", "events": 700,
             "operations": {"ok": 9, "failed": 1, "unknown": 2}, "virtual_seconds": 3.2}"#,
@@ -80,27 +81,28 @@ mod tests {
     }
 
     #[test]
-    fn a_figure_that_a_run_does_not_give_is_found_and_the_machine_s_speed_is_not() {
-        assert_eq!(differs_from_campaigns(README, &ran()), [""; 0]);
+    fn campaign_comparison_ignores_only_speed() {
+        assert_eq!(differs_from_campaigns(README, &sample_run()), [""; 0]);
         let faster = README.replace("123456", "99");
-        assert_eq!(differs_from_campaigns(&faster, &ran()), [""; 0]);
+        assert_eq!(differs_from_campaigns(&faster, &sample_run()), [""; 0]);
         for (shown, wrong) in
             [("holds", "violated"), ("700", "701"), ("  9", "  8"), ("raft", "zab")]
         {
             let readme = README.replace(shown, wrong);
-            assert_eq!(differs_from_campaigns(&readme, &ran()).len(), 1, "{wrong}");
+            assert_eq!(differs_from_campaigns(&readme, &sample_run()).len(), 1, "{wrong}");
         }
     }
 
     #[test]
-    fn a_line_that_cap_does_not_print_is_found() {
+    fn cap_output_mismatch_is_reported() {
         let printed = "protocol availability\nraft none\nraft side\n";
         assert_eq!(differs_from_cap(README, printed), [""; 0]);
         assert_eq!(differs_from_cap(README, "protocol availability\n").len(), 1);
         assert_eq!(differs_from_cap("no table", printed).len(), 1);
     }
+
     #[test]
-    fn the_first_line_that_explore_prints_otherwise_is_found() {
+    fn explore_output_mismatch_is_reported() {
         let readme = "```text\nraft: safety\n states  depth  verdict   run\n 88  3  holds\n```\n";
         let printed = "raft: safety\n states  depth  verdict   run\n 88  3  holds\n";
         assert_eq!(differs_from_explore(readme, printed), None);

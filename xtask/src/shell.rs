@@ -8,10 +8,10 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// How a program ended, what it printed (both streams, in order) and how long it took.
+/// The exit status, combined standard output and error, and duration of a process.
 #[derive(Debug)]
 pub(crate) struct Run {
-    /// `None` when the time limit passed and the program was stopped.
+    /// `None` if the process was killed on timeout.
     pub(crate) status: Option<ExitStatus>,
     pub(crate) output: String,
     pub(crate) elapsed: Duration,
@@ -32,12 +32,12 @@ impl Run {
     }
 }
 
-/// The cargo that runs this task.
+/// Returns a command for the Cargo binary that runs this task.
 pub(crate) fn cargo() -> Command {
     cargo_at(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
 }
 
-/// A cargo, without the environment variables that describe xtask's own package.
+/// Returns a Cargo command without the environment variables of xtask's own package.
 pub(crate) fn cargo_at(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     // Its output is parsed, so the user's choice of colours must not apply.
@@ -53,17 +53,18 @@ pub(crate) fn cargo_at(program: impl AsRef<OsStr>) -> Command {
 }
 
 /// Runs the command at a low priority, if `nice` is available.
-pub(crate) fn patient(command: Command) -> Command {
+pub(crate) fn low_priority(command: Command) -> Command {
     let mut nice = Command::new("nice");
     nice.arg("true");
     // The `nice` of Git for Windows would rewrite arguments that look like paths.
     if !cfg!(unix) || !works(nice) {
         return command;
     }
+
     let mut nice = Command::new("nice");
     nice.args(["-n", "19"]).arg(command.get_program()).args(command.get_args());
-    if let Some(folder) = command.get_current_dir() {
-        nice.current_dir(folder);
+    if let Some(dir) = command.get_current_dir() {
+        nice.current_dir(dir);
     }
     for (name, value) in command.get_envs() {
         match value {
@@ -74,7 +75,7 @@ pub(crate) fn patient(command: Command) -> Command {
     nice
 }
 
-/// The command as a person would type it.
+/// Formats the command as a shell command line.
 pub(crate) fn line(command: &Command) -> String {
     let mut words: Vec<String> = command
         .get_envs()
@@ -91,7 +92,7 @@ pub(crate) fn line(command: &Command) -> String {
     words.join(" ")
 }
 
-/// Runs `command` to its end, or to `limit`. Only a program that does not start is an error.
+/// Runs `command` until it exits or `limit` passes. A nonzero exit status is not an error.
 pub(crate) fn run(mut command: Command, limit: Option<Duration>) -> Result<Run, String> {
     let failed = |error: io::Error| format!("cannot open a pipe: {error}");
     let (reader, writer) = io::pipe().map_err(failed)?;
@@ -118,6 +119,7 @@ fn finish(
     let mut child = command.spawn().map_err(failed)?;
     // `command` owns the write ends. Without dropping it, the pipe would never reach EOF.
     drop(command);
+
     let output = thread::spawn(move || {
         let mut bytes = Vec::new();
         reader.read_to_end(&mut bytes).map(|_| bytes)
@@ -126,7 +128,8 @@ fn finish(
         None => Some(child.wait().map_err(failed)?),
         Some(limit) => wait(&mut child, start, limit).map_err(failed)?,
     };
-    // A program stopped at its limit may leave children that hold the pipe: do not wait for them.
+
+    // A killed process may leave children that hold the pipe open, so do not wait for its output.
     let bytes = match status {
         Some(_) => output.join().ok().and_then(Result::ok).unwrap_or_default(),
         None => Vec::new(),
@@ -176,7 +179,7 @@ pub(crate) fn stdout(mut command: Command) -> Result<(ExitStatus, String), Strin
     Ok((output.status, String::from_utf8_lossy(&output.stdout).into_owned()))
 }
 
-/// Whether `command` starts and succeeds: is this tool installed?
+/// Whether `command` starts and succeeds. Used to detect installed tools.
 pub(crate) fn works(command: Command) -> bool {
     run(command, None).is_ok_and(|run| run.succeeded())
 }
@@ -199,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tail_says_how_much_it_left_out() {
+    fn tail_reports_omitted_line_count() {
         assert_eq!(tail("a\nb\nc", 3), "a\nb\nc");
         assert_eq!(tail("a\nb\nc", 1), "(2 lines before)\nc");
     }
@@ -211,31 +214,31 @@ mod tests {
     }
 
     #[test]
-    fn a_patient_command_is_the_same_one() {
+    fn low_priority_preserves_arguments_and_environment() {
         let mut command = Command::new("rustc");
         command.arg("--print").arg("sysroot").env("LANG", "C").env_remove("RUSTC_LOG");
         let line = line(&command);
-        let patient = patient(command);
-        assert!(super::line(&patient).ends_with("--print sysroot"), "{line}");
-        assert_eq!(patient.get_envs().count(), 2);
-        assert!(works(patient));
+        let wrapped = low_priority(command);
+        assert!(super::line(&wrapped).ends_with("--print sysroot"), "{line}");
+        assert_eq!(wrapped.get_envs().count(), 2);
+        assert!(works(wrapped));
     }
 
     #[test]
-    fn a_program_that_does_not_exist_is_an_error_that_names_it() {
+    fn missing_program_error_includes_its_name() {
         let error = run(Command::new("no-such-program"), None).unwrap_err();
         assert!(error.contains("no-such-program"), "{error}");
     }
 
     #[test]
-    fn both_streams_are_kept_and_the_limit_stops_a_program() {
+    fn run_captures_output_and_enforces_timeout() {
         let mut command = Command::new("rustc");
         command.arg("--version");
-        let run_whole = run(command, None).unwrap();
-        assert!(run_whole.succeeded() && run_whole.output.starts_with("rustc "));
+        let completed = run(command, None).unwrap();
+        assert!(completed.succeeded() && completed.output.starts_with("rustc "));
 
         let mut command = Command::new("rustc");
-        // Waits for a program on its standard input, which stays open.
+        // rustc blocks reading source code from standard input, which stays open.
         command.arg("-").stdin(Stdio::piped());
         let limit = Duration::from_millis(50);
         assert!(run(command, Some(limit)).unwrap().status.is_none());

@@ -14,7 +14,7 @@ pub(crate) fn list(root: &Path) -> Result<Vec<String>, String> {
 }
 
 /// Whether `root` is a working copy, and git is installed. In an archive that was unpacked inside
-/// another repository, git would answer for that one.
+/// another repository, git would use the outer repository.
 pub(crate) fn has_git(root: &Path) -> bool {
     let mut version = Command::new("git");
     version.arg("--version");

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-/// A heading and rows of as many cells.
+/// A table with a heading row.
 #[derive(Debug)]
 pub(crate) struct Table {
     rows: Vec<Vec<String>>,
@@ -33,6 +33,7 @@ impl fmt::Display for Table {
         let numeric: Vec<bool> = (0..columns)
             .map(|column| self.rows.iter().skip(1).all(|row| is_number(&cell(row, column))))
             .collect();
+
         for (index, row) in self.rows.iter().enumerate() {
             let cells = (0..columns).map(|column| {
                 let (text, width) = (cell(row, column), widths[column]);
@@ -75,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn columns_are_as_wide_as_their_widest_cell_and_numbers_stand_right() {
+    fn columns_fit_content_and_right_align_numbers() {
         let mut table = Table::new(&["step", "seconds", "verdict"]);
         table.row(["format", "0.7", "PASS"]);
         table.row(["a longer name", "12.0", "FAIL"]);
@@ -89,14 +90,14 @@ a longer name     12.0  FAIL
     }
 
     #[test]
-    fn a_short_row_has_empty_cells() {
+    fn short_row_has_empty_cells() {
         let mut table = Table::new(&["a", "b"]);
         table.row(["x"]);
         assert_eq!(table.to_string(), "a  b\n-  -\nx\n");
     }
 
     #[test]
-    fn thousands_stand_apart() {
+    fn thousands_inserts_separators() {
         assert_eq!(thousands(0), "0");
         assert_eq!(thousands(999), "999");
         assert_eq!(thousands(1_234_567), "1,234,567");

@@ -11,7 +11,7 @@ use crate::{shell, sources};
 
 /// The package of the benchmarks.
 pub(crate) const BENCHES: &str = "benches";
-/// Enables all benchmarks, without their peers.
+/// Enables all benchmarks, without the competing libraries.
 const SUITE: &str = "--features=benches/suite";
 
 /// The packages of the workspace, as `cargo metadata` describes them.
@@ -24,7 +24,7 @@ pub(crate) struct Workspace {
     /// The IDs of the packages that plain Cargo commands select.
     workspace_default_members: Vec<String>,
     /// The multiplier for the number of seeds in the long tests.
-    #[serde(default = "once")]
+    #[serde(default = "default_times")]
     pub(crate) times: u32,
     /// Whether to compile incrementally, which the `dev` profile does not.
     #[serde(default)]
@@ -34,11 +34,11 @@ pub(crate) struct Workspace {
     pub(crate) focus: Option<String>,
 }
 
-const fn once() -> u32 {
+const fn default_times() -> u32 {
     1
 }
 
-/// One member.
+/// A workspace member.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Package {
     pub(crate) name: String,
@@ -82,22 +82,22 @@ impl Workspace {
         serde_json::from_str(&json).map_err(|error| format!("cargo metadata: {error}"))
     }
 
-    /// Cargo in the root of the workspace.
-    pub(crate) fn cargo(&self, words: &[&str]) -> Command {
+    /// Returns a Cargo command that runs in the workspace root.
+    pub(crate) fn cargo(&self, arguments: &[&str]) -> Command {
         let mut command = shell::cargo();
-        command.current_dir(&self.root).args(words).env("LONG_TIMES", self.times.to_string());
+        command.current_dir(&self.root).args(arguments).env("LONG_TIMES", self.times.to_string());
         if self.is_incremental {
             command.env("CARGO_PROFILE_DEV_INCREMENTAL", "true");
         }
         command
     }
 
-    /// Where tasks keep their own builds and scratch packages.
+    /// The directory for the tasks' own builds and temporary packages.
     pub(crate) fn scratch(&self) -> PathBuf {
         self.target_directory.join("xtask")
     }
 
-    /// A program that cargo built here.
+    /// The path of a binary in the target directory.
     pub(crate) fn program(&self, profile: &str, name: &str) -> PathBuf {
         let file = format!("{name}{}", env::consts::EXE_SUFFIX);
         self.target_directory.join(profile).join(file)
@@ -107,14 +107,14 @@ impl Workspace {
         self.packages.iter().find(|package| package.name == name)
     }
 
-    /// Arguments that select the packages to check: the whole workspace, or the focus.
+    /// Arguments that select the packages to check: the whole workspace, or only `focus`.
     ///
     /// The whole workspace gets no feature flags, so that it shares its build with a plain `cargo
     /// test`. Dev-dependencies enable every feature, which the step `defaults` checks.
     pub(crate) fn selection(&self) -> Vec<String> {
         match self.focus.as_deref() {
             None => vec!["--workspace".to_owned()],
-            // Its other features only add peers.
+            // Its other features only add competing libraries.
             Some(BENCHES) => vec![format!("--package={BENCHES}"), SUITE.to_owned()],
             Some(name) => vec![format!("--package={name}"), "--all-features".to_owned()],
         }
@@ -143,12 +143,12 @@ impl Workspace {
         urls.any(|url| url.ends_with(&suffix))
     }
 
-    /// The members that others can depend on: libraries below the tools.
+    /// The library packages in `crates`, which users can depend on.
     pub(crate) fn libraries(&self) -> impl Iterator<Item = &Package> {
         let crates = self.root.join("crates");
         self.packages
             .iter()
-            .filter(move |package| package.folder().starts_with(&crates))
+            .filter(move |package| package.dir().starts_with(&crates))
             .filter(|package| package.library().is_some())
     }
 
@@ -159,7 +159,7 @@ impl Workspace {
 }
 
 impl Package {
-    pub(crate) fn folder(&self) -> &Path {
+    pub(crate) fn dir(&self) -> &Path {
         self.manifest_path.parent().unwrap_or(&self.manifest_path)
     }
 
@@ -181,7 +181,7 @@ fn root() -> PathBuf {
     own.parent().map_or(own.clone(), Path::to_path_buf)
 }
 
-/// Reads a text file; the error names it.
+/// Reads a text file. The error includes the path.
 pub(crate) fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
 }
@@ -192,8 +192,8 @@ pub(crate) fn write(path: &Path, content: &[u8]) -> Result<(), String> {
     if fs::read(path).is_ok_and(|old| old == content) {
         return Ok(());
     }
-    let folder = path.parent().unwrap_or(path);
-    fs::create_dir_all(folder)
+    let dir = path.parent().unwrap_or(path);
+    fs::create_dir_all(dir)
         .and_then(|()| fs::write(path, content))
         .map_err(|error| format!("{}: {error}", path.display()))
 }

@@ -7,7 +7,7 @@ use clocks::wire::{Acknowledgement, DeltaReceiver, Wire};
 use clocks::{BloomClock, HlcStamp, Lamport, MatrixClock, VectorClock, VectorDelta};
 use libfuzzer_sys::fuzz_target;
 
-fn same<T: Wire>(bytes: &[u8]) {
+fn round_trip<T: Wire>(bytes: &[u8]) {
     if let Ok(value) = T::from_bytes(bytes) {
         assert_eq!(value.to_bytes(), bytes);
     }
@@ -18,13 +18,13 @@ fuzz_target!(|data: &[u8]| {
         return;
     };
     match kind % 8 {
-        0 => same::<VectorClock>(bytes),
-        1 => same::<MatrixClock>(bytes),
-        2 => same::<BloomClock>(bytes),
-        3 => same::<HlcStamp>(bytes),
-        4 => same::<Lamport>(bytes),
-        5 => same::<VectorDelta>(bytes),
-        6 => same::<Acknowledgement>(bytes),
+        0 => round_trip::<VectorClock>(bytes),
+        1 => round_trip::<MatrixClock>(bytes),
+        2 => round_trip::<BloomClock>(bytes),
+        3 => round_trip::<HlcStamp>(bytes),
+        4 => round_trip::<Lamport>(bytes),
+        5 => round_trip::<VectorDelta>(bytes),
+        6 => round_trip::<Acknowledgement>(bytes),
         _ => {
             let mut receiver = DeltaReceiver::new(1, 32, 64);
             for frame in bytes.chunks(8) {

@@ -13,7 +13,7 @@ fuzz_target!(|bytes: &[u8]| {
     let bodies = [framing.decode::<Body>(bytes), framing.decode_body(bytes)];
     for body in bodies.into_iter().flatten() {
         let mut frame = Vec::new();
-        framing.encode(&body, &mut frame).expect("it was decoded");
+        framing.encode(&body, &mut frame).expect("a decoded body can be encoded");
         assert_eq!(framing.decode::<Body>(&frame), Ok(body));
     }
 });

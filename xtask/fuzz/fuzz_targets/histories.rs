@@ -12,22 +12,24 @@ fuzz_target!(|data: &[u8]| {
     };
     let choice = usize::from(*choice);
     let format = Format::ALL[choice % Format::ALL.len()];
+
     let whole = parse_recorded(bytes, format);
     let mut reader = RecordedReader::new(format);
-    let fed = bytes.chunks(1 + choice / Format::ALL.len()).try_for_each(|piece| reader.feed(piece));
-    let in_pieces = fed.and_then(|()| reader.finish());
-    match (whole, in_pieces) {
-        (Ok(Recorded::Operations(one)), Ok(Recorded::Operations(other))) => {
-            assert_eq!(one, other);
-            let text = write_json_lines(&one);
-            if !one.events().is_empty() && !one.is_sorted_by_time() {
-                assert_eq!(parse(text.as_bytes(), Format::JsonLines), Ok(one));
+    let fed = bytes.chunks(1 + choice / Format::ALL.len()).try_for_each(|chunk| reader.feed(chunk));
+    let chunked = fed.and_then(|()| reader.finish());
+
+    match (whole, chunked) {
+        (Ok(Recorded::Operations(left)), Ok(Recorded::Operations(right))) => {
+            assert_eq!(left, right);
+            let text = write_json_lines(&left);
+            if !left.events().is_empty() && !left.is_sorted_by_time() {
+                assert_eq!(parse(text.as_bytes(), Format::JsonLines), Ok(left));
             }
         }
-        (Ok(Recorded::Transactions(one)), Ok(Recorded::Transactions(other))) => {
-            assert_eq!(one.len(), other.len());
+        (Ok(Recorded::Transactions(left)), Ok(Recorded::Transactions(right))) => {
+            assert_eq!(left.len(), right.len());
         }
-        (Err(one), Err(other)) => assert_eq!(one, other),
-        (one, other) => panic!("{one:?} {other:?}"),
+        (Err(left), Err(right)) => assert_eq!(left, right),
+        (left, right) => panic!("{left:?} {right:?}"),
     }
 });

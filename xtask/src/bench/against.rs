@@ -14,7 +14,7 @@ use super::Args;
 use crate::checkout::Checkout;
 use crate::table::Table;
 use crate::workspace::Workspace;
-use crate::{Answer, shell};
+use crate::{TaskResult, shell};
 
 /// The benchmarks whose JSON rows have one of the [`METRICS`].
 const COMPARABLE: [&str; 7] =
@@ -35,17 +35,17 @@ const METRICS: [Metric; 5] = [
     Metric { pointer: "/operations_per_second", unit: "per s", is_rate: true },
 ];
 
-/// One figure of one run.
-struct Figure {
+/// One measurement of one run.
+struct Measurement {
     row: String,
     metric: &'static Metric,
     value: f64,
 }
 
-/// The figures of both sides in one round.
+/// The measurements of both sides in one round.
 struct Round {
-    before: Vec<Figure>,
-    now: Vec<Figure>,
+    before: Vec<Measurement>,
+    now: Vec<Measurement>,
 }
 
 /// A row of the result. `ratio` is the median of the rounds, and above 1 if the working tree is
@@ -60,7 +60,7 @@ struct Comparison {
     ratio_range: [f64; 2],
 }
 
-pub(super) fn run(workspace: &Workspace, name: &str, revision: &str, args: &Args) -> Answer {
+pub(super) fn run(workspace: &Workspace, name: &str, revision: &str, args: &Args) -> TaskResult {
     if !COMPARABLE.contains(&name) {
         return Err(format!("--against compares {}, not {name}", COMPARABLE.join(", ")));
     }
@@ -108,7 +108,7 @@ fn benchmark(root: &Path, name: &str, args: &Args) -> Command {
     command
 }
 
-fn measure(mut command: Command) -> Result<Vec<Figure>, String> {
+fn measure(mut command: Command) -> Result<Vec<Measurement>, String> {
     let line = shell::line(&command);
     let child = command.stdout(Stdio::piped()).spawn();
     let output = child.and_then(|child| child.wait_with_output());
@@ -116,16 +116,17 @@ fn measure(mut command: Command) -> Result<Vec<Figure>, String> {
     if !output.status.success() {
         return Err(format!("`{line}` failed: {}", output.status));
     }
-    Ok(figures(&String::from_utf8_lossy(&output.stdout)))
+    Ok(measurements(&String::from_utf8_lossy(&output.stdout)))
 }
 
-/// The figures in the JSON lines of a run. A row repeats for each peer, or for each sample.
-fn figures(output: &str) -> Vec<Figure> {
-    let mut figures = Vec::new();
+/// Parses the JSON lines of a run. A row appears once per competitor, or once per sample.
+fn measurements(output: &str) -> Vec<Measurement> {
+    let mut measurements = Vec::new();
     for object in output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
         let Some(case) = object["case"].as_str() else { continue };
         let mut row = case.to_owned();
-        // Beside `ns`, the field `n` is the size of the case; elsewhere it counts the samples.
+        // In rows with `ns`, the field `n` is the size of the case. In others, it is the sample
+        // count.
         if object.get("ns").is_some() {
             row += &format!(", n={}", object["n"]);
         }
@@ -136,19 +137,19 @@ fn figures(output: &str) -> Vec<Figure> {
         for metric in &METRICS {
             let value = object.pointer(metric.pointer).and_then(Value::as_f64);
             if let Some(value) = value.filter(|value| *value > 0.0) {
-                figures.push(Figure { row: row.clone(), metric, value });
+                measurements.push(Measurement { row: row.clone(), metric, value });
             }
         }
     }
-    figures
+    measurements
 }
 
 /// Returns the rows that both sides measured, and the names of the others.
 fn compare(rounds: &[Round]) -> (Vec<Comparison>, Vec<&str>) {
-    let mut rows: Vec<&Figure> = Vec::new();
-    for figure in rounds.iter().flat_map(|round| round.now.iter().chain(&round.before)) {
-        if !rows.iter().any(|row| row.is_like(figure)) {
-            rows.push(figure);
+    let mut rows: Vec<&Measurement> = Vec::new();
+    for measurement in rounds.iter().flat_map(|round| round.now.iter().chain(&round.before)) {
+        if !rows.iter().any(|row| row.is_same_series(measurement)) {
+            rows.push(measurement);
         }
     }
 
@@ -163,16 +164,20 @@ fn compare(rounds: &[Round]) -> (Vec<Comparison>, Vec<&str>) {
     (comparisons, unpaired)
 }
 
-impl Figure {
-    fn is_like(&self, other: &Self) -> bool {
+impl Measurement {
+    fn is_same_series(&self, other: &Self) -> bool {
         self.row == other.row && self.metric.pointer == other.metric.pointer
     }
 }
 
 impl Comparison {
-    fn of(row: &Figure, rounds: &[Round]) -> Option<Self> {
-        let value_in = |run: &[Figure]| {
-            median(run.iter().filter(|figure| figure.is_like(row)).map(|figure| figure.value))
+    fn of(row: &Measurement, rounds: &[Round]) -> Option<Self> {
+        let value_in = |run: &[Measurement]| {
+            median(
+                run.iter()
+                    .filter(|measurement| measurement.is_same_series(row))
+                    .map(|measurement| measurement.value),
+            )
         };
         let pair = |round: &Round| value_in(&round.before).zip(value_in(&round.now));
         let (before, now): (Vec<f64>, Vec<f64>) = rounds.iter().filter_map(pair).unzip();
@@ -236,11 +241,11 @@ mod tests {
     use super::*;
 
     fn round(before: &str, now: &str) -> Round {
-        Round { before: figures(before), now: figures(now) }
+        Round { before: measurements(before), now: measurements(now) }
     }
 
     #[test]
-    fn a_shorter_time_and_a_higher_rate_are_both_speedups() {
+    fn lower_time_and_higher_rate_are_speedups() {
         let before = r#"{"case":"put","contender":"a","cpu_us":8,"operations_per_second":100}"#;
         let now = r#"{"case":"put","contender":"a","cpu_us":4,"operations_per_second":300}"#;
         let (rows, _) = compare(&[round(before, now)]);
@@ -250,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn a_verdict_needs_every_round_to_agree() {
+    fn verdict_requires_all_rounds_to_agree() {
         let time = |ns: u32| format!(r#"{{"case":"commit","n":3,"cost":{{"cpu_ns":{ns}}}}}"#);
         let verdict = |times: [u32; 3]| {
             let rounds = times.map(|now| round(&time(100), &time(now)));
@@ -263,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_of_one_side_is_named_and_not_compared() {
+    fn unpaired_row_is_reported_not_compared() {
         let before = "text\n{\"case\":\"merge\",\"n\":3,\"ns\":6}";
         let now = "{\"case\":\"merge\",\"n\":3,\"ns\":3}\n{\"case\":\"merge\",\"n\":5,\"ns\":4}";
         let rounds = [round(before, now)];

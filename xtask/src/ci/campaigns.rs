@@ -7,44 +7,44 @@ use crate::table::thousands;
 use crate::workspace::{Workspace, read};
 
 /// Seeds on five nodes. The guide to `concord sim` quotes the results.
-const SEEDS_OF_FIVE: u64 = 10_000;
+const FIVE_NODE_SEEDS: u64 = 10_000;
 /// The other cluster sizes. Even sizes matter, because they can split without a majority.
 const OTHER_SIZES: [&str; 5] = ["2", "3", "4", "6", "8"];
 /// Seeds for each of those sizes.
-const SEEDS_OF_OTHERS: u64 = 1_000;
+const OTHER_SIZE_SEEDS: u64 = 1_000;
 
 /// Cluster sizes and seeds for the protocol `redis`, whose seeds take far longer.
 const REDIS: [(&str, &str); 4] = [("1", "150"), ("2", "150"), ("4", "200"), ("5", "700")];
 
 /// Seeds for each cluster size in the step `seeds`.
-const SEEDS_OF_SHORT: u64 = 50;
+const SHORT_SEEDS: u64 = 50;
 
-/// The CI step `seeds`: some seconds of simulation on five nodes and on two, with debug assertions
+/// The CI step `seeds`: a few seconds of simulation on five nodes and on two, with debug assertions
 /// and overflow checks. The step `campaign` runs many more seeds of both sizes.
 pub(super) fn short(workspace: &Workspace) -> Findings {
     let run = || {
         let mut findings = Findings::default();
         let program = build(workspace, Profile::Debug)?;
-        let seeds = SEEDS_OF_SHORT.to_string();
+        let seeds = SHORT_SEEDS.to_string();
         for nodes in ["5", "2"] {
             let campaigns =
                 program.sim(&["--protocol", "core", "--nodes", nodes, "--seeds", &seeds])?;
-            judge(&campaigns, &format!("{nodes} nodes"), &mut findings);
-            let answered = campaigns.iter().map(|campaign| campaign.operations.ok).sum();
-            findings.note(format!("{nodes} nodes: {} operations", thousands(answered)));
+            record_failures(&campaigns, &format!("{nodes} nodes"), &mut findings);
+            let succeeded = campaigns.iter().map(|campaign| campaign.operations.ok).sum();
+            findings.note(format!("{nodes} nodes: {} operations", thousands(succeeded)));
         }
         Ok(findings)
     };
     run().into()
 }
 
-fn judge(campaigns: &[Campaign], place: &str, findings: &mut Findings) {
+fn record_failures(campaigns: &[Campaign], context: &str, findings: &mut Findings) {
     for campaign in campaigns {
-        findings.failures.extend(campaign.failures(place));
+        findings.failures.extend(campaign.failures(context));
         if campaign.operations.ok == 0 {
             findings
                 .failures
-                .push(format!("{}, {place}: no operation succeeded", campaign.protocol));
+                .push(format!("{}, {context}: no operation succeeded", campaign.protocol));
         }
     }
 }
@@ -57,19 +57,21 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
 fn main_job(workspace: &Workspace) -> Result<Findings, String> {
     let mut findings = Findings::default();
     let program = build(workspace, Profile::Release)?;
-    let main = program.sim(&["--protocol", "core", "--seeds", &SEEDS_OF_FIVE.to_string()])?;
-    judge(&main, "5 nodes", &mut findings);
-    let seeds = SEEDS_OF_OTHERS.to_string();
+    let main = program.sim(&["--protocol", "core", "--seeds", &FIVE_NODE_SEEDS.to_string()])?;
+    record_failures(&main, "5 nodes", &mut findings);
+
+    let seeds = OTHER_SIZE_SEEDS.to_string();
     for nodes in OTHER_SIZES {
         let campaigns =
             program.sim(&["--protocol", "core", "--nodes", nodes, "--seeds", &seeds])?;
-        judge(&campaigns, &format!("{nodes} nodes"), &mut findings);
+        record_failures(&campaigns, &format!("{nodes} nodes"), &mut findings);
     }
     for (nodes, seeds) in REDIS {
         let campaigns =
             program.sim(&["--protocol", "redis", "--nodes", nodes, "--seeds", seeds])?;
-        judge(&campaigns, &format!("{nodes} nodes"), &mut findings);
+        record_failures(&campaigns, &format!("{nodes} nodes"), &mut findings);
     }
+
     for campaign in &main {
         findings.note(format!(
             "{}: {} operations, {} faults",
@@ -78,6 +80,7 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
             thousands(campaign.faults_delivered())
         ));
     }
+
     let page = |path: &str| read(&workspace.root.join(path));
     findings.failures.extend(readme::differs_from_campaigns(&page(readme::SIM_PAGE)?, &main));
     findings.failures.extend(readme::differs_from_cap(&page(readme::CAP_PAGE)?, &program.cap()?));

@@ -26,7 +26,7 @@ const WITH_DEV_FEATURES: &str = "--example=vector_clock";
 
 pub(super) fn format(workspace: &Workspace) -> Findings {
     if !shell::works(workspace.cargo(&["fmt", "--version"])) {
-        return idle("rustfmt: nothing checked the format");
+        return not_run("rustfmt: nothing checked the format");
     }
     let mut findings = Findings::default();
     let packages = workspace.focus.as_ref().map_or("--all".to_owned(), |it| format!("-p={it}"));
@@ -44,7 +44,7 @@ pub(super) fn clippy(workspace: &Workspace) -> Findings {
 }
 
 /// Lints the tests, examples and benchmarks, and the libraries without features.
-pub(super) fn clippy_of_the_rest(workspace: &Workspace) -> Findings {
+pub(super) fn clippy_rest(workspace: &Workspace) -> Findings {
     let mut featureless = vec!["--lib".to_owned(), "--no-default-features".to_owned()];
     featureless.extend(workspace.libraries().map(|package| format!("--package={}", package.name)));
 
@@ -92,8 +92,8 @@ fn clippy_driver() -> Option<PathBuf> {
     driver.is_file().then_some(driver)
 }
 
-/// For a Cargo command that only compiles. On Linux, huge pages save the compiler about 5 % of its
-/// time.
+/// Enables huge pages for a Cargo command that only compiles. On Linux, they save about 5 % of the
+/// compile time.
 pub(super) fn with_huge_pages(mut command: Command) -> Command {
     if cfg!(target_os = "linux") {
         command.env("MALLOC_CONF", "thp:always,metadata_thp:always");
@@ -103,7 +103,7 @@ pub(super) fn with_huge_pages(mut command: Command) -> Command {
 
 fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
     if !shell::works(workspace.cargo(&["clippy", "--version"])) {
-        return idle("clippy: no lint ran");
+        return not_run("clippy: no lint ran");
     }
     let mut findings = Findings::default();
     for selection in selections {
@@ -134,16 +134,17 @@ impl Runner {
         selection: &[String],
     ) -> Command {
         // Keep the output of passing tests, which names the tools that they found: see `Tool`.
-        let (words, option, last): (&[&str], _, &[&str]) = if self.has_nextest {
-            let words = &["nextest", "run", "--no-fail-fast", "--no-tests=pass"];
+        let (arguments, option, last): (&[&str], _, &[&str]) = if self.has_nextest {
+            let arguments = &["nextest", "run", "--no-fail-fast", "--no-tests=pass"];
             // The end of the output is shown when a test fails.
             let output = &["--success-output=immediate", "--failure-output=final"];
-            (words, "--cargo-profile", output)
+            (arguments, "--cargo-profile", output)
         } else {
-            let words = &["test", "--no-fail-fast"];
-            (words, "--profile", &["--", "--show-output"])
+            let arguments = &["test", "--no-fail-fast"];
+            (arguments, "--profile", &["--", "--show-output"])
         };
-        let mut command = workspace.cargo(words);
+
+        let mut command = workspace.cargo(arguments);
         command.args(profile.map(|profile| [option, profile]).into_iter().flatten());
         command.args(selection).args(last);
         command
@@ -176,7 +177,7 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
 /// The targets of `benches` with tests. All have `test = false`.
 const BENCHES_TESTS: [&str; 3] = ["--lib", "--bins", "--test=cpu_time"];
 
-/// Runs the tests of `benches`, without its peers.
+/// Runs the tests of `benches`, without the competing libraries.
 pub(super) fn benches(workspace: &Workspace) -> Findings {
     let runner = Runner::find(workspace);
     let selection = if runner.has_nextest {
@@ -197,7 +198,7 @@ pub(super) fn baseline(workspace: &Workspace) -> Findings {
 pub(super) fn long_tests(workspace: &Workspace) -> Findings {
     let command = Runner::find(workspace).command(workspace, Some("long"), &long(workspace));
     // Long tests run alongside real servers, whose clients would otherwise time out.
-    run_tests(shell::patient(command), &[REDIS_SERVER])
+    run_tests(shell::low_priority(command), &[REDIS_SERVER])
 }
 
 fn long(workspace: &Workspace) -> Vec<String> {
@@ -230,14 +231,14 @@ fn with_ignored_tests(workspace: &Workspace) -> Result<BTreeSet<&str>, String> {
     for file in workspace.files()?.iter().filter(|file| file.ends_with(".rs")) {
         let path = workspace.root.join(file);
         if read(&path)?.lines().any(|line| line.trim_start().starts_with("#[ignore")) {
-            let owners = workspace.packages.iter().filter(|it| path.starts_with(it.folder()));
+            let owners = workspace.packages.iter().filter(|it| path.starts_with(it.dir()));
             names.extend(owners.map(|package| package.name.as_str()));
         }
     }
     Ok(names)
 }
 
-/// Runs tests, and reads their numbers and the tools that they found from the output.
+/// Runs tests, and reads their counts and the tools that they found from the output.
 pub(super) fn run_tests(command: Command, tools: &[Tool]) -> Findings {
     let line = shell::line(&command);
     let evaluate = |run: shell::Run| {
@@ -276,7 +277,7 @@ const KERNELS: Tool = Tool {
 
 const REDIS_SERVER: Tool = Tool {
     name: "redis-server",
-    tested: "replies of `redis-machine` beside redis-server",
+    tested: "replies of `redis-machine` compared with redis-server",
     absent: "redis-server",
 };
 
@@ -295,12 +296,13 @@ impl Tool {
     /// Records what the tests printed. If neither line appears, they did not run, which is a
     /// failure.
     fn find(&self, output: &str, findings: &mut Findings) {
-        let told = |verdict: &str| {
+        let reported = |verdict: &str| {
             let start = format!("{} {verdict}: ", self.name);
             let mut lines = output.lines();
             lines.find_map(|line| line.trim_start().strip_prefix(&start))
         };
-        let (tested, absent) = (told("tested"), told("absent"));
+        let (tested, absent) = (reported("tested"), reported("absent"));
+
         if let Some(names) = tested {
             findings.note(format!("{}: {names}", self.tested));
         }
@@ -336,8 +338,8 @@ pub(super) fn docs(workspace: &Workspace) -> Findings {
     findings
 }
 
-fn idle(absent: &str) -> Findings {
-    Findings { absent: vec![absent.to_owned()], idle: true, ..Findings::default() }
+fn not_run(absent: &str) -> Findings {
+    Findings { absent: vec![absent.to_owned()], is_skipped: true, ..Findings::default() }
 }
 
 #[cfg(test)]
@@ -345,13 +347,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_tool_that_no_test_speaks_of_is_a_failure() {
+    fn unreported_tool_is_a_failure() {
         let output = "  PASS x\n    browser absent: no program of that name\n    kernels tested: AVX2, SSE4.2\n  redis-server tested: 7.0.15\n";
         let mut findings = Findings::default();
         for tool in [KERNELS, REDIS_SERVER].iter().chain(&PROCESS_TOOLS) {
             tool.find(output, &mut findings);
         }
-        let expected = "replies of `redis-machine` beside redis-server: 7.0.15";
+
+        let expected = "replies of `redis-machine` compared with redis-server: 7.0.15";
         assert_eq!(findings.notes, ["clock kernels: AVX2, SSE4.2", expected]);
         assert_eq!(findings.absent, ["chromium: no program of that name"]);
         let silent =
@@ -360,14 +363,14 @@ mod tests {
     }
 
     #[test]
-    fn each_absent_tool_is_named_once() {
+    fn absent_tools_are_deduplicated() {
         let output = "  tool absent: node: not installed\n  PASS x\n  tool absent: parallel: another program\n  tool absent: node: not installed\n";
         let expected = ["node: not installed", "parallel: another program"];
         assert_eq!(absent_tools(output), expected.into());
     }
 
     #[test]
-    fn only_packages_with_ignored_tests_are_built_for_them() {
+    fn finds_only_packages_with_ignored_tests() {
         let workspace = Workspace::load().unwrap();
         let names = with_ignored_tests(&workspace).unwrap();
         assert!(names.contains("consistency") && !names.contains("xtask"), "{names:?}");

@@ -3,7 +3,7 @@
 //! The build has the profile and features of the ordinary tests, so it reuses their libraries. Cargo puts all examples of a
 //! workspace into one directory, so their names must differ.
 //!
-//! The step also runs the tests that start an example as real processes. They have the same build.
+//! The step also runs the tests that start examples as real processes, which share this build.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -15,12 +15,12 @@ use crate::workspace::{Package, Workspace, read};
 /// The package and the name of an example.
 type Example<'a> = (&'a str, &'a str);
 
-/// Only linted: a server, and a benchmark that simulates five hours.
+/// Examples that are only linted: a server, and a benchmark that simulates five hours.
 const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator", "ping")];
 
 /// The package of the examples that have large dependencies.
 const EXAMPLES: &str = "service-examples";
-/// Its tests, which the ordinary tests omit.
+/// The tests of [`EXAMPLES`], which the ordinary test run omits.
 const TESTS: [&str; 2] = ["--test=ledger", "--example=store"];
 
 const LIMIT: Duration = Duration::from_secs(300);
@@ -45,10 +45,11 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
         findings.failures.push(failure);
         return findings;
     }
+
     for &(package, name) in &examples {
         let mut program = Command::new(workspace.program("debug/examples", name));
         program.current_dir(&workspace.root).stdin(Stdio::null());
-        let outcome = shell::run(program, Some(LIMIT)).and_then(|run| judge(&run));
+        let outcome = shell::run(program, Some(LIMIT)).and_then(|run| check_run(&run));
         findings.expect(outcome.map_err(|error| format!("example {name} of {package} {error}")));
     }
 
@@ -82,6 +83,7 @@ fn check_names(
             return Err(format!("{other} and {package} both have an example {name}"));
         }
     }
+
     let words: Vec<&str> = readme.split([' ', '`', '\n']).collect();
     let shown = words.windows(4).filter_map(|words| match *words {
         ["-p", package, "--example", name] => Some((package, name)),
@@ -93,7 +95,7 @@ fn check_names(
     }
 }
 
-fn judge(run: &shell::Run) -> Result<(), String> {
+fn check_run(run: &shell::Run) -> Result<(), String> {
     match run.status {
         None => Err(format!("did not exit within {} s", LIMIT.as_secs())),
         Some(status) if !status.success() => {
@@ -121,15 +123,15 @@ mod tests {
     }
 
     #[test]
-    fn an_example_must_end_succeed_and_print() {
+    fn example_must_exit_successfully_with_output() {
         let rustc = |argument| {
             let mut command = Command::new("rustc");
             command.arg(argument);
             shell::run(command, None).unwrap()
         };
-        assert_eq!(judge(&rustc("--version")), Ok(()));
-        assert!(judge(&rustc("--no-such-option")).unwrap_err().starts_with("failed"));
-        assert!(judge(&shell::Run { status: None, ..rustc("--version") }).is_err());
-        assert!(judge(&shell::Run { output: String::new(), ..rustc("--version") }).is_err());
+        assert_eq!(check_run(&rustc("--version")), Ok(()));
+        assert!(check_run(&rustc("--no-such-option")).unwrap_err().starts_with("failed"));
+        assert!(check_run(&shell::Run { status: None, ..rustc("--version") }).is_err());
+        assert!(check_run(&shell::Run { output: String::new(), ..rustc("--version") }).is_err());
     }
 }

@@ -68,7 +68,7 @@ const LAYERS: &[(u8, &str, Role)] = &[
 ];
 
 /// The libraries that the benchmarks compare with.
-const PEERS: &[&str] = &[
+const COMPETITORS: &[&str] = &[
     "madsim",
     "noraft",
     "omnipaxos",
@@ -124,7 +124,7 @@ fn check(packages: &[Package]) -> Vec<String> {
 
 /// The dependencies on other packages. Tests depend on their own package to enable its features.
 fn others(package: &Package) -> impl Iterator<Item = &Dependency> {
-    package.dependencies.iter().filter(|it| it.path.as_deref() != Some(package.folder()))
+    package.dependencies.iter().filter(|it| it.path.as_deref() != Some(package.dir()))
 }
 
 fn foreign_package(packages: &[Package], dependency: &Dependency) -> Option<String> {
@@ -132,25 +132,31 @@ fn foreign_package(packages: &[Package], dependency: &Dependency) -> Option<Stri
     let own = names.into_iter().flatten().find(|name| entry(name).is_some())?;
     let member = packages.iter().find(|package| package.name == *own);
     let is_member = member.is_some_and(|member| {
-        dependency.name == *own && dependency.path.as_deref() == Some(member.folder())
+        dependency.name == *own && dependency.path.as_deref() == Some(member.dir())
     });
     (!is_member).then(|| format!("{own} is the name of a member and must refer to it by path"))
 }
 
 fn forbidden_edge(layer: u8, role: Role, dependency: &Dependency) -> Option<String> {
     let name = &dependency.name;
-    if PEERS.contains(&name.as_str()) && layer < TOP_LAYER {
-        return Some(format!("peers belong in layer {TOP_LAYER}, not in layer {layer}"));
+    if COMPETITORS.contains(&name.as_str()) && layer < TOP_LAYER {
+        return Some(format!(
+            "competing libraries belong in layer {TOP_LAYER}, not in layer {layer}"
+        ));
     }
-    let (below, target) = entry(name)?;
+
+    let (target_layer, target) = entry(name)?;
     if dependency.kind.as_deref() == Some("dev") {
-        let too_high = below >= layer && below > ENVIRONMENTS_LAYER;
+        let too_high = target_layer >= layer && target_layer > ENVIRONMENTS_LAYER;
         return too_high.then(|| {
-            format!("tests may depend on layer {ENVIRONMENTS_LAYER} at most, not {below}")
+            format!("tests may depend on layer {ENVIRONMENTS_LAYER} at most, not {target_layer}")
         });
     }
-    if below >= layer {
-        return Some(format!("layer {layer} may import lower layers only, not layer {below}"));
+
+    if target_layer >= layer {
+        return Some(format!(
+            "layer {layer} may import lower layers only, not layer {target_layer}"
+        ));
     }
     let leaks = role == Role::Environment && target == Role::Protocol;
     leaks.then(|| "an environment depends on no protocol".to_owned())
@@ -158,7 +164,7 @@ fn forbidden_edge(layer: u8, role: Role, dependency: &Dependency) -> Option<Stri
 
 /// One cycle in the dependencies of all kinds, if there is any.
 fn cycle(packages: &[Package]) -> Option<String> {
-    let mut open: BTreeMap<&str, BTreeSet<&str>> = packages
+    let mut remaining: BTreeMap<&str, BTreeSet<&str>> = packages
         .iter()
         .map(|package| {
             let names = others(package).map(|dependency| dependency.name.as_str());
@@ -166,15 +172,16 @@ fn cycle(packages: &[Package]) -> Option<String> {
             (package.name.as_str(), members.collect())
         })
         .collect();
-    // Take away what depends on nothing that is left; a cycle never goes.
+
+    // Repeatedly remove packages with no remaining dependencies. A cycle is never removed.
     loop {
-        let names: BTreeSet<&str> = open.keys().copied().collect();
-        let before = open.len();
-        open.retain(|_, dependencies| dependencies.iter().any(|name| names.contains(name)));
-        if open.is_empty() {
+        let names: BTreeSet<&str> = remaining.keys().copied().collect();
+        let before = remaining.len();
+        remaining.retain(|_, dependencies| dependencies.iter().any(|name| names.contains(name)));
+        if remaining.is_empty() {
             return None;
         }
-        if open.len() == before {
+        if remaining.len() == before {
             let names: Vec<_> = names.into_iter().collect();
             return Some(format!("a cycle of dependencies within {}", names.join(", ")));
         }
@@ -223,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_graph_that_only_goes_down_is_accepted() {
+    fn downward_dependencies_are_accepted() {
         let members = [
             package("transport", &[]),
             package("simulator", &[("normal", "transport")]),
@@ -234,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dependency_on_a_higher_layer_is_rejected() {
+    fn dependency_on_higher_layer_is_rejected() {
         for kind in ["normal", "build"] {
             let members = [package("transport", &[(kind, "kv")]), package("kv", &[])];
             assert_eq!(check(&members).len(), 1, "{kind}");
@@ -242,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn crates_of_one_layer_do_not_import_each_other() {
+    fn dependency_within_layer_is_rejected() {
         let members = [package("raft-core", &[]), package("snapshot", &[("normal", "raft-core")])];
         assert_eq!(
             check(&members),
@@ -251,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn an_environment_that_depends_on_a_protocol_is_rejected() {
+    fn environment_depending_on_protocol_is_rejected() {
         let members = [package("raft-core", &[]), package("simulator", &[("normal", "raft-core")])];
         assert_eq!(
             check(&members),
@@ -260,13 +267,13 @@ mod tests {
     }
 
     #[test]
-    fn tests_may_depend_on_the_environments_and_nothing_higher() {
+    fn dev_dependency_above_environments_is_rejected() {
         let members = [package("kv", &[]), package("clocks", &[("dev", "kv")])];
         assert_eq!(check(&members), ["clocks -> kv: tests may depend on layer 3 at most, not 4"]);
     }
 
     #[test]
-    fn tests_that_close_a_cycle_are_rejected() {
+    fn dev_dependency_cycle_is_rejected() {
         let members = [
             package("transport", &[("dev", "simulator")]),
             package("simulator", &[("normal", "transport")]),
@@ -276,34 +283,37 @@ mod tests {
     }
 
     #[test]
-    fn tests_may_enable_features_of_their_own_package() {
+    fn dev_dependency_on_self_is_accepted() {
         assert_eq!(check(&[package("service", &[("dev", "service")])]), Vec::<String>::new());
     }
 
     #[test]
-    fn a_crate_without_a_layer_is_rejected() {
+    fn crate_without_layer_is_rejected() {
         assert_eq!(check(&[package("attic", &[])]).len(), 1);
     }
 
     #[test]
-    fn a_peer_below_the_top_layer_is_rejected() {
+    fn competitor_below_top_layer_is_rejected() {
         let mut kv = package("kv", &[]);
         kv.dependencies.push(from_registry("raft"));
         let mut benches = package("benches", &[]);
         benches.dependencies.push(from_registry("raft"));
         let violations = check(&[kv, benches]);
-        assert_eq!(violations, ["kv -> raft: peers belong in layer 9, not in layer 4"]);
+        assert_eq!(
+            violations,
+            ["kv -> raft: competing libraries belong in layer 9, not in layer 4"]
+        );
     }
 
     #[test]
-    fn a_member_s_name_from_a_registry_is_rejected() {
+    fn registry_package_with_member_name_is_rejected() {
         let mut kv = package("kv", &[]);
         kv.dependencies.push(from_registry("transport"));
         assert_eq!(check(&[package("transport", &[]), kv]).len(), 1);
     }
 
     #[test]
-    fn a_foreign_package_renamed_to_a_member_is_rejected() {
+    fn package_renamed_to_member_is_rejected() {
         let mut kv = package("kv", &[]);
         kv.dependencies.push(Dependency {
             rename: Some("transport".to_owned()),
@@ -313,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lock_file_with_a_foreign_package_is_rejected() {
+    fn registry_member_in_lock_file_is_rejected() {
         let own = "[[package]]\nname = \"kv\"\nversion = \"0.1.0\"\n";
         let foreign = "[[package]]\nname = \"kv\"\nsource = \"registry+somewhere\"\n";
         let other = "[[package]]\nname = \"serde\"\nsource = \"registry+somewhere\"\n";

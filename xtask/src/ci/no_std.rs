@@ -7,8 +7,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::alone::checked;
-use super::alone::{cargo, crate_name, manifest, scratch};
+use super::standalone::check_target_dir;
+use super::standalone::{cargo, crate_name, manifest, scratch};
 use crate::findings::Findings;
 use crate::workspace::{Package, Workspace, read, write};
 
@@ -40,23 +40,24 @@ const NEEDS_STD: &[&str] = &["default", "std", "weaken"];
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
-    let folder = workspace.scratch().join("alone");
-    let target = checked(workspace);
-    findings.expect(notices_std(workspace, &folder));
-    let (promised, broken) = promised(workspace);
-    findings.failures.extend(broken);
-    for package in &promised {
-        let outcome = bare_library(workspace, &folder, package)
-            .and_then(|manifest| build(&manifest, &target));
+    let dir = workspace.scratch().join("alone");
+    let target = check_target_dir(workspace);
+    findings.expect(check_detects_std(workspace, &dir));
+
+    let (packages, errors) = no_std_packages(workspace);
+    findings.failures.extend(errors);
+    for package in &packages {
+        let outcome =
+            bare_library(workspace, &dir, package).and_then(|manifest| build(&manifest, &target));
         findings.expect(outcome.map_err(|error| format!("{} without std: {error}", package.name)));
     }
-    findings.note(format!("{} crates", promised.len()));
+    findings.note(format!("{} crates", packages.len()));
     findings
 }
 
 /// Arguments that select the `no_std` crates, with all features that work without `std`.
 pub(super) fn selection(workspace: &Workspace) -> Vec<String> {
-    let (packages, _) = promised(workspace);
+    let (packages, _) = no_std_packages(workspace);
     let mut selection = Vec::new();
     for package in packages {
         let name = &package.name;
@@ -73,18 +74,18 @@ fn features(package: &Package) -> impl Iterator<Item = &String> {
 
 /// Returns the crates to build, and an error for each crate in [`PROMISES`] that lacks the
 /// attribute.
-fn promised(workspace: &Workspace) -> (Vec<&Package>, Vec<String>) {
-    let says_so = |package: &Package| {
+fn no_std_packages(workspace: &Workspace) -> (Vec<&Package>, Vec<String>) {
+    let is_no_std = |package: &Package| {
         let source = package.library().map(read).and_then(Result::ok).unwrap_or_default();
         declares_no_std(&source)
     };
-    let found: Vec<&Package> = workspace.libraries().filter(|package| says_so(package)).collect();
-    let broken = PROMISES
+    let found: Vec<&Package> = workspace.libraries().filter(|package| is_no_std(package)).collect();
+    let errors = PROMISES
         .iter()
         .filter(|name| found.iter().all(|package| package.name != **name))
         .map(|name| format!("{name} must be no_std, but its lib.rs lacks #![no_std]"))
         .collect();
-    (found, broken)
+    (found, errors)
 }
 
 fn declares_no_std(source: &str) -> bool {
@@ -92,27 +93,28 @@ fn declares_no_std(source: &str) -> bool {
 }
 
 /// The control: a crate that uses `std` must be rejected.
-fn notices_std(workspace: &Workspace, folder: &Path) -> Result<(), String> {
-    let culprit = folder.join("needs-std");
+fn check_detects_std(workspace: &Workspace, dir: &Path) -> Result<(), String> {
+    let control = dir.join("needs-std");
     write(
-        &culprit.join("Cargo.toml"),
+        &control.join("Cargo.toml"),
         b"[package]\nname = \"needs-std\"\nversion = \"0.0.0\"\nedition = \"2024\"\n\n[workspace]\n",
     )?;
     write(
-        &culprit.join("src").join("lib.rs"),
+        &control.join("src").join("lib.rs"),
         b"//! Needs `std`.\n/// A clock.\npub fn now() -> std::time::Instant {\n    \
           std::time::Instant::now()\n}\n",
     )?;
     let package = Package {
         name: "needs-std".to_owned(),
-        manifest_path: culprit.join("Cargo.toml"),
+        manifest_path: control.join("Cargo.toml"),
         dependencies: Vec::new(),
         features: std::collections::BTreeMap::new(),
         targets: Vec::new(),
         publish: None,
     };
-    let manifest = bare_library(workspace, folder, &package)?;
-    match build(&manifest, &checked(workspace)) {
+
+    let manifest = bare_library(workspace, dir, &package)?;
+    match build(&manifest, &check_target_dir(workspace)) {
         Ok(()) => Err("a crate that uses std was accepted: this step cannot detect std".to_owned()),
         Err(output) if output.contains("duplicate lang item") => Ok(()),
         Err(output) => {
@@ -121,16 +123,12 @@ fn notices_std(workspace: &Workspace, folder: &Path) -> Result<(), String> {
     }
 }
 
-fn bare_library(
-    workspace: &Workspace,
-    folder: &Path,
-    package: &Package,
-) -> Result<PathBuf, String> {
+fn bare_library(workspace: &Workspace, dir: &Path, package: &Package) -> Result<PathBuf, String> {
     let features: Vec<_> = features(package).map(|name| format!("\"{name}\"")).collect();
     let mut manifest = manifest(&format!("bare-{}", package.name), "", package);
     manifest.push_str(&format!("features = [{}]\n", features.join(", ")));
-    let folder = folder.join(format!("bare-{}", package.name));
-    scratch(workspace, &folder, &manifest, &bare_source(&crate_name(package)))
+    let dir = dir.join(format!("bare-{}", package.name));
+    scratch(workspace, &dir, &manifest, &bare_source(&crate_name(package)))
 }
 
 fn bare_source(name: &str) -> String {
@@ -140,8 +138,8 @@ fn bare_source(name: &str) -> String {
     )
 }
 
-fn build(manifest: &Path, folder: &Path) -> Result<(), String> {
-    cargo(manifest, folder, &["check", "--quiet"])
+fn build(manifest: &Path, dir: &Path) -> Result<(), String> {
+    cargo(manifest, dir, &["check", "--quiet"])
 }
 
 #[cfg(test)]
@@ -149,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_attribute_itself_declares_no_std() {
+    fn only_unconditional_attribute_declares_no_std() {
         assert!(declares_no_std("//! A crate.\n#![no_std]\n"));
         assert!(!declares_no_std("//! Not `#![no_std]` at all.\n"));
         assert!(!declares_no_std("#![cfg_attr(not(feature = \"std\"), no_std)]\n"));

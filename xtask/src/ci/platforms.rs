@@ -10,7 +10,7 @@ use std::time::Duration;
 use std::{env, fs};
 
 use super::cargo::{all_targets, skipped_tests, with, with_huge_pages};
-use super::{alone, defaults, no_std};
+use super::{defaults, no_std, standalone};
 use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{BENCHES, Workspace, read, write};
@@ -53,7 +53,7 @@ pub(super) fn macos(workspace: &Workspace) -> Findings {
 
 fn operating_system(workspace: &Workspace, target: &str) -> Result<Findings, String> {
     let toolchain = Toolchain::find(workspace, "cross")?;
-    // Dependencies differ by target, so the step `defaults` could fail only there.
+    // Dependencies differ by target, so repeat the check of the step `defaults` for this target.
     defaults::builds_are_shared(workspace, Some(target))?;
 
     // The tests of `benches` are omitted, because a dependency of criterion compiles C.
@@ -121,17 +121,17 @@ pub(super) fn poll_selector(workspace: &Workspace) -> Findings {
     run().into()
 }
 
-/// Builds the example as a package of its own, which spares the dev-dependencies of `service`.
+/// Builds the example as a standalone package, to avoid the dev-dependencies of `service`.
 fn build_on_poll(workspace: &Workspace) -> Result<PathBuf, String> {
     let service = workspace.package("service").ok_or("there is no package `service`")?;
-    let readme = read(&service.folder().join("README.md"))?;
+    let readme = read(&service.dir().join("README.md"))?;
     let example = readme.split_once("```rust\n").and_then(|(_, rest)| rest.split("```").next());
     let example = example.ok_or("the README of `service` has no example")?;
 
     let directory = workspace.scratch().join("poll-selector");
-    let manifest = alone::manifest("example", "", service)
+    let manifest = standalone::manifest("example", "", service)
         + "\n[dependencies.serde]\nversion = \"1\"\nfeatures = [\"derive\"]\n";
-    alone::scratch(workspace, &directory, &manifest, "//! Only a binary.\n")?;
+    standalone::scratch(workspace, &directory, &manifest, "//! Only a binary.\n")?;
     write(&directory.join("src/main.rs"), example.as_bytes())?;
 
     let mut build = with_huge_pages(shell::cargo());

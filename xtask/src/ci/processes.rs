@@ -13,12 +13,12 @@ use crate::findings::Findings;
 use crate::workspace::Workspace;
 
 /// The release binaries.
-pub(crate) struct Shipped {
+pub(crate) struct ReleaseBinaries {
     concord: PathBuf,
     server: PathBuf,
 }
 
-impl Shipped {
+impl ReleaseBinaries {
     pub(crate) fn build(workspace: &Workspace) -> Result<Self, String> {
         let concord = build(workspace, Profile::Release)?.path().to_owned();
         Ok(Self { concord, server: dist::build_server(workspace)? })
@@ -28,28 +28,28 @@ impl Shipped {
     pub(crate) fn cargo_test(&self, workspace: &Workspace) -> Command {
         let mut command = workspace.cargo(&["test", "--test=processes"]);
         command.args(workspace.selection());
-        self.name_in(&mut command);
+        self.export_paths(&mut command);
         command
     }
 
-    fn name_in(&self, command: &mut Command) {
+    fn export_paths(&self, command: &mut Command) {
         command.env("TEST_CONCORD", &self.concord).env("TEST_CONCORD_SERVER", &self.server);
     }
 }
 
 /// The CI step `processes`.
-pub(super) fn of_concord(workspace: &Workspace) -> Findings {
+pub(super) fn concord_step(workspace: &Workspace) -> Findings {
     run(workspace, "--test=processes", &PROCESS_TOOLS).into()
 }
 
 /// The CI step `servers`.
-pub(super) fn of_the_server(workspace: &Workspace) -> Findings {
+pub(super) fn server_step(workspace: &Workspace) -> Findings {
     run(workspace, "--test=servers", &[]).into()
 }
 
 fn run(workspace: &Workspace, target: &str, tools: &[Tool]) -> Result<Findings, String> {
     let runner = Runner::find(workspace);
     let mut command = runner.command(workspace, None, &with(workspace.selection(), &[target]));
-    Shipped::build(workspace)?.name_in(&mut command);
+    ReleaseBinaries::build(workspace)?.export_paths(&mut command);
     Ok(run_tests(command, tools))
 }

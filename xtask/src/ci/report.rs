@@ -42,7 +42,7 @@ impl Outcome {
     }
 }
 
-/// Replaces the status line of a terminal. A log has none.
+/// Replaces the status line. Does nothing unless standard error is a terminal.
 pub(super) fn status(text: &str) {
     if io::stderr().is_terminal() {
         eprint!("\r{text:STATUS_COLUMNS$.STATUS_COLUMNS$}\r");
@@ -53,7 +53,7 @@ pub(super) fn status(text: &str) {
 pub(super) fn summary(outcomes: &[Outcome], elapsed: Duration) -> String {
     let findings = || outcomes.iter().map(|outcome| &outcome.findings);
     let tests: TestCounts = findings().map(|findings| findings.tests).sum();
-    let steps_run = findings().filter(|findings| !findings.idle).count();
+    let steps_run = findings().filter(|findings| !findings.is_skipped).count();
     let failed: Vec<&str> =
         outcomes.iter().filter(|it| it.has_failed()).map(|it| it.name).collect();
 
@@ -64,6 +64,7 @@ pub(super) fn summary(outcomes: &[Outcome], elapsed: Duration) -> String {
     if tests.failed > 0 {
         totals += &format!(", {} failed", thousands(tests.failed));
     }
+
     let mut text = match (failed.is_empty(), steps_run) {
         (false, _) => wrap("FAIL: ", &format!("{}. {totals}.", failed.join(", "))),
         (true, 0) => wrap("NOT RUN: ", "every step lacks a tool."),
@@ -85,8 +86,7 @@ fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", thousands(count), if count == 1 { "" } else { "s" })
 }
 
-/// Fills lines with the words of `text`. The first begins with `head`, the others with as many
-/// spaces.
+/// Word-wraps `text`. The first line begins with `head`, and the others are indented to match.
 fn wrap(head: &str, text: &str) -> String {
     let mut lines = String::new();
     let mut line = head.to_owned();
@@ -141,10 +141,10 @@ Skipped:
 
     #[test]
     fn step_without_its_tool_never_passes() {
-        let mut idle = outcome("format", 0);
-        idle.findings.idle = true;
-        assert_eq!(idle.text(), "NOT RUN format           2.0 s\n");
-        assert!(summary(&[idle], ELAPSED).starts_with("NOT RUN"));
+        let mut skipped = outcome("format", 0);
+        skipped.findings.is_skipped = true;
+        assert_eq!(skipped.text(), "NOT RUN format           2.0 s\n");
+        assert!(summary(&[skipped], ELAPSED).starts_with("NOT RUN"));
     }
 
     #[test]

@@ -10,12 +10,12 @@ use crate::shell;
 
 /// Kills every program that `ancestor` has started, directly or not.
 pub(super) fn descendants(ancestor: u32) -> Result<(), String> {
-    // The `ps` of Git for Windows has process IDs of its own.
+    // The `ps` of Git for Windows uses its own process IDs.
     if !cfg!(unix) {
         return Err("that needs Unix".to_owned());
     }
 
-    let found = below(ancestor, &shell::check(list())?);
+    let found = find_descendants(ancestor, &shell::check(list())?);
     // Use the shell builtin, because `kill` may not be installed. It fails for processes that have
     // already exited, such as `ps`.
     let mut kill = Command::new("sh");
@@ -31,7 +31,7 @@ fn list() -> Command {
 
 /// `list` has one line per process, with its PID and parent PID. The result lists parents before
 /// children, so that none can start a replacement.
-fn below(ancestor: u32, list: &str) -> Vec<u32> {
+fn find_descendants(ancestor: u32, list: &str) -> Vec<u32> {
     let pair = |line: &str| {
         let mut numbers = line.split_whitespace().map(str::parse::<u32>);
         Some((numbers.next()?.ok()?, numbers.next()?.ok()?))
@@ -39,8 +39,8 @@ fn below(ancestor: u32, list: &str) -> Vec<u32> {
     let mut others: Vec<(u32, u32)> = list.lines().filter_map(pair).collect();
     others.retain(|(process, _)| *process != ancestor);
     let mut found = vec![ancestor];
-    while let Some(at) = others.iter().position(|(_, parent)| found.contains(parent)) {
-        found.push(others.remove(at).0);
+    while let Some(index) = others.iter().position(|(_, parent)| found.contains(parent)) {
+        found.push(others.remove(index).0);
     }
     found.split_off(1)
 }
@@ -50,21 +50,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_descendants_are_found_and_parents_first() {
+    fn descendants_are_listed_parents_first() {
         let list = "  1  0\n 12 30\n 20  1\n 21  1\n 30 20\n 31 21\n 40 12\nno numbers\n";
-        assert_eq!(below(20, list), [30, 12, 40]);
-        assert_eq!(below(40, list), [0; 0]);
+        assert_eq!(find_descendants(20, list), [30, 12, 40]);
+        assert_eq!(find_descendants(40, list), [0; 0]);
     }
 
     #[cfg(unix)]
     #[test]
-    fn a_grandchild_is_stopped_and_its_pipe_ends() {
+    fn killing_grandchild_closes_its_pipe() {
         use std::io::{BufRead, BufReader, Read};
         use std::process::Stdio;
 
         if !shell::works(list()) {
             return println!("tool absent: ps: a step that hangs cannot be stopped");
         }
+
         let mut command = Command::new("sh");
         command.args([
             "-c",
@@ -74,6 +75,7 @@ mod tests {
         let mut output = BufReader::new(child.stdout.take().unwrap());
         let mut printed = String::new();
         output.read_line(&mut printed).unwrap();
+
         descendants(child.id()).unwrap();
         output.read_to_string(&mut printed).unwrap();
         child.wait().unwrap();

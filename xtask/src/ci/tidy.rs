@@ -4,12 +4,12 @@
 //! |---|---|
 //! | the top level | only the entries of [`TOP_LEVEL`] and dotfiles |
 //! | a member | README and both licences; the workspace's lints; never published; at most [`CRATE_LINES_MAX`] lines in `src` |
-//! | a library's `lib.rs` | a table of contents; in the sans-IO layers with the denied lints |
+//! | a library's `lib.rs` | only modules and re-exports; in the sans-IO layers, denies I/O and panics |
 //! | a Rust file | has a module header and at most [`LINES_MAX`] lines; each lint exception has a reason; no `#[path]` leaves its crate |
-//! | every text | no machine path, registry host or to-do marker; standard terms |
-//! | a Markdown page | its links work |
+//! | every text | no machine path, registry host, banner or to-do marker; standard terms in Markdown and comments |
+//! | a Markdown page | its links work on a git host and in rustdoc |
 //! | the README of a crate | names only test files that exist; its first example is a complete program |
-//! | the top README | names the commands that CI runs |
+//! | the top README | shows the [`COMMANDS`] that `.ci/run` runs |
 
 mod links;
 mod terms;
@@ -26,24 +26,24 @@ const LINES_MAX: usize = 800;
 /// `clocks` is exempt: its wire formats and errors span all its types.
 const CRATE_LINES_MAX: usize = 17_000;
 
-/// Spaces are left out before these are looked for.
+/// Required attributes, matched after whitespace is removed.
 const DENIED_IN_SANS_IO_LAYERS: &[&str] = &[
     "cfg_attr(not(test),deny(clippy::unwrap_used,clippy::expect_used,clippy::panic))",
     "deny(clippy::disallowed_methods,clippy::disallowed_types)",
 ];
 
-/// Put together from halves, so that this file obeys its own rule.
+/// Forbidden strings. Each is split in two, so that this file does not contain it.
 const FORBIDDEN: &[(&str, &str)] = &[
-    (concat!("/wo", "rk/"), "a path of one machine"),
-    (concat!("/tm", "p/"), "a path of one machine"),
-    (concat!("/ro", "ot/"), "a path of one machine"),
-    (concat!("/ho", "me/"), "a path of one machine"),
-    (concat!("/Us", "ers/"), "a path of one machine"),
-    (concat!("../sha", "red"), "a path of one machine"),
-    (concat!("crates", ".io"), "a registry's host"),
-    (concat!("TO", "DO"), "a note to oneself"),
-    (concat!("FIX", "ME"), "a note to oneself"),
-    (concat!("XX", "X"), "a note to oneself"),
+    (concat!("/wo", "rk/"), "a machine-specific path"),
+    (concat!("/tm", "p/"), "a machine-specific path"),
+    (concat!("/ro", "ot/"), "a machine-specific path"),
+    (concat!("/ho", "me/"), "a machine-specific path"),
+    (concat!("/Us", "ers/"), "a machine-specific path"),
+    (concat!("../sha", "red"), "a machine-specific path"),
+    (concat!("crates", ".io"), "a registry host"),
+    (concat!("TO", "DO"), "a to-do marker"),
+    (concat!("FIX", "ME"), "a to-do marker"),
+    (concat!("XX", "X"), "a to-do marker"),
     (concat!("=====", "==="), "a banner"),
 ];
 
@@ -51,7 +51,7 @@ const COMMANDS: &[&str] =
     &["cargo run -- sim --seeds 20", "cargo xtask ci", "cargo run --release -- sim"];
 
 pub(super) fn step(workspace: &Workspace) -> Findings {
-    breaches(workspace)
+    violations(workspace)
         .map(|(files, failures)| {
             let notes = vec![format!("{files} files")];
             Findings { failures, notes, ..Findings::default() }
@@ -59,32 +59,35 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
         .into()
 }
 
-fn breaches(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
+fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
     let files = workspace.files()?;
-    let mut breaches = top_level(&files);
+    let mut violations = top_level(&files);
     for package in &workspace.packages {
-        breaches.extend(member(&workspace.root, &files, package)?);
+        violations.extend(member(&workspace.root, &files, package)?);
     }
+
     let mut texts = links::Texts::new();
     for name in &files {
         let bytes = std::fs::read(workspace.root.join(name)).unwrap_or_default();
         // Fixtures may be binary; rules are about text.
         texts.insert(name.clone(), std::str::from_utf8(&bytes).unwrap_or_default().to_owned());
         if let Ok(text) = std::str::from_utf8(&bytes) {
-            let found = text_breaches(name, text);
-            breaches.extend(found.into_iter().map(|breach| format!("{name}: {breach}")));
-            if let Some(folder) =
+            let found = text_violations(name, text);
+            violations.extend(found.into_iter().map(|violation| format!("{name}: {violation}")));
+            if let Some(dir) =
                 name.strip_suffix("README.md").filter(|name| name.starts_with("crates/"))
             {
-                breaches.extend(absent_tests(folder, text, &files));
-                breaches.extend(first_example(text).map(|breach| format!("{name}: {breach}")));
+                violations.extend(missing_tests(dir, text, &files));
+                violations
+                    .extend(first_example(text).map(|violation| format!("{name}: {violation}")));
             }
         }
     }
-    breaches.extend(links::check(&texts));
-    breaches.extend(large_crates(&texts));
-    breaches.extend(front_page(&read(&workspace.root.join("README.md")).unwrap_or_default()));
-    Ok((files.len(), breaches))
+
+    violations.extend(links::check(&texts));
+    violations.extend(large_crates(&texts));
+    violations.extend(top_readme(&read(&workspace.root.join("README.md")).unwrap_or_default()));
+    Ok((files.len(), violations))
 }
 
 fn large_crates(texts: &links::Texts) -> Vec<String> {
@@ -95,9 +98,9 @@ fn large_crates(texts: &links::Texts) -> Vec<String> {
         }
     }
     lines.retain(|member, lines| *lines > CRATE_LINES_MAX && *member != "crates/clocks");
-    let say =
+    let message =
         |(member, lines)| format!("{member}: {lines} lines in src, {CRATE_LINES_MAX} at most");
-    lines.into_iter().map(say).collect()
+    lines.into_iter().map(message).collect()
 }
 
 /// `#[path]` attributes that leave the crate of the file `name`.
@@ -122,44 +125,46 @@ fn top_level(files: &[String]) -> Vec<String> {
 }
 
 fn member(root: &Path, files: &[String], package: &Package) -> Result<Vec<String>, String> {
-    let folder = package.folder().strip_prefix(root).unwrap_or(package.folder());
-    let path = |file: &str| folder.join(file).to_string_lossy().replace('\\', "/");
+    let dir = package.dir().strip_prefix(root).unwrap_or(package.dir());
+    let path = |file: &str| dir.join(file).to_string_lossy().replace('\\', "/");
     let manifest = read(&package.manifest_path)?;
-    let mut breaches: Vec<String> = MEMBER_FILES
+    let mut violations: Vec<String> = MEMBER_FILES
         .iter()
         .map(|file| path(file))
         .filter(|path| !files.contains(path))
         .map(|path| format!("{path}: is missing"))
         .collect();
-    breaches.extend(manifest_breaches(&manifest, package.publish.as_deref()));
-    if folder.ends_with(&package.name) {
-        if folder.starts_with("crates")
+    violations.extend(manifest_violations(&manifest, package.publish.as_deref()));
+
+    if dir.ends_with(&package.name) {
+        if dir.starts_with("crates")
             && let Some(library) = package.library()
         {
             let source = read(library)?;
-            breaches.extend(contents_only(&source));
+            violations.extend(contents_only(&source));
             if layers::layer(&package.name).is_some_and(|layer| layer < layers::ENVIRONMENTS_LAYER)
             {
-                breaches.extend(denied_lints(&source));
+                violations.extend(denied_lints(&source));
             }
         }
     } else {
-        breaches.push("the folder must have the package's name".to_owned());
+        violations.push("the directory must have the package's name".to_owned());
     }
-    let named = |breach: String| format!("{}: {breach}", package.name);
-    Ok(breaches.into_iter().map(named).collect())
+
+    let named = |violation: String| format!("{}: {violation}", package.name);
+    Ok(violations.into_iter().map(named).collect())
 }
 
-fn manifest_breaches(manifest: &str, publish: Option<&[String]>) -> Vec<String> {
-    let mut breaches = Vec::new();
+fn manifest_violations(manifest: &str, publish: Option<&[String]>) -> Vec<String> {
+    let mut violations = Vec::new();
     let lints = manifest.split("\n[lints]").nth(1).map(str::trim_start);
     if !lints.is_some_and(|lints| lints.starts_with("workspace = true")) {
-        breaches.push("Cargo.toml does not take the workspace's lints".to_owned());
+        violations.push("Cargo.toml does not inherit the workspace's lints".to_owned());
     }
     if publish.is_none_or(|registries| !registries.is_empty()) {
-        breaches.push("Cargo.toml would let it be published".to_owned());
+        violations.push("Cargo.toml would let it be published".to_owned());
     }
-    breaches
+    violations
 }
 
 fn denied_lints(source: &str) -> Vec<String> {
@@ -168,7 +173,7 @@ fn denied_lints(source: &str) -> Vec<String> {
     DENIED_IN_SANS_IO_LAYERS
         .iter()
         .filter(|attribute| !dense.contains(&format!("#![{attribute}]")))
-        .map(|attribute| format!("lib.rs of a pure crate lacks #![{attribute}]"))
+        .map(|attribute| format!("lib.rs of a sans-IO crate lacks #![{attribute}]"))
         .collect()
 }
 
@@ -181,26 +186,26 @@ fn contents_only(source: &str) -> Vec<String> {
             let item = line.strip_prefix("pub ").unwrap_or(line);
             words.iter().any(|word| item.starts_with(word))
         })
-        .map(|line| format!("lib.rs is a table of contents, not the place for `{line}`"))
+        .map(|line| format!("lib.rs may contain only modules and re-exports, not `{line}`"))
         .collect()
 }
 
-fn text_breaches(name: &str, text: &str) -> Vec<String> {
-    let mut breaches = Vec::new();
+fn text_violations(name: &str, text: &str) -> Vec<String> {
+    let mut violations = Vec::new();
     if name != "Cargo.lock" && !name.contains("LICENSE") {
-        breaches.extend(forbidden_words(text));
-        breaches.extend(terms::check(name, text));
+        violations.extend(forbidden_words(text));
+        violations.extend(terms::check(name, text));
     }
     if name.ends_with(".rs") {
-        breaches.extend(opening(text));
-        breaches.extend(length(text));
-        breaches.extend(foreign_paths(name, text));
-        breaches.extend(unexplained(text));
+        violations.extend(module_header(text));
+        violations.extend(length(text));
+        violations.extend(foreign_paths(name, text));
+        violations.extend(missing_lint_reasons(text));
     }
-    breaches
+    violations
 }
 
-/// The first example of a page can be pasted into `main.rs` as it stands.
+/// Checks that the first example of a page can be pasted into `main.rs` unchanged.
 fn first_example(page: &str) -> Option<&'static str> {
     let (_, example) = page.split_once("```rust\n")?;
     let example = example.split("```").next()?;
@@ -208,19 +213,19 @@ fn first_example(page: &str) -> Option<&'static str> {
     if !example.contains("fn main()") {
         Some("the first example has no `fn main`")
     } else if example.lines().any(is_hidden) {
-        Some("the first example has lines that rustdoc hides, and a reader of the file does not")
+        Some("the first example has hidden lines, which only rustdoc hides")
     } else {
         None
     }
 }
 
-/// Files of tests that the page of the crate in `folder` names, and that neither it nor another crate has.
-fn absent_tests(folder: &str, page: &str, files: &[String]) -> Vec<String> {
+/// Reports test files that the README in `dir` mentions, but that exist in no crate.
+fn missing_tests(dir: &str, page: &str, files: &[String]) -> Vec<String> {
     let words = page
         .split('`')
         .filter(|word| word.starts_with("tests/") && word.ends_with(".rs") && !word.contains('{'));
     let is_absent = |word: &&str| files.iter().all(|file| !file.ends_with(&format!("/{word}")));
-    words.filter(is_absent).map(|word| format!("{folder}README.md: there is no {word}")).collect()
+    words.filter(is_absent).map(|word| format!("{dir}README.md: there is no {word}")).collect()
 }
 
 fn forbidden_words(text: &str) -> Vec<String> {
@@ -232,20 +237,21 @@ fn forbidden_words(text: &str) -> Vec<String> {
     lines.filter_map(on_line).collect()
 }
 
-fn opening(text: &str) -> Option<String> {
+fn module_header(text: &str) -> Option<String> {
     let first = text.lines().next().unwrap_or_default();
-    let opens = first.starts_with("//!") || first.starts_with("#![") && first.contains("doc = ");
-    (!opens).then(|| "does not open with a line that says what it is for".to_owned())
+    let has_header =
+        first.starts_with("//!") || first.starts_with("#![") && first.contains("doc = ");
+    (!has_header).then(|| "does not begin with a module header".to_owned())
 }
 
 fn length(text: &str) -> Option<String> {
     let lines = text.lines().count();
-    (lines > LINES_MAX).then(|| format!("{lines} lines, {LINES_MAX} at most: look for the seam"))
+    (lines > LINES_MAX).then(|| format!("{lines} lines, {LINES_MAX} at most: split the file"))
 }
 
-/// Exceptions from lints that give no reason.
-fn unexplained(text: &str) -> Vec<String> {
-    let mut breaches = Vec::new();
+/// Reports `allow` and `expect` attributes without a reason.
+fn missing_lint_reasons(text: &str) -> Vec<String> {
+    let mut violations = Vec::new();
     let mut line = 1;
     let mut rest = text;
     while let Some(start) = rest.find("#[").into_iter().chain(rest.find("#![")).min() {
@@ -257,11 +263,11 @@ fn unexplained(text: &str) -> Vec<String> {
                 || (attribute.contains("[cfg_attr(") && attribute.contains(&format!(" {word}")))
         });
         if exception && !attribute.contains("reason = ") {
-            breaches.push(format!("line {line}: an exception without a reason"));
+            violations.push(format!("line {line}: an exception without a reason"));
         }
         rest = &rest[1..];
     }
-    breaches
+    violations
 }
 
 /// The attribute that `text` starts with, up to its closing bracket.
@@ -278,7 +284,7 @@ fn bracketed(text: &str) -> &str {
     text
 }
 
-fn front_page(readme: &str) -> Vec<String> {
+fn top_readme(readme: &str) -> Vec<String> {
     let missing = COMMANDS.iter().filter(|command| !readme.contains(**command));
     missing.map(|command| format!("README.md does not show `{command}`")).collect()
 }
@@ -292,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crate_with_too_many_lines_is_rejected() {
+    fn oversized_crate_is_rejected() {
         let file = |name: &str| (name.to_owned(), "\n".repeat(CRATE_LINES_MAX / 2 + 1));
         let names = [
             "crates/a/src/a.rs",
@@ -307,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_attribute_into_another_crate_is_rejected() {
+    fn path_attribute_leaving_crate_is_rejected() {
         let count = |path| {
             foreign_paths("crates/a/tests/long/main.rs", &format!("#[path = \"{path}\"]")).len()
         };
@@ -315,43 +321,47 @@ mod tests {
     }
 
     #[test]
-    fn a_new_entry_on_the_top_level_is_refused() {
+    fn unknown_top_level_entry_is_rejected() {
         let files = ["Cargo.toml", "crates/kv/src/lib.rs", "docs/guide.md", "docs/other.md"];
-        let breaches = top_level(&strings(&files));
-        assert_eq!(breaches, ["docs: does not belong on the top level"]);
+        let violations = top_level(&strings(&files));
+        assert_eq!(violations, ["docs: does not belong on the top level"]);
         assert!(top_level(&strings(&[".ci/run", "README.md", "xtask/src/main.rs"])).is_empty());
     }
 
     #[test]
-    fn a_member_without_its_files_lints_or_folder_is_refused() {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    fn missing_file_or_misnamed_directory_is_rejected() {
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
         let package = |name: &str| Package {
             name: name.to_owned(),
-            manifest_path: folder.join("Cargo.toml"),
+            manifest_path: dir.join("Cargo.toml"),
             dependencies: Vec::new(),
             features: std::collections::BTreeMap::new(),
             targets: Vec::new(),
             publish: Some(Vec::new()),
         };
-        let root = folder.parent().unwrap();
+        let root = dir.parent().unwrap();
         let complete: Vec<_> = MEMBER_FILES.iter().map(|file| format!("xtask/{file}")).collect();
         let found = |files: &[String], name| member(root, files, &package(name)).unwrap();
+
         assert_eq!(found(&complete, "xtask"), Vec::<String>::new());
         assert_eq!(found(&complete[1..], "xtask"), ["xtask: xtask/LICENSE-APACHE: is missing"]);
-        assert_eq!(found(&complete, "ytask"), ["ytask: the folder must have the package's name"]);
+        assert_eq!(
+            found(&complete, "ytask"),
+            ["ytask: the directory must have the package's name"]
+        );
     }
 
     #[test]
-    fn a_member_that_could_be_published_or_has_its_own_lints_is_refused() {
+    fn manifest_must_be_unpublished_and_inherit_lints() {
         let good = "[package]\n\n[lints]\nworkspace = true\n";
-        assert!(manifest_breaches(good, Some(&[])).is_empty());
-        assert_eq!(manifest_breaches(good, None).len(), 1);
-        assert_eq!(manifest_breaches("[package]\n", Some(&[])).len(), 1);
-        assert_eq!(manifest_breaches("[package]\n[lints]\nrust = 1", Some(&[])).len(), 1);
+        assert!(manifest_violations(good, Some(&[])).is_empty());
+        assert_eq!(manifest_violations(good, None).len(), 1);
+        assert_eq!(manifest_violations("[package]\n", Some(&[])).len(), 1);
+        assert_eq!(manifest_violations("[package]\n[lints]\nrust = 1", Some(&[])).len(), 1);
     }
 
     #[test]
-    fn a_pure_crate_without_the_denied_lints_is_refused() {
+    fn sans_io_crate_must_deny_lints() {
         let good = "#![cfg_attr(\n    not(test),\n    deny(clippy::unwrap_used, \
                     clippy::expect_used, clippy::panic),\n)]\n\
                     #![deny(clippy::disallowed_methods, clippy::disallowed_types)]\n";
@@ -361,24 +371,24 @@ mod tests {
     }
 
     #[test]
-    fn a_lib_rs_with_an_item_is_refused() {
+    fn item_in_lib_rs_is_rejected() {
         assert!(contents_only("mod a;\npub use a::{A};\n#[cfg(test)]\nmod tests;\n").is_empty());
         assert_eq!(contents_only("mod a;\npub fn f() {}\n").len(), 1);
         assert_eq!(contents_only("struct S;\n").len(), 1);
     }
 
     #[test]
-    fn each_forbidden_word_is_found_with_its_line() {
+    fn forbidden_words_are_reported_with_line() {
         for (word, _) in FORBIDDEN {
-            let breaches = forbidden_words(&format!("fine\nsee {word}x\n"));
-            assert_eq!(breaches.len(), 1, "{word}");
-            assert!(breaches[0].starts_with("line 2"), "{}", breaches[0]);
+            let violations = forbidden_words(&format!("fine\nsee {word}x\n"));
+            assert_eq!(violations.len(), 1, "{word}");
+            assert!(violations[0].starts_with("line 2"), "{}", violations[0]);
         }
         assert!(forbidden_words("a client session works").is_empty());
     }
 
     #[test]
-    fn a_first_example_that_cannot_be_pasted_is_refused() {
+    fn incomplete_first_example_is_rejected() {
         let page =
             |code: &str| format!("# A crate\n\n```rust\n{code}```\n\n```rust\nlet x = 1;\n```\n");
         assert_eq!(first_example(&page("#[test]\nfn f() {}\nfn main() {}\n")), None);
@@ -389,60 +399,61 @@ mod tests {
     }
 
     #[test]
-    fn a_page_that_names_an_absent_test_is_refused() {
+    fn reference_to_missing_test_is_rejected() {
         let files = strings(&["crates/a/tests/laws.rs", "crates/b/tests/tls.rs"]);
         let page = "| holds | `tests/laws.rs`; `tests/tls.rs` of `b`; `tests/lost.rs` |";
-        let breaches = absent_tests("crates/a/", page, &files);
-        assert_eq!(breaches, ["crates/a/README.md: there is no tests/lost.rs"]);
+        let violations = missing_tests("crates/a/", page, &files);
+        assert_eq!(violations, ["crates/a/README.md: there is no tests/lost.rs"]);
     }
 
     #[test]
-    fn a_file_that_does_not_say_what_it_is_for_is_refused() {
-        assert!(opening("//! Why.\nfn f() {}").is_none());
-        assert!(opening("#![doc = include_str!(\"../README.md\")]").is_none());
-        assert!(opening("fn f() {}").is_some());
+    fn missing_module_header_is_rejected() {
+        assert!(module_header("//! Why.\nfn f() {}").is_none());
+        assert!(module_header("#![doc = include_str!(\"../README.md\")]").is_none());
+        assert!(module_header("fn f() {}").is_some());
     }
 
     #[test]
-    fn a_file_that_is_too_long_is_refused() {
+    fn oversized_file_is_rejected() {
         assert!(length(&"x\n".repeat(LINES_MAX)).is_none());
         assert!(length(&"x\n".repeat(LINES_MAX + 1)).is_some());
     }
 
     #[test]
-    fn an_exception_without_a_reason_is_refused() {
-        // The attributes are put together, so that this file obeys its own rule.
+    fn lint_exception_without_reason_is_rejected() {
+        // Build the attributes at run time, so that this file passes the check.
         let attribute = |inner: &str| format!("//! Why.\n#[{inner}]\nfn f() {{}}\n");
-        let refused = [
+        let rejected = [
             attribute("allow(dead_code)"),
             attribute("expect(\n    dead_code\n)"),
             attribute("cfg_attr(test, allow(dead_code))"),
             attribute("derive(Debug)]\n#[expect(dead_code)"),
             attribute("expect(dead_code)").replace("#[", "#!["),
         ];
-        for text in refused {
-            assert_eq!(unexplained(&text).len(), 1, "{text}");
+        for text in rejected {
+            assert_eq!(missing_lint_reasons(&text).len(), 1, "{text}");
         }
+
         let accepted = [
             attribute("allow(dead_code, reason = \"used on one platform\")"),
             attribute("derive(Clone)"),
             attribute("doc = \"expect(1)\""),
         ];
         for text in accepted {
-            assert!(unexplained(&text).is_empty(), "{text}");
+            assert!(missing_lint_reasons(&text).is_empty(), "{text}");
         }
     }
 
     #[test]
-    fn an_exception_is_named_by_its_line() {
+    fn lint_exception_is_reported_with_line() {
         let text = format!("//! Why.\n#[derive(Debug)]\n\n#[{}]\n", "allow(x)");
-        assert_eq!(unexplained(&text), ["line 4: an exception without a reason"]);
+        assert_eq!(missing_lint_reasons(&text), ["line 4: an exception without a reason"]);
     }
 
     #[test]
-    fn a_front_page_without_a_command_is_refused() {
+    fn top_readme_must_show_all_commands() {
         let page = format!("```sh\n{}\n```", COMMANDS.join("\n"));
-        assert!(front_page(&page).is_empty());
-        assert_eq!(front_page(&page.replace("xtask ci", "xtask")).len(), 1);
+        assert!(top_readme(&page).is_empty());
+        assert_eq!(top_readme(&page.replace("xtask ci", "xtask")).len(), 1);
     }
 }

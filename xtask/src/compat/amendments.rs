@@ -13,7 +13,7 @@ pub(super) struct Amendment {
 /// A test that uses no new feature never sees the new variants.
 const NEVER: &str = "other => unreachable!(\"{other:?}\"),\n";
 
-/// For the tests of [`super::PROMISED`].
+/// The patches for the tests of [`super::FIRST_RELEASE`].
 pub(super) const AMENDMENTS: &[Amendment] = &[
     Amendment {
         file: "crates/consistency/tests/eventual/compare.rs",
@@ -79,11 +79,11 @@ pub(super) const AMENDMENTS: &[Amendment] = &[
         file: "crates/paxos-core/tests/common/mod.rs",
         before: "Message::Ask => {}\n",
         after: "",
-        // Every request to learn sends a question.
+        // Every learn request sends a query, so the new variants do occur.
         arm: "_ => {}\n",
     },
-    // The first leader appends the membership in place of its no-op entry. The earlier tests take
-    // it for that entry.
+    // The first leader appends the membership instead of a no-op entry. The earlier tests treat it
+    // as that no-op entry.
     Amendment {
         file: "crates/raft-core/tests/common/clients.rs",
         before: "Event::Committed(_) | Event::Leader { .. } => {}\n",
@@ -155,10 +155,10 @@ pub(super) fn amended(
     let mut amended = text;
     for Amendment { before, after, arm, .. } in amendments.iter().filter(|it| it.file == file) {
         let text = String::from_utf8(amended).map_err(|error| format!("{file}: {error}"))?;
-        let place = format!("{before}{after}");
-        amended = match text.matches(&place).count() {
-            1 => text.replace(&place, &format!("{before}{arm}{after}")).into(),
-            count => return Err(format!("{file}: {place:?} occurs {count} times")),
+        let pattern = format!("{before}{after}");
+        amended = match text.matches(&pattern).count() {
+            1 => text.replace(&pattern, &format!("{before}{arm}{after}")).into(),
+            count => return Err(format!("{file}: {pattern:?} occurs {count} times")),
         };
     }
     Ok(amended)
@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_amendment_fits_exactly_once() {
+    fn amendment_must_match_exactly_once() {
         let amendments =
             [Amendment { file: "a.rs", before: "A => 1,", after: "}", arm: "_ => 0," }];
         let amended = |file, text: &str| amended(file, text.into(), &amendments);

@@ -76,10 +76,10 @@ fn members(root: &Path) -> Result<Vec<Member>, String> {
 
 impl Member {
     /// The package's directory, relative to the workspace root.
-    pub(super) fn folder(&self, root: &Path) -> String {
-        let folder = self.manifest_path.parent().unwrap_or(&self.manifest_path);
-        let folder = folder.strip_prefix(root).unwrap_or(folder);
-        folder.to_string_lossy().replace('\\', "/")
+    pub(super) fn dir(&self, root: &Path) -> String {
+        let dir = self.manifest_path.parent().unwrap_or(&self.manifest_path);
+        let dir = dir.strip_prefix(root).unwrap_or(dir);
+        dir.to_string_lossy().replace('\\', "/")
     }
 
     /// The names of its targets of one kind: `lib`, `test` or `example`.
@@ -97,20 +97,25 @@ impl Member {
 
     /// The manifest lines for dependencies that this member's tests had and the current manifest
     /// lacks.
-    pub(super) fn missing_dependencies(&self, today: &workspace::Package, root: &Path) -> String {
+    pub(super) fn missing_dependencies(&self, current: &workspace::Package, root: &Path) -> String {
         let has = |wanted: &Dependency| {
-            today.dependencies.iter().any(|own| {
-                let fits = wanted.kind.is_none() || own.kind == wanted.kind;
+            current.dependencies.iter().any(|own| {
+                let kind_matches = wanted.kind.is_none() || own.kind == wanted.kind;
                 let kind_allows = own.kind.as_deref() != Some("build");
-                own.name == wanted.name && own.rename == wanted.rename && fits && kind_allows
+                own.name == wanted.name
+                    && own.rename == wanted.rename
+                    && kind_matches
+                    && kind_allows
             })
         };
+
         let wanted = self.dependencies.iter().filter(|dependency| {
             let kind_allows = dependency.kind.as_deref() != Some("build");
             // Tests ran with all features, so they could import the optional members too.
             let was_visible = !dependency.optional || dependency.path.is_some();
             kind_allows && was_visible && !has(dependency)
         });
+
         // Keep one table per name: the dev-dependency, which Cargo lists last.
         let named = wanted.map(|it| (it.rename.as_ref().unwrap_or(&it.name), it.table(root)));
         named.collect::<BTreeMap<_, _>>().into_values().collect()
@@ -169,7 +174,7 @@ mod tests {
         serde_json::from_str(json).unwrap()
     }
 
-    fn today(dependencies: &str) -> workspace::Package {
+    fn current(dependencies: &str) -> workspace::Package {
         let json = format!(
             r#"{{"name": "cap-model", "manifest_path": "", "features": {{}}, "targets": [],
                 "publish": [], "dependencies": [{dependencies}]}}"#
@@ -178,8 +183,8 @@ mod tests {
     }
 
     #[test]
-    fn the_manifest_gains_exactly_what_the_tests_imported_and_it_lacks() {
-        let today = today(r#"{"name": "quorum"}, {"name": "microlp", "kind": "build"}"#);
+    fn missing_test_dependencies_are_added() {
+        let current = current(r#"{"name": "quorum"}, {"name": "microlp", "kind": "build"}"#);
         let expected = r#"
 [dev-dependencies.consistency]
 default-features = false
@@ -191,24 +196,24 @@ default-features = true
 features = ["a"]
 version = "^0.7"
 "#;
-        let lines = member().missing_dependencies(&today, Path::new("/then"));
+        let lines = member().missing_dependencies(&current, Path::new("/then"));
         assert_eq!(lines, expected);
     }
 
     #[test]
-    fn a_dependency_of_tests_satisfies_what_a_normal_one_did() {
-        let today = today(
+    fn dev_dependency_satisfies_normal_dependency() {
+        let current = current(
             r#"{"name": "quorum"}, {"name": "consistency", "kind": "dev"},
                {"name": "microlp", "kind": "dev"}"#,
         );
-        let lines = member().missing_dependencies(&today, Path::new("/then"));
+        let lines = member().missing_dependencies(&current, Path::new("/then"));
         assert_eq!(lines, "");
     }
 
     #[test]
-    fn a_member_knows_its_folder_targets_and_features() {
+    fn member_reports_dir_targets_and_features() {
         let member = member();
-        assert_eq!(member.folder(Path::new("/then")), "crates/cap-model");
+        assert_eq!(member.dir(Path::new("/then")), "crates/cap-model");
         assert_eq!(member.targets("test"), ["shape"]);
         assert_eq!(member.features(), "default,std,strategy");
     }

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use super::NEWEST;
 use super::earlier::Earlier;
-use crate::ci::alone;
+use crate::ci::standalone;
 use crate::findings::Findings;
 use crate::shell;
 use crate::workspace::{Workspace, read, write};
@@ -40,7 +40,7 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
     exists.args(["cat-file", "-e", NEWEST]).current_dir(&workspace.root);
     if !shell::works(exists) {
         let absent = format!("commit {NEWEST}: `compat` needs a clone with the full history");
-        return Findings { absent: vec![absent], idle: true, ..Findings::default() };
+        return Findings { absent: vec![absent], is_skipped: true, ..Findings::default() };
     }
     check(workspace).into()
 }
@@ -49,7 +49,7 @@ fn check(workspace: &Workspace) -> Result<Findings, String> {
     let scratch = workspace.scratch().join("compat");
     let mut earlier = Earlier::check_out(workspace, NEWEST, &scratch)?;
     earlier.members.retain(|member| !BINARIES.contains(&member.name.as_str()));
-    let folder = scratch.join("programs");
+    let dir = scratch.join("programs");
 
     let mut manifest = manifest(workspace, &earlier);
     let mut add = |name: &str, path: &Path| {
@@ -67,16 +67,16 @@ fn check(workspace: &Workspace) -> Result<Findings, String> {
     for page in pages.chain(["README.md".to_owned()]) {
         for (line, program) in programs(&read(&earlier.root.join(&page))?) {
             let name = format!("{}-line-{line}", page.replace(['/', '.'], "-"));
-            let path = folder.join(format!("{name}.rs"));
+            let path = dir.join(format!("{name}.rs"));
             write(&path, program.as_bytes())?;
             add(&name, &path);
             readme_count += 1;
         }
     }
 
-    let manifest = alone::scratch(workspace, &folder, &manifest, "//! Only binaries.\n")?;
-    let words = ["check", "--quiet", "--keep-going", "--bins"];
-    alone::cargo(&manifest, &alone::checked(workspace), &words)?;
+    let manifest = standalone::scratch(workspace, &dir, &manifest, "//! Only binaries.\n")?;
+    let arguments = ["check", "--quiet", "--keep-going", "--bins"];
+    standalone::cargo(&manifest, &standalone::check_target_dir(workspace), &arguments)?;
 
     let mut findings = Findings::default();
     findings.note(format!("{NEWEST}: {} examples, {readme_count} README programs", examples.len()));
@@ -89,12 +89,12 @@ fn manifest(workspace: &Workspace, earlier: &Earlier) -> String {
          [lints.rust]\nwarnings = \"allow\"\n\n[dependencies]\n"
         .to_owned();
     for member in earlier.members.iter().filter(|member| !member.targets("lib").is_empty()) {
-        let path = json!(workspace.root.join(member.folder(&earlier.root)));
+        let path = json!(workspace.root.join(member.dir(&earlier.root)));
         let features = json!(member.features.keys().collect::<Vec<_>>());
         let _ = writeln!(manifest, "{} = {{ path = {path}, features = {features} }}", member.name);
     }
 
-    // Each third-party crate gets all features that any member asked for.
+    // Each third-party crate gets all features that any member enabled.
     let mut imported = BTreeMap::<&str, (&str, BTreeSet<&String>)>::new();
     for dependency in earlier.members.iter().flat_map(|member| &member.dependencies) {
         if dependency.path.is_none() && IMPORTED.contains(&dependency.name.as_str()) {
@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn programs_and_fragments_are_found_and_other_blocks_are_not() {
+    fn programs_extracts_only_rust_blocks() {
         let page = "```toml\na = 1\n```\n```rust\nfn main() {}\n```\n\
             ```rust,no_run\n# let a = 1;\n#[derive(Debug)]\nstruct B;\n```\n";
         let fragment = "fn main() { let _ = || {\nlet a = 1;\n#[derive(Debug)]\nstruct B;\n}; }";

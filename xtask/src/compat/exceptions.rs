@@ -1,4 +1,6 @@
 //! Intended compatibility breaks, with their reasons.
+//!
+//! Test names are quoted as they appear in earlier releases.
 
 use super::NEWEST;
 use super::programs::Break;
@@ -6,24 +8,24 @@ use super::programs::Break;
 /// An accepted break.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Exception {
-    /// As [`Break::place`].
-    pub(super) place: &'static str,
+    /// The test or target, in the format of [`Break::location`].
+    pub(super) location: &'static str,
     pub(super) reason: &'static str,
 }
 
 impl Exception {
     /// Whether this is a failing test, which `--no-run` cannot observe, rather than a compile
     /// error.
-    pub(super) fn is_of_a_test(&self) -> bool {
-        self.place.contains("::")
+    pub(super) fn is_test_failure(&self) -> bool {
+        self.location.contains("::")
     }
 
-    /// Whether [`super::PROMISED`] has the test or program.
-    pub(super) fn is_of_the_first_release(&self) -> bool {
+    /// Whether the test or program exists in [`super::FIRST_RELEASE`].
+    pub(super) fn is_in_first_release(&self) -> bool {
         !LATER_CHANGES
             .iter()
             .chain(UNRELEASED_CHANGES)
-            .any(|change| change.places.contains(&self.place))
+            .any(|change| change.locations.contains(&self.location))
     }
 }
 
@@ -36,7 +38,7 @@ pub(super) fn exceptions(package: &str, commit: &str) -> Vec<Exception> {
         .filter(|change| change.package == package)
         .flat_map(|change| {
             let reason = change.reason;
-            change.places.iter().map(move |&place| Exception { place, reason })
+            change.locations.iter().map(move |&location| Exception { location, reason })
         })
         .collect()
 }
@@ -45,7 +47,7 @@ pub(super) fn exceptions(package: &str, commit: &str) -> Vec<Exception> {
 struct Change {
     package: &'static str,
     reason: &'static str,
-    places: &'static [&'static str],
+    locations: &'static [&'static str],
 }
 
 const LEVELS: &str = "a level without `strong-session` in its name ignores session order, \
@@ -63,14 +65,14 @@ const UNRELEASED_CHANGES: &[Change] = &[];
 const LATER_CHANGES: &[Change] = &[Change {
     package: "redis-machine",
     reason: "a leader that no follower responds to does not append a removal",
-    places: &["members::a_restarted_node_forgets_members_that_never_came_into_force"],
+    locations: &["members::a_restarted_node_forgets_members_that_never_came_into_force"],
 }];
 
 const CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: "`plan` prints a summary; its tables, notes and partitions need `--all` and `--explain`",
-        places: &[
+        locations: &[
             "plan::examples::every_example_prints_what_the_page_says",
             "plan::figures::a_small_question_says_which_side_of_a_split_is_answered_unless_it_is_large",
             "plan::figures::quorums_that_do_not_meet_never_promise_always",
@@ -83,7 +85,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: "`plan` accepts input that it rejected: Paxos quorums, named quorums of `partial`, `--n` alone",
-        places: &[
+        locations: &[
             "plan::errors::a_candidate_gives_its_quorums_in_one_way_that_fits_its_protocol",
             "plan::errors::flags_that_contradict_each_other_are_told",
             "plan::errors::quorums_that_do_not_meet_are_shown",
@@ -92,7 +94,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: "`sim` has a sixteenth kind of fault, lost disks, so a seed gives another run",
-        places: &[
+        locations: &[
             "paxos::paxos_holds_under_every_fault",
             "sim::a_campaign_of_every_protocol_under_every_fault_holds_and_counts_what_it_delivered",
             "sim::golden_hashes_of_one_seed",
@@ -101,17 +103,17 @@ const CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: "a violated key is found before the memory is used up",
-        places: &["check::too_little_memory_ends_in_unknown"],
+        locations: &["check::too_little_memory_ends_in_unknown"],
     },
     Change {
         package: "concord",
         reason: LEVELS,
-        places: &["check::all_models_at_once_tell_the_strongest_that_a_history_keeps"],
+        locations: &["check::all_models_at_once_tell_the_strongest_that_a_history_keeps"],
     },
     Change {
         package: "consistency",
         reason: LEVELS,
-        places: &[
+        locations: &[
             "README.md::(line 73)",
             "isolation::agreement::lists_agree_with_the_definition",
             "isolation::agreement::registers_agree_with_the_definition",
@@ -148,7 +150,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "consistency",
         reason: "a failed operation had no effect, and observed only what its recorded error states",
-        places: &[
+        locations: &[
             "formats::operations::a_jepsen_log_keeps_timeouts_apart",
             "formats::operations::jepsen_edn_reads_tags_comments_discards_and_skips_the_nemesis",
             "formats::operations::json_lines_hold_text_bytes_errors_and_times",
@@ -161,7 +163,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "consistency",
         reason: "events may have further fields, and a file may hold completions alone",
-        places: &[
+        locations: &[
             "formats::complaints::complaints_name_line_column_what_was_expected_and_what_was_found",
             "formats::streaming::operations_built_while_reading_keep_the_rules_of_pairing",
             "formats::transactions::transactions_that_contradict_themselves_are_refused",
@@ -170,12 +172,12 @@ const CHANGES: &[Change] = &[
     Change {
         package: "consistency",
         reason: "reads of a whole set are checked without a search",
-        places: &["fast::named::a_read_of_the_whole_set_is_left_to_the_search"],
+        locations: &["fast::named::a_read_of_the_whole_set_is_left_to_the_search"],
     },
     Change {
         package: "consistency",
         reason: "a full replica stores the keys that other members accepted",
-        places: &[
+        locations: &[
             "eventual::hostile::keys_that_no_member_may_write_leave_room_for_own_ones",
             "partial::rules::a_replica_that_has_no_room_is_missed_at_once",
             "strong::limits::a_place_that_is_taken_between_the_phases_ends_unknown",
@@ -185,29 +187,29 @@ const CHANGES: &[Change] = &[
     Change {
         package: "consistency",
         reason: "a store that learns of an unknown incarnation of itself has lost its disk, and stops",
-        places: &["strong::hostile::hostile_messages_do_not_panic_and_lose_no_request"],
+        locations: &["strong::hostile::hostile_messages_do_not_panic_and_lose_no_request"],
     },
     Change {
         package: "consistency",
         reason: "a checkpoint may span several records, which the environment retains through `keep_from`",
-        places: &["eventual::hostile::hostile_messages_do_not_panic_and_lose_no_request"],
+        locations: &["eventual::hostile::hostile_messages_do_not_panic_and_lose_no_request"],
     },
     Change {
         package: "consistency",
         reason: "an oversized record has its own error, because a higher limit makes it readable",
-        places: &["eventual::recovery::every_contradiction_in_the_records_is_named"],
+        locations: &["eventual::recovery::every_contradiction_in_the_records_is_named"],
     },
     Change {
         package: "consistency",
         reason: "a delete with an empty context is rejected if the key has a value, because it would remove nothing",
-        places: &[
+        locations: &[
             "eventual::schedules::replicas_converge_and_nothing_acknowledged_is_lost_or_resurrected",
         ],
     },
     Change {
         package: "paxos-core",
         reason: "a request to learn begins no ballot while nothing is decided",
-        places: &[
+        locations: &[
             "behaviour::outcomes::all_requests_at_a_node_hear_the_same",
             "behaviour::outcomes::learning_finishes_what_it_finds_accepted",
         ],
@@ -215,17 +217,17 @@ const CHANGES: &[Change] = &[
     Change {
         package: "paxos-core",
         reason: "recovery accepts a checkpoint after the records that it replaces",
-        places: &["behaviour::recovery::records_that_no_node_writes_are_refused"],
+        locations: &["behaviour::recovery::records_that_no_node_writes_are_refused"],
     },
     Change {
         package: "paxos-core",
         reason: "a node that learns of an unknown ballot of its own has lost records, and stops",
-        places: &["behaviour::outcomes::learning_is_not_answered_by_a_ballot_that_began_before"],
+        locations: &["behaviour::outcomes::learning_is_not_answered_by_a_ballot_that_began_before"],
     },
     Change {
         package: "clocks",
         reason: INLINE_COUNTERS,
-        places: &[
+        locations: &[
             "behaviour::delta_stream::tiny_frames_keep_no_more_than_a_window_of_stamps_of_the_greatest_width",
         ],
     },
@@ -233,7 +235,7 @@ const CHANGES: &[Change] = &[
         package: "concord",
         reason: "`check` assumes the only model that fits a history, instead of asking for \
             `--model`",
-        places: &[
+        locations: &[
             "check::bad_flags_are_refused",
             "check::without_a_model_the_functions_are_told_and_a_model_is_guessed",
         ],
@@ -241,14 +243,14 @@ const CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: "`plan --json` has further fields, which the earlier page does not list",
-        places: &[
+        locations: &[
             "plan::examples::every_example_has_an_object_a_candidate_with_the_keys_of_the_page",
         ],
     },
     Change {
         package: "concord",
         reason: "the page of `plan` omits empty sections",
-        places: &[
+        locations: &[
             "plan_page::names_stay_text_and_what_is_absent_says_why",
             "plan_page::small_numbers_and_long_names_are_whole_and_what_was_not_given_is_no_best",
         ],
@@ -257,7 +259,7 @@ const CHANGES: &[Change] = &[
         package: "concord",
         reason: "`sim` also runs `redis` by default, whose upgrades restart nodes even without \
             faults",
-        places: &[
+        locations: &[
             "sim::the_same_seed_gives_the_same_hash_on_one_core_and_on_all",
             "sim::without_faults_no_operation_is_left_unknown",
         ],
@@ -265,17 +267,17 @@ const CHANGES: &[Change] = &[
     Change {
         package: "consistency",
         reason: "a put has a fast check",
-        places: &["fast::named::operations_outside_the_shape_are_left_to_the_search"],
+        locations: &["fast::named::operations_outside_the_shape_are_left_to_the_search"],
     },
     Change {
         package: "consistency",
         reason: "a violation that no order could avoid is explained without an ordering edge",
-        places: &["weak::anomalies::what_is_wrong_in_any_order_is_said_without_an_order"],
+        locations: &["weak::anomalies::what_is_wrong_in_any_order_is_said_without_an_order"],
     },
     Change {
         package: "raft-core",
         reason: "a candidate can catch up from a voter's log, and then win",
-        places: &[
+        locations: &[
             "behaviour::paper::section_5_4_safety::a_candidate_cannot_win_without_every_committed_entry",
             "behaviour::paper::section_5_4_safety::figure_8_older_entries_are_committed_indirectly_by_one_of_the_current_term",
             "behaviour::transcripts::a_partitioned_node_asks_for_pre_votes_and_disturbs_nobody",
@@ -286,14 +288,14 @@ const CHANGES: &[Change] = &[
         package: "raft-core",
         reason: "a candidate also needs the pre-votes of a write quorum, without which it could \
             commit nothing",
-        places: &[
+        locations: &[
             "behaviour::quorums::flexible_pair::a_candidate_needs_a_read_quorum_of_pre_votes_and_of_votes",
         ],
     },
     Change {
         package: "simulator",
         reason: "a partial partition can be a star, so a seed gives another run",
-        places: &[
+        locations: &[
             "determinism::golden_seeds_keep_their_hashes",
             "faults::a_partial_partition_leaves_a_way_round",
         ],
@@ -301,13 +303,13 @@ const CHANGES: &[Change] = &[
     Change {
         package: "snapshot",
         reason: INLINE_COUNTERS,
-        places: &["allocation::each_further_message_and_each_record_allocates_one_clock"],
+        locations: &["allocation::each_further_message_and_each_record_allocates_one_clock"],
     },
     Change {
         package: "snapshot",
         reason: "a request beyond a node's limit of recordings waits for a shared snapshot, \
             instead of being rejected",
-        places: &[
+        locations: &[
             "snapshotting::limits::a_participant_that_cannot_record_aborts_the_snapshot_and_still_sends_its_markers",
             "snapshotting::limits::an_initiator_refuses_more_snapshots_than_it_may_hold",
         ],
@@ -315,7 +317,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "cap-model",
         reason: REWORDED,
-        places: &[
+        locations: &[
             "README.md::(line 68)",
             "laboratory::a_refusal_is_no_answer_and_the_witness_tells_it_from_silence",
             "strategy::laws::a_limit_that_cannot_be_kept_is_named_with_what_it_would_have_to_be",
@@ -325,7 +327,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "clocks",
         reason: REWORDED,
-        places: &[
+        locations: &[
             "behaviour::causal_recovery::a_full_buffer_says_what_the_message_that_it_waits_for_needs",
             "behaviour::refusals::every_defect_says_what_is_wrong",
             "behaviour::refusals::every_error_says_what_was_refused",
@@ -335,7 +337,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: REWORDED,
-        places: &[
+        locations: &[
             "cap::explain_gives_a_witness_for_every_case_and_an_answer_for_every_cell",
             "cap::the_table_has_a_row_for_each_protocol_operation_and_shape",
             "check::a_folder_is_its_files_in_the_order_of_their_names_with_a_summary",
@@ -359,7 +361,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "consistency",
         reason: REWORDED,
-        places: &[
+        locations: &[
             "objects::models::objects_refuse_what_is_not_theirs_and_say_what_they_expect",
             "report::a_violation_is_explained_by_its_core_the_longest_order_and_what_is_blocked",
             "report::what_holds_shows_the_beginning_of_its_order",
@@ -368,7 +370,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "quorum",
         reason: REWORDED,
-        places: &[
+        locations: &[
             "behaviour::laws::each_error_says_what_is_wrong",
             "behaviour::laws::the_limits_can_be_reached_and_not_passed",
             "behaviour::serde::every_other_rule_is_checked_too",
@@ -379,7 +381,7 @@ const CHANGES: &[Change] = &[
     Change {
         package: "raft-core",
         reason: REWORDED,
-        places: &[
+        locations: &[
             "behaviour::quorums::the_ledger_asks_whether_the_holders_of_a_committed_entry_are_a_write_quorum",
             "behaviour::transcripts::a_read_is_confirmed_by_a_round",
         ],
@@ -387,16 +389,16 @@ const CHANGES: &[Change] = &[
 ];
 
 /// Returns the breaks without an exception, and the unused exceptions.
-pub(super) fn settle<'a>(
+pub(super) fn reconcile<'a>(
     breaks: &'a [Break],
     exceptions: &[Exception],
 ) -> (Vec<&'a Break>, Vec<Exception>) {
-    let meet = |found: &Break, exception: &Exception| found.place == exception.place;
-    let open =
-        breaks.iter().filter(|found| !exceptions.iter().any(|exception| meet(found, exception)));
-    let idle =
-        exceptions.iter().filter(|exception| !breaks.iter().any(|found| meet(found, exception)));
-    (open.collect(), idle.copied().collect())
+    let covers = |found: &Break, exception: &Exception| found.location == exception.location;
+    let unexpected =
+        breaks.iter().filter(|found| !exceptions.iter().any(|exception| covers(found, exception)));
+    let unused =
+        exceptions.iter().filter(|exception| !breaks.iter().any(|found| covers(found, exception)));
+    (unexpected.collect(), unused.copied().collect())
 }
 
 #[cfg(test)]
@@ -404,7 +406,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn released_changes_excuse_only_older_releases() {
+    fn released_changes_apply_only_to_older_releases() {
         let Change { package, reason, .. } = LATER_CHANGES[0];
         let is_excused = |commit| exceptions(package, commit).iter().any(|it| it.reason == reason);
         assert!(is_excused("b2d9a5f"));
@@ -412,14 +414,15 @@ mod tests {
     }
 
     #[test]
-    fn an_exception_covers_its_own_break_and_is_idle_without_one() {
-        let found = |place: &str| Break { place: place.to_owned(), evidence: String::new() };
-        let exception = |place| Exception { place, reason: "its text was improved" };
+    fn unmatched_breaks_and_exceptions_are_returned() {
+        let found =
+            |location: &str| Break { location: location.to_owned(), evidence: String::new() };
+        let exception = |location| Exception { location, reason: "its text was improved" };
         let breaks = [found("laws::one"), found("laws::two")];
         let (one, three) = (exception("laws::one"), exception("laws::three"));
-        let (open, idle) = settle(&breaks, &[one, three]);
-        assert_eq!(open, [&breaks[1]]);
-        assert_eq!(idle.len(), 1);
-        assert_eq!(idle[0].place, "laws::three");
+        let (unexpected, unused) = reconcile(&breaks, &[one, three]);
+        assert_eq!(unexpected, [&breaks[1]]);
+        assert_eq!(unused.len(), 1);
+        assert_eq!(unused[0].location, "laws::three");
     }
 }

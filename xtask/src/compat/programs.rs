@@ -27,7 +27,7 @@ type Programs<'a> = Vec<(&'a str, PathBuf)>;
 pub(super) struct Outcome {
     /// The test and example programs that compile.
     pub(super) compiled: usize,
-    /// The tests that pass, examples of the README among them.
+    /// The number of passed tests, including README examples.
     pub(super) passed: u64,
     pub(super) breaks: Vec<Break>,
 }
@@ -36,16 +36,16 @@ pub(super) struct Outcome {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Break {
     /// `program`, `program::path::of::test` or `README.md::(line 12)`.
-    pub(super) place: String,
-    /// What the compiler or the test printed.
+    pub(super) location: String,
+    /// The output of the compiler or the test.
     pub(super) evidence: String,
 }
 
 impl Tree {
-    fn cargo(&self, words: &[&str], member: &Member) -> Command {
+    fn cargo(&self, arguments: &[&str], member: &Member) -> Command {
         let mut command = shell::cargo();
         command
-            .args(words)
+            .args(arguments)
             .args(["--package", &member.name])
             .args(["--features", &member.features()])
             .current_dir(&self.root)
@@ -54,15 +54,16 @@ impl Tree {
     }
 
     /// Compiles the tests and examples of `member`, then runs the tests and the examples of its README.
-    pub(super) fn run(&self, member: &Member, folder: &Path) -> Result<Outcome, String> {
+    pub(super) fn run(&self, member: &Member, dir: &Path) -> Result<Outcome, String> {
         let (mut outcome, tests) = self.compile("build", member)?;
         for (name, path) in tests {
             eprintln!("     {}: {name} ...", member.name);
             let mut test = Command::new(path);
-            test.current_dir(folder).env("CARGO_MANIFEST_DIR", folder);
+            test.current_dir(dir).env("CARGO_MANIFEST_DIR", dir);
             let run = shell::run(test, Some(PROGRAM_LIMIT))?;
             outcome.add(&run, |test| format!("{name}::{test}"));
         }
+
         if !member.targets("lib").is_empty() {
             eprintln!("     {}: README.md ...", member.name);
             let mut readme = self.cargo(&["test", "--doc"], member);
@@ -76,15 +77,16 @@ impl Tree {
         Ok(outcome)
     }
 
-    /// Only asks the compiler whether the tests and examples of `member` are right.
+    /// Type-checks the tests and examples of `member`, without running them.
     pub(super) fn check(&self, member: &Member) -> Result<Outcome, String> {
         Ok(self.compile("check", member)?.0)
     }
 
-    /// `verb` is cargo's, `build` or `check`. The test programs come with it, where it leaves any.
+    /// Runs the Cargo `subcommand`, `build` or `check`. Also returns the test binaries, if it links
+    /// any.
     fn compile<'a>(
         &self,
-        verb: &str,
+        subcommand: &str,
         member: &'a Member,
     ) -> Result<(Outcome, Programs<'a>), String> {
         eprintln!("     {}: compiling ...", member.name);
@@ -96,19 +98,21 @@ impl Tree {
         if targets.is_empty() {
             return Ok((outcome, programs));
         }
+
         let mut cargo =
-            self.cargo(&[verb, "--keep-going", "--quiet", "--message-format=json"], member);
+            self.cargo(&[subcommand, "--keep-going", "--quiet", "--message-format=json"], member);
         for (kind, name) in &targets {
             cargo.args([&format!("--{kind}"), *name]);
         }
         let output = shell::run(cargo, None)?.output;
+
         for (kind, name) in targets {
             match program(kind, name, &output) {
                 Ok(path) => {
                     outcome.compiled += 1;
                     programs.extend(path.filter(|_| kind == "test").map(|path| (name, path)));
                 }
-                Err(evidence) => outcome.breaks.push(Break { place: name.to_owned(), evidence }),
+                Err(evidence) => outcome.breaks.push(Break { location: name.to_owned(), evidence }),
             }
         }
         Ok((outcome, programs))
@@ -116,22 +120,23 @@ impl Tree {
 }
 
 impl Outcome {
-    /// Counts the tests that passed, and notes those that did not; `place` names a test.
-    fn add(&mut self, run: &Run, place: impl Fn(&str) -> String) {
+    /// Counts the passed tests, and records the failed ones. `location` qualifies a test name.
+    fn add(&mut self, run: &Run, location: impl Fn(&str) -> String) {
         self.passed += passed(&run.output);
         if run.succeeded() {
             return;
         }
+
         let failed = failed(&run.output);
         if failed.is_empty() {
             let end = if run.status.is_none() { "(times out)" } else { "(crashes)" };
-            self.breaks.push(Break { place: place(end), evidence: shell::tail(&run.output, 40) });
+            self.breaks
+                .push(Break { location: location(end), evidence: shell::tail(&run.output, 40) });
         }
-        self.breaks.extend(
-            failed
-                .into_iter()
-                .map(|test| Break { place: place(test), evidence: printed(test, &run.output) }),
-        );
+        self.breaks.extend(failed.into_iter().map(|test| Break {
+            location: location(test),
+            evidence: test_output(test, &run.output),
+        }));
     }
 }
 
@@ -142,13 +147,14 @@ fn program(kind: &str, name: &str, output: &str) -> Result<Option<PathBuf>, Stri
         output.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     // A library may have the same name.
     let is_own = |message: &&Value| {
-        let text = |place| message.pointer(place).and_then(Value::as_str);
+        let text = |pointer| message.pointer(pointer).and_then(Value::as_str);
         text("/target/name") == Some(name) && text("/target/kind/0") == Some(kind)
     };
     let own = messages.iter().filter(is_own);
     if let Some(artifact) = own.clone().find(|message| message.get("executable").is_some()) {
         return Ok(artifact["executable"].as_str().map(PathBuf::from));
     }
+
     let error = |message: &Value| {
         let is_error = message.pointer("/message/level")?.as_str()? == "error";
         let text = message.pointer("/message/rendered")?.as_str()?;
@@ -183,8 +189,8 @@ fn failed(output: &str) -> Vec<&str> {
     names.collect()
 }
 
-/// The end of what a failed test printed, and the location of its panic.
-fn printed(test: &str, output: &str) -> String {
+/// The tail of a failed test's output, and the location of its panic.
+fn test_output(test: &str, output: &str) -> String {
     let text = output.split_once(&format!("---- {test} stdout ----\n"));
     let text = text.map_or("", |(_, text)| text);
     let end = text.find("\n---- ").or_else(|| text.find("\nfailures:\n"));
@@ -223,35 +229,35 @@ test result: FAILED. 1 passed; 2 failed; 0 ignored; 0 measured; 0 filtered out
 ";
 
     #[test]
-    fn failures_are_read_with_what_they_printed() {
+    fn failures_are_parsed_with_their_output() {
         assert_eq!(passed(OUTPUT), 1);
         assert_eq!(failed(OUTPUT), ["laws::two", "three"]);
-        assert_eq!(printed("laws::two", OUTPUT), "left: 1\nright: 2");
-        assert_eq!(printed("three", OUTPUT), "no such name");
+        assert_eq!(test_output("laws::two", OUTPUT), "left: 1\nright: 2");
+        assert_eq!(test_output("three", OUTPUT), "no such name");
     }
 
     #[test]
-    fn a_long_panic_message_keeps_its_location() {
+    fn long_panic_message_keeps_its_location() {
         let location = "thread 'one' panicked at tests/laws.rs:3:5:";
         for lines in [1, 100] {
             let output = format!("---- one stdout ----\n{location}\n{}", "text\n".repeat(lines));
-            assert_eq!(printed("one", &output).matches(location).count(), 1, "{lines}");
+            assert_eq!(test_output("one", &output).matches(location).count(), 1, "{lines}");
         }
     }
 
     #[test]
-    fn a_program_that_ends_without_a_list_of_failures_is_a_break() {
+    fn crashed_test_binary_is_a_break() {
         let mut command = Command::new("rustc");
         command.arg("--no-such");
         let mut outcome = Outcome::default();
         let run = shell::run(command, None).unwrap();
         outcome.add(&run, |test| format!("laws::{test}"));
-        assert_eq!(outcome.breaks[0].place, "laws::(crashes)");
+        assert_eq!(outcome.breaks[0].location, "laws::(crashes)");
         assert_ne!(outcome.breaks[0].evidence, "");
     }
 
     #[test]
-    fn a_program_is_found_or_the_compiler_s_errors_are() {
+    fn program_returns_executable_or_compiler_errors() {
         let output = r#"error: could not compile
 {"target": {"name": "x", "kind": ["lib"]}, "executable": null}
 {"target": {"name": "laws", "kind": ["test"]}, "executable": "/t/laws-1"}

@@ -2,17 +2,17 @@
 
 use std::path::Path;
 
-use crate::ci::Shipped;
+use crate::ci::ReleaseBinaries;
 use crate::workspace::Workspace;
-use crate::{Answer, shell};
+use crate::{TaskResult, shell};
 
-const TEST: &str = "serve::upgrade::upgrades_from_an_earlier_binary_lose_nothing_in_any_order";
+const TEST: &str = "serve::upgrade::rolling_upgrade_keeps_data_in_any_order";
 
 /// Runs the upgrade test. The binary must exist, because the test checks nothing without it.
-pub(super) fn run(workspace: &Workspace, binary: &Path) -> Answer {
+pub(super) fn run(workspace: &Workspace, binary: &Path) -> TaskResult {
     let binary = binary.canonicalize().map_err(|error| format!("{}: {error}", binary.display()))?;
     eprintln!("     the release binaries ...");
-    let mut command = Shipped::build(workspace)?.cargo_test(workspace);
+    let mut command = ReleaseBinaries::build(workspace)?.cargo_test(workspace);
     command.args(["--", "--exact", TEST, "--ignored", "--nocapture"]);
     command.env("CONCORD_OLD", binary);
     shell::show(command)
@@ -23,7 +23,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_test_exists() {
+    fn upgrade_test_exists() {
         let workspace = Workspace::load().unwrap();
         let file = "crates/concord/tests/processes/serve/upgrade.rs";
         let source = crate::workspace::read(&workspace.root.join(file)).unwrap();

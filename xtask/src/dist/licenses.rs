@@ -64,15 +64,17 @@ pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> 
     let (_, json) = shell::stdout(command)?;
     let metadata: Metadata =
         serde_json::from_str(&json).map_err(|error| format!("cargo metadata: {error}"))?;
-    let linked = reached(&metadata, "concord")?;
+    let linked = reachable(&metadata, "concord")?;
+
     let mut texts: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let foreign = metadata.packages.iter().filter(|package| package.source.is_some());
-    for package in foreign.filter(|package| linked.contains(package.id.as_str())) {
+    let third_party = metadata.packages.iter().filter(|package| package.source.is_some());
+    for package in third_party.filter(|package| linked.contains(package.id.as_str())) {
         let license = package.license.as_deref().unwrap_or("see its sources");
         let name = format!("{} {} ({license})", package.name, package.version);
-        let folder = package.manifest_path.parent().unwrap_or(Path::new("."));
-        texts.entry(notices(folder)?).or_default().push(name);
+        let dir = package.manifest_path.parent().unwrap_or(Path::new("."));
+        texts.entry(notices(dir)?).or_default().push(name);
     }
+
     let mut all =
         "The binaries in this archive contain these crates, under these licences.\n".to_owned();
     for (text, names) in texts {
@@ -82,30 +84,31 @@ pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> 
 }
 
 /// The packages that are linked into `root`, itself included.
-fn reached<'a>(metadata: &'a Metadata, root: &str) -> Result<BTreeSet<&'a str>, String> {
+fn reachable<'a>(metadata: &'a Metadata, root: &str) -> Result<BTreeSet<&'a str>, String> {
     let start = metadata.packages.iter().find(|package| package.name == root);
     let start = start.ok_or_else(|| format!("there is no package {root}"))?;
     let nodes: BTreeMap<&str, &Node> =
         metadata.resolve.nodes.iter().map(|node| (node.id.as_str(), node)).collect();
-    let mut reached = BTreeSet::from([start.id.as_str()]);
-    let mut open = vec![start.id.as_str()];
-    while let Some(id) = open.pop() {
+
+    let mut reachable = BTreeSet::from([start.id.as_str()]);
+    let mut pending = vec![start.id.as_str()];
+    while let Some(id) = pending.pop() {
         for dependency in nodes.get(id).into_iter().flat_map(|node| &node.deps) {
             let is_linked = dependency.dep_kinds.iter().any(|kind| kind.kind.is_none());
-            if is_linked && reached.insert(&dependency.pkg) {
-                open.push(&dependency.pkg);
+            if is_linked && reachable.insert(&dependency.pkg) {
+                pending.push(&dependency.pkg);
             }
         }
     }
-    Ok(reached)
+    Ok(reachable)
 }
 
 /// Concatenates the licence files of a package.
-fn notices(folder: &Path) -> Result<String, String> {
-    let refused = |error| format!("{}: {error}", folder.display());
+fn notices(dir: &Path) -> Result<String, String> {
+    let failed = |error| format!("{}: {error}", dir.display());
     let mut files: Vec<PathBuf> = Vec::new();
-    for entry in fs::read_dir(folder).map_err(refused)? {
-        let path = entry.map_err(refused)?.path();
+    for entry in fs::read_dir(dir).map_err(failed)? {
+        let path = entry.map_err(failed)?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy().to_uppercase();
         if path.is_file()
             && ["LICEN", "COPYING", "NOTICE", "COPYRIGHT"]
@@ -116,6 +119,7 @@ fn notices(folder: &Path) -> Result<String, String> {
         }
     }
     files.sort();
+
     let mut text = String::new();
     for file in files {
         let bytes = fs::read(&file).map_err(|error| format!("{}: {error}", file.display()))?;
@@ -130,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_linked_crates_are_reached() {
+    fn dev_dependencies_are_excluded() {
         let json = r#"{"packages": [
             {"id": "a", "name": "concord", "version": "1", "manifest_path": "a"},
             {"id": "b", "name": "linked", "version": "1", "manifest_path": "b", "source": "s"},
@@ -139,7 +143,7 @@ mod tests {
                 {"pkg": "b", "dep_kinds": [{"kind": null}]},
                 {"pkg": "c", "dep_kinds": [{"kind": "dev"}]}]}]}}"#;
         let metadata: Metadata = serde_json::from_str(json).expect("metadata");
-        assert_eq!(reached(&metadata, "concord"), Ok(BTreeSet::from(["a", "b"])));
-        assert!(reached(&metadata, "absent").is_err());
+        assert_eq!(reachable(&metadata, "concord"), Ok(BTreeSet::from(["a", "b"])));
+        assert!(reachable(&metadata, "absent").is_err());
     }
 }

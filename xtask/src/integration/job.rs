@@ -109,7 +109,7 @@ impl Job<'_> {
             }
         }
 
-        // The matrix checks coverage. A job of a soak test is too short to meet every fault.
+        // The matrix checks coverage. A job of a soak test is too short to inject every fault.
         if self.load.is_none() {
             let gaps = campaign.coverage_gaps();
             failures.extend(gaps.map(|gap| self.failure(None, &format!("never happened: {gap}"))));

@@ -1,4 +1,4 @@
-//! The last screen of `integration`: seeds by subject and cluster size, and the first failures.
+//! The final summary of `integration`: seeds by subject and cluster size, and the first failures.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

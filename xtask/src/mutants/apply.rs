@@ -2,7 +2,7 @@
 
 use super::table::Edit;
 
-/// The changed text.
+/// Returns `text` with the edit applied.
 pub(super) fn apply(edit: &Edit, text: &str) -> Result<String, String> {
     let Edit { file, find, replace } = edit;
     if find == replace {
@@ -30,18 +30,18 @@ mod tests {
     }
 
     #[test]
-    fn no_match_is_refused() {
+    fn no_match_is_rejected() {
         assert!(apply(&edit("a < b", "a <= b"), "if a > b {}").is_err());
     }
 
     #[test]
-    fn two_matches_are_refused() {
+    fn two_matches_are_rejected() {
         let error = apply(&edit("a < b", "a <= b"), "a < b; a < b").unwrap_err();
         assert!(error.contains("2 times"), "{error}");
     }
 
     #[test]
-    fn a_mutant_that_changes_nothing_is_refused() {
+    fn no_op_edit_is_rejected() {
         assert!(apply(&edit("a", "a"), "a").is_err());
         assert!(apply(&edit("", "b"), "a").is_err());
     }

@@ -18,19 +18,19 @@ pub(super) struct Copy {
 }
 
 impl Copy {
-    /// Makes the copy `name`, or brings it up to date: files that did not change are not touched, so
-    /// that cargo rebuilds only what did.
+    /// Creates or updates the copy `name`. Unchanged files are not touched, so Cargo does not
+    /// rebuild them.
     pub(super) fn make(workspace: &Workspace, name: &str) -> Result<Self, String> {
-        let folder = workspace.scratch().join("mutants").join(name);
-        let copy = Self { root: folder.join("tree"), target: folder.join("target") };
+        let dir = workspace.scratch().join("mutants").join(name);
+        let copy = Self { root: dir.join("tree"), target: dir.join("target") };
         mirror(&copy.root, &files(workspace)?)?;
         Ok(copy)
     }
 
-    /// Cargo in the copy.
-    pub(super) fn cargo(&self, words: &[&str]) -> Command {
+    /// Returns a Cargo command that runs in the copy.
+    pub(super) fn cargo(&self, arguments: &[&str]) -> Command {
         let mut command = shell::cargo();
-        command.args(words).current_dir(&self.root).env("CARGO_TARGET_DIR", &self.target);
+        command.args(arguments).current_dir(&self.root).env("CARGO_TARGET_DIR", &self.target);
         command
     }
 
@@ -60,12 +60,12 @@ impl Copy {
             originals.push((path, original));
             Ok(())
         });
-        let answer = applied.and_then(|()| body());
+        let result = applied.and_then(|()| body());
 
-        // Two edits may be in one file.
+        // Revert in reverse order, because two edits may change the same file.
         for (path, original) in originals.iter().rev() {
             write(path, original.as_bytes())?;
         }
-        answer
+        result
     }
 }

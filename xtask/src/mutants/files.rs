@@ -6,30 +6,32 @@ use super::parse::Source;
 use super::table::Mutant;
 use crate::workspace::{Workspace, read};
 
-/// Every mutant, file by file, and each error of the files.
+/// Returns all mutants in file order, and all errors in their files.
 pub(super) fn all(workspace: &Workspace) -> (Vec<Mutant>, Vec<String>) {
     let files = match workspace.files() {
         Ok(files) => files,
         Err(error) => return (Vec::new(), vec![error]),
     };
+
     let mut mutants = Vec::new();
     let mut errors = Vec::new();
     for name in &files {
-        let Some(folder) = home(name) else { continue };
-        let path = workspace.root.join(folder);
-        let home = workspace.packages.iter().find(|package| package.folder() == path);
-        match (home, read(&workspace.root.join(name))) {
-            (None, _) => errors.push(format!("{name}: there is no package in {folder}")),
+        let Some(dir) = crate_dir(name) else { continue };
+        let path = workspace.root.join(dir);
+        let owner = workspace.packages.iter().find(|package| package.dir() == path);
+        match (owner, read(&workspace.root.join(name))) {
+            (None, _) => errors.push(format!("{name}: there is no package in {dir}")),
             (_, Err(error)) => errors.push(error),
-            (Some(home), Ok(text)) => {
+            (Some(owner), Ok(text)) => {
                 let source =
-                    Source { name, text: &text, folder, home, packages: &workspace.packages };
-                let (found, wrong) = source.mutants();
+                    Source { name, text: &text, dir, owner, packages: &workspace.packages };
+                let (found, invalid) = source.mutants();
                 mutants.extend(found);
-                errors.extend(wrong);
+                errors.extend(invalid);
             }
         }
     }
+
     if mutants.is_empty() && errors.is_empty() {
         errors.push("no crate has a file tests/mutants.toml".to_owned());
     }
@@ -37,10 +39,10 @@ pub(super) fn all(workspace: &Workspace) -> (Vec<Mutant>, Vec<String>) {
 }
 
 /// The directory of the crate that owns this file, if it is a mutant file.
-fn home(name: &str) -> Option<&str> {
-    let (folder, rest) = name.rsplit_once("/tests/mutants")?;
+fn crate_dir(name: &str) -> Option<&str> {
+    let (dir, rest) = name.rsplit_once("/tests/mutants")?;
     let is_data = rest == ".toml" || rest.starts_with('/') && rest.ends_with(".toml");
-    is_data.then_some(folder)
+    is_data.then_some(dir)
 }
 
 #[cfg(test)]
@@ -48,11 +50,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_stands_beside_the_tests_of_a_crate() {
-        assert_eq!(home("crates/a/tests/mutants.toml"), Some("crates/a"));
-        assert_eq!(home("crates/a/tests/mutants/b.toml"), Some("crates/a"));
-        assert_eq!(home("crates/a/tests/mutants/b.rs"), None);
-        assert_eq!(home("crates/a/tests/mutants-of-old.toml"), None);
-        assert_eq!(home("crates/a/Cargo.toml"), None);
+    fn only_mutant_files_have_a_crate_dir() {
+        assert_eq!(crate_dir("crates/a/tests/mutants.toml"), Some("crates/a"));
+        assert_eq!(crate_dir("crates/a/tests/mutants/b.toml"), Some("crates/a"));
+        assert_eq!(crate_dir("crates/a/tests/mutants/b.rs"), None);
+        assert_eq!(crate_dir("crates/a/tests/mutants-of-old.toml"), None);
+        assert_eq!(crate_dir("crates/a/Cargo.toml"), None);
     }
 }

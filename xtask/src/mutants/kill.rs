@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::copy::Copy;
-use super::table::{Mutant, Place, Test};
+use super::table::{Mutant, Test, TestBinary};
 use crate::shell::{self, Run};
 
 /// The time limit of the named test.
@@ -55,7 +55,7 @@ impl Verdict {
 pub(super) fn baseline(copy: &Copy, test: &Test) -> Result<Option<Verdict>, String> {
     let evidence = match build(copy, test)? {
         Err(output) => output,
-        Ok(program) => match judge(test, &program.run(test)?) {
+        Ok(program) => match classify(test, &program.run(test)?) {
             Verdict::Survived => return Ok(None),
             Verdict::Killed => "the test fails on the unchanged source".to_owned(),
             verdict => verdict.evidence().unwrap_or("the test timed out").to_owned(),
@@ -74,7 +74,7 @@ pub(super) fn kill(
         Err(output) => Ok((Verdict::DoesNotCompile(output), Duration::ZERO)),
         Ok(program) => {
             let run = program.run(test)?;
-            Ok((judge(test, &run), run.elapsed))
+            Ok((classify(test, &run), run.elapsed))
         }
     })
     .or_else(|error| Ok((Verdict::DoesNotApply(error), Duration::ZERO)))
@@ -83,23 +83,23 @@ pub(super) fn kill(
 /// A built test binary, and the directory that cargo would run it in.
 struct Program {
     path: PathBuf,
-    folder: PathBuf,
+    dir: PathBuf,
 }
 
 impl Program {
-    /// Run without cargo in between, so that the limit stops the test itself.
+    /// Runs the binary directly, not through Cargo, so that the timeout kills the test itself.
     fn run(&self, test: &Test) -> Result<Run, String> {
         let mut command = Command::new(&self.path);
-        command.args([test.name.as_str(), "--exact"]).current_dir(&self.folder);
-        command.env("CARGO_MANIFEST_DIR", &self.folder);
+        command.args([test.name.as_str(), "--exact"]).current_dir(&self.dir);
+        command.env("CARGO_MANIFEST_DIR", &self.dir);
         shell::run(command, Some(TEST_LIMIT))
     }
 }
 
-/// The inner error is the compiler's.
+/// Builds the test binary. The inner error holds the compiler's output.
 fn build(copy: &Copy, test: &Test) -> Result<Result<Program, String>, String> {
     let mut command = copy.cargo(&["test", "--no-run", "--quiet", "--message-format=json"]);
-    command.args(["--package", &test.package]).args(test.place.words());
+    command.args(["--package", &test.package]).args(test.binary.arguments());
     command.arg(if test.package == "benches" { "--features=suite" } else { "--all-features" });
     let run = shell::run(command, None)?;
     if !run.succeeded() {
@@ -110,19 +110,20 @@ fn build(copy: &Copy, test: &Test) -> Result<Result<Program, String>, String> {
 
 /// Finds the test binary in cargo's JSON messages.
 fn program(test: &Test, messages: &str) -> Result<Program, String> {
-    let target = match &test.place {
-        Place::Lib => test.package.replace('-', "_"),
-        Place::Program => test.package.clone(),
-        Place::File(name) => name.clone(),
+    let target = match &test.binary {
+        TestBinary::Lib => test.package.replace('-', "_"),
+        TestBinary::Program => test.package.clone(),
+        TestBinary::File(name) => name.clone(),
     };
+
     let messages = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let found = messages.into_iter().find_map(|message| {
         let is_test = message.pointer("/profile/test")?.as_bool()?;
         let is_target = message.pointer("/target/name")?.as_str()? == target;
         let path = message.get("executable")?.as_str()?;
         let manifest = PathBuf::from(message.get("manifest_path")?.as_str()?);
-        let folder = manifest.parent()?.to_path_buf();
-        (is_test && is_target).then(|| Program { path: path.into(), folder })
+        let dir = manifest.parent()?.to_path_buf();
+        (is_test && is_target).then(|| Program { path: path.into(), dir })
     });
     found.ok_or_else(|| format!("cargo built no test binary for {test}"))
 }
@@ -139,15 +140,15 @@ fn errors(messages: &str) -> String {
 }
 
 /// Derives the verdict from the test binary's output for this test.
-fn judge(test: &Test, run: &Run) -> Verdict {
+fn classify(test: &Test, run: &Run) -> Verdict {
     let Some(status) = run.status else {
         return Verdict::TimedOut;
     };
-    let says = |what: &str| {
-        let line = format!("test {} ... {what}", test.name);
+    let reports = |result: &str| {
+        let line = format!("test {} ... {result}", test.name);
         run.output.lines().any(|printed| printed == line)
     };
-    let fails = says("FAILED") || says_failed_later(test, &run.output);
+    let fails = reports("FAILED") || is_in_failure_list(test, &run.output);
     match (status.success(), fails) {
         (false, true) => Verdict::Killed,
         (true, false) if run.output.contains("test result: ok. 1 passed") => Verdict::Survived,
@@ -156,8 +157,8 @@ fn judge(test: &Test, run: &Run) -> Verdict {
     }
 }
 
-/// Whether the test failed, if its own output separates its name from its verdict.
-fn says_failed_later(test: &Test, output: &str) -> bool {
+/// Whether the final list of failures has the test. Its own output may have split its result line.
+fn is_in_failure_list(test: &Test, output: &str) -> bool {
     let listed = format!("    {}", test.name);
     output.contains("\nfailures:\n")
         && output.contains("test result: FAILED. 0 passed; 1 failed")
@@ -171,14 +172,14 @@ mod tests {
     fn test() -> Test {
         Test {
             package: "transport".to_owned(),
-            folder: "transport".into(),
-            place: Place::Lib,
+            dir: "transport".into(),
+            binary: TestBinary::Lib,
             name: "tests::a_send_waits".to_owned(),
         }
     }
 
     /// `rustc --version` succeeds and `rustc --no-such` fails: two exit statuses on any platform.
-    fn ended(success: bool, output: &str) -> Run {
+    fn finished_run(success: bool, output: &str) -> Run {
         let mut command = Command::new("rustc");
         command.arg(if success { "--version" } else { "--no-such" });
         let run = shell::run(command, None).unwrap();
@@ -186,38 +187,38 @@ mod tests {
     }
 
     #[test]
-    fn only_the_named_test_s_failure_kills() {
+    fn only_named_test_failure_kills_mutant() {
         let failed = "test tests::a_send_waits ... FAILED\n";
-        assert_eq!(judge(&test(), &ended(false, failed)), Verdict::Killed);
+        assert_eq!(classify(&test(), &finished_run(false, failed)), Verdict::Killed);
         let other = "test tests::another ... FAILED\n";
-        assert!(matches!(judge(&test(), &ended(false, other)), Verdict::Crashed(_)));
+        assert!(matches!(classify(&test(), &finished_run(false, other)), Verdict::Crashed(_)));
         let aborted = "fatal runtime error: stack overflow";
-        assert!(matches!(judge(&test(), &ended(false, aborted)), Verdict::Crashed(_)));
+        assert!(matches!(classify(&test(), &finished_run(false, aborted)), Verdict::Crashed(_)));
     }
 
     #[test]
-    fn a_verdict_behind_the_test_s_own_output_is_read_from_the_list_of_failures() {
+    fn failure_is_detected_despite_interleaved_output() {
         let output = "test tests::a_send_waits ... noise\nFAILED\n\nfailures:\n    \
                       tests::a_send_waits\n\ntest result: FAILED. 0 passed; 1 failed; 0 ignored\n";
-        assert_eq!(judge(&test(), &ended(false, output)), Verdict::Killed);
+        assert_eq!(classify(&test(), &finished_run(false, output)), Verdict::Killed);
     }
 
     #[test]
-    fn a_test_that_passes_lets_the_mutant_live_and_none_at_all_is_no_baseline() {
+    fn passing_or_missing_test_does_not_kill() {
         let passed = "test tests::a_send_waits ... ok\n\ntest result: ok. 1 passed; 0 failed";
-        assert_eq!(judge(&test(), &ended(true, passed)), Verdict::Survived);
+        assert_eq!(classify(&test(), &finished_run(true, passed)), Verdict::Survived);
         let empty = "running 0 tests\n\ntest result: ok. 0 passed; 0 failed";
-        assert!(matches!(judge(&test(), &ended(true, empty)), Verdict::NoBaseline(_)));
+        assert!(matches!(classify(&test(), &finished_run(true, empty)), Verdict::NoBaseline(_)));
     }
 
     #[test]
-    fn a_test_that_does_not_end_is_not_a_kill() {
+    fn timeout_does_not_kill_mutant() {
         let run = Run { status: None, output: String::new(), elapsed: TEST_LIMIT };
-        assert_eq!(judge(&test(), &run), Verdict::TimedOut);
+        assert_eq!(classify(&test(), &run), Verdict::TimedOut);
     }
 
     #[test]
-    fn the_test_program_is_found_among_cargo_s_messages() {
+    fn test_binary_is_found_in_cargo_messages() {
         let library = r#"{"target": {"name": "transport"}, "profile": {"test": false},
             "executable": null, "manifest_path": "/w/transport/Cargo.toml"}"#;
         let tests = r#"{"target": {"name": "transport"}, "profile": {"test": true},
@@ -225,7 +226,7 @@ mod tests {
         let lines = [library, tests].map(|json| json.replace('\n', "")).join("\n");
         let program = program(&test(), &lines).unwrap();
         assert_eq!(program.path, PathBuf::from("/t/transport-1"));
-        assert_eq!(program.folder, PathBuf::from("/w/transport"));
+        assert_eq!(program.dir, PathBuf::from("/w/transport"));
         assert!(super::program(&test(), "warning: nothing").is_err());
     }
 }

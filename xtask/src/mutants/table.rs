@@ -11,17 +11,17 @@ use crate::workspace::Package;
 /// A small change that removes one safety check.
 #[derive(Debug)]
 pub(super) struct Mutant {
-    /// File and line of its data.
-    pub(super) place: String,
+    /// The file and line of the definition.
+    pub(super) location: String,
     /// Lower-case words with hyphens.
     pub(super) name: String,
-    /// The rule that no longer holds, with its source.
+    /// The safety rule that the mutant violates, with its source.
     pub(super) guard: String,
-    /// At least one. The first is in the mutant's own crate.
+    /// One or more edits. The first is in the mutant's own crate.
     pub(super) edits: Vec<Edit>,
-    /// Absent where only the campaign finds it.
+    /// The test that detects the mutant, or `None` if only the campaign does.
     pub(super) killed_by: Option<Test>,
-    /// Absent where no campaign finds it.
+    /// The campaign that detects the mutant, if any.
     pub(super) simulator: Option<Expected>,
 }
 
@@ -29,13 +29,13 @@ pub(super) struct Mutant {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table")]
 pub(super) struct Edit {
-    /// From the root of the workspace.
+    /// The path, relative to the workspace root.
     pub(super) file: String,
     pub(super) find: String,
     pub(super) replace: String,
 }
 
-/// A campaign reports a violation within this many seeds.
+/// A simulation campaign that must report a violation within `seeds_max` seeds.
 #[derive(Debug)]
 pub(super) struct Expected {
     pub(super) protocol: String,
@@ -48,15 +48,15 @@ pub(super) struct Expected {
 pub(super) struct Test {
     pub(super) package: String,
     /// The package's directory.
-    pub(super) folder: PathBuf,
-    pub(super) place: Place,
+    pub(super) dir: PathBuf,
+    pub(super) binary: TestBinary,
     /// The name as the test binary prints it.
     pub(super) name: String,
 }
 
 /// One of a package's test binaries.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum TestBinary {
     Lib,
     Program,
     /// An integration test in `tests/`.
@@ -68,20 +68,22 @@ impl Test {
     /// path may begin with the name of its binary, and must do so unless that is the package's only
     /// ordinary integration test.
     pub(super) fn of(package: &Package, path: &str) -> Result<Self, String> {
-        let test = |place, name: &str| Self {
+        let test = |binary, name: &str| Self {
             package: package.name.clone(),
-            folder: package.folder().to_owned(),
-            place,
+            dir: package.dir().to_owned(),
+            binary,
             name: name.to_owned(),
         };
+
         let (modules, _) = path.rsplit_once("::").unwrap_or_default();
         if modules.split("::").any(|module| module == "tests") {
-            let place = match package.library() {
-                Some(_) => Place::Lib,
-                None => Place::Program,
+            let binary = match package.library() {
+                Some(_) => TestBinary::Lib,
+                None => TestBinary::Program,
             };
-            return Ok(test(place, path));
+            return Ok(test(binary, path));
         }
+
         let targets = package.targets.iter();
         let programs: Vec<_> =
             targets.filter(|target| target.kind.iter().any(|kind| kind == "test")).collect();
@@ -90,8 +92,8 @@ impl Test {
         let ordinary = programs.iter().filter(|program| program.test);
         let ordinary: Vec<&str> = ordinary.map(|program| program.name.as_str()).collect();
         match (named, ordinary.as_slice()) {
-            (Some((program, name)), _) => Ok(test(Place::File(program.to_owned()), name)),
-            (None, [only]) => Ok(test(Place::File((*only).to_owned()), path)),
+            (Some((program, name)), _) => Ok(test(TestBinary::File(program.to_owned()), name)),
+            (None, [only]) => Ok(test(TestBinary::File((*only).to_owned()), path)),
             (None, []) => Err(format!("{} has no test binary", package.name)),
             (None, _) => Err(format!(
                 "{path:?} must begin with a test binary of {}: {}",
@@ -102,9 +104,9 @@ impl Test {
     }
 }
 
-impl Place {
+impl TestBinary {
     /// The cargo arguments that select this binary and its profile.
-    pub(super) fn words(&self) -> Vec<&str> {
+    pub(super) fn arguments(&self) -> Vec<&str> {
         match self {
             Self::Lib => vec!["--lib"],
             Self::Program => vec!["--bins"],
@@ -120,9 +122,9 @@ impl Place {
 impl fmt::Display for Test {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { package, name, .. } = self;
-        match &self.place {
-            Place::Lib | Place::Program => write!(f, "{package} {name}"),
-            Place::File(file) => write!(f, "{package} tests/{file} {name}"),
+        match &self.binary {
+            TestBinary::Lib | TestBinary::Program => write!(f, "{package} {name}"),
+            TestBinary::File(file) => write!(f, "{package} tests/{file} {name}"),
         }
     }
 }
@@ -134,7 +136,7 @@ impl fmt::Display for Expected {
     }
 }
 
-/// A package with a library or a program, and these test programs.
+/// Creates a package with one target of `kind`, and the given test binaries.
 #[cfg(test)]
 pub(super) fn package(name: &str, kind: &str, programs: &[&str]) -> Package {
     let target = |kind: &str, name: &str| crate::workspace::Target {
@@ -158,45 +160,45 @@ pub(super) fn package(name: &str, kind: &str, programs: &[&str]) -> Package {
 mod tests {
     use super::*;
 
-    fn place(package: &Package, path: &str) -> (Place, String) {
+    fn resolve(package: &Package, path: &str) -> (TestBinary, String) {
         let test = Test::of(package, path).unwrap();
-        (test.place, test.name)
+        (test.binary, test.name)
     }
 
     #[test]
-    fn a_path_alone_names_a_test_of_the_only_program() {
+    fn unprefixed_path_resolves_to_only_binary() {
         let one = package("a", "lib", &["main"]);
-        let main = || Place::File("main".to_owned());
-        assert_eq!(place(&one, "laws::hold"), (main(), "laws::hold".to_owned()));
-        assert_eq!(place(&one, "main::hold"), (main(), "hold".to_owned()));
+        let main = || TestBinary::File("main".to_owned());
+        assert_eq!(resolve(&one, "laws::hold"), (main(), "laws::hold".to_owned()));
+        assert_eq!(resolve(&one, "main::hold"), (main(), "hold".to_owned()));
     }
 
     #[test]
-    fn one_of_several_programs_is_named() {
+    fn multiple_binaries_require_prefix() {
         let two = package("a", "lib", &["laws", "traps"]);
-        let laws = Place::File("laws".to_owned());
-        assert_eq!(place(&two, "laws::deep::hold"), (laws, "deep::hold".to_owned()));
+        let laws = TestBinary::File("laws".to_owned());
+        assert_eq!(resolve(&two, "laws::deep::hold"), (laws, "deep::hold".to_owned()));
         let error = Test::of(&two, "deep::hold").unwrap_err();
         assert!(error.contains("laws, traps"), "{error}");
         assert!(Test::of(&package("a", "lib", &[]), "laws::hold").is_err());
     }
 
     #[test]
-    fn a_long_test_is_named_with_its_program_and_built_in_its_profile() {
+    fn long_test_uses_long_profile() {
         let package = package("a", "lib", &["behaviour", "long"]);
-        let (behaviour, _) = place(&package, "laws::hold");
-        assert_eq!(behaviour.words(), ["--test", "behaviour"]);
-        let (long, name) = place(&package, "long::random::five_nodes");
+        let (behaviour, _) = resolve(&package, "laws::hold");
+        assert_eq!(behaviour.arguments(), ["--test", "behaviour"]);
+        let (long, name) = resolve(&package, "long::random::five_nodes");
         assert_eq!(name, "random::five_nodes");
-        assert_eq!(long.words(), ["--test", "long", "--profile", "long"]);
+        assert_eq!(long.arguments(), ["--test", "long", "--profile", "long"]);
     }
 
     #[test]
-    fn a_module_of_tests_belongs_to_the_library_or_else_to_the_program() {
+    fn unit_test_resolves_to_lib_or_bin() {
         let path = "parse::tests::of_text";
         let library = package("a", "lib", &["laws"]);
-        assert_eq!(place(&library, path), (Place::Lib, path.to_owned()));
+        assert_eq!(resolve(&library, path), (TestBinary::Lib, path.to_owned()));
         let program = package("a", "bin", &[]);
-        assert_eq!(place(&program, path), (Place::Program, path.to_owned()));
+        assert_eq!(resolve(&program, path), (TestBinary::Program, path.to_owned()));
     }
 }

@@ -1,4 +1,5 @@
-//! Links in Markdown: they work on a git host, and in rustdoc where a crate includes the page.
+//! Link checker: Markdown links must work on a git host, and in rustdoc if a crate includes the
+//! page.
 //!
 //! Rustdoc cannot follow a relative path. A page that it shows therefore uses reference links for
 //! relative targets, and the including Rust file defines each label first, which takes precedence.
@@ -78,7 +79,7 @@ fn included<'a>(source: &'a str, texts: &'a Texts) -> impl Iterator<Item = Strin
     calls.filter_map(move |rest| Some(resolve(source, rest.split_once('"')?.0)))
 }
 
-/// The path from the root of a path that is relative to a file.
+/// Resolves a path relative to `file` into a path from the repository root.
 fn resolve(file: &str, relative: &str) -> String {
     let mut parts: Vec<&str> = file.split('/').collect();
     parts.pop();
@@ -117,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_needs_its_file_and_its_heading() {
+    fn missing_file_or_heading_is_reported() {
         let good = "# A\n[x](docs/guide.md#the-log-in-short) [y](../b#b) [z](#a) `a[0](b)`\n";
         assert_eq!(failures(good, ""), Vec::<String>::new());
         assert_eq!(
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_page_in_rustdoc_needs_each_relative_link_overridden() {
+    fn relative_link_in_rustdoc_requires_override() {
         let include = "#![doc = include_str!(\"../README.md\")]";
         let overridden = format!("//! [guide]: crate::docs::guide\n{include}");
         assert_eq!(failures("[guide]: docs/guide.md", &overridden), Vec::<String>::new());

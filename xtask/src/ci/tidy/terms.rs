@@ -1,6 +1,6 @@
 //! Terminology: Markdown and comments use the standard terms of the field.
 
-/// Phrases that are never right here, and the term to write instead.
+/// Banned phrases, each with the term to use instead.
 const REPLACED: &[(&[&str], &str)] = &[
     (&["whole number", "whole numbers"], "integer"),
     (&["truth value", "truth values"], "boolean"),
@@ -19,16 +19,18 @@ const REPLACED: &[(&[&str], &str)] = &[
     (&["the house"], "the workspace"),
 ];
 
-/// The replaced phrases in a Markdown page, or in the comments of a Rust file.
+/// Reports the banned phrases in a Markdown page, or in the comments of a Rust file.
 pub(super) fn check(name: &str, text: &str) -> Vec<String> {
     let is_rust = name.ends_with(".rs");
     if !is_rust && !name.ends_with(".md") {
         return Vec::new();
     }
+
     let lines = text.lines().enumerate().filter_map(|(index, line)| {
         let comment = || Some(line.trim_start().strip_prefix("//")?.trim_start_matches(['/', '!']));
         Some((index, if is_rust { comment()? } else { line }))
     });
+
     let mut failures = Vec::new();
     for (line, text) in prose(lines) {
         // A path such as `crate::Refusal` in a link is one word.
@@ -45,7 +47,7 @@ pub(super) fn check(name: &str, text: &str) -> Vec<String> {
     failures
 }
 
-/// Lines of Markdown with their numbers from 1, without code blocks and the contents of code spans.
+/// Lines of Markdown with one-based numbers, without code blocks and the contents of code spans.
 pub(super) fn prose<'a>(
     lines: impl Iterator<Item = (usize, &'a str)>,
 ) -> impl Iterator<Item = (usize, String)> {
@@ -67,14 +69,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replaced_phrase_is_rejected_in_markdown_and_comments() {
+    fn banned_phrase_in_prose_is_rejected() {
         let expected = ["line 2: for \"whole number\" write \"integer\""];
         assert_eq!(check("a.md", "# A\nA Whole number."), expected);
         assert_eq!(check("a.rs", "let folder = 1;\n    /// A whole number."), expected);
     }
 
     #[test]
-    fn code_may_contain_it() {
+    fn banned_phrase_in_code_is_accepted() {
         let page = "`Config::folder` and `folder`\n```text\nthe folder\n```\nA [subfolder](crate::Refusal).";
         assert_eq!(check("a.md", page), Vec::<String>::new());
     }

@@ -21,21 +21,23 @@ pub(crate) const HEADING: &str = "## Build cost of each crate";
 pub(super) fn step(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     let readme = read(&workspace.root.join(PAGE)).unwrap_or_default();
-    let folder = workspace.scratch().join("alone");
+    let dir = workspace.scratch().join("alone");
     let mut checks = 0;
+
     for package in workspace.libraries() {
-        let written = consumer(workspace, &folder, package);
+        let written = consumer(workspace, &dir, package);
         for selection in selections(package) {
             checks += 1;
             let outcome = written.clone().and_then(|consumer| {
                 let features: Vec<_> = selection.into_iter().collect();
                 let features = format!("--features={}", features.join(","));
-                let words = ["check", "--quiet", "--no-default-features", &features];
-                cargo(&consumer, &checked(workspace), &words)
+                let arguments = ["check", "--quiet", "--no-default-features", &features];
+                cargo(&consumer, &check_target_dir(workspace), &arguments)
             });
             let name = &package.name;
             findings.expect(outcome.map_err(|error| format!("{name} alone: {error}")));
         }
+
         let counted = written.and_then(|consumer| count(&consumer));
         findings.expect(counted.and_then(|count| compare(&readme, &package.name, count)));
     }
@@ -45,7 +47,7 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
 
 /// The target directory for checks of temporary packages. Cargo locks a target directory, and tests
 /// compile at the same time.
-pub(crate) fn checked(workspace: &Workspace) -> PathBuf {
+pub(crate) fn check_target_dir(workspace: &Workspace) -> PathBuf {
     workspace.scratch().join("checked")
 }
 
@@ -88,25 +90,26 @@ pub(crate) fn crates(count: usize) -> String {
 /// The distinct feature sets to check: the defaults, no features, and each single feature.
 fn selections(package: &Package) -> BTreeSet<BTreeSet<&str>> {
     let names = package.features.keys().map(String::as_str);
-    let mut selections: BTreeSet<_> = names.map(|name| switched_on(package, name)).collect();
+    let mut selections: BTreeSet<_> = names.map(|name| feature_closure(package, name)).collect();
     selections.insert(BTreeSet::new());
     selections
 }
 
 /// The transitive closure of a feature within its package. `default` is omitted if it only enables
 /// other features of the package.
-fn switched_on<'a>(package: &'a Package, name: &'a str) -> BTreeSet<&'a str> {
+fn feature_closure<'a>(package: &'a Package, name: &'a str) -> BTreeSet<&'a str> {
     let mut found = BTreeSet::new();
     let mut next = vec![name];
     while let Some(name) = next.pop() {
-        if let Some((name, brought)) = package.features.get_key_value(name)
+        if let Some((name, implied)) = package.features.get_key_value(name)
             && found.insert(name.as_str())
         {
-            next.extend(brought.iter().map(String::as_str));
+            next.extend(implied.iter().map(String::as_str));
         }
     }
+
     let is_own = |name: &String| package.features.contains_key(name);
-    if package.features.get("default").is_some_and(|brought| brought.iter().all(is_own)) {
+    if package.features.get("default").is_some_and(|implied| implied.iter().all(is_own)) {
         found.remove("default");
     }
     found
@@ -114,7 +117,7 @@ fn switched_on<'a>(package: &'a Package, name: &'a str) -> BTreeSet<&'a str> {
 
 pub(crate) fn consumer(
     workspace: &Workspace,
-    folder: &Path,
+    dir: &Path,
     package: &Package,
 ) -> Result<PathBuf, String> {
     let mut manifest = manifest(&format!("picked-{}", package.name), "", package);
@@ -123,12 +126,12 @@ pub(crate) fn consumer(
         let _ = writeln!(manifest, "{feature} = [\"{}/{feature}\"]", package.name);
     }
     let source = format!("//! Uses `{0}`.\npub use {0}::*;\n", crate_name(package));
-    scratch(workspace, &folder.join(&package.name), &manifest, &source)
+    scratch(workspace, &dir.join(&package.name), &manifest, &source)
 }
 
 /// Returns a standalone manifest that depends on `package` without its default features.
 pub(super) fn manifest(name: &str, library: &str, package: &Package) -> String {
-    let path = package.folder().to_string_lossy().replace('\\', "/");
+    let path = package.dir().to_string_lossy().replace('\\', "/");
     format!(
         "[package]\nname = \"{name}\"\nversion = \"0.0.0\"\nedition = \"2024\"\n\n\
          [workspace]\n\n[lib]\n{library}\n[dependencies.{}]\npath = \"{path}\"\n\
@@ -151,29 +154,30 @@ incremental = false
 /// Writes a temporary package that resolves to the versions of our lock file.
 pub(crate) fn scratch(
     workspace: &Workspace,
-    folder: &Path,
+    dir: &Path,
     manifest: &str,
     source: &str,
 ) -> Result<PathBuf, String> {
     let lock = fs::read(workspace.root.join("Cargo.lock"))
         .map_err(|error| format!("Cargo.lock: {error}"))?;
-    let path = folder.join("Cargo.toml");
+    let path = dir.join("Cargo.toml");
     write(&path, format!("{manifest}{PROFILE}").as_bytes())?;
-    write(&folder.join("src").join("lib.rs"), source.as_bytes())?;
-    write(&folder.join("Cargo.lock"), &lock)?;
+    write(&dir.join("src").join("lib.rs"), source.as_bytes())?;
+    write(&dir.join("Cargo.lock"), &lock)?;
     Ok(path)
 }
 
 /// Runs Cargo on a temporary package, offline if possible.
-pub(crate) fn cargo(manifest: &Path, target: &Path, words: &[&str]) -> Result<(), String> {
+pub(crate) fn cargo(manifest: &Path, target: &Path, arguments: &[&str]) -> Result<(), String> {
     let command = |more: &[&str]| {
         let mut command = shell::cargo();
-        command.args(words).args(more).arg("--manifest-path").arg(manifest);
+        command.args(arguments).args(more).arg("--manifest-path").arg(manifest);
         command.env("CARGO_TARGET_DIR", target);
         command.current_dir(manifest.parent().unwrap_or(manifest));
         // Lower the priority, because tests of real servers run at the same time.
-        shell::patient(command)
+        shell::low_priority(command)
     };
+
     let run = shell::run(command(&["--offline"]), None)?;
     if run.succeeded() {
         return Ok(());
@@ -189,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wrong_number_of_crates_is_found() {
+    fn wrong_crate_count_is_reported() {
         let other = "| `kv` | 1 ms |\n| `clocks` | 9 crates |";
         let readme = &format!("{other}\n{HEADING}\n| `kv` | 9 crates |\n## Next\n{other}");
         assert_eq!(compare(readme, "kv", 9), Ok(()));
@@ -200,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_consumer_chooses_the_defaults_none_and_each_feature() {
+    fn selections_cover_defaults_none_and_each_feature() {
         let features: [(&str, &[&str]); 5] = [
             ("codec", &["dep:bincode", "serde"]),
             ("default", &["std"]),
@@ -213,14 +217,16 @@ mod tests {
             name: "raft-core".to_owned(),
             manifest_path: "/workspace/raft-core/Cargo.toml".into(),
             dependencies: Vec::new(),
-            features: features.map(|(name, brought)| (name.to_owned(), owned(brought))).into(),
+            features: features.map(|(name, implied)| (name.to_owned(), owned(implied))).into(),
             targets: Vec::new(),
             publish: Some(Vec::new()),
         };
+
         // The defaults equal `std` alone, so they add no set.
         let expected: [&[&str]; 5] = [&[], &["codec", "serde"], &["serde"], &["std"], &["weaken"]];
         let expected = expected.map(|names| names.iter().copied().collect());
         assert_eq!(selections(&package), BTreeSet::from(expected));
+
         // Defaults that enable a dependency's feature form a separate set.
         package.features.insert("default".to_owned(), owned(&["std", "clocks/std"]));
         assert!(selections(&package).contains(&BTreeSet::from(["default", "std"])));

@@ -8,13 +8,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use super::apply;
-use super::table::{Edit, Mutant, Place, Test};
+use super::table::{Edit, Mutant, Test, TestBinary};
 use crate::workspace::{Workspace, read};
 
-/// The invalid mutants, each with its position and the reason.
-pub(super) fn misfits(workspace: &Workspace, mutants: &[&Mutant]) -> Vec<String> {
+/// Returns an error for each invalid mutant, with its location and the reason.
+pub(super) fn validate(workspace: &Workspace, mutants: &[&Mutant]) -> Vec<String> {
     match Sources::of(workspace) {
-        Ok(sources) => sources.misfits(mutants),
+        Ok(sources) => sources.validate(mutants),
         Err(why) => vec![why],
     }
 }
@@ -36,23 +36,23 @@ impl Sources {
         Ok(Self { root, files })
     }
 
-    fn misfits(&self, mutants: &[&Mutant]) -> Vec<String> {
-        let mut places = BTreeMap::new();
-        let mut misfits = Vec::new();
+    fn validate(&self, mutants: &[&Mutant]) -> Vec<String> {
+        let mut locations = BTreeMap::new();
+        let mut errors = Vec::new();
         for mutant in mutants {
-            let Mutant { place, name, .. } = mutant;
-            let missing_test = mutant.killed_by.as_ref().filter(|test| !self.have(test));
-            let misfit = match (places.insert(name, place), missing_test) {
+            let Mutant { location, name, .. } = mutant;
+            let missing_test = mutant.killed_by.as_ref().filter(|test| !self.has_test(test));
+            let error = match (locations.insert(name, location), missing_test) {
                 (Some(first), _) => Some(format!("its name is taken by {first}")),
                 (None, Some(test)) => Some(format!("there is no test {test}")),
-                (None, None) => mutant.edits.iter().find_map(|edit| self.misfit(edit)),
+                (None, None) => mutant.edits.iter().find_map(|edit| self.check_edit(edit)),
             };
-            misfits.extend(misfit.map(|reason| format!("{place}: {name}: {reason}")));
+            errors.extend(error.map(|reason| format!("{location}: {name}: {reason}")));
         }
-        misfits
+        errors
     }
 
-    fn misfit(&self, edit: &Edit) -> Option<String> {
+    fn check_edit(&self, edit: &Edit) -> Option<String> {
         match self.files.get(&self.root.join(&edit.file)) {
             Some(text) => apply::apply(edit, text).err(),
             None => Some(format!("there is no file {}", edit.file)),
@@ -60,29 +60,32 @@ impl Sources {
     }
 
     /// Whether the test exists at its path.
-    fn have(&self, test: &Test) -> bool {
+    fn has_test(&self, test: &Test) -> bool {
         let (modules, function) = test.name.rsplit_once("::").unwrap_or(("", &test.name));
         let modules = modules.split("::");
         let modules = modules.filter(|module| !["", "tests"].contains(module));
-        let (root, file) = match &test.place {
-            Place::Lib | Place::Program => (test.folder.join("src"), None),
-            Place::File(name) => (test.folder.join("tests"), Some(name.as_str())),
+        let (root, file) = match &test.binary {
+            TestBinary::Lib | TestBinary::Program => (test.dir.join("src"), None),
+            TestBinary::File(name) => (test.dir.join("tests"), Some(name.as_str())),
         };
+
         // A test at the root of a test binary is in that binary's own file.
         let mut names: Vec<&str> = modules.collect();
         names.extend(file.filter(|_| names.is_empty()));
-        let head = format!("fn {function}(");
+
+        let signature = format!("fn {function}(");
         let mut files =
             self.files.range(root.clone()..).take_while(|(path, _)| path.starts_with(&root));
         files.any(|(path, text)| {
             let stem = path.file_stem().unwrap_or_default();
             let parent = path.parent().and_then(Path::file_name);
-            // `laws/main.rs` and `laws/tests.rs` are of `laws`; `laws/deep.rs` is of `deep`.
-            let is_of_folder = ["main", "tests"].iter().any(|name| stem == *name);
+            // `laws/main.rs` and `laws/tests.rs` belong to the module `laws`, and `laws/deep.rs` to
+            // `deep`.
+            let is_named_by_dir = ["main", "tests"].iter().any(|name| stem == *name);
             let is_called =
-                |name: &str| stem == name || is_of_folder && parent == Some(name.as_ref());
+                |name: &str| stem == name || is_named_by_dir && parent == Some(name.as_ref());
             let is_in = |name: &&str| is_called(name) || text.contains(&format!("mod {name} {{"));
-            (names.is_empty() || names.iter().any(is_in)) && text.contains(&head)
+            (names.is_empty() || names.iter().any(is_in)) && text.contains(&signature)
         })
     }
 }
@@ -101,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_is_found_by_its_module_and_not_without() {
+    fn test_lookup_requires_matching_module() {
         let sources = sources(&[
             ("a/tests/laws/main.rs", "fn of_all() {}"),
             ("a/tests/laws/deep.rs", "fn of_one() {}"),
@@ -109,26 +112,26 @@ mod tests {
             ("b/src/parse/tests.rs", "fn of_b() {}"),
         ]);
         let package = package("a", "bin", &["laws"]);
-        let have = |path| sources.have(&Test::of(&package, path).unwrap());
-        assert!(have("of_all"));
-        assert!(have("deep::of_one"));
-        assert!(have("parse::tests::of_text"));
-        assert!(!have("of_one"));
-        assert!(!have("other::of_one"));
-        assert!(!have("deep::of_none"));
-        assert!(!have("print::tests::of_text"));
-        assert!(!have("parse::tests::of_b"));
+        let has_test = |path| sources.has_test(&Test::of(&package, path).unwrap());
+        assert!(has_test("of_all"));
+        assert!(has_test("deep::of_one"));
+        assert!(has_test("parse::tests::of_text"));
+        assert!(!has_test("of_one"));
+        assert!(!has_test("other::of_one"));
+        assert!(!has_test("deep::of_none"));
+        assert!(!has_test("print::tests::of_text"));
+        assert!(!has_test("parse::tests::of_b"));
     }
 
     #[test]
-    fn each_reason_names_the_place_and_the_mutant() {
+    fn errors_include_location_and_mutant_name() {
         let sources = sources(&[
             ("a/src/vote.rs", "if is_free {} if is_free {} if is_mine {}"),
             ("a/tests/laws.rs", "fn hold() {}"),
         ]);
         let package = package("a", "lib", &["laws"]);
         let mutant = |line: usize, name: &str, file: &str, find: &str, test: &str| Mutant {
-            place: format!("mutants.toml:{line}"),
+            location: format!("mutants.toml:{line}"),
             name: name.to_owned(),
             guard: "a guard".to_owned(),
             edits: vec![Edit {
@@ -147,6 +150,7 @@ mod tests {
             mutant(5, "no-file", "a/src/votes.rs", "is_mine", "hold"),
             mutant(6, "no-test", "a/src/vote.rs", "is_mine", "holds"),
         ];
+
         let mutants: Vec<&Mutant> = mutants.iter().collect();
         let expected = [
             "mutants.toml:2: good: its name is taken by mutants.toml:1",
@@ -155,6 +159,6 @@ mod tests {
             "mutants.toml:5: no-file: there is no file a/src/votes.rs",
             "mutants.toml:6: no-test: there is no test a tests/laws holds",
         ];
-        assert_eq!(sources.misfits(&mutants), expected);
+        assert_eq!(sources.validate(&mutants), expected);
     }
 }
