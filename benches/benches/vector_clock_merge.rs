@@ -5,8 +5,8 @@
 //! wall-clock time, including one copy of the clock per batch of up to 16 merges. The table is
 //! measured afterwards, in CPU time and in interleaved rounds.
 //!
-//! Without a filter, criterion measures only [`DEFAULT_CONTENDERS`]. A filter selects among all, as
-//! in `cargo bench -- crdts`. The table always has all.
+//! Without a filter, criterion measures only [`DEFAULT_CONTENDERS`]. A filter selects among all
+//! implementations, as in `cargo bench -- crdts`. The table always includes all of them.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -24,10 +24,10 @@ fn main() -> ExitCode {
     let has = |flag: &str| arguments.iter().any(|argument| argument.starts_with(flag));
     let is_measuring =
         has("--bench") && !["--list", "--test", "--profile-time"].into_iter().any(has);
-    let offers_all = !is_measuring || has_filter(&arguments);
+    let includes_all = !is_measuring || has_filter(&arguments);
 
     let mut criterion = Criterion::default().configure_from_args();
-    merges(&mut criterion, |it| offers_all || DEFAULT_CONTENDERS.contains(&it.name()));
+    merges(&mut criterion, |it| includes_all || DEFAULT_CONTENDERS.contains(&it.name()));
     criterion.final_summary();
     ended(if is_measuring { table() } else { Ok(()) })
 }
@@ -40,7 +40,7 @@ fn table() -> Result<(), Error> {
     print_line(&format!("{}\n\n{}", curve.table(&plot), Versions::measure(effort)?.table()))
 }
 
-fn merges(criterion: &mut Criterion, is_offered: impl Fn(&Contender) -> bool) {
+fn merges(criterion: &mut Criterion, is_included: impl Fn(&Contender) -> bool) {
     let mut group = criterion.benchmark_group("vector_clock_merge");
     group
         .warm_up_time(Duration::from_millis(200))
@@ -48,11 +48,12 @@ fn merges(criterion: &mut Criterion, is_offered: impl Fn(&Contender) -> bool) {
         .sample_size(40)
         .nresamples(10_000)
         .plot_config(PlotConfiguration::default().summary_scale(AxisScale::Logarithmic));
+
     for n in merge::SIZES {
         let entries = n as u64;
         group.throughput(Throughput::ElementsAndBytes { elements: entries, bytes: 8 * entries });
         let chain = Chain::new(n, Changing::Half, 1);
-        for mut contender in merge::main_contenders(&chain).into_iter().filter(&is_offered) {
+        for mut contender in merge::main_contenders(&chain).into_iter().filter(&is_included) {
             assert_eq!(contender.answer(), chain.end, "{}", contender.name());
             let id = BenchmarkId::new(contender.name(), n);
             group.bench_function(id, |bencher| {

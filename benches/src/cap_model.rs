@@ -37,6 +37,6 @@ pub fn run(work: &str, contender: &str) -> Result<Done, Error> {
 }
 
 /// Wraps a contender's error message.
-fn refused(contender: &'static str, why: impl ToString) -> Error {
+fn contender_error(contender: &'static str, why: impl ToString) -> Error {
     Error::Refused { contender, why: why.to_string() }
 }

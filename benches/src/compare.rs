@@ -59,14 +59,14 @@ pub struct Cost {
     pub messages: f64,
 }
 
-/// A result row: our measurement and one peer's in one case.
+/// A result row: our measurement and one competitor's in one case.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
     /// The benchmark.
     pub bench: &'static str,
-    /// The load.
+    /// The workload.
     pub case: String,
-    /// Samples of each side.
+    /// The number of samples on each side.
     pub n: usize,
     /// The unit of `value`.
     pub unit: &'static str,
@@ -74,13 +74,13 @@ pub struct Comparison {
     pub value: Option<f64>,
     /// Our minimum and maximum.
     pub value_range: Option<[f64; 2]>,
-    /// The peer, with its version; `null` when none ran.
+    /// The competitor, with its version; `null` when none ran.
     pub peer: Option<String>,
-    /// The peer's median.
+    /// The competitor's median.
     pub peer_value: Option<f64>,
-    /// The peer's smallest and largest.
+    /// The competitor's minimum and maximum.
     pub peer_range: Option<[f64; 2]>,
-    /// Ours divided by the peer's: the median over the rounds.
+    /// Ours divided by the competitor's: the median over the rounds.
     pub ratio: Option<f64>,
     /// The smallest and largest ratio of a round.
     pub ratio_range: Option<[f64; 2]>,
@@ -88,7 +88,7 @@ pub struct Comparison {
     pub bar: Option<f64>,
     /// Our cost per operation.
     pub cost: Option<Cost>,
-    /// The peer's cost per operation.
+    /// The competitor's cost per operation.
     pub peer_cost: Option<Cost>,
 }
 
@@ -136,7 +136,7 @@ impl Comparison {
     }
 }
 
-/// The ratios of the rounds, ours over the peer's.
+/// The ratios of the rounds, ours over the competitor's.
 fn ratio(ours: &Rate, peer: &Rate) -> Option<Spread> {
     let rounds = ours.samples.iter().zip(&peer.samples);
     let ratios: Vec<f64> = rounds.map(|(a, b)| a.rate() / b.rate()).collect();
@@ -152,8 +152,8 @@ fn ratio(ours: &Rate, peer: &Rate) -> Option<Spread> {
 /// ```
 /// use benches::{Sample, interleave};
 /// let mut order = Vec::new();
-/// let rates = interleave(&["a", "b"], 2, |place| {
-///     order.push(place);
+/// let rates = interleave(&["a", "b"], 2, |index| {
+///     order.push(index);
 ///     Ok(Sample::default())
 /// })?;
 /// assert_eq!(order, [0, 1, 0, 1]);
@@ -173,8 +173,8 @@ pub fn interleave(
         .map(|name| Rate { name: (*name).to_owned(), samples: Vec::with_capacity(rounds) })
         .collect();
     for _ in 0..rounds {
-        for (place, rate) in rates.iter_mut().enumerate() {
-            rate.samples.push(run(place)?);
+        for (index, rate) in rates.iter_mut().enumerate() {
+            rate.samples.push(run(index)?);
         }
     }
     Ok(rates)

@@ -29,9 +29,9 @@ pub enum Error {
         contender: &'static str,
         /// The zero-based index of the node.
         node: usize,
-        /// Operations it has.
+        /// The number of operations that the node applied.
         done: u64,
-        /// Operations it should have.
+        /// The expected number of operations.
         wanted: u64,
     },
     /// The contender returned an error.
@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_closed_pipe_is_told_from_other_trouble() {
+    fn broken_pipe_maps_to_closed() {
         let (reader, writer) = io::pipe().unwrap();
         drop(reader);
         assert_eq!(write_line(writer, "a row"), Err(Error::Closed));

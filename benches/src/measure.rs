@@ -39,7 +39,7 @@ impl Sample {
         self.operations as f64 * 1e9 / self.usage.cpu_ns.max(1) as f64
     }
 
-    /// `count` (one of this sample's numbers) per operation.
+    /// Divides `count` by the number of operations.
     ///
     /// ```
     /// let sample = benches::Sample { operations: 4, messages: 10, ..Default::default() };
@@ -54,20 +54,20 @@ impl Sample {
 /// Runs `work`, and returns its result and resource usage.
 ///
 /// ```
-/// let (answer, usage) = benches::measure(|| vec![7_u8; 64]);
-/// assert_eq!((answer.len(), usage.allocations, usage.bytes), (64, 1, 64));
+/// let (result, usage) = benches::measure(|| vec![7_u8; 64]);
+/// assert_eq!((result.len(), usage.allocations, usage.bytes), (64, 1, 64));
 /// ```
 pub fn measure<T>(work: impl FnOnce() -> T) -> (T, Usage) {
-    let mut answer = None;
+    let mut result = None;
     let mut cpu = 0;
     let counted = allocation_counter::measure(|| {
         let start = cpu_ns();
-        answer = Some(work());
+        result = Some(work());
         cpu = cpu_ns().saturating_sub(start);
     });
     let usage = Usage { cpu_ns: cpu, allocations: counted.count_total, bytes: counted.bytes_total };
-    match answer {
-        Some(answer) => (answer, usage),
+    match result {
+        Some(result) => (result, usage),
         None => unreachable!("the counter runs the closure it is given"),
     }
 }

@@ -1,4 +1,4 @@
-//! The command line that all benchmarks share, and that of criterion.
+//! Command-line options shared by all benchmarks, and inspection of criterion's arguments.
 
 use clap::Args;
 
@@ -64,8 +64,8 @@ const CRITERION_OPTIONS: &[&str] = &[
     "--warm-up-time",
 ];
 
-/// Whether criterion's arguments, without the program name, contain a filter. Criterion neither
-/// reveals its filter nor keeps a default one.
+/// Whether criterion's arguments, without the program name, contain a filter. Criterion does not
+/// expose its filter, and does not preserve a default filter.
 ///
 /// ```
 /// use benches::has_filter;

@@ -20,7 +20,7 @@ mod raft_core;
 #[cfg(feature = "consensus")]
 mod raft_rs;
 
-/// Returns the contenders in this build, ours first. Peers need the feature `consensus`.
+/// Returns the contenders in this build, ours first. Competitors need the feature `consensus`.
 ///
 /// ```
 /// let names: Vec<_> = benches::raft::contenders().iter().map(|c| c.name).collect();

@@ -18,7 +18,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// A report of `bench`, whose samples count `operation`s (the singular).
+    /// Creates the report of `bench`. `operation` names the counted operation, in the singular.
     #[must_use]
     pub const fn new(
         bench: &'static str,
@@ -29,7 +29,7 @@ impl Report {
         Self { bench, operation, unit, bar: None, json }
     }
 
-    /// Sets the project's target for the ratio of our speed to a peer's.
+    /// Sets the project's target for the ratio of our speed to a competitor's.
     #[must_use]
     pub const fn with_bar(mut self, ratio: f64) -> Self {
         self.bar = Some(ratio);
@@ -50,7 +50,7 @@ impl Report {
         }
     }
 
-    /// Writes a row of another table: the text, or the row as JSON.
+    /// Prints a row of a custom table: `text` in text mode, or `row` in JSON mode.
     ///
     /// # Errors
     ///
@@ -64,7 +64,7 @@ impl Report {
         print_line(&line)
     }
 
-    /// Prints one case: our result, if any, compared with each peer's.
+    /// Prints one case: our result, if any, compared with each competitor's.
     ///
     /// # Errors
     ///
@@ -78,6 +78,7 @@ impl Report {
         if rows.is_empty() {
             rows.push(row(None));
         }
+
         if self.json {
             for row in &rows {
                 let line = serde_json::to_string(row)
@@ -86,6 +87,7 @@ impl Report {
             }
             return Ok(());
         }
+
         print_line(&format!(
             "\n{case}\n  {:<40} {:>10} {:>18}  {:>9} {:>7} {:>7} {:>7}   {}",
             "", self.unit, "(min..max)", "ns", "allocs", "bytes", "msgs", "ours/peer (min..max)"
@@ -99,7 +101,7 @@ impl Report {
         Ok(())
     }
 
-    /// The legend of the table.
+    /// Prints the legend of the table.
     ///
     /// # Errors
     ///
@@ -117,6 +119,7 @@ impl Report {
         let (Some(spread), Some(cost)) = (rate.spread(), rate.cost()) else {
             return format!("  {:<40} no samples", rate.name);
         };
+
         let Spread { median, min, max } = spread;
         let range = format!("({}..{})", amount(min), amount(max));
         let mut line = format!(
@@ -128,6 +131,7 @@ impl Report {
             cost.bytes,
             cost.messages
         );
+
         if let Some((ratio, [low, high])) = row.and_then(|row| row.ratio.zip(row.ratio_range)) {
             line += &format!("   {ratio:.2} ({low:.2}..{high:.2})");
             if let Some(bar) = self.bar {
@@ -139,7 +143,7 @@ impl Report {
     }
 }
 
-/// Three figures and a unit prefix.
+/// Formats a value with about three digits and an SI prefix.
 fn amount(value: f64) -> String {
     if value >= 1e6 {
         format!("{:.2} M", value / 1e6)
@@ -155,7 +159,7 @@ mod tests {
     use super::amount;
 
     #[test]
-    fn amounts_keep_three_figures() {
+    fn amounts_use_si_prefixes() {
         let shown: Vec<_> = [12.0, 734_830.0, 7_487_958.0].map(amount).into();
         assert_eq!(shown, ["12", "735 k", "7.49 M"]);
     }

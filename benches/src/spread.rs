@@ -37,7 +37,7 @@ mod tests {
     use super::Spread;
 
     #[test]
-    fn the_median_of_an_even_number_lies_between_the_middle_two() {
+    fn even_count_median_averages_middle_samples() {
         let spread = Spread::of(&[4.0, 1.0, 2.0, 8.0]).unwrap();
         assert_eq!((spread.min, spread.median, spread.max), (1.0, 3.0, 8.0));
     }

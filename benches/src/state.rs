@@ -1,4 +1,4 @@
-//! State benchmark: memory, start time and log size of nodes whose state is large.
+//! State benchmark: memory, startup time and log size of nodes whose state is large.
 //!
 //! The nodes are real processes on loopback, with a real disk. Linux reports their CPU time and
 //! their peak resident memory.
@@ -19,12 +19,12 @@ pub use store::on_disk;
 
 use crate::Error;
 
-/// Where the nodes of a measurement run.
+/// The directory and ports for the nodes of a measurement.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Place {
     /// An empty directory for their data.
     pub directory: PathBuf,
-    /// Where the search for free ports begins.
+    /// The first port to try when searching for free ports.
     pub first_port: u16,
 }
 

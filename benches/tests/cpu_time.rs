@@ -5,7 +5,7 @@ use std::time::Duration;
 /// Wall-clock time would include the load of other processes.
 #[cfg(unix)]
 #[test]
-fn cpu_time_stands_still_while_the_process_sleeps() {
+fn cpu_time_excludes_sleep() {
     let ((), usage) = benches::measure(|| std::thread::sleep(Duration::from_millis(50)));
     assert!(usage.cpu_ns < 40_000_000, "{usage:?}");
 }

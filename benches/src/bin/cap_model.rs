@@ -45,13 +45,13 @@ Caveats
 fn main() -> ExitCode {
     let command = Command::parse();
     if let (Some(work), Some(contender)) = (&command.one, &command.by) {
-        return ended(answer(work, contender));
+        return ended(run_child(work, contender));
     }
     ended(compare(&command))
 }
 
 /// Runs in the child process, and prints one line of JSON.
-fn answer(work: &str, contender: &str) -> Result<(), Error> {
+fn run_child(work: &str, contender: &str) -> Result<(), Error> {
     let done = run(work, contender)?;
     let line =
         serde_json::to_string(&done).map_err(|error| Error::Output { why: error.to_string() })?;
@@ -66,6 +66,7 @@ fn compare(command: &Command) -> Result<(), Error> {
     if cfg!(not(feature = "quoracle")) {
         page.prose("\nNO PEER IN THIS BUILD: `cargo xtask bench cap-model` builds it.")?;
     }
+
     let works = works();
     let names: Vec<&str> = works.iter().map(|work| work.name).collect();
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
@@ -74,35 +75,37 @@ fn compare(command: &Command) -> Result<(), Error> {
             why: format!("unknown case {only:?}: the cases are {}", names.join(", ")),
         });
     }
-    let patience = Duration::from_secs(command.patience);
+
+    let timeout = Duration::from_secs(command.patience);
     for work in &works {
         let is_named = command.only.as_deref() == Some(work.name);
-        let is_left_out = match command.only {
+        let is_skipped = match command.only {
             Some(_) => !is_named,
             None => options.quick && !work.is_quick,
         };
-        if is_left_out {
+        if is_skipped {
             continue;
         }
-        let answers = answers(work, options.samples(), patience)?;
-        page.work(work, &answers)?;
+
+        let results = measure_rounds(work, options.samples(), timeout)?;
+        page.work(work, &results)?;
     }
     page.end()
 }
 
 /// A contender's name, and its results in all rounds.
-type Answers = (&'static str, Vec<Answer>);
+type Results = (&'static str, Vec<Answer>);
 
-/// Runs each contender once per round. One that fails or times out is not run again.
-fn answers(work: &Work, rounds: usize, patience: Duration) -> Result<Vec<Answers>, Error> {
+/// Runs each contender once per round. A contender that fails or times out is not run again.
+fn measure_rounds(work: &Work, rounds: usize, timeout: Duration) -> Result<Vec<Results>, Error> {
     let contenders = work.contenders();
-    let mut answers: Vec<Answers> = contenders.iter().map(|name| (*name, Vec::new())).collect();
+    let mut results: Vec<Results> = contenders.iter().map(|name| (*name, Vec::new())).collect();
     for _ in 0..rounds {
-        for (contender, answers) in &mut answers {
-            if answers.iter().all(|answer| matches!(answer, Answer::Done(_))) {
-                answers.push(ask(work.name, contender, patience)?);
+        for (contender, results) in &mut results {
+            if results.iter().all(|result| matches!(result, Answer::Done(_))) {
+                results.push(ask(work.name, contender, timeout)?);
             }
         }
     }
-    Ok(answers)
+    Ok(results)
 }

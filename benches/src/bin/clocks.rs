@@ -65,21 +65,23 @@ fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error>
     let mut page = Page::new(options.json, Some(kernel.clone()), speed).with_targets(targets);
     let effort = Effort::of(options);
     let plot = svg.map(Plot::open).transpose()?;
+
     page.prose(METHOD)?;
-    page.prose(&machine(&kernel, speed))?;
+    page.prose(&conditions(&kernel, speed))?;
     if cfg!(not(all(feature = "peers", minerva))) {
         page.prose(
             "\nPEERS ARE MISSING IN THIS BUILD (minerva, treeclocks, uhlc): `cargo xtask bench clocks` \
              builds them all.",
         )?;
     }
+
     let curve = dense(&mut page, effort)?;
     if let Some(plot) = plot {
         plot.draw(&curve)?;
     }
     fixed(&mut page, effort)?;
     if !options.quick {
-        dense_other_shares(&mut page, effort)?;
+        dense_extremes(&mut page, effort)?;
     }
     sparse_merges(&mut page, effort)?;
     comparisons(&mut page, effort, options.quick)?;
@@ -88,22 +90,23 @@ fn run(options: Options, svg: Option<&Path>, targets: bool) -> Result<(), Error>
     deliveries(&mut page, effort)?;
     intervals(&mut page, effort, options.quick)?;
     traces(&mut page, effort, options.quick)?;
+
     page.losses()?;
     page.bars()
 }
 
-/// The conditions of the measurement: inner loops, clock speed and compiler target.
-fn machine(kernel: &str, speed: Option<f64>) -> String {
+/// The conditions of the measurement: merge kernel, CPU frequency and compiler target.
+fn conditions(kernel: &str, speed: Option<f64>) -> String {
     let speed = speed.map_or_else(
         || "unknown, so no cycles are printed".to_owned(),
         |cycles| format!("{cycles:.2} cycles per nanosecond"),
     );
     let built_for = if cfg!(target_feature = "avx2") {
-        "more than the baseline of its target: the flag `target-cpu` or the like was given"
+        "more than the baseline of its target, with `target-cpu` or a similar flag"
     } else {
         "the baseline of its target, without a `target-cpu` flag"
     };
-    format!("This run\n  Loops of dense clocks: {kernel}. Core: {speed}. Built for {built_for}.")
+    format!("This run\n  Dense clock kernel: {kernel}. Core: {speed}. Built for {built_for}.")
 }
 
 fn dense(page: &mut Page, effort: Effort) -> Result<Curve, Error> {
@@ -136,12 +139,12 @@ fn fixed(page: &mut Page, effort: Effort) -> Result<(), Error> {
     Ok(())
 }
 
-fn dense_other_shares(page: &mut Page, effort: Effort) -> Result<(), Error> {
-    let shares = [
+fn dense_extremes(page: &mut Page, effort: Effort) -> Result<(), Error> {
+    let cases = [
         ("dense merge, none changing", Changing::None),
         ("dense merge, all changing", Changing::All),
     ];
-    for (case, changing) in shares {
+    for (case, changing) in cases {
         for n in [64, 1024] {
             let chain = Chain::new(n, changing, 1);
             let timed = time_anew(case, || merge::contenders(&chain), effort)?;
@@ -167,6 +170,7 @@ fn sparse_merges(page: &mut Page, effort: Effort) -> Result<(), Error> {
         };
         page.case(case, Size::Entries(16), &timed, bars)?;
     }
+
     let case = "sparse in place, same actors";
     let chain = Chain::new(16, Changing::Half, 1);
     let timed = time(case, &mut sparse::in_place(&chain), effort)?;
@@ -209,6 +213,7 @@ fn hybrid(page: &mut Page, effort: Effort) -> Result<(), Error> {
         let bars = [(On::Peer(hlc::UHLC), Bar::Times(2.0))];
         page.case(case, Size::Actors(1), &timed, &bars)?;
     }
+
     let case = "HLC tick, system clock";
     let timed = time(case, &mut hlc::tick_by_system_clock(), effort)?;
     page.case(case, Size::Actors(1), &timed, &[])
@@ -229,12 +234,13 @@ fn deliveries(page: &mut Page, effort: Effort) -> Result<(), Error> {
 
 fn intervals(page: &mut Page, effort: Effort, quick: bool) -> Result<(), Error> {
     page.prose("")?;
-    for (name, wrong, asked) in interval::wrong_answers() {
+    for (name, wrong, total) in interval::wrong_answers() {
         page.prose(&format!(
-            "{name}: {wrong} of {asked} comparisons are wrong (8 actors, random \
+            "{name}: {wrong} of {total} comparisons are wrong (8 actors, random \
              histories)."
         ))?;
     }
+
     let sizes: &[usize] = if quick { &[16] } else { &[4, 16, 64, 256] };
     for (case, operation) in [
         ("ITC join", interval::Operation::Join),

@@ -51,13 +51,13 @@ Caveats
 fn main() -> ExitCode {
     let command = Command::parse();
     if let (Some(work), Some(contender)) = (&command.one, &command.by) {
-        return ended(answer(work, contender, &command));
+        return ended(run_child(work, contender, &command));
     }
     ended(compare(&command))
 }
 
 /// Runs in the child process, and prints one line of JSON.
-fn answer(work: &str, contender: &str, command: &Command) -> Result<(), Error> {
+fn run_child(work: &str, contender: &str, command: &Command) -> Result<(), Error> {
     let done = run(work, contender, command.input.as_deref())?;
     let line =
         serde_json::to_string(&done).map_err(|error| Error::Output { why: error.to_string() })?;
@@ -72,6 +72,7 @@ fn compare(command: &Command) -> Result<(), Error> {
     if cfg!(not(feature = "peers")) {
         page.prose("\nNO PEERS IN THIS BUILD: `cargo xtask bench consistency` builds the peers.")?;
     }
+
     let names: Vec<&str> = works().iter().map(|work| work.name).collect();
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
         return Err(Error::Refused {
@@ -79,7 +80,8 @@ fn compare(command: &Command) -> Result<(), Error> {
             why: format!("unknown case {only:?}: the cases are {}", names.join(", ")),
         });
     }
-    let patience = Duration::from_secs(command.patience);
+
+    let timeout = Duration::from_secs(command.patience);
     for work in works() {
         let is_named = command.only.as_deref() == Some(work.name);
         if command.only.is_some() && !is_named || options.quick && !work.is_quick && !is_named {
@@ -92,36 +94,37 @@ fn compare(command: &Command) -> Result<(), Error> {
             ))?;
             continue;
         }
+
         let prepared = work.is_prepared.then(|| prepare(work.name)).transpose()?;
         let input = match &prepared {
             Some(file) => Some(file.as_path()),
             None => command.histories.as_deref().filter(|_| work.is_real),
         };
-        let answers = answers(&work, input, options.samples(), patience);
+        let results = measure_rounds(&work, input, options.samples(), timeout);
         if let Some(file) = &prepared {
             // A leftover temporary file is harmless.
             drop(std::fs::remove_file(file));
         }
-        page.work(&work, &answers?)?;
+        page.work(&work, &results?)?;
     }
     page.end()
 }
 
 /// A contender's name, and its results in all rounds.
-type Answers = (&'static str, Vec<Answer>);
+type Results = (&'static str, Vec<Answer>);
 
-fn answers(
+fn measure_rounds(
     work: &Work,
     input: Option<&Path>,
     rounds: usize,
-    patience: Duration,
-) -> Result<Vec<Answers>, Error> {
+    timeout: Duration,
+) -> Result<Vec<Results>, Error> {
     let contenders = work.contenders();
-    let mut answers: Vec<Answers> = contenders.iter().map(|name| (*name, Vec::new())).collect();
+    let mut results: Vec<Results> = contenders.iter().map(|name| (*name, Vec::new())).collect();
     for _ in 0..rounds {
-        for (contender, answers) in &mut answers {
-            answers.push(ask(work.name, contender, input, patience)?);
+        for (contender, results) in &mut results {
+            results.push(ask(work.name, contender, input, timeout)?);
         }
     }
-    Ok(answers)
+    Ok(results)
 }

@@ -9,7 +9,7 @@ use clap::Parser;
 /// Benchmarks Raft against other libraries: commits per CPU-second, allocations, messages
 ///
 /// Every library runs the same driver loop: all nodes in one thread, in-memory storage, no message
-/// loss. The other libraries are built only with `--features peers`, which `cargo xtask bench raft`
+/// loss. The other libraries are built only with `--features consensus`, which `cargo xtask bench raft`
 /// enables.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench raft --quick")]
@@ -50,7 +50,7 @@ Caveats
 
 fn main() -> ExitCode {
     let Command { options, uncut, graphs } = Command::parse();
-    ended(if graphs { survive(options) } else { run(options, uncut) })
+    ended(if graphs { run_graphs(options) } else { run(options, uncut) })
 }
 
 const GRAPHS: &str = "\
@@ -63,7 +63,7 @@ Method
   timeouts, over the histories that recovered. After a graph's first failure, its other
   histories are skipped.";
 
-fn survive(options: Options) -> Result<(), Error> {
+fn run_graphs(options: Options) -> Result<(), Error> {
     let report = Report::new("raft", "graph", "graphs", options.json);
     report.prose(GRAPHS)?;
     report.prose("\nlibrary          nodes      survived  median  longest")?;
@@ -93,17 +93,19 @@ fn run(options: Options, uncut: bool) -> Result<(), Error> {
              peers.",
         )?;
     }
+
     for load in Load::all(options.quick, !uncut) {
         let all = contenders.iter().copied();
         let contenders: Vec<_> = all.filter(|it| it.supports(&load)).collect();
         let names: Vec<&str> = contenders.iter().map(|contender| contender.name).collect();
-        let rates = interleave(&names, options.samples(), |place| contenders[place].run(&load))?;
-        let of = |ours: bool| {
+        let rates = interleave(&names, options.samples(), |index| contenders[index].run(&load))?;
+
+        let rates_of = |ours: bool| {
             let sides = contenders.iter().zip(&rates);
             sides.filter_map(move |(contender, rate)| (contender.ours == ours).then_some(rate))
         };
-        let peers: Vec<_> = of(false).collect();
-        report.case(&load.to_string(), of(true).next(), &peers)?;
+        let peers: Vec<_> = rates_of(false).collect();
+        report.case(&load.to_string(), rates_of(true).next(), &peers)?;
     }
     Ok(())
 }

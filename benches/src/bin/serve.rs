@@ -1,4 +1,4 @@
-//! `concord serve` and `service::Node` beside etcd and Redis.
+//! The `serve` benchmark binary: `concord serve` and `service::Node`, compared with etcd and Redis.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -9,23 +9,24 @@ use benches::{Error, Options, Report, Spread, ended};
 use clap::Parser;
 use serde_json::json;
 
-/// `concord serve` and `service::Node` beside etcd and Redis: CPU time of all servers for an operation, rate and times
+/// Benchmarks `concord serve` and `service::Node` against etcd and Redis: server CPU time per
+/// operation, throughput and latency
 ///
-/// `cargo xtask bench serve` builds the server first. etcd and redis-server come from the system;
-/// without them their rows are left out and named.
+/// `cargo xtask bench serve` builds the server first. etcd and redis-server must be installed;
+/// otherwise their rows are reported as not run.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench serve --quick")]
 struct Command {
     #[command(flatten)]
     options: Options,
-    /// The program `concord`
+    /// Path of the `concord` binary
     #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_SERVER")]
     #[arg(required_unless_present = "service_only")]
     concord: Option<PathBuf>,
     /// Run only the row of `service::Node`, which does not need `concord`
     #[arg(long)]
     service_only: bool,
-    /// Where the search for free ports begins
+    /// The first port to try when searching for free ports
     #[arg(long, value_name = "PORT", default_value_t = 21_000)]
     first_port: u16,
     /// A directory on the disk to measure [default: the directory for temporary files]
@@ -35,14 +36,14 @@ struct Command {
 
 const METHOD: &str = "\
 Method
-  Servers, clients and disk share this machine. Each client asks one operation after the other, on a
-  connection of its own to the leader. A put sets one of 100,000 keys to 256 bytes and is durable
-  before its answer; a get is linearizable. The servers take turns, and each turn begins with empty
-  folders. CPU is user and system time of all servers; the clients' is not in it. Log bytes are those
-  of the leader, by its own count. `service::Node` is a library: its three nodes and the callers share
-  one process, so its callers need no connection, and their CPU time is included.";
+  Servers, clients and disk share this machine. Each client sends one request at a time, on its
+  own connection to the leader. A put sets one of 100,000 keys to 256 bytes, and is durable before
+  it is acknowledged; a get is linearizable. The servers are measured alternately, each time with
+  empty data directories. CPU is user and system time of all servers, excluding the clients. Log
+  bytes are those that the leader reports. `service::Node` is a library: its three nodes and the
+  callers share one process, so the callers need no connection, and their CPU time is included.";
 
-/// A load, and what the project asks of itself beside the peer.
+/// A workload, and the project's targets relative to the competing server.
 struct Row {
     name: &'static str,
     nodes: u16,
@@ -50,22 +51,22 @@ struct Row {
     work: Work,
     ours: Kind,
     peer: Kind,
-    bars: &'static [Bar],
+    targets: &'static [Target],
 }
 
-struct Bar {
+struct Target {
     name: &'static str,
-    /// Ours divided by the peer's.
+    /// Our result divided by the competing server's.
     ratio: fn(&Outcome, &Outcome) -> f64,
-    most: Option<f64>,
-    least: Option<f64>,
+    at_most: Option<f64>,
+    at_least: Option<f64>,
 }
 
-const CPU: Bar = Bar {
+const CPU: Target = Target {
     name: "CPU",
     ratio: |ours, peer| ours.cpu.as_secs_f64() / peer.cpu.as_secs_f64(),
-    most: Some(1.0 / 3.0),
-    least: None,
+    at_most: Some(1.0 / 3.0),
+    at_least: None,
 };
 const ROWS: [Row; 5] = [
     Row {
@@ -75,14 +76,14 @@ const ROWS: [Row; 5] = [
         work: Work::Put,
         ours: Kind::Concord,
         peer: Kind::Etcd,
-        bars: &[
+        targets: &[
             CPU,
-            Bar { name: "rate", ratio: rate, most: None, least: Some(2.0) },
-            Bar {
+            Target { name: "rate", ratio: rate, at_most: None, at_least: Some(2.0) },
+            Target {
                 name: "p99",
                 ratio: |ours, peer| ours.p99.as_secs_f64() / peer.p99.as_secs_f64(),
-                most: Some(1.0),
-                least: None,
+                at_most: Some(1.0),
+                at_least: None,
             },
         ],
     },
@@ -93,11 +94,11 @@ const ROWS: [Row; 5] = [
         work: Work::Put,
         ours: Kind::Concord,
         peer: Kind::Etcd,
-        bars: &[Bar {
+        targets: &[Target {
             name: "median",
             ratio: |ours, peer| ours.median.as_secs_f64() / peer.median.as_secs_f64(),
-            most: Some(0.6),
-            least: None,
+            at_most: Some(0.6),
+            at_least: None,
         }],
     },
     Row {
@@ -107,7 +108,7 @@ const ROWS: [Row; 5] = [
         work: Work::Get,
         ours: Kind::Concord,
         peer: Kind::Etcd,
-        bars: &[CPU],
+        targets: &[CPU],
     },
     Row {
         name: "durable put, 1 node, 64 clients",
@@ -116,7 +117,7 @@ const ROWS: [Row; 5] = [
         work: Work::Put,
         ours: Kind::Concord,
         peer: Kind::Redis,
-        bars: &[Bar { name: "rate", ratio: rate, most: None, least: Some(0.8) }],
+        targets: &[Target { name: "rate", ratio: rate, at_most: None, at_least: Some(0.8) }],
     },
     Row {
         name: "durable write through service::Node, 3 nodes, 64 callers",
@@ -125,7 +126,7 @@ const ROWS: [Row; 5] = [
         work: Work::Put,
         ours: Kind::Service,
         peer: Kind::Etcd,
-        bars: &[Bar { name: "rate", ratio: rate, most: None, least: Some(3.0) }],
+        targets: &[Target { name: "rate", ratio: rate, at_most: None, at_least: Some(3.0) }],
     },
 ];
 
@@ -146,6 +147,7 @@ fn run(command: &Command) -> Result<(), Error> {
             ours.extend(sample(command, row, row.ours)?);
             peers.extend(sample(command, row, row.peer)?);
         }
+
         if command.options.json {
             for (kind, outcomes) in [(row.ours, &ours), (row.peer, &peers)] {
                 for outcome in outcomes {
@@ -154,6 +156,7 @@ fn run(command: &Command) -> Result<(), Error> {
             }
             continue;
         }
+
         println!("\n{}", row.name);
         println!(
             "  {:<34} {:>8} {:>10} {:>10} {:>10} {:>10}",
@@ -162,10 +165,11 @@ fn run(command: &Command) -> Result<(), Error> {
         for (kind, outcomes) in [(row.ours, &ours), (row.peer, &peers)] {
             println!("{}", line(kind, outcomes));
         }
-        for bar in row.bars {
-            let ratios = ours.iter().zip(&peers).map(|(a, b)| (bar.ratio)(a, b));
+
+        for target in row.targets {
+            let ratios = ours.iter().zip(&peers).map(|(a, b)| (target.ratio)(a, b));
             if let Some(ratio) = Spread::of(&ratios.collect::<Vec<_>>()) {
-                println!("{}", verdict(bar, ratio));
+                println!("{}", verdict(target, ratio));
             }
         }
     }
@@ -178,27 +182,29 @@ fn sample(command: &Command, row: &Row, kind: Kind) -> Result<Option<Outcome>, E
         Kind::Etcd => Path::new("etcd"),
         Kind::Redis => Path::new("redis-server"),
     };
-    let place = command.folder.clone().unwrap_or_else(std::env::temp_dir);
-    let folder = place.join(format!("concord-bench-{}", std::process::id()));
+    let parent = command.folder.clone().unwrap_or_else(std::env::temp_dir);
+    let dir = parent.join(format!("concord-bench-{}", std::process::id()));
     let output = |error: std::io::Error| Error::Output { why: error.to_string() };
-    std::fs::create_dir_all(&folder).map_err(output)?;
+    std::fs::create_dir_all(&dir).map_err(output)?;
+
     let seconds = if command.options.quick { 2 } else { 5 };
     let measured =
-        Servers::start(kind, program, row.nodes, &folder, command.first_port).and_then(|servers| {
+        Servers::start(kind, program, row.nodes, &dir, command.first_port).and_then(|servers| {
             let servers = servers.as_ref();
             let outcome =
                 servers.map(|it| measure(it, row.work, row.clients, Duration::from_secs(seconds)));
             outcome.transpose()
         });
-    // Nodes of `--local` end a moment after the process that started them.
+
+    // With `--local`, the nodes exit shortly after their parent process.
     std::thread::sleep(Duration::from_millis(500));
-    std::fs::remove_dir_all(&folder).map_err(output)?;
+    std::fs::remove_dir_all(&dir).map_err(output)?;
     measured
 }
 
 fn line(kind: Kind, outcomes: &[Outcome]) -> String {
-    let middle = |of: fn(&Outcome) -> f64| {
-        let all: Vec<f64> = outcomes.iter().map(of).collect();
+    let median_of = |metric: fn(&Outcome) -> f64| {
+        let all: Vec<f64> = outcomes.iter().map(metric).collect();
         Spread::of(&all).map_or(f64::NAN, |spread| spread.median)
     };
     if outcomes.is_empty() {
@@ -207,23 +213,23 @@ fn line(kind: Kind, outcomes: &[Outcome]) -> String {
     format!(
         "  {:<34} {:>8.0} {:>10.2} {:>10.2} {:>10.1} {:>10.0}",
         kind.name(),
-        middle(|it| it.rate),
-        middle(|it| it.median.as_secs_f64() * 1e3),
-        middle(|it| it.p99.as_secs_f64() * 1e3),
-        middle(|it| it.cpu.as_secs_f64() * 1e6),
-        middle(|it| it.log_bytes.unwrap_or(f64::NAN)),
+        median_of(|it| it.rate),
+        median_of(|it| it.median.as_secs_f64() * 1e3),
+        median_of(|it| it.p99.as_secs_f64() * 1e3),
+        median_of(|it| it.cpu.as_secs_f64() * 1e6),
+        median_of(|it| it.log_bytes.unwrap_or(f64::NAN)),
     )
 }
 
-fn verdict(bar: &Bar, ratio: Spread) -> String {
+fn verdict(target: &Target, ratio: Spread) -> String {
     let Spread { median, min, max } = ratio;
-    let is_met =
-        bar.most.is_none_or(|most| median <= most) && bar.least.is_none_or(|least| median >= least);
-    let limit = match (bar.most, bar.least) {
-        (Some(most), _) => format!("at most {most:.2}"),
-        (None, least) => format!("at least {:.2}", least.unwrap_or_default()),
+    let is_met = target.at_most.is_none_or(|at_most| median <= at_most)
+        && target.at_least.is_none_or(|at_least| median >= at_least);
+    let limit = match (target.at_most, target.at_least) {
+        (Some(at_most), _) => format!("at most {at_most:.2}"),
+        (None, at_least) => format!("at least {:.2}", at_least.unwrap_or_default()),
     };
-    let name = bar.name;
+    let name = target.name;
     let verdict = if is_met { "met" } else { "NOT met" };
     format!("  {name}, ours/peer: {median:.2} ({min:.2}..{max:.2}), {limit}: {verdict}")
 }

@@ -56,10 +56,11 @@ fn run(options: Options, madsim: Option<Child>) -> Result<(), Error> {
         report
             .prose("\nNO TURMOIL IN THIS BUILD: `cargo xtask bench simulator` builds the peers.")?;
     }
+
     let contenders = contenders(madsim);
     let names: Vec<&str> = contenders.iter().map(|contender| contender.name).collect();
     for load in [Load::PING_PONG, Load::FOUR_CLIENTS] {
-        let rates = interleave(&names, options.samples(), |place| contenders[place].run(load))?;
+        let rates = interleave(&names, options.samples(), |index| contenders[index].run(load))?;
         let sides = || contenders.iter().zip(&rates);
         let peers: Vec<_> = sides()
             .filter_map(|(contender, rate)| contender.ours.is_none().then_some(rate))

@@ -21,6 +21,7 @@ fn main() -> ExitCode {
             return ExitCode::from(2);
         }
     };
+
     match benches::simulator::run_madsim(load, messages) {
         Ok(sample) => {
             println!("{}", serde_json::json!(sample));

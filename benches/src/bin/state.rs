@@ -1,4 +1,4 @@
-//! Memory, start time and log size of nodes whose state is large.
+//! The `state` benchmark binary: memory, startup time and log size of nodes with a large state.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -8,7 +8,7 @@ use benches::{Error, Options, ended, print_json, print_line};
 use clap::{Parser, ValueEnum};
 use serde_json::json;
 
-/// Memory, start time and log size of nodes whose state is large (Linux)
+/// Benchmarks memory, startup time and log size of nodes with a large state (Linux)
 ///
 /// `cargo xtask bench state` builds the programs first. The full size needs about 4 GB of
 /// memory and 20 GB of disk.
@@ -20,7 +20,7 @@ struct Command {
     /// Run only this part; can be repeated
     #[arg(long, value_name = "PART")]
     only: Vec<Part>,
-    /// The program `concord` or `concord-server`, for `restart` and `memory`
+    /// Path of the `concord` or `concord-server` binary, for `restart` and `memory`
     #[arg(long, value_name = "PATH", env = "CONCORD_BENCH_SERVER")]
     concord: Option<PathBuf>,
     /// The example `store` of the crate `service`, for `disk`
@@ -51,7 +51,7 @@ struct Command {
     /// `memory`: how often each key is overwritten
     #[arg(long, value_name = "COUNT", default_value_t = 5)]
     overwrites: u16,
-    /// Where the search for free ports begins
+    /// The first port to try when searching for free ports
     #[arg(long, value_name = "PORT", default_value_t = 23_000)]
     first_port: u16,
     /// A directory on the disk to measure [default: the directory for temporary files]
@@ -61,11 +61,11 @@ struct Command {
 
 #[derive(Clone, Copy, Eq, PartialEq, ValueEnum)]
 enum Part {
-    /// A service on redb: memory, start after kill -9, and the log directory
+    /// A service on redb: memory, startup time after kill -9, and log size
     Disk,
-    /// A service in memory: the pause and the memory of its snapshots
+    /// An in-memory service: pause time and memory use of snapshots
     Snapshot,
-    /// The restart of the server, beside redis-server
+    /// The restart time of the server, compared with redis-server
     Restart,
     /// The peak memory of the server under a limit
     Memory,
@@ -91,56 +91,62 @@ fn run(command: &Command) -> Result<(), Error> {
     if !json {
         print_line(METHOD)?;
     }
+
     if wants(Part::Disk) {
         let store = program(command.store.as_deref(), "--store")?;
         let large = command.disk_mb.unwrap_or(if quick { 100 } else { 2_000 });
-        command.measure(|place| on_disk(store, place, [large / 10, large], samples))?;
+        command.measure(|location| on_disk(store, location, [large / 10, large], samples))?;
     }
+
     if wants(Part::Snapshot) {
         let queue = program(command.queue.as_deref(), "--queue")?;
         let size_mb = command.snapshot_mb.unwrap_or(if quick { 70 } else { 230 });
-        command.measure(|place| snapshots(queue, place, size_mb))?;
+        command.measure(|location| snapshots(queue, location, size_mb))?;
     }
+
     if wants(Part::Restart) {
         let concord = program(command.concord.as_deref(), "--concord")?;
         let keys = command.keys.unwrap_or(if quick { 500_000 } else { 10_000_000 });
-        command.measure(|place| restart(concord, place, keys, samples))?;
+        command.measure(|location| restart(concord, location, keys, samples))?;
     }
+
     if wants(Part::Memory) {
         let concord = program(command.concord.as_deref(), "--concord")?;
-        let usual: &[u16] = if quick { &[1_000] } else { &[1_000, 16] };
-        for &bytes in if command.value_bytes.is_empty() { usual } else { &command.value_bytes } {
+        let defaults: &[u16] = if quick { &[1_000] } else { &[1_000, 16] };
+        for &bytes in if command.value_bytes.is_empty() { defaults } else { &command.value_bytes } {
             let load = Limited {
                 nodes: command.nodes.unwrap_or(if quick { 1 } else { 3 }).into(),
                 limit_mib: command.limit_mib,
                 value_bytes: bytes.into(),
                 overwrites: command.overwrites.into(),
             };
-            command.measure(|place| memory(concord, place, load))?;
+            command.measure(|location| memory(concord, location, load))?;
         }
     }
     Ok(())
 }
 
 fn program<'a>(path: Option<&'a Path>, option: &str) -> Result<&'a Path, Error> {
-    let why = format!("{option} PATH names it, and --only selects other parts");
+    let why = format!("specify it with {option} PATH, or select other parts with --only");
     path.ok_or_else(|| Error::Child { program: "the measured program".to_owned(), why })
 }
 
 impl Command {
-    /// Runs a measurement in a directory of its own, and prints its figures.
+    /// Runs a measurement in a temporary directory, and prints its results.
     fn measure(
         &self,
         measure: impl FnOnce(&Place) -> Result<Vec<Figure>, Error>,
     ) -> Result<(), Error> {
         let parent = self.folder.clone().unwrap_or_else(std::env::temp_dir);
         let directory = parent.join(format!("concord-bench-{}", std::process::id()));
-        let place = Place { directory, first_port: self.first_port };
+        let location = Place { directory, first_port: self.first_port };
         let output =
-            |error| Error::Output { why: format!("{}: {error}", place.directory.display()) };
-        std::fs::create_dir_all(&place.directory).map_err(output)?;
-        let figures = measure(&place);
-        std::fs::remove_dir_all(&place.directory).map_err(output)?;
+            |error| Error::Output { why: format!("{}: {error}", location.directory.display()) };
+
+        std::fs::create_dir_all(&location.directory).map_err(output)?;
+        let figures = measure(&location);
+        std::fs::remove_dir_all(&location.directory).map_err(output)?;
+
         figures?.iter().try_for_each(|figure| {
             if !self.options.json {
                 return print_line(&figure.to_string());

@@ -10,7 +10,7 @@ pub(super) struct Node {
     pub(super) latency_s: u32,
 }
 
-/// A question about all read-once systems over the nodes.
+/// The parameters of a search over all read-once quorum systems on the given nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Search {
     pub(super) nodes: Vec<Node>,
@@ -24,10 +24,10 @@ pub(super) struct Search {
     pub(super) is_front_wanted: bool,
 }
 
-/// A quorum system and what its nodes cost.
+/// A quorum system and the costs of its nodes.
 #[derive(Clone, Debug)]
 pub(super) enum System {
-    /// More than half of them.
+    /// Majority quorums over these nodes.
     Majority(Vec<Node>),
     /// A square grid of identical nodes, with this side length.
     Grid(usize),
@@ -37,29 +37,29 @@ const fn node(read_capacity: f64, write_capacity: f64, latency_s: u32) -> Node {
     Node { read_capacity, write_capacity, latency_s }
 }
 
-/// Nodes that all differ: capacities between 1,000 and 5,000 in no order.
-fn unlike(count: usize) -> Vec<Node> {
-    let places = 0..count as u32;
-    let nodes = places.map(|place| {
-        let write = 500.0 + f64::from(place * 7 % 13) * 150.0;
-        node(2.0 * write, write, 1 + place * 5 % 7)
+/// Returns nodes with distinct, unsorted read capacities between 1,000 and 5,000.
+fn heterogeneous(count: usize) -> Vec<Node> {
+    let indices = 0..count as u32;
+    let nodes = indices.map(|index| {
+        let write = 500.0 + f64::from(index * 7 % 13) * 150.0;
+        node(2.0 * write, write, 1 + index * 5 % 7)
     });
     nodes.collect()
 }
 
 /// The system of a case. Half of its operations are reads.
 pub(super) fn system(work: &str) -> Option<System> {
-    let alike = |count| System::Majority(vec![node(1.0, 1.0, 1); count]);
+    let uniform = |count| System::Majority(vec![node(1.0, 1.0, 1); count]);
     Some(match work {
-        "majority-5" => alike(5),
-        "majority-7" => alike(7),
-        "majority-9" => alike(9),
-        "majority-13" => alike(13),
-        "majority-15" => alike(15),
-        "majority-17" => alike(17),
-        "majority-51" => alike(51),
-        "unlike-9" => System::Majority(unlike(9)),
-        "unlike-13" => System::Majority(unlike(13)),
+        "majority-5" => uniform(5),
+        "majority-7" => uniform(7),
+        "majority-9" => uniform(9),
+        "majority-13" => uniform(13),
+        "majority-15" => uniform(15),
+        "majority-17" => uniform(17),
+        "majority-51" => uniform(51),
+        "unlike-9" => System::Majority(heterogeneous(9)),
+        "unlike-13" => System::Majority(heterogeneous(13)),
         "grid-10x10" => System::Grid(10),
         _ => return None,
     })
@@ -67,29 +67,29 @@ pub(super) fn system(work: &str) -> Option<System> {
 
 /// The paper's six nodes: every second one is half as fast, and reads are ten times cheaper than
 /// writes.
-fn six() -> Vec<Node> {
+fn six_nodes() -> Vec<Node> {
     let writes = [1_000.0, 500.0].into_iter().cycle();
     let nodes = writes.zip(1..=6);
     nodes.map(|(write, latency_s)| node(10.0 * write, write, latency_s)).collect()
 }
 
 /// The published five nodes.
-fn five() -> Vec<Node> {
+fn five_nodes() -> Vec<Node> {
     let writes = [2_000.0, 1_000.0].into_iter().cycle();
     let nodes = writes.zip([1, 1, 3, 4, 5]);
     nodes.map(|(write, latency_s)| node(2.0 * write, write, latency_s)).collect()
 }
 
 /// The published mix of nine read fractions.
-fn nine() -> Vec<(f64, f64)> {
+fn read_mix() -> Vec<(f64, f64)> {
     let weights = [10.0, 20.0, 100.0, 100.0, 100.0, 60.0, 30.0, 30.0, 20.0];
-    let shares = (1..=9).rev().map(|tenths| f64::from(tenths) / 10.0);
-    shares.zip(weights).collect()
+    let fractions = (1..=9).rev().map(|tenths| f64::from(tenths) / 10.0);
+    fractions.zip(weights).collect()
 }
 
 /// The search parameters of a case.
 pub(super) fn search(work: &str) -> Option<Search> {
-    let of = |nodes, mix, resilience| Search {
+    let base = |nodes, mix, resilience| Search {
         nodes,
         mix,
         resilience,
@@ -103,19 +103,22 @@ pub(super) fn search(work: &str) -> Option<Search> {
             failures: 1,
             latency_s_max: Some(4),
             network_load_max: Some(4.0),
-            ..of(six(), vec![(0.75, 1.0)], 1)
+            ..base(six_nodes(), vec![(0.75, 1.0)], 1)
         },
-        "search-5" => of(five(), nine(), 1),
-        "search-5-all" => of(five(), nine(), 0),
-        "search-5-failure" => Search { failures: 1, ..of(five(), nine(), 1) },
-        "search-7" => of(unlike(7), vec![(0.6, 1.0)], 1),
-        "search-7-mix" => Search { is_front_wanted: false, ..of(unlike(7), nine(), 1) },
+        "search-5" => base(five_nodes(), read_mix(), 1),
+        "search-5-all" => base(five_nodes(), read_mix(), 0),
+        "search-5-failure" => Search { failures: 1, ..base(five_nodes(), read_mix(), 1) },
+        "search-7" => base(heterogeneous(7), vec![(0.6, 1.0)], 1),
+        "search-7-mix" => {
+            Search { is_front_wanted: false, ..base(heterogeneous(7), read_mix(), 1) }
+        }
         _ => return None,
     })
 }
 
-/// The fit and the quorums of an exact solution: `exact-lnkd-ssd-3-2-1` is that fit, N=3, R=2 and W=1.
-pub(super) fn solved(work: &str) -> Option<(Fit, Quorums)> {
+/// Parses the name of an exact staleness case: `exact-lnkd-ssd-3-2-1` selects the latency fit
+/// `lnkd-ssd` with N=3, R=2 and W=1.
+pub(super) fn exact_case(work: &str) -> Option<(Fit, Quorums)> {
     let mut parts = work.strip_prefix("exact-")?.rsplitn(4, '-');
     let mut number = || parts.next()?.parse().ok();
     let (write, read, replicas) = (number()?, number()?, number()?);

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Error, cpu_ns};
 
 /// Short computations are repeated for this long.
-const LAPS_NS: u64 = 100_000_000;
+const DURATION_NS_MIN: u64 = 100_000_000;
 
 /// The result of a contender.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Serialize)]
@@ -22,22 +22,22 @@ pub struct Done {
 }
 
 impl Done {
-    /// Measures `answer`, repeating it if it is short.
+    /// Measures `compute`, repeating it if it is short.
     ///
     /// # Errors
     ///
-    /// Those of `answer`.
-    pub fn of(mut answer: impl FnMut() -> Result<f64, Error>) -> Result<Self, Error> {
+    /// Propagates the errors of `compute`.
+    pub fn of(mut compute: impl FnMut() -> Result<f64, Error>) -> Result<Self, Error> {
         // The first call is a warm-up, unless it is long enough to count by itself.
         let mut start = cpu_ns();
-        let value = answer()?;
+        let value = compute()?;
         let mut spent = cpu_ns().saturating_sub(start);
         let mut laps = 1;
-        if spent < LAPS_NS {
+        if spent < DURATION_NS_MIN {
             (laps, spent) = (0, 0);
             start = cpu_ns();
-            while spent < LAPS_NS {
-                std::hint::black_box(answer()?);
+            while spent < DURATION_NS_MIN {
+                std::hint::black_box(compute()?);
                 laps += 1;
                 spent = cpu_ns().saturating_sub(start);
             }
@@ -49,20 +49,20 @@ impl Done {
 /// The outcome of a child process.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// It completed.
+    /// The child completed.
     Done(Done),
-    /// It was killed after this many seconds of wall-clock time.
+    /// The child was killed after this many seconds of wall-clock time.
     GivenUp(u64),
-    /// It failed with this message.
+    /// The child failed with this message.
     Failed(String),
 }
 
-/// Runs `work` with `contender` in a new process of this executable, with the timeout `patience`.
+/// Runs `work` with `contender` in a new process of this executable, and kills it after `timeout`.
 ///
 /// # Errors
 ///
 /// [`Error::Child`] if the process cannot be started, or prints invalid output.
-pub fn ask(work: &str, contender: &str, patience: Duration) -> Result<Answer, Error> {
+pub fn ask(work: &str, contender: &str, timeout: Duration) -> Result<Answer, Error> {
     let failed = |why: String| Error::Child { program: format!("{contender} on {work}"), why };
     let io = |error: std::io::Error| failed(error.to_string());
     let program = std::env::current_exe().map_err(io)?;
@@ -73,16 +73,18 @@ pub fn ask(work: &str, contender: &str, patience: Duration) -> Result<Answer, Er
         .stderr(Stdio::piped())
         .spawn()
         .map_err(io)?;
+
     // The child prints one short line, so the pipe cannot fill while we wait.
     let start = Instant::now();
     while child.try_wait().map_err(io)?.is_none() {
-        if start.elapsed() > patience {
+        if start.elapsed() > timeout {
             child.kill().map_err(io)?;
             child.wait().map_err(io)?;
-            return Ok(Answer::GivenUp(patience.as_secs()));
+            return Ok(Answer::GivenUp(timeout.as_secs()));
         }
         std::thread::sleep(Duration::from_millis(2));
     }
+
     let output = child.wait_with_output().map_err(io)?;
     if !output.status.success() {
         let text = String::from_utf8_lossy(&output.stderr);

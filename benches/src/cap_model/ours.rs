@@ -6,17 +6,17 @@ use strategy::search::{SearchQuestion, search};
 use strategy::{Costs, Limits, Objective, Question, ReadFractions, optimize};
 
 use super::input::{self, Node, Search, System};
-use super::{Done, refused, table::OURS};
+use super::{Done, contender_error, table::OURS};
 use crate::Error;
 
 pub(super) fn run(work: &str) -> Result<Done, Error> {
     if let Some(system) = input::system(work) {
         return Done::of(|| load(&system));
     }
-    if let Some(asked) = input::search(work) {
-        return Done::of(|| searched(&asked));
+    if let Some(params) = input::search(work) {
+        return Done::of(|| best_load(&params));
     }
-    if let Some((fit, quorums)) = input::solved(work) {
+    if let Some((fit, quorums)) = input::exact_case(work) {
         return Done::of(|| exact(fit, quorums));
     }
     match work {
@@ -25,7 +25,7 @@ pub(super) fn run(work: &str) -> Result<Done, Error> {
             let pairs = [(1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (1, 3)];
             Done::of(|| sampled(&pairs))
         }
-        _ => Err(refused("the benchmark", format!("unknown case {work:?}"))),
+        _ => Err(contender_error("the benchmark", format!("unknown case {work:?}"))),
     }
 }
 
@@ -39,7 +39,7 @@ fn costs(node: &Node) -> Costs {
 
 /// Computes the optimal load. The time includes building the quorum system.
 fn load(system: &System) -> Result<f64, Error> {
-    let failed = |error: &dyn ToString| refused(OURS, error.to_string());
+    let failed = |error: &dyn ToString| contender_error(OURS, error.to_string());
     let (system, nodes) = match system {
         System::Majority(nodes) => {
             let system = QuorumSystem::majority(0..nodes.len());
@@ -51,6 +51,7 @@ fn load(system: &System) -> Result<f64, Error> {
             (system.map_err(|error| failed(&error))?, Vec::new())
         }
     };
+
     let costs_of = |node: &usize| nodes.get(*node).map_or(Costs::UNIT, costs);
     let half = ReadFractions::one(0.5).map_err(|error| failed(&error))?;
     let question = Question::new(Objective::Load, half);
@@ -58,25 +59,26 @@ fn load(system: &System) -> Result<f64, Error> {
     Ok(optimum.metrics.load)
 }
 
-fn searched(asked: &Search) -> Result<f64, Error> {
-    let failed = |error: &dyn ToString| refused(OURS, error.to_string());
-    let mix = ReadFractions::weighted(&asked.mix).map_err(|error| failed(&error))?;
+fn best_load(params: &Search) -> Result<f64, Error> {
+    let failed = |error: &dyn ToString| contender_error(OURS, error.to_string());
+    let mix = ReadFractions::weighted(&params.mix).map_err(|error| failed(&error))?;
     let question = Question {
         limits: Limits {
             load_max: None,
-            latency_ms_max: asked.latency_s_max.map(|most| 1_000.0 * f64::from(most)),
-            network_load_max: asked.network_load_max,
+            latency_ms_max: params.latency_s_max.map(|max| 1_000.0 * f64::from(max)),
+            network_load_max: params.network_load_max,
         },
-        failures: asked.failures,
+        failures: params.failures,
         ..Question::new(Objective::Load, mix)
     };
     let question = SearchQuestion {
-        resilience_min: asked.resilience,
-        is_front_wanted: asked.is_front_wanted,
+        resilience_min: params.resilience,
+        is_front_wanted: params.is_front_wanted,
         ..SearchQuestion::new(question)
     };
-    let costs_of = |node: &usize| asked.nodes.get(*node).map_or(Costs::UNIT, costs);
-    let outcome = search(0..asked.nodes.len(), costs_of, &question, || true);
+
+    let costs_of = |node: &usize| params.nodes.get(*node).map_or(Costs::UNIT, costs);
+    let outcome = search(0..params.nodes.len(), costs_of, &question, || true);
     let outcome = outcome.map_err(|error| failed(&error))?;
     match outcome.best() {
         Some(best) if outcome.is_complete && outcome.unsolved == 0 => Ok(best.optimum.metrics.load),
@@ -84,9 +86,9 @@ fn searched(asked: &Search) -> Result<f64, Error> {
     }
 }
 
-/// From the delays to the probabilities at any time.
+/// Solves the staleness model exactly, and queries a quantile and the consistency probabilities.
 fn exact(fit: Fit, quorums: Quorums) -> Result<f64, Error> {
-    let solved = || {
+    let solve = || {
         let exact = Exact::new(&fit.wars()?, quorums, Asks::All)?;
         exact.visibility_ms(0.999)?;
         for t in 0..100_u32 {
@@ -94,11 +96,11 @@ fn exact(fit: Fit, quorums: Quorums) -> Result<f64, Error> {
         }
         exact.consistent_at(0.0)
     };
-    solved().map_err(|error: staleness::StalenessError| refused(OURS, error))
+    solve().map_err(|error: staleness::StalenessError| contender_error(OURS, error))
 }
 
 fn sampled(pairs: &[(u32, u32)]) -> Result<f64, Error> {
-    let drawn = || {
+    let sample = || {
         let pairs: Result<Vec<Quorums>, _> =
             pairs.iter().map(|(read, write)| Quorums::new(3, *read, *write)).collect();
         let pairs = pairs?;
@@ -108,5 +110,5 @@ fn sampled(pairs: &[(u32, u32)]) -> Result<f64, Error> {
         samples.visibility_ms(first, 0.999)?;
         Ok(samples.consistent_at(first, 0.0)?.value)
     };
-    drawn().map_err(|error: staleness::StalenessError| refused(OURS, error))
+    sample().map_err(|error: staleness::StalenessError| contender_error(OURS, error))
 }

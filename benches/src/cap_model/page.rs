@@ -7,13 +7,13 @@ use crate::error::{note, print_line};
 use crate::{Error, Spread};
 
 /// The relative tolerance within which two results are equal.
-const SAME: f64 = 1e-6;
+const TOLERANCE: f64 = 1e-6;
 
 /// Prints results as they are measured.
 #[derive(Debug)]
 pub struct Page {
     json: bool,
-    bars: usize,
+    targets: usize,
     missed: Vec<String>,
 }
 
@@ -43,7 +43,7 @@ impl Page {
     /// error.
     #[must_use]
     pub const fn new(json: bool) -> Self {
-        Self { json, bars: 0, missed: Vec::new() }
+        Self { json, targets: 0, missed: Vec::new() }
     }
 
     /// Prints explanatory text.
@@ -73,21 +73,22 @@ impl Page {
         });
         let values: Vec<(&str, f64)> = values.collect();
         if let Some((_, first)) = values.first() {
-            let is_other =
-                |value: &f64| (value - first).abs() > SAME * value.abs().max(first.abs());
-            if let Some((contender, _)) = values.iter().find(|(_, value)| is_other(value)) {
+            let differs =
+                |value: &f64| (value - first).abs() > TOLERANCE * value.abs().max(first.abs());
+            if let Some((contender, _)) = values.iter().find(|(_, value)| differs(value)) {
                 return Err(Error::Differs {
                     contender: (*contender).to_owned(),
                     case: work.name.to_owned(),
                 });
             }
         }
+
         if !self.json {
             print_line(&format!("\n{}: {}", work.name, work.about))?;
         }
-        for (place, row) in rows(work, answers).iter().enumerate() {
-            if let (Some(met), Some(bar), 0) = (row.met, &row.bar, place) {
-                self.bars += 1;
+        for (index, row) in rows(work, answers).iter().enumerate() {
+            if let (Some(met), Some(bar), 0) = (row.met, &row.bar, index) {
+                self.targets += 1;
                 if !met {
                     self.missed.push(format!("{}: {bar}", work.name));
                 }
@@ -109,8 +110,8 @@ impl Page {
     ///
     /// [`Error::Output`].
     pub fn end(&self) -> Result<(), Error> {
-        let met = self.bars - self.missed.len();
-        self.prose(&format!("\nTargets met: {met} of {}", self.bars))?;
+        let met = self.targets - self.missed.len();
+        self.prose(&format!("\nTargets met: {met} of {}", self.targets))?;
         for missed in &self.missed {
             self.prose(&format!("  NOT met  {missed}"))?;
         }
@@ -129,21 +130,22 @@ fn ms(answer: &Answer) -> Option<f64> {
     done(answer).map(|done| done.cpu_ns / 1e6)
 }
 
-/// One row per contender. The target is shown in ours.
+/// Returns one row per contender. Only our row shows the target.
 fn rows<'a>(work: &'a Work, answers: &'a [(&'a str, Vec<Answer>)]) -> Vec<Row<'a>> {
     let ours = answers.first().map_or(&[][..], |(_, answers)| answers);
     let mut rows: Vec<Row<'a>> = Vec::new();
     let mut peer = None;
-    for (place, (contender, answers)) in answers.iter().enumerate() {
+    for (index, (contender, answers)) in answers.iter().enumerate() {
         let times: Vec<f64> = answers.iter().filter_map(ms).collect();
         let both = answers.iter().zip(ours);
         let ratios: Vec<f64> =
             both.filter_map(|(theirs, ours)| Some(ms(theirs)? / ms(ours)?.max(1e-9))).collect();
         let spread = Spread::of(&times);
-        let ratio = Spread::of(&ratios).filter(|_| place > 0);
-        if place > 0 {
+        let ratio = Spread::of(&ratios).filter(|_| index > 0);
+        if index > 0 {
             peer = Some(ratio.map(|ratio| ratio.median));
         }
+
         let first = answers.iter().find_map(done);
         rows.push(Row {
             bench: "cap-model",
@@ -166,6 +168,7 @@ fn rows<'a>(work: &'a Work, answers: &'a [(&'a str, Vec<Answer>)]) -> Vec<Row<'a
             met: None,
         });
     }
+
     if let Some(row) = rows.first_mut()
         && let Some(bar) = work.bar.text()
     {
@@ -187,8 +190,8 @@ fn line(row: &Row<'_>) -> String {
     if let Some(why) = &row.why {
         line += &format!("  {why}");
     }
-    if let (Some(ratio), Some([least, most])) = (row.ratio, row.ratio_range) {
-        line += &format!("  {ratio:.1} x our CPU ({least:.1}..{most:.1})");
+    if let (Some(ratio), Some([min, max])) = (row.ratio, row.ratio_range) {
+        line += &format!("  {ratio:.1} x our CPU ({min:.1}..{max:.1})");
     }
     if let Some(bar) = &row.bar {
         line += &match row.met {
@@ -204,27 +207,27 @@ impl Bar {
     /// `None` if there is no target.
     fn text(&self) -> Option<String> {
         let parts = [
-            self.ms_max.map(|most| format!("<= {most} ms")),
-            self.ratio_min.map(|least| format!(">= {least} x the peer's speed")),
+            self.ms_max.map(|max| format!("<= {max} ms")),
+            self.ratio_min.map(|min| format!(">= {min} x the peer's speed")),
             self.is_answer_enough.then(|| "an answer".to_owned()),
         ];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
         (!parts.is_empty()).then(|| parts.join(", "))
     }
 
-    /// `peer` says whether a peer ran, and gives its CPU time divided by ours if it finished. A
-    /// peer that timed out is slower by an unknown factor, which only meets a target ratio of 1.
+    /// `peer` says whether a competitor ran, and gives its CPU time divided by ours if it finished. A
+    /// competitor that timed out is slower by an unknown factor, which only meets a target ratio of 1.
     fn is_met(&self, ms: Option<f64>, peer: Option<Option<f64>>) -> Option<bool> {
         let Some(ms) = ms else {
             return Some(false);
         };
-        if self.ms_max.is_some_and(|most| ms > most) {
+        if self.ms_max.is_some_and(|max| ms > max) {
             return Some(false);
         }
         match (self.ratio_min, peer) {
             (None, _) => Some(true),
             (Some(_), None) => None,
-            (Some(least), Some(ratio)) => Some(ratio.map_or(least <= 1.0, |ratio| ratio >= least)),
+            (Some(min), Some(ratio)) => Some(ratio.map_or(min <= 1.0, |ratio| ratio >= min)),
         }
     }
 }
@@ -234,12 +237,13 @@ mod tests {
     use super::Bar;
 
     #[test]
-    fn a_bar_without_a_figure_is_not_met_and_without_a_peer_is_not_judged() {
+    fn target_check_handles_missing_measurements() {
         let ratio = Bar { ratio_min: Some(5.0), ..Bar::default() };
         assert_eq!(ratio.is_met(Some(1.0), None), None);
         assert_eq!(ratio.is_met(Some(1.0), Some(None)), Some(false));
         assert_eq!(ratio.is_met(Some(1.0), Some(Some(4.9))), Some(false));
         assert_eq!(ratio.is_met(Some(1.0), Some(Some(5.0))), Some(true));
+
         let time = Bar { ms_max: Some(1.0), ..Bar::default() };
         assert_eq!(time.is_met(None, None), Some(false));
         assert_eq!(time.is_met(Some(1.1), None), Some(false));

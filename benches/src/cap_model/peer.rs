@@ -8,17 +8,17 @@ use quoracle::{
 };
 
 use super::input::{self, Search, System};
-use super::{Done, refused, table::QUORACLE};
+use super::{Done, contender_error, table::QUORACLE};
 use crate::Error;
 
 pub(super) fn run(work: &str) -> Result<Done, Error> {
     if let Some(system) = input::system(work) {
-        return Done::of(|| load(&system).map_err(|error| refused(QUORACLE, error)));
+        return Done::of(|| load(&system).map_err(|error| contender_error(QUORACLE, error)));
     }
-    if let Some(asked) = input::search(work) {
-        return Done::of(|| searched(&asked).map_err(|error| refused(QUORACLE, error)));
+    if let Some(params) = input::search(work) {
+        return Done::of(|| best_load(&params).map_err(|error| contender_error(QUORACLE, error)));
     }
-    Err(refused(QUORACLE, format!("unknown case {work:?}")))
+    Err(contender_error(QUORACLE, format!("unknown case {work:?}")))
 }
 
 fn nodes(nodes: &[input::Node]) -> Result<Vec<Node<u32>>, quoracle::Error> {
@@ -34,39 +34,42 @@ fn nodes(nodes: &[input::Node]) -> Result<Vec<Node<u32>>, quoracle::Error> {
 /// Computes the optimal load. The time includes building the quorum system.
 fn load(system: &System) -> Result<f64, quoracle::Error> {
     let reads: Expr<u32> = match system {
-        System::Majority(of) => majority(nodes(of)?.into_iter().map(Expr::Node).collect())?,
+        System::Majority(members) => {
+            majority(nodes(members)?.into_iter().map(Expr::Node).collect())?
+        }
         System::Grid(side) => {
             let side = *side as u32;
             let row = |row: u32| {
                 let columns = (0..side).map(|column| Expr::Node(Node::new(row * side + column)));
-                columns.reduce(|one, other| one * other)
+                columns.reduce(|left, right| left * right)
             };
-            let rows = (0..side).filter_map(row).reduce(|one, other| one + other);
+            let rows = (0..side).filter_map(row).reduce(|left, right| left + right);
             rows.unwrap_or_else(|| Expr::Node(Node::new(0)))
         }
     };
+
     let half = Distribution::fixed(0.5)?;
-    let none = StrategyLimits::default();
+    let no_limits = StrategyLimits::default();
     let system = QuorumSystem::from_reads(reads);
-    let strategy = system.strategy(Objective::Load, Some(&half), None, &none, 0)?;
+    let strategy = system.strategy(Objective::Load, Some(&half), None, &no_limits, 0)?;
     strategy.load(Some(&half), None)
 }
 
-fn searched(asked: &Search) -> Result<f64, quoracle::Error> {
-    let mix = Distribution::weighted(&asked.mix)?;
+fn best_load(params: &Search) -> Result<f64, quoracle::Error> {
+    let mix = Distribution::weighted(&params.mix)?;
     let config = SearchConfig {
         optimize: Objective::Load,
-        resilience: asked.resilience,
+        resilience: params.resilience,
         limits: StrategyLimits {
             load: None,
-            network: asked.network_load_max,
-            latency: asked.latency_s_max.map(|most| Duration::from_secs(u64::from(most))),
+            network: params.network_load_max,
+            latency: params.latency_s_max.map(|max| Duration::from_secs(u64::from(max))),
         },
         read_fraction: Some(mix.clone()),
         write_fraction: None,
-        f: asked.failures,
+        f: params.failures,
         timeout: Duration::ZERO,
     };
-    let found = search(&nodes(&asked.nodes)?, &config)?;
+    let found = search(&nodes(&params.nodes)?, &config)?;
     found.strategy.load(Some(&mix), None)
 }

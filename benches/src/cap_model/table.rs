@@ -2,7 +2,7 @@
 
 /// The name of our contender.
 pub(super) const OURS: &str = "cap-model";
-/// The peer, which enumerates all quorums and solves a linear program over them.
+/// The competitor, which enumerates all quorums and solves a linear program over them.
 pub(super) const QUORACLE: &str = "quoracle 2.1.1";
 
 /// The targets of a case; `None` sets no target.
@@ -10,7 +10,7 @@ pub(super) const QUORACLE: &str = "quoracle 2.1.1";
 pub struct Bar {
     /// The maximum CPU time in milliseconds.
     pub ms_max: Option<f64>,
-    /// The minimum speedup over the peer.
+    /// The minimum speedup over the competitor.
     pub ratio_min: Option<f64>,
     /// Whether finishing at all meets the target.
     pub is_answer_enough: bool,
@@ -27,14 +27,14 @@ pub struct Work {
     pub answer: &'static str,
     /// The project's target.
     pub bar: Bar,
-    /// Whether the peer supports this case.
+    /// Whether the competitor supports this case.
     pub has_peer: bool,
     /// Whether `--quick` includes this case.
     pub is_quick: bool,
 }
 
 impl Work {
-    /// Returns our name, and the peer's if this build has it.
+    /// Returns our name, and the competitor's if this build has it.
     #[must_use]
     pub fn contenders(&self) -> Vec<&'static str> {
         let peer = (self.has_peer && cfg!(feature = "quoracle")).then_some(QUORACLE);
@@ -42,7 +42,7 @@ impl Work {
     }
 }
 
-const fn times(ratio: f64) -> Bar {
+const fn speedup(ratio: f64) -> Bar {
     Bar { ms_max: None, ratio_min: Some(ratio), is_answer_enough: false }
 }
 
@@ -50,7 +50,7 @@ const fn within(ms: f64) -> Bar {
     Bar { ms_max: Some(ms), ratio_min: None, is_answer_enough: false }
 }
 
-const ANY: Bar = Bar { ms_max: None, ratio_min: None, is_answer_enough: true };
+const COMPLETES: Bar = Bar { ms_max: None, ratio_min: None, is_answer_enough: true };
 
 const NONE: Bar = Bar { ms_max: None, ratio_min: None, is_answer_enough: false };
 
@@ -62,31 +62,31 @@ const fn slow(work: Work) -> Work {
     Work { is_quick: false, ..work }
 }
 
-const fn alone(work: Work) -> Work {
+const fn without_peer(work: Work) -> Work {
     Work { has_peer: false, ..work }
 }
 
-const fn fresh(work: Work) -> Work {
+const fn staleness(work: Work) -> Work {
     Work { answer: "P(consistent at 0 ms)", has_peer: false, ..work }
 }
 
-/// The name says the fit, N, R and W.
-const fn solved(name: &'static str, bar: Bar) -> Work {
-    fresh(load(name, "staleness solved, and asked for 101 t and a quantile", bar))
+/// An exact staleness case. The name encodes the latency fit, N, R and W.
+const fn exact(name: &'static str, bar: Bar) -> Work {
+    staleness(load(name, "exact staleness, evaluated at 101 times and one quantile", bar))
 }
 
 /// Returns all cases in output order.
 #[must_use]
 pub const fn works() -> [Work; 29] {
     [
-        load("majority-5", "any 3 of 5, half of the operations are reads", times(1.0)),
-        load("majority-7", "any 4 of 7", times(1.0)),
-        load("majority-9", "any 5 of 9: 126 quorums", times(1.0)),
-        load("majority-13", "any 7 of 13: 1,716 quorums", times(5.0)),
-        slow(load("majority-15", "any 8 of 15: 6,435 quorums", times(50.0))),
+        load("majority-5", "any 3 of 5, half of the operations are reads", speedup(1.0)),
+        load("majority-7", "any 4 of 7", speedup(1.0)),
+        load("majority-9", "any 5 of 9: 126 quorums", speedup(1.0)),
+        load("majority-13", "any 7 of 13: 1,716 quorums", speedup(5.0)),
+        slow(load("majority-15", "any 8 of 15: 6,435 quorums", speedup(50.0))),
         slow(load("majority-17", "any 9 of 17: 24,310 quorums", NONE)),
-        load("unlike-9", "any 5 of 9 of different capacities", times(1.0)),
-        slow(load("unlike-13", "any 7 of 13 of different capacities", times(5.0))),
+        load("unlike-9", "any 5 of 9 of different capacities", speedup(1.0)),
+        slow(load("unlike-13", "any 7 of 13 of different capacities", speedup(5.0))),
         slow(load("majority-51", "any 26 of 51: 2.5e14 quorums", within(50.0))),
         slow(load("grid-10x10", "rows are read, 10^10 sets are written", within(50.0))),
         slow(load(
@@ -101,26 +101,30 @@ pub const fn works() -> [Work; 29] {
         )),
         slow(load("search-5-all", "search: the same, resilient or not", within(100.0))),
         slow(load("search-5-failure", "search: the same, tolerating a failure", within(100.0))),
-        slow(load("search-7", "search: 7 nodes, 1 read fraction, resilient to a failure", ANY)),
-        slow(alone(load(
+        slow(load(
+            "search-7",
+            "search: 7 nodes, 1 read fraction, resilient to a failure",
+            COMPLETES,
+        )),
+        slow(without_peer(load(
             "search-7-mix",
             "search: 7 nodes, 9 read fractions, resilient to a failure, the best only",
-            ANY,
+            COMPLETES,
         ))),
-        solved("exact-lnkd-ssd-3-1-1", within(10.0)),
-        solved("exact-lnkd-ssd-3-1-2", within(10.0)),
-        solved("exact-lnkd-ssd-3-2-1", within(10.0)),
-        solved("exact-lnkd-disk-3-1-1", within(10.0)),
-        solved("exact-lnkd-disk-3-1-2", within(10.0)),
-        solved("exact-lnkd-disk-3-2-1", within(10.0)),
-        solved("exact-ymmr-3-1-1", within(10.0)),
-        solved("exact-ymmr-3-1-2", within(10.0)),
-        solved("exact-ymmr-3-2-1", within(10.0)),
+        exact("exact-lnkd-ssd-3-1-1", within(10.0)),
+        exact("exact-lnkd-ssd-3-1-2", within(10.0)),
+        exact("exact-lnkd-ssd-3-2-1", within(10.0)),
+        exact("exact-lnkd-disk-3-1-1", within(10.0)),
+        exact("exact-lnkd-disk-3-1-2", within(10.0)),
+        exact("exact-lnkd-disk-3-2-1", within(10.0)),
+        exact("exact-ymmr-3-1-1", within(10.0)),
+        exact("exact-ymmr-3-1-2", within(10.0)),
+        exact("exact-ymmr-3-2-1", within(10.0)),
         // The slowest case with 15 replicas, and the slowest with R = 1.
-        slow(solved("exact-lnkd-disk-15-2-1", NONE)),
-        slow(solved("exact-lnkd-disk-15-1-1", NONE)),
-        fresh(load("sampler-1", "1,000,000 trials: LNKD-DISK, N=3, R=W=1", within(120.0))),
-        fresh(load(
+        slow(exact("exact-lnkd-disk-15-2-1", NONE)),
+        slow(exact("exact-lnkd-disk-15-1-1", NONE)),
+        staleness(load("sampler-1", "1,000,000 trials: LNKD-DISK, N=3, R=W=1", within(120.0))),
+        staleness(load(
             "sampler-6",
             "1,000,000 trials: all six pairs of R and W that can be stale or not, from one pass",
             within(250.0),

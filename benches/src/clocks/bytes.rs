@@ -13,16 +13,16 @@ pub const BINCODE_FIXED: &str = "bincode 2.0.1, fixed width";
 /// bincode with variable-length integers.
 pub const BINCODE_SHORT: &str = "bincode 2.0.1, variable width";
 
-/// A clock of `n` random counters below 2^20, and one that knows `changed` more actors' events.
+/// Returns a clock of `n` random counters below 2^20, and a copy with `changed` counters advanced.
 fn clocks(n: usize, changed: usize) -> Result<[VectorClock; 2], Error> {
     let mut random = Random::new(9);
     let mut counters: Vec<u64> = (0..n).map(|_| 1 + random.below((1 << 20) - 100)).collect();
-    let base = VectorClock::from_counters(&counters).map_err(refused)?;
+    let base = VectorClock::from_counters(&counters).map_err(clock_error)?;
     let step = n / changed.max(1);
-    for slot in (0..changed).map(|place| place * step) {
+    for slot in (0..changed).map(|index| index * step) {
         counters[slot] += 1 + random.below(50);
     }
-    let clock = VectorClock::from_counters(&counters).map_err(refused)?;
+    let clock = VectorClock::from_counters(&counters).map_err(clock_error)?;
     Ok([base, clock])
 }
 
@@ -40,39 +40,41 @@ fn clocks(n: usize, changed: usize) -> Result<[VectorClock; 2], Error> {
 pub fn rows(n: usize) -> Result<Vec<Row>, Error> {
     let [base, clock] = clocks(n, 4.min(n))?;
     let full = clock.to_bytes();
-    let delta = clock.diff(&base).map_err(refused)?.to_bytes();
+    let delta = clock.diff(&base).map_err(clock_error)?.to_bytes();
     check(&base, &clock, &full, &delta)?;
-    let barred = |row: Row, bar| if n == 64 { row.with_bar(bar) } else { row };
+
+    let with_target = |row: Row, bar| if n == 64 { row.with_bar(bar) } else { row };
     let (case, delta_case) = ("bytes, full", "bytes, 4 changed, on what was acknowledged");
-    let alone_case = "bytes, 4 changed, a delta of its own";
+    let standalone_case = "bytes, 4 changed, a delta of its own";
     let frame = frame(&base, &clock)?;
     let fixed = bincode_bytes(&clock, bincode::config::legacy())?;
     let short = bincode_bytes(&clock, bincode::config::standard())?;
-    let beside = |name, bytes| Row::bytes(case, n, full.len(), Some((name, bytes)));
+    let versus = |name, bytes| Row::bytes(case, n, full.len(), Some((name, bytes)));
     Ok(vec![
-        barred(Row::bytes(case, n, full.len(), None), Bar::Bytes(200)),
-        beside(BINCODE_FIXED, fixed.len()),
-        beside(BINCODE_SHORT, short.len()),
-        barred(Row::bytes(delta_case, n, frame.len(), None), Bar::Bytes(17)),
-        Row::bytes(alone_case, n, delta.len(), None),
+        with_target(Row::bytes(case, n, full.len(), None), Bar::Bytes(200)),
+        versus(BINCODE_FIXED, fixed.len()),
+        versus(BINCODE_SHORT, short.len()),
+        with_target(Row::bytes(delta_case, n, frame.len(), None), Bar::Bytes(17)),
+        Row::bytes(standalone_case, n, delta.len(), None),
     ])
 }
 
-/// The frame of `clock` after a thousand others, of which the last, with `base`, was acknowledged.
+/// Encodes the frame of `clock` after 1,000 acknowledged frames that carried `base`.
 fn frame(base: &VectorClock, clock: &VectorClock) -> Result<Vec<u8>, Error> {
     let mut sender = DeltaSender::new(1, 32);
     let mut receiver = DeltaReceiver::new(1, 32, clock.slots());
     let mut frame = Vec::new();
     for _ in 0..1000 {
         frame.clear();
-        sender.encode(base, &mut frame).map_err(refused)?;
-        receiver.decode(&frame).map_err(refused)?;
-        let held = receiver.acknowledgement();
-        sender.acknowledge(held).map_err(refused)?;
+        sender.encode(base, &mut frame).map_err(clock_error)?;
+        receiver.decode(&frame).map_err(clock_error)?;
+        let ack = receiver.acknowledgement();
+        sender.acknowledge(ack).map_err(clock_error)?;
     }
+
     frame.clear();
-    sender.encode(clock, &mut frame).map_err(refused)?;
-    if receiver.decode(&frame).map_err(refused)? != *clock {
+    sender.encode(clock, &mut frame).map_err(clock_error)?;
+    if receiver.decode(&frame).map_err(clock_error)? != *clock {
         return Err(Error::Differs {
             contender: "clocks DeltaSender".to_owned(),
             case: "bytes".to_owned(),
@@ -83,9 +85,9 @@ fn frame(base: &VectorClock, clock: &VectorClock) -> Result<Vec<u8>, Error> {
 
 fn check(base: &VectorClock, clock: &VectorClock, full: &[u8], delta: &[u8]) -> Result<(), Error> {
     let mut known = base.clone();
-    let delta = VectorDelta::from_bytes(delta).map_err(refused)?;
-    known.apply(&delta).map_err(refused)?;
-    if known != *clock || VectorClock::from_bytes(full).map_err(refused)? != *clock {
+    let delta = VectorDelta::from_bytes(delta).map_err(clock_error)?;
+    known.apply(&delta).map_err(clock_error)?;
+    if known != *clock || VectorClock::from_bytes(full).map_err(clock_error)? != *clock {
         return Err(Error::Differs { contender: merge::OURS.to_owned(), case: "bytes".to_owned() });
     }
     Ok(())
@@ -100,7 +102,7 @@ fn bincode_bytes(
         .map_err(|error| Error::Refused { contender: "bincode", why: error.to_string() })
 }
 
-fn refused(error: clocks::ClockError) -> Error {
+fn clock_error(error: clocks::ClockError) -> Error {
     Error::Refused { contender: "clocks", why: error.to_string() }
 }
 

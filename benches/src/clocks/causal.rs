@@ -13,7 +13,7 @@ pub const RESCAN: &str = "a queue, rescanned";
 
 type Message = CausalMessage<u32>;
 
-/// The messages of one lap, in order of arrival at actor 0. Each carries its arrival index.
+/// The messages of one batch, in order of arrival at actor 0. Each carries its arrival index.
 #[derive(Clone, Debug)]
 pub struct Traffic {
     actors: usize,
@@ -29,15 +29,15 @@ impl Traffic {
         let sent = broadcasts(actors, messages, &mut random);
         let mut arrivals: Vec<(u64, Message)> = (0..)
             .zip(sent)
-            .map(|(place, message)| {
+            .map(|(index, message)| {
                 let delay = if random.below(late) == 0 { 1 + random.below(64) } else { 0 };
-                (place + delay, message)
+                (index + delay, message)
             })
             .collect();
-        arrivals.sort_by_key(|(place, _)| *place);
+        arrivals.sort_by_key(|(index, _)| *index);
         let arrivals = (0..)
             .zip(arrivals)
-            .map(|(place, (_, message))| Message { message: place, ..message })
+            .map(|(index, (_, message))| Message { message: index, ..message })
             .collect();
         Self { actors, arrivals }
     }
@@ -109,13 +109,13 @@ pub fn contenders(traffic: &Traffic) -> Vec<Contender> {
     };
     let rescan = move || Some(Rescan { delivered: vec![0; actors], queue: Vec::new() });
     vec![
-        of(OURS, traffic, ours, |buffer, message, out| {
+        make_contender(OURS, traffic, ours, |buffer, message, out| {
             let _ = buffer.receive(message.from, message.stamp, message.message);
             while let Some(message) = buffer.pop() {
                 out(message);
             }
         }),
-        of(RESCAN, traffic, rescan, Rescan::receive),
+        make_contender(RESCAN, traffic, rescan, Rescan::receive),
     ]
 }
 
@@ -127,8 +127,8 @@ struct Rescan {
 impl Rescan {
     fn receive(&mut self, message: Message, out: &mut dyn FnMut(Message)) {
         self.queue.push(message);
-        while let Some(place) = self.ready() {
-            let message = self.queue.swap_remove(place);
+        while let Some(index) = self.ready() {
+            let message = self.queue.swap_remove(index);
             self.delivered[message.from] += 1;
             out(message);
         }
@@ -140,20 +140,20 @@ impl Rescan {
     }
 }
 
-/// The arriving messages, and the slots that delivered messages return to for the next lap.
-struct Lap<B> {
+/// The arriving messages, and the slots that delivered messages return to for the next batch.
+struct Batch<B> {
     buffer: Option<B>,
     arrivals: Vec<Option<Message>>,
     order: Vec<u32>,
 }
 
-fn of<B: 'static>(
+fn make_contender<B: 'static>(
     name: &str,
     traffic: &Traffic,
     make: impl Fn() -> Option<B> + 'static,
     receive: impl Fn(&mut B, Message, &mut dyn FnMut(Message)) + 'static,
 ) -> Contender {
-    let lap = Lap {
+    let batch = Batch {
         buffer: make(),
         arrivals: traffic.arrivals.iter().cloned().map(Some).collect(),
         order: Vec::with_capacity(traffic.arrivals.len()),
@@ -162,35 +162,35 @@ fn of<B: 'static>(
     Contender::with_reset(
         name,
         traffic.arrivals.len() as u64,
-        lap,
-        move |lap| {
-            lap.buffer = make();
-            lap.order.clear();
+        batch,
+        move |batch| {
+            batch.buffer = make();
+            batch.order.clear();
         },
-        move |lap| {
-            let Some(buffer) = &mut lap.buffer else {
+        move |batch| {
+            let Some(buffer) = &mut batch.buffer else {
                 return;
             };
-            for place in 0..lap.arrivals.len() {
-                if let Some(message) = lap.arrivals[place].take() {
+            for index in 0..batch.arrivals.len() {
+                if let Some(message) = batch.arrivals[index].take() {
                     receive(black_box(&mut *buffer), message, &mut |message| {
-                        lap.order.push(message.message);
-                        let place = message.message as usize;
-                        lap.arrivals[place] = Some(message);
+                        batch.order.push(message.message);
+                        let index = message.message as usize;
+                        batch.arrivals[index] = Some(message);
                     });
                 }
             }
         },
-        move |lap| {
+        move |batch| {
             let mut clock = vec![0; actors];
             let mut too_early = 0;
-            for &place in &lap.order {
-                if let Some(message) = &lap.arrivals[place as usize] {
+            for &index in &batch.order {
+                if let Some(message) = &batch.arrivals[index as usize] {
                     too_early += u64::from(!is_next(&clock, message));
                     clock[message.from] += 1;
                 }
             }
-            vec![lap.order.len() as u64, too_early]
+            vec![batch.order.len() as u64, too_early]
         },
     )
 }
@@ -200,7 +200,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn traffic_has_early_messages_and_everybody_delivers_all_in_order() {
+    fn contenders_deliver_early_messages_in_causal_order() {
         let traffic = Traffic::new(16, 1000, 10);
         assert!((100..900).contains(&traffic.early()), "{}", traffic.early());
         for mut contender in contenders(&traffic) {

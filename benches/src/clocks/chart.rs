@@ -18,24 +18,24 @@ const AXIS: i32 = 86;
 /// One contender's line.
 #[derive(Clone, Copy, Debug)]
 pub struct Line<'a> {
-    /// The name among the contenders.
+    /// The name of the contender.
     pub name: &'a str,
     /// The label in the plot.
     pub label: &'a str,
     /// An RGB colour that is visible on both white and black.
     pub color: [u8; 3],
-    /// The stroke width: thick for ours, thin for peers.
+    /// The stroke width: thick for ours, thin for competitors.
     pub width: u32,
     /// Whether the line is dashed, which marks a lower bound or a variant.
     pub dashed: bool,
 }
 
-/// The text above the lines.
+/// The headings of the plot.
 #[derive(Clone, Copy, Debug)]
 pub struct Picture<'a> {
     /// The measured quantity.
     pub title: &'a str,
-    /// How to read it, and where it was measured.
+    /// How to read the plot, and where it was measured.
     pub subtitle: &'a str,
 }
 
@@ -43,7 +43,7 @@ pub struct Picture<'a> {
 ///
 /// # Errors
 ///
-/// [`Error::Output`] if the picture cannot be drawn.
+/// [`Error::Output`] if the plot cannot be drawn.
 ///
 /// ```
 /// use benches::clocks::{Line, Picture, Timed, chart};
@@ -61,22 +61,23 @@ pub fn chart(
     let mut svg = String::new();
     draw(&mut svg, curve, lines, picture)
         .map_err(|error| Error::Output { why: error.to_string() })?;
-    Ok(described(&svg, picture, &described_lines(curve, lines)))
+    Ok(add_accessibility(&svg, picture, &alt_text(curve, lines)))
 }
 
-type Drawn = Result<(), Box<dyn std::error::Error>>;
+type DrawResult = Result<(), Box<dyn std::error::Error>>;
 
 fn draw(
     svg: &mut String,
     curve: &[(usize, Vec<Timed>)],
     lines: &[Line<'_>],
     picture: Picture<'_>,
-) -> Drawn {
+) -> DrawResult {
     let points: Vec<(Line<'_>, Vec<(f64, f64)>)> =
         lines.iter().map(|line| (*line, points(curve, line))).collect();
     let all = || points.iter().flat_map(|(_, points)| points);
     let low = all().map(|point| point.1).fold(f64::INFINITY, f64::min);
     let high = all().map(|point| point.1).fold(1.0, f64::max);
+
     let root = SVGBackend::with_string(svg, (WIDTH, HEIGHT)).into_drawing_area();
     let text = |size: u32| ("sans-serif", size).into_font().color(&TEXT);
     root.draw_text(picture.title, &text(22), (AXIS, 12))?;
@@ -101,6 +102,7 @@ fn draw(
         .x_label_formatter(&|doublings: &f64| format!("{:.0}", doublings.exp2()))
         .y_label_formatter(&|ns| format!("{ns:.0}"))
         .draw()?;
+
     for (line, points) in &points {
         let [red, green, blue] = line.color;
         let style = RGBColor(red, green, blue).stroke_width(line.width);
@@ -113,12 +115,13 @@ fn draw(
             chart.draw_series(dots)?;
         }
     }
+
     let ends: Vec<(Line<'_>, (i32, i32))> = points
         .iter()
         .filter_map(|(line, points)| Some((*line, chart.backend_coord(points.last()?))))
         .collect();
     drop(chart);
-    for (line, (x, y)) in apart(ends) {
+    for (line, (x, y)) in separate_labels(ends) {
         let [red, green, blue] = line.color;
         let style = ("sans-serif", 18).into_font().color(&RGBColor(red, green, blue));
         root.draw_text(line.label, &style, (x + 12, y - 9))?;
@@ -127,19 +130,19 @@ fn draw(
     Ok(())
 }
 
-/// A grey that works on both backgrounds. [`described`] adds a lighter one for dark themes.
+/// A grey that works on both backgrounds. [`add_accessibility`] adds a lighter one for dark themes.
 const TEXT: RGBColor = RGBColor(118, 118, 118);
 
 fn points(curve: &[(usize, Vec<Timed>)], line: &Line<'_>) -> Vec<(f64, f64)> {
-    let of = |(n, timed): &(usize, Vec<Timed>)| {
+    let point = |(n, timed): &(usize, Vec<Timed>)| {
         let timed = timed.iter().find(|timed| timed.name == line.name)?;
         Some(((*n as f64).log2(), timed.median()))
     };
-    curve.iter().filter_map(of).collect()
+    curve.iter().filter_map(point).collect()
 }
 
-/// Moves names that would overlap apart, from the top down.
-fn apart(mut ends: Vec<(Line<'_>, (i32, i32))>) -> Vec<(Line<'_>, (i32, i32))> {
+/// Moves overlapping labels apart, from the top down.
+fn separate_labels(mut ends: Vec<(Line<'_>, (i32, i32))>) -> Vec<(Line<'_>, (i32, i32))> {
     const LINE: i32 = 22;
     ends.sort_by_key(|(_, (_, y))| *y);
     let mut lowest = i32::MIN;
@@ -151,7 +154,7 @@ fn apart(mut ends: Vec<(Line<'_>, (i32, i32))>) -> Vec<(Line<'_>, (i32, i32))> {
 }
 
 /// A text alternative: the values at the largest clock size.
-fn described_lines(curve: &[(usize, Vec<Timed>)], lines: &[Line<'_>]) -> String {
+fn alt_text(curve: &[(usize, Vec<Timed>)], lines: &[Line<'_>]) -> String {
     let Some((n, timed)) = curve.last() else {
         return String::new();
     };
@@ -166,13 +169,14 @@ fn described_lines(curve: &[(usize, Vec<Timed>)], lines: &[Line<'_>]) -> String 
 }
 
 /// Adds an accessible description and dark-theme colours to the SVG.
-fn described(svg: &str, picture: Picture<'_>, lines: &str) -> String {
+fn add_accessibility(svg: &str, picture: Picture<'_>, lines: &str) -> String {
     let Some(rest) = svg.strip_prefix("<svg ") else {
         return svg.to_owned();
     };
     let Some((attributes, drawn)) = rest.split_once('>') else {
         return svg.to_owned();
     };
+
     let title = escaped(picture.title);
     let description = escaped(&format!("{} {lines}", picture.subtitle));
     format!(
@@ -193,25 +197,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_at_one_height_are_moved_apart() {
+    fn overlapping_labels_are_separated() {
         let line = Line { name: "", label: "", color: [0; 3], width: 1, dashed: false };
         let heights = |ys: [i32; 3]| {
             let ends = ys.map(|y| (line, (0, y))).into();
-            apart(ends).iter().map(|(_, (_, y))| *y).collect::<Vec<_>>()
+            separate_labels(ends).iter().map(|(_, (_, y))| *y).collect::<Vec<_>>()
         };
         assert_eq!(heights([100, 50, 0]), [0, 50, 100]);
         assert_eq!(heights([50, 50, 60]), [50, 72, 94]);
     }
 
     #[test]
-    fn a_picture_says_in_words_what_it_shows() {
+    fn svg_has_escaped_title_and_description() {
         let timed = Timed { name: "map".to_owned(), ns: vec![70.4], allocations: 0.0 };
         let line = Line { name: "map", label: "Map<K, V>", color: [0; 3], width: 1, dashed: false };
         let picture = Picture { title: "A & B", subtitle: "Lower is better." };
         let svg = chart(&[(4, vec![timed.clone()]), (8, vec![timed])], &[line], picture).unwrap();
         assert!(svg.contains("<title id=\"title\">A &amp; B</title>"), "{svg}");
-        let words =
+        let description =
             "Lower is better. Nanoseconds per merge at 8 entries: Map&lt;K, V&gt; 70.</desc>";
-        assert!(svg.contains(words), "{svg}");
+        assert!(svg.contains(description), "{svg}");
     }
 }

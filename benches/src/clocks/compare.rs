@@ -11,7 +11,7 @@ use super::{Contender, FxClock, MapClock, Random, SipClock, at_line};
 /// The name of our sparse contender.
 pub const OURS_SPARSE: &str = "clocks VersionVector";
 
-/// The peers that the target refers to: published crates and the hash map clock.
+/// The competitors that the target refers to: published crates and the hash map clock.
 pub const PEERS: &[&str] = &[merge::HASH_MAP, CRDTS, merge::VCLOCK, merge::MINERVA];
 const CRDTS: &str = "crdts 7.3.2";
 
@@ -24,7 +24,7 @@ pub enum Pair {
     Concurrent,
 }
 
-/// 16 pairs of counters.
+/// Generates the counters of 16 pairs of clocks.
 fn pairs(n: usize, pair: Pair) -> Vec<[Vec<u64>; 2]> {
     let mut random = Random::new(5);
     let mut clock = || -> Vec<u64> { (0..n).map(|_| 1 + random.below(1 << 20)).collect() };
@@ -64,37 +64,38 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
     };
     let sparse =
         |counters: &[u64]| VersionVector::from_pairs(entries(&ids, counters)).unwrap_or_default();
+
     vec![
-        of(
+        contender(
             merge::OURS,
             &pairs,
             dense,
             |left, right| left.compare(right),
-            |answer| answer.map_or(4, code),
+            |result| result.map_or(4, code),
         ),
-        of(OURS_SPARSE, &pairs, sparse, VersionVector::compare, code),
-        of(
+        contender(OURS_SPARSE, &pairs, sparse, VersionVector::compare, code),
+        contender(
             merge::HASH_MAP,
             &pairs,
             |counters| SipClock::of(entries(&ids, counters)),
             MapClock::compare,
             code,
         ),
-        of(
+        contender(
             merge::FX_MAP,
             &pairs,
             |counters| FxClock::of(entries(&ids, counters)),
             MapClock::compare,
             code,
         ),
-        of(
+        contender(
             CRDTS,
             &pairs,
             |counters| crdts_clock(entries(&ids, counters)),
             PartialOrd::partial_cmp,
             order,
         ),
-        of(
+        contender(
             merge::VCLOCK,
             &pairs,
             |counters| vclock_clock(entries(&ids, counters)),
@@ -103,7 +104,7 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
         ),
         memcpy(&pairs),
         #[cfg(minerva)]
-        of(
+        contender(
             merge::MINERVA,
             &pairs,
             |counters| merge::minerva_clock(entries(&ids, counters)),
@@ -116,7 +117,7 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
 /// The lower bound: copies the left clock over the right. Its result matches only if the copy
 /// happened.
 fn memcpy(pairs: &[[Vec<u64>; 2]]) -> Contender {
-    let answers: Vec<u64> = pairs
+    let results: Vec<u64> = pairs
         .iter()
         .map(|[left, right]| {
             let left_less = left.iter().zip(right).any(|(left, right)| left < right);
@@ -124,6 +125,7 @@ fn memcpy(pairs: &[[Vec<u64>; 2]]) -> Contender {
             u64::from(left_less) + 2 * u64::from(right_less)
         })
         .collect();
+
     let make = |counters: &Vec<u64>| at_line(|| counters.clone(), Vec::as_slice);
     let pairs: Vec<[Vec<u64>; 2]> =
         pairs.iter().map(|[left, right]| [make(left), make(right)]).collect();
@@ -138,12 +140,12 @@ fn memcpy(pairs: &[[Vec<u64>; 2]]) -> Contender {
         },
         move |pairs| {
             let copied = pairs.iter().all(|[left, right]| left == right);
-            if copied { answers.clone() } else { Vec::new() }
+            if copied { results.clone() } else { Vec::new() }
         },
     )
 }
 
-fn of<C: 'static, T: 'static>(
+fn contender<C: 'static, T: 'static>(
     name: &str,
     pairs: &[[Vec<u64>; 2]],
     make: impl Fn(&[u64]) -> C,
@@ -161,8 +163,8 @@ fn of<C: 'static, T: 'static>(
             }
         },
         move |(pairs, compare)| {
-            let answers = pairs.iter().map(|[left, right]| compare(left, right));
-            answers.map(&code).collect()
+            let results = pairs.iter().map(|[left, right]| compare(left, right));
+            results.map(&code).collect()
         },
     )
 }

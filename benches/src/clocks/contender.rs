@@ -25,14 +25,14 @@ trait Lap {
     fn resets(&self) -> bool;
     fn reset(&mut self);
     fn run(&mut self);
-    fn answer(&self) -> Vec<u64>;
+    fn result(&self) -> Vec<u64>;
 }
 
 struct Parts<S, Z, R, A> {
     state: S,
     reset: Option<Z>,
     run: R,
-    answer: A,
+    result: A,
 }
 
 impl<S, Z, R, A> Lap for Parts<S, Z, R, A>
@@ -55,23 +55,23 @@ where
         (self.run)(black_box(&mut self.state));
     }
 
-    fn answer(&self) -> Vec<u64> {
-        (self.answer)(&self.state)
+    fn result(&self) -> Vec<u64> {
+        (self.result)(&self.state)
     }
 }
 
 impl Contender {
     /// Creates a contender whose `run` performs `operations` consecutive operations on `state`.
-    /// `answer` extracts the result in a form that all contenders share.
+    /// `result` extracts the result in a form that all contenders share.
     pub fn new<S: 'static>(
         name: impl Into<String>,
         operations: u64,
         state: S,
         run: impl FnMut(&mut S) + 'static,
-        answer: impl Fn(&S) -> Vec<u64> + 'static,
+        result: impl Fn(&S) -> Vec<u64> + 'static,
     ) -> Self {
         let reset = None::<fn(&mut S)>;
-        let lap = Box::new(Parts { state, reset, run, answer });
+        let lap = Box::new(Parts { state, reset, run, result });
         Self { name: name.into(), operations, lap, is_timed_by_lap: false }
     }
 
@@ -83,15 +83,15 @@ impl Contender {
         state: S,
         reset: impl FnMut(&mut S) + 'static,
         run: impl FnMut(&mut S) + 'static,
-        answer: impl Fn(&S) -> Vec<u64> + 'static,
+        result: impl Fn(&S) -> Vec<u64> + 'static,
     ) -> Self {
         let reset = Some(reset);
-        let lap = Box::new(Parts { state, reset, run, answer });
+        let lap = Box::new(Parts { state, reset, run, result });
         Self { name: name.into(), operations, lap, is_timed_by_lap: false }
     }
 
-    /// Reads the clock around each lap, instead of subtracting the resets. This suits laps of at
-    /// least some microseconds whose reset takes longer.
+    /// Reads the clock around each lap, instead of subtracting the resets. Use this if a lap takes
+    /// at least a few microseconds, and its reset takes longer.
     #[must_use]
     pub fn timed_by_lap(self) -> Self {
         Self { is_timed_by_lap: true, ..self }
@@ -118,10 +118,10 @@ impl Contender {
     /// Runs a lap and returns its result.
     pub fn answer(&mut self) -> Vec<u64> {
         self.lap();
-        self.lap.answer()
+        self.lap.result()
     }
 
-    /// The time of so many laps, without their resets.
+    /// Returns the time of `laps` laps, excluding their resets.
     fn runs_ns(&mut self, laps: u64) -> u64 {
         if !self.is_timed_by_lap {
             let resets = self.resets_ns(laps);
@@ -157,8 +157,8 @@ impl Contender {
         cpu_ns().saturating_sub(start)
     }
 
-    /// Laps that fill about `round_ns`.
-    fn laps_of(&mut self, round_ns: u64) -> u64 {
+    /// Returns the number of laps that take about `round_ns`.
+    fn calibrate(&mut self, round_ns: u64) -> u64 {
         let mut laps = 1;
         loop {
             let ns = self.laps_ns(laps);
@@ -249,9 +249,10 @@ pub fn time(case: &str, contenders: &mut [Contender], effort: Effort) -> Result<
     if effort.rounds == 0 {
         return Err(Error::NoSamples);
     }
-    agree(case, contenders)?;
+    check_results(case, contenders)?;
+
     let laps: Vec<u64> =
-        contenders.iter_mut().map(|contender| contender.laps_of(effort.round_ns)).collect();
+        contenders.iter_mut().map(|contender| contender.calibrate(effort.round_ns)).collect();
     let mut timed: Vec<Timed> = contenders
         .iter_mut()
         .map(|contender| Timed {
@@ -260,6 +261,7 @@ pub fn time(case: &str, contenders: &mut [Contender], effort: Effort) -> Result<
             allocations: allocations(contender),
         })
         .collect();
+
     for _ in 0..effort.rounds {
         for ((contender, timed), &laps) in contenders.iter_mut().zip(&mut timed).zip(&laps) {
             let operations = laps * contender.operations;
@@ -282,12 +284,12 @@ pub fn time_anew(
     effort: Effort,
 ) -> Result<Vec<Timed>, Error> {
     let mut all: Vec<Timed> = Vec::new();
-    // Earlier sets stay allocated. Otherwise the allocator reuses their small blocks, and one clock that straddles a page
-    // does so in all five.
-    let (mut elsewhere, mut earlier) = (Vec::new(), Vec::new());
+    // Keep earlier sets allocated. Otherwise the allocator reuses their small blocks, and a clock
+    // that straddles a page boundary does so in all five sets.
+    let (mut padding, mut earlier) = (Vec::new(), Vec::new());
     let rounds = effort.rounds.div_ceil(3);
-    for place in 0..5 {
-        elsewhere.push(black_box(vec![0_u64; 40 + 131 * place]));
+    for attempt in 0..5 {
+        padding.push(black_box(vec![0_u64; 40 + 131 * attempt]));
         let mut contenders = make();
         let timed = time(case, &mut contenders, Effort { rounds, ..effort })?;
         earlier.push(contenders);
@@ -302,11 +304,11 @@ pub fn time_anew(
     Ok(all)
 }
 
-fn agree(case: &str, contenders: &mut [Contender]) -> Result<(), Error> {
+fn check_results(case: &str, contenders: &mut [Contender]) -> Result<(), Error> {
     let mut expected = None;
     for contender in contenders {
-        let answer = contender.answer();
-        if *expected.get_or_insert_with(|| answer.clone()) != answer {
+        let result = contender.answer();
+        if *expected.get_or_insert_with(|| result.clone()) != result {
             return Err(Error::Differs {
                 contender: contender.name.clone(),
                 case: case.to_owned(),
@@ -327,7 +329,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_contender_that_computes_something_else_gets_no_number() {
+    fn mismatched_result_is_an_error() {
         let fixed =
             |name: &str, value: u64| Contender::new(name, 1, value, |_| {}, |value| vec![*value]);
         let effort = Effort { rounds: 1, round_ns: 1000 };
@@ -336,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn allocations_are_counted_per_operation_and_without_the_reset() {
+    fn allocations_per_operation_exclude_reset() {
         let mut boxes = Contender::with_reset(
             "boxes",
             4,

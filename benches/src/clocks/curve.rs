@@ -15,7 +15,7 @@ use crate::Error;
 /// The name of the case in JSON rows.
 const CASE: &str = "dense merge, half changing";
 
-/// The peers of the table, each with its heading.
+/// The competitors of the table, each with its heading.
 const COLUMNS: [(&str, &str); 4] =
     [(MEMCPY, "memcpy"), (HASH_MAP, "HashMap clock"), (CRDTS, "crdts 7.3.2"), (VCLOCK, VCLOCK)];
 
@@ -28,7 +28,7 @@ impl Curve {
     ///
     /// # Errors
     ///
-    /// [`Error::Differs`] if a contender computes another result; [`Error::NoSamples`].
+    /// [`Error::Differs`] if a contender computes a different result; [`Error::NoSamples`].
     pub fn measure(effort: Effort) -> Result<Self, Error> {
         let sizes = merge::SIZES.into_iter().map(|slots| {
             let chain = Chain::new(slots, Changing::Half, 1);
@@ -46,6 +46,7 @@ impl Curve {
             format!("Kernel: {}", Kernel::selected()),
             String::new(),
         ];
+
         let mut names = format!("{:5}{:>8}", "", "clocks");
         let mut units = format!("{:5}{:>8}", "slots", "ns");
         for (peer, heading) in COLUMNS {
@@ -55,6 +56,7 @@ impl Curve {
         }
         lines.extend([names, units]);
         lines.extend(self.0.iter().filter_map(|(slots, timed)| line(*slots, timed)));
+
         lines.extend([
             String::new(),
             "cost: our time / that of memcpy.  speedup: the peer's time / ours.".to_owned(),
@@ -65,7 +67,7 @@ impl Curve {
         lines.join("\n")
     }
 
-    /// One row for each size and peer; `with_targets` adds the project's targets to them.
+    /// One row for each size and competitor; `with_targets` adds the project's targets to them.
     #[must_use]
     pub fn rows(&self, with_targets: bool) -> Vec<Row> {
         let kernel = Kernel::selected();
@@ -118,14 +120,15 @@ pub struct Plot {
 }
 
 impl Plot {
-    /// Opens the file, so that a bad path fails before the measurement. Its content stays until [`draw`](Self::draw).
+    /// Opens the file, so that a bad path fails before the measurement. The contents are unchanged
+    /// until [`draw`](Self::draw).
     ///
     /// # Errors
     ///
     /// [`Error::Output`].
     pub fn open(path: &Path) -> Result<Self, Error> {
         let file = File::options().append(true).create(true).open(path);
-        Ok(Self { path: path.to_owned(), file: file.map_err(|why| unwritten(path, &why))? })
+        Ok(Self { path: path.to_owned(), file: file.map_err(|why| write_error(path, &why))? })
     }
 
     /// Replaces the content of the file with the plot of `curve`.
@@ -144,11 +147,11 @@ impl Plot {
         };
         let svg = chart(&curve.0, merge::LINES, picture)?;
         let written = self.file.set_len(0).and_then(|()| (&self.file).write_all(svg.as_bytes()));
-        written.map_err(|why| unwritten(&self.path, &why))
+        written.map_err(|why| write_error(&self.path, &why))
     }
 }
 
-fn unwritten(path: &Path, why: &std::io::Error) -> Error {
+fn write_error(path: &Path, why: &std::io::Error) -> Error {
     Error::Output { why: format!("{}: {why}", path.display()) }
 }
 
@@ -173,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_has_the_cost_beside_memcpy_and_the_speedup_beside_each_peer() {
+    fn line_shows_cost_and_speedups() {
         let line = line(1024, &curve().0[0].1).unwrap();
         let cells: Vec<&str> = line.split_whitespace().collect();
         assert_eq!(cells.join(" "), "1024 200 160 1.25x 20000 100x 120000 600x 30000 150x");
@@ -188,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn the_contenders_of_the_table_agree_at_every_size() {
+    fn contenders_agree_at_every_size() {
         let curve = Curve::measure(Effort { rounds: 1, round_ns: 1 }).unwrap();
         let lines = curve.0.iter().filter_map(|(slots, timed)| line(*slots, timed));
         assert_eq!(lines.count(), merge::SIZES.len());

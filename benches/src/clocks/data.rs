@@ -27,7 +27,7 @@ pub struct Chain {
 const WORKING_SET_BYTES: usize = 24 << 10;
 
 impl Chain {
-    /// A chain of clocks of `n` entries: 16 merges, or as many as stay in the first-level cache.
+    /// A chain of clocks of `n` entries: 16 merges, or as many as fit in the L1 cache.
     ///
     /// ```
     /// use benches::clocks::{Chain, Changing};
@@ -40,6 +40,7 @@ impl Chain {
         let merges = buffers.saturating_sub(2).clamp(1, 16);
         let mut random = Random::new(seed);
         let start: Vec<u64> = (0..n).map(|_| (1 << 19) + random.below(1 << 18)).collect();
+
         let mut end = start.clone();
         let merged = (0..merges).map(|_| {
             let step = |known: &mut u64| {
@@ -79,34 +80,36 @@ pub struct Meeting {
 }
 
 /// Returns 16 pairs of clocks with `n` actors each, `common` of them shared. Actor IDs are random
-/// and below 2^32, which is one peer's limit.
+/// and below 2^32, which is one competitor's limit.
 #[must_use]
 pub fn meetings(n: usize, common: usize) -> Vec<Meeting> {
-    random_meetings(16, n, common)
+    random_pairs(16, n, common)
 }
 
 /// Like [`meetings`], with `count` pairs.
-pub(super) fn random_meetings(count: usize, n: usize, common: usize) -> Vec<Meeting> {
+pub(super) fn random_pairs(count: usize, n: usize, common: usize) -> Vec<Meeting> {
     let mut random = Random::new(7);
-    let mut meeting = || {
+    let mut pair = || {
         let mut ids = std::collections::BTreeSet::new();
         while ids.len() < 2 * n - common {
             ids.insert(usize::try_from(random.below(1 << 32)).unwrap_or(0));
         }
+
         let mut ids: Vec<usize> = ids.into_iter().collect();
         for index in (1..ids.len()).rev() {
             let other = usize::try_from(random.below(index as u64 + 1)).unwrap_or(0);
             ids.swap(index, other);
         }
-        let mut of = |ids: &[usize]| {
+
+        let mut with_counters = |ids: &[usize]| {
             let mut sorted = ids.to_vec();
             sorted.sort_unstable();
             let entries = sorted.iter().map(|&id| (id, 1 + random.below(1 << 20)));
             entries.collect()
         };
-        Meeting { left: of(&ids[..n]), right: of(&ids[n - common..]) }
+        Meeting { left: with_counters(&ids[..n]), right: with_counters(&ids[n - common..]) }
     };
-    (0..count).map(|_| meeting()).collect()
+    (0..count).map(|_| pair()).collect()
 }
 
 /// SplitMix64: the same numbers in every run.
@@ -114,7 +117,7 @@ pub(super) fn random_meetings(count: usize, n: usize, common: usize) -> Vec<Meet
 pub struct Random(u64);
 
 impl Random {
-    /// The generator of a seed.
+    /// Creates a generator from a seed.
     #[must_use]
     pub const fn new(seed: u64) -> Self {
         Self(seed)
@@ -129,7 +132,7 @@ impl Random {
         z ^ (z >> 31)
     }
 
-    /// A number below `bound`, which is not zero.
+    /// Returns a number below `bound`, which must not be zero.
     ///
     /// ```
     /// assert!(benches::clocks::Random::new(1).below(6) < 6);
@@ -149,13 +152,13 @@ impl Random {
 /// ```
 pub fn at_line<T>(make: impl Fn() -> T, entries: impl Fn(&T) -> &[u64]) -> T {
     // Keep the misaligned values, so that the next allocation gets another address.
-    let mut wrong = Vec::with_capacity(256);
+    let mut misaligned = Vec::with_capacity(256);
     loop {
         let value = make();
-        if entries(&value).as_ptr().addr().is_multiple_of(64) || wrong.len() == 256 {
+        if entries(&value).as_ptr().addr().is_multiple_of(64) || misaligned.len() == 256 {
             return value;
         }
-        wrong.push(value);
+        misaligned.push(value);
     }
 }
 
@@ -164,8 +167,8 @@ mod tests {
     use super::{Chain, Changing};
 
     #[test]
-    fn a_chain_changes_the_share_it_promises_and_ends_in_the_join() {
-        let share = |changing| {
+    fn chain_changes_requested_fraction_of_entries() {
+        let changed_fraction = |changing| {
             let chain = Chain::new(256, changing, 3);
             let mut own = chain.start.clone();
             let mut changed = 0;
@@ -178,7 +181,7 @@ mod tests {
             assert_eq!(own, chain.end);
             changed as f64 / (256 * chain.merges()) as f64
         };
-        assert_eq!((share(Changing::None), share(Changing::All)), (0.0, 1.0));
-        assert!((0.45..0.55).contains(&share(Changing::Half)));
+        assert_eq!((changed_fraction(Changing::None), changed_fraction(Changing::All)), (0.0, 1.0));
+        assert!((0.45..0.55).contains(&changed_fraction(Changing::Half)));
     }
 }

@@ -9,11 +9,11 @@ use super::{Contender, Random};
 
 /// Our clock, with the physical time passed in.
 pub const OURS: &str = "clocks Hlc";
-/// Our clock behind a mutex, for comparison with the peer, which always locks.
+/// Our clock behind a mutex, for comparison with the competitor, which always locks.
 pub const OURS_LOCKED: &str = "clocks Hlc in a std Mutex";
 /// Our atomic clock.
 pub const OURS_SHARED: &str = "clocks AtomicHlc";
-/// The peer, with a constant physical clock.
+/// The competitor, with a constant physical clock.
 pub const UHLC: &str = "uhlc 0.9.0";
 
 const STAMPS: usize = 1024;
@@ -71,29 +71,29 @@ struct Stamper(Hlc, std::sync::Mutex<Hlc>);
 /// zero.
 #[derive(Clone, Debug)]
 struct Received {
-    /// Above what the receiver has seen when the lap begins.
-    steps: Vec<u64>,
-    /// The time that the receiver has seen when the lap begins.
+    /// The offset of each timestamp from `base`.
+    offsets: Vec<u64>,
+    /// The receiver's clock at the start of the batch.
     base: u64,
-    /// The time that a lap adds to it.
-    lap: u64,
+    /// The amount by which one batch advances `base`.
+    span: u64,
 }
 
 impl Received {
     fn new() -> Self {
         let mut random = Random::new(11);
         let mut last = 16;
-        let mut step = || {
+        let mut offset = || {
             let remote = last + 1 - 8 + random.below(16);
             last = remote.max(last) + 1;
             remote
         };
-        let steps = (0..STAMPS).map(|_| step()).collect();
-        Self { steps, base: 0, lap: last }
+        let offsets = (0..STAMPS).map(|_| offset()).collect();
+        Self { offsets, base: 0, span: last }
     }
 
-    fn next_lap(&mut self) {
-        self.base += self.lap;
+    fn next_batch(&mut self) {
+        self.base += self.span;
     }
 }
 
@@ -106,11 +106,11 @@ pub fn receive() -> Vec<Contender> {
         STAMPS as u64,
         (Hlc::new(POLICY), Received::new()),
         |(hlc, received)| {
-            for step in &received.steps {
-                let remote = HlcStamp::from_u64(received.base + step);
+            for offset in &received.offsets {
+                let remote = HlcStamp::from_u64(received.base + offset);
                 let _ = black_box(black_box(&mut *hlc).receive(black_box(0), remote));
             }
-            received.next_lap();
+            received.next_batch();
         },
         |(hlc, _)| vec![hlc.last().as_u64()],
     );
@@ -136,7 +136,7 @@ pub fn tick_by_system_clock() -> Vec<Contender> {
         },
         |hlc| {
             let mut hlc = hlc.clone();
-            vec![rising((0..100).filter_map(|_| hlc.tick(now_ms()).ok()))]
+            vec![count_increases((0..100).filter_map(|_| hlc.tick(now_ms()).ok()))]
         },
     );
     vec![
@@ -151,7 +151,7 @@ fn now_ms() -> u64 {
     since.map_or(0, |since| u64::try_from(since.as_millis()).unwrap_or(0))
 }
 
-fn rising<T: PartialOrd>(stamps: impl Iterator<Item = T>) -> u64 {
+fn count_increases<T: PartialOrd>(stamps: impl Iterator<Item = T>) -> u64 {
     let stamps: Vec<T> = stamps.collect();
     let pairs = stamps.iter().zip(stamps.iter().skip(1));
     pairs.filter(|(earlier, later)| earlier < later).count() as u64
@@ -163,14 +163,14 @@ mod peer {
 
     use uhlc::{HLC, HLCBuilder, ID, NTP64, Timestamp};
 
-    use super::{Contender, Received, STAMPS, UHLC, rising};
+    use super::{Contender, Received, STAMPS, UHLC, count_increases};
 
-    /// The present value of the clock: the next stamp, less one.
+    /// Returns the current value of the clock: the next timestamp minus one.
     fn last(hlc: &HLC) -> u64 {
         hlc.new_timestamp().get_time().as_u64() - 1
     }
 
-    fn by_zero_clock() -> HLC {
+    fn with_zero_clock() -> HLC {
         HLCBuilder::new().with_clock(uhlc::zero_clock).build()
     }
 
@@ -178,7 +178,7 @@ mod peer {
         Contender::new(
             UHLC,
             STAMPS as u64,
-            by_zero_clock(),
+            with_zero_clock(),
             |hlc| {
                 for _ in 0..STAMPS {
                     black_box(black_box(&*hlc).new_timestamp());
@@ -192,13 +192,13 @@ mod peer {
         Contender::new(
             UHLC,
             STAMPS as u64,
-            (by_zero_clock(), ID::rand(), Received::new()),
+            (with_zero_clock(), ID::rand(), Received::new()),
             |(hlc, id, received)| {
-                for step in &received.steps {
-                    let remote = Timestamp::new(NTP64(received.base + step), *id);
+                for offset in &received.offsets {
+                    let remote = Timestamp::new(NTP64(received.base + offset), *id);
                     let _ = black_box(black_box(&*hlc).update_with_timestamp(&remote));
                 }
-                received.next_lap();
+                received.next_batch();
             },
             |(hlc, _, _)| vec![last(hlc)],
         )
@@ -214,7 +214,7 @@ mod peer {
                     black_box(black_box(&*hlc).new_timestamp());
                 }
             },
-            |hlc| vec![rising((0..100).map(|_| hlc.new_timestamp()))],
+            |hlc| vec![count_increases((0..100).map(|_| hlc.new_timestamp()))],
         )
     }
 }

@@ -1,6 +1,6 @@
 //! Benchmarks of interval tree clocks, after a random history among a fixed number of actors.
 //!
-//! The peer's join can exceed the least upper bound: a subtree of base `a` and a leaf `b > a`
+//! The competitor's join can exceed the least upper bound: a subtree of base `a` and a leaf `b > a`
 //! become the subtree lifted by `b - a`. [`wrong_answers`] counts the resulting wrong comparisons.
 //! The bug cannot occur if only every second actor has events, so timings use such histories, on
 //! which both libraries agree.
@@ -15,7 +15,7 @@ use super::{Contender, Random};
 
 /// The name of our contender.
 pub const OURS: &str = "clocks itc";
-/// The peer, whose trees are boxed and passed by value.
+/// The competitor, whose trees are boxed and passed by value.
 pub const TREECLOCKS: &str = "treeclocks 0.5.1";
 
 /// The measured operations.
@@ -92,9 +92,9 @@ impl Library for Ours {
 #[must_use]
 pub fn contenders(actors: usize, operation: Operation) -> Vec<Contender> {
     vec![
-        of::<Ours>(OURS, actors, operation),
+        contender::<Ours>(OURS, actors, operation),
         #[cfg(feature = "peers")]
-        of::<peer::Treeclocks>(TREECLOCKS, actors, operation),
+        contender::<peer::Treeclocks>(TREECLOCKS, actors, operation),
     ]
 }
 
@@ -115,22 +115,22 @@ pub fn wrong_answers() -> Vec<(&'static str, usize, usize)> {
 }
 
 fn wrong_answers_of<L: Library>(name: &'static str) -> (&'static str, usize, usize) {
-    let (mut wrong, mut asked) = (0, 0);
+    let (mut wrong, mut total) = (0, 0);
     for seed in 0..100 {
         let actors = history::<L>(8, 1, seed);
         for left in &actors {
             for right in &actors {
-                let answer = L::compare(L::events(&left.stamp), L::events(&right.stamp));
-                asked += 1;
-                wrong += usize::from(answer != contains(&left.known, &right.known));
+                let result = L::compare(L::events(&left.stamp), L::events(&right.stamp));
+                total += 1;
+                wrong += usize::from(result != set_order(&left.known, &right.known));
             }
         }
     }
-    (name, wrong, asked)
+    (name, wrong, total)
 }
 
 /// The causal order of two sets of events, by set inclusion.
-fn contains(left: &BTreeSet<usize>, right: &BTreeSet<usize>) -> Causality {
+fn set_order(left: &BTreeSet<usize>, right: &BTreeSet<usize>) -> Causality {
     match (left.is_subset(right), right.is_subset(left)) {
         (true, true) => Causality::Equal,
         (true, false) => Causality::Before,
@@ -139,7 +139,7 @@ fn contains(left: &BTreeSet<usize>, right: &BTreeSet<usize>) -> Causality {
     }
 }
 
-/// A stamp, and the events that it knows by their numbers.
+/// A stamp, and the IDs of the events in its causal history.
 struct Actor<L: Library> {
     stamp: L::Stamp,
     known: BTreeSet<usize>,
@@ -151,21 +151,24 @@ fn history<L: Library>(actors: usize, one_in: usize, seed: u64) -> Vec<Actor<L>>
     let mut stamps = vec![L::seed()];
     while stamps.len() < actors {
         // Fork breadth-first, so that every actor owns an equal interval.
-        for place in 0..stamps.len().min(actors - stamps.len()) {
-            let stamp = L::fork(&mut stamps[place]);
+        for index in 0..stamps.len().min(actors - stamps.len()) {
+            let stamp = L::fork(&mut stamps[index]);
             stamps.push(stamp);
         }
     }
+
     // The indexes of siblings in the tree differ by half the number of actors.
-    let eventful = actors.div_ceil(one_in) as u64;
+    let active = actors.div_ceil(one_in) as u64;
     let known = BTreeSet::new;
     let of_stamp = |stamp| Actor::<L> { stamp, known: known() };
     let mut all: Vec<Actor<L>> = stamps.into_iter().map(of_stamp).collect();
+
     let mut random = Random::new(seed);
     for number in 0..4 * actors {
-        let actor = &mut all[random.below(eventful) as usize];
+        let actor = &mut all[random.below(active) as usize];
         L::event(&mut actor.stamp);
         actor.known.insert(number);
+
         let mut any = || random.below(actors as u64) as usize;
         let (to, from) = (any(), any());
         let (sent, known) = (all[from].stamp.clone(), all[from].known.clone());
@@ -175,7 +178,7 @@ fn history<L: Library>(actors: usize, one_in: usize, seed: u64) -> Vec<Actor<L>>
     all
 }
 
-fn of<L: Library>(name: &str, actors: usize, operation: Operation) -> Contender {
+fn contender<L: Library>(name: &str, actors: usize, operation: Operation) -> Contender {
     let history = history::<L>(actors, 2, 17);
     let stamps: Vec<L::Stamp> = history.into_iter().map(|actor| actor.stamp).collect();
     let mut random = Random::new(19);
@@ -183,6 +186,7 @@ fn of<L: Library>(name: &str, actors: usize, operation: Operation) -> Contender 
     // Record events only at actors that already have some.
     let pairs: Vec<(usize, usize)> =
         (0..16).map(|_| (below(actors.div_ceil(2)), below(actors))).collect();
+
     Contender::new(
         name,
         pairs.len() as u64,
@@ -203,7 +207,7 @@ fn of<L: Library>(name: &str, actors: usize, operation: Operation) -> Contender 
             }
         },
         move |(stamps, pairs)| {
-            let mut answer = Vec::new();
+            let mut result = Vec::new();
             for &(left, right) in pairs {
                 let mut stamp = stamps[left].clone();
                 let own = match operation {
@@ -215,9 +219,9 @@ fn of<L: Library>(name: &str, actors: usize, operation: Operation) -> Contender 
                     }
                 };
                 let others = stamps.iter().map(|other| L::compare(&own, L::events(other)));
-                answer.extend(others.map(|causality| causality as u64));
+                result.extend(others.map(|causality| causality as u64));
             }
-            answer
+            result
         },
     )
 }

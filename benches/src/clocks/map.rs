@@ -35,7 +35,7 @@ impl<S: Clone> Clone for MapClock<S> {
 }
 
 impl<S: BuildHasher + Default> MapClock<S> {
-    /// The clock of these counters.
+    /// Creates a clock from pairs of actor and counter.
     pub fn of(counters: impl IntoIterator<Item = (usize, u64)>) -> Self {
         Self { counters: counters.into_iter().collect() }
     }
@@ -54,7 +54,7 @@ impl<S: BuildHasher + Default> MapClock<S> {
         self.counters.get(&actor).copied().unwrap_or(0)
     }
 
-    /// Every actor with its counter, in no order.
+    /// Returns every actor with its counter, in arbitrary order.
     #[must_use]
     pub fn entries(&self) -> Vec<(usize, u64)> {
         let entries = self.counters.iter();
@@ -78,8 +78,7 @@ impl<S: BuildHasher + Default> MapClock<S> {
     }
 }
 
-/// The multiplicative hasher of Firefox and of the Rust compiler: fast, and no defence against
-/// chosen keys.
+/// The multiplicative hasher of Firefox and rustc. It is fast, but not resistant to hash flooding.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Fx(u64);
 

@@ -69,7 +69,7 @@ pub fn contenders(chain: &Chain) -> Vec<Contender> {
     let forced = forced
         .into_iter()
         .filter(|(_, kernel)| kernel.is_available())
-        .map(|(name, kernel)| our_loops(chain, name, kernel));
+        .map(|(name, kernel)| forced_kernel(chain, name, kernel));
     [ours(chain)]
         .into_iter()
         .chain(forced)
@@ -86,7 +86,7 @@ pub fn main_contenders(chain: &Chain) -> Vec<Contender> {
     [ours(chain), memcpy(chain)].into_iter().chain(peers).collect()
 }
 
-/// The map-based peers, for a chain over the ascending actor IDs `ids`.
+/// The map-based competitors, for a chain over the ascending actor IDs `ids`.
 pub(super) fn maps(chain: &Chain, ids: &[usize]) -> Vec<Contender> {
     vec![
         sip(chain, ids),
@@ -158,7 +158,7 @@ fn ours(chain: &Chain) -> Contender {
     )
 }
 
-fn our_loops(chain: &Chain, name: &str, kernel: Kernel) -> Contender {
+fn forced_kernel(chain: &Chain, name: &str, kernel: Kernel) -> Contender {
     let make = |counters: &[u64]| at_line(|| counters.to_vec(), Vec::as_slice);
     State::of(chain, make).contender(
         name,
@@ -205,12 +205,12 @@ fn fx(chain: &Chain, ids: &[usize]) -> Contender {
     )
 }
 
-/// The clock of `crdts` with these counters.
+/// Builds a `crdts` clock.
 pub(super) fn crdts_clock(counters: impl Iterator<Item = (usize, u64)>) -> CrdtsClock<usize> {
     counters.map(|(actor, counter)| crdts::Dot::new(actor, counter)).collect()
 }
 
-/// Without the allocations of a clone.
+/// Resets the counters in place, which avoids the allocations of a clone.
 fn crdts_reset(own: &mut CrdtsClock<usize>, start: &CrdtsClock<usize>) {
     for (own, start) in own.dots.values_mut().zip(start.dots.values()) {
         *own = *start;
@@ -239,7 +239,7 @@ fn crdts_by_reference(chain: &Chain, ids: &[usize]) -> Contender {
     )
 }
 
-/// The clock of `vclock` with these counters.
+/// Builds a `vclock` clock.
 pub(super) fn vclock_clock(
     counters: impl Iterator<Item = (usize, u64)>,
 ) -> vclock::VClock<usize, u64> {
@@ -257,7 +257,7 @@ fn vclock(chain: &Chain, ids: &[usize]) -> Contender {
     )
 }
 
-/// The clock of `minerva` with these counters.
+/// Builds a `minerva` clock.
 #[cfg(minerva)]
 pub(super) fn minerva_clock(
     counters: impl Iterator<Item = (usize, u64)>,

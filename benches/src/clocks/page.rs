@@ -10,7 +10,7 @@ use crate::error::{note, print_json, print_line};
 pub enum On<'a> {
     /// Our own row.
     Us,
-    /// The row of one peer.
+    /// The row of one competitor.
     Peer(&'a str),
     /// The row of the fastest of these.
     FastestOf(&'a [&'a str]),
@@ -26,7 +26,7 @@ pub enum Size {
 }
 
 impl Size {
-    /// The number.
+    /// Returns the number of entries or actors.
     #[must_use]
     pub const fn n(self) -> usize {
         match self {
@@ -91,32 +91,35 @@ impl Page {
         case: &str,
         size: Size,
         timed: &[Timed],
-        bars: &[(On<'_>, Bar)],
+        targets: &[(On<'_>, Bar)],
     ) -> Result<(), Error> {
         let (ours, peers) = timed.split_first().ok_or(Error::NoSamples)?;
-        let bars = if self.has_targets { bars } else { &[] };
+        let targets = if self.has_targets { targets } else { &[] };
+
         let mut rows = Vec::new();
         let own = self.row(case, size, ours, None);
-        let own_bars: Vec<Bar> =
-            bars.iter().filter_map(|(on, bar)| (*on == On::Us).then_some(*bar)).collect();
-        rows.extend(own_bars.iter().map(|bar| own.clone().with_bar(*bar)));
+        let own_targets: Vec<Bar> =
+            targets.iter().filter_map(|(on, bar)| (*on == On::Us).then_some(*bar)).collect();
+        rows.extend(own_targets.iter().map(|bar| own.clone().with_bar(*bar)));
         if rows.is_empty() && peers.is_empty() {
             rows.push(own);
         }
         let own_rows = rows.len();
+
         for peer in peers {
             let row = self.row(case, size, ours, Some(peer));
-            let barred: Vec<Row> = bars
+            let with_target: Vec<Row> = targets
                 .iter()
-                .filter(|(on, _)| is_on(*on, peer, peers))
+                .filter(|(on, _)| applies_to(*on, peer, peers))
                 .map(|(_, bar)| row.clone().with_bar(*bar))
                 .collect();
-            if barred.is_empty() {
+            if with_target.is_empty() {
                 rows.push(row);
             } else {
-                rows.extend(barred);
+                rows.extend(with_target);
             }
         }
+
         if !self.json {
             self.print_head(case, size)?;
             self.print_timed(ours, size, &rows[..own_rows], true)?;
@@ -140,13 +143,14 @@ impl Page {
                 (row.bar, row.met, row.figure) = (None, None, None);
             }
         }
+
         if !self.json {
             print_line(&format!("\n{case}"))?;
             for row in &rows {
-                let who = row.peer.as_deref().unwrap_or(super::merge::OURS);
+                let contender = row.peer.as_deref().unwrap_or(super::merge::OURS);
                 let bytes = row.peer_bytes.or(row.bytes).unwrap_or_default();
-                let what = row.case.strip_prefix("bytes, ").unwrap_or(&row.case);
-                let line = format!("  {what:<38} {who:<30} {:>5} {bytes:>7} bytes", row.n);
+                let label = row.case.strip_prefix("bytes, ").unwrap_or(&row.case);
+                let line = format!("  {label:<38} {contender:<30} {:>5} {bytes:>7} bytes", row.n);
                 print_line(&format!("{line}{}", verdict(row)))?;
             }
         }
@@ -162,10 +166,11 @@ impl Page {
         if !self.has_targets {
             return Ok(());
         }
-        let barred = self.rows.iter().filter(|row| row.bar.is_some());
-        let missed = barred.clone().filter(|row| row.met == Some(false)).count();
+
+        let with_target = self.rows.iter().filter(|row| row.bar.is_some());
+        let missed = with_target.clone().filter(|row| row.met == Some(false)).count();
         self.prose("\nTargets")?;
-        for row in barred.clone() {
+        for row in with_target.clone() {
             let verdict = if row.met == Some(true) { "met" } else { "NOT met" };
             self.prose(&format!(
                 "  {:<44} {:>5}  {:<30} {:>16} {:>12}  {verdict}",
@@ -176,7 +181,7 @@ impl Page {
                 row.figure.as_deref().unwrap_or("-"),
             ))?;
         }
-        self.prose(&format!("  {} targets, {missed} NOT met", barred.count()))
+        self.prose(&format!("  {} targets, {missed} NOT met", with_target.count()))
     }
 
     /// Prints every row in which another contender is faster, including lower bounds and our own
@@ -186,16 +191,18 @@ impl Page {
     ///
     /// [`Error::Output`].
     pub fn losses(&self) -> Result<(), Error> {
-        self.prose("\nWhere another is faster (also bounds, and variants of our own)")?;
+        self.prose(
+            "\nRows in which another contender is faster (including lower bounds and our variants)",
+        )?;
         let is_loss = |row: &&Row| row.ratio.is_some_and(|ratio| ratio < 1.0);
-        let mut said = Vec::new();
+        let mut printed = Vec::new();
         for row in self.rows.iter().filter(is_loss) {
             let (peer, ratio) = (row.peer.as_deref().unwrap_or(""), row.ratio.unwrap_or(1.0));
             let line =
                 format!("  {:<44} {:>5}  {peer:<34} {} of our time", row.case, row.n, times(ratio));
-            if !said.contains(&line) {
+            if !printed.contains(&line) {
                 self.prose(&line)?;
-                said.push(line);
+                printed.push(line);
             }
         }
         Ok(())
@@ -243,6 +250,7 @@ impl Page {
         let cycles = size
             .cycles_per_entry(self.cycles_per_ns, spread.median)
             .map_or_else(String::new, |cycles| format!("{cycles:.2}"));
+
         let mut line = format!(
             "  {:<34} {:>10} {:>21} {cycles:>8} {:>8.2}",
             timed.name,
@@ -250,6 +258,7 @@ impl Page {
             format!("({}..{})", nanoseconds(spread.min), nanoseconds(spread.max)),
             timed.allocations,
         );
+
         if let Some(row) = rows.first()
             && let Some((ratio, [low, high])) = row.ratio.zip(row.ratio_range)
             && !is_us
@@ -263,7 +272,7 @@ impl Page {
     }
 }
 
-fn is_on(on: On<'_>, peer: &Timed, peers: &[Timed]) -> bool {
+fn applies_to(on: On<'_>, peer: &Timed, peers: &[Timed]) -> bool {
     match on {
         On::Us => false,
         On::Peer(name) => peer.name == name,
@@ -291,19 +300,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cycles_an_entry_are_said_only_where_entries_are_gone_through() {
+    fn cycles_per_entry_needs_entries_and_frequency() {
         assert_eq!(Size::Entries(64).cycles_per_entry(Some(4.0), 32.0), Some(2.0));
         assert_eq!(Size::Entries(64).cycles_per_entry(None, 32.0), None);
         assert_eq!(Size::Actors(16).cycles_per_entry(Some(4.0), 32.0), None);
     }
 
     #[test]
-    fn the_bar_on_the_fastest_stands_on_one_row_only() {
+    fn fastest_of_selects_one_row() {
         let timed =
             |name: &str, ns: f64| Timed { name: name.to_owned(), ns: vec![ns], allocations: 0.0 };
         let peers = [timed("bound", 1.0), timed("slow", 30.0), timed("fast", 20.0)];
         let on = On::FastestOf(&["slow", "fast"]);
-        let rows = peers.each_ref().map(|peer| is_on(on, peer, &peers));
+        let rows = peers.each_ref().map(|peer| applies_to(on, peer, &peers));
         assert_eq!(rows, [false, false, true]);
     }
 }

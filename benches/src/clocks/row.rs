@@ -1,4 +1,4 @@
-//! A result row: our measurement and one peer's in one case, with an optional target.
+//! A result row: our measurement and one competitor's in one case, with an optional target.
 
 use serde::Serialize;
 
@@ -7,7 +7,7 @@ use super::Timed;
 /// A target of the project.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Bar {
-    /// The minimum speedup over the peer.
+    /// The minimum speedup over the competitor.
     Times(f64),
     /// The maximum ratio of our time to the lower bound.
     WithinTimes(f64),
@@ -28,7 +28,7 @@ impl std::fmt::Display for Bar {
     }
 }
 
-/// Our measurement and one peer's in one case. A field that does not apply is `null`.
+/// Our measurement and one competitor's in one case. A field that does not apply is `null`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct Row {
     /// `clocks`, or `crdt`.
@@ -41,11 +41,11 @@ pub struct Row {
     pub ns: Option<f64>,
     /// Our minimum and maximum over the rounds.
     pub ns_range: Option<[f64; 2]>,
-    /// The peer's name and version, or `null` if there is none.
+    /// The competitor's name and version, or `null` if there is none.
     pub peer: Option<String>,
-    /// The peer's nanoseconds.
+    /// The competitor's nanoseconds.
     pub peer_ns: Option<f64>,
-    /// The peer's minimum and maximum over the rounds.
+    /// The competitor's minimum and maximum over the rounds.
     pub peer_ns_range: Option<[f64; 2]>,
     /// `peer_ns / ns`, the median of the ratios of the rounds: above 1 we are faster.
     pub ratio: Option<f64>,
@@ -59,11 +59,11 @@ pub struct Row {
     pub figure: Option<String>,
     /// Our allocations per operation.
     pub allocations: Option<f64>,
-    /// The peer's allocations per operation.
+    /// The competitor's allocations per operation.
     pub peer_allocations: Option<f64>,
     /// Our encoded size, in cases that measure size.
     pub bytes: Option<usize>,
-    /// The peer's encoded size.
+    /// The competitor's encoded size.
     pub peer_bytes: Option<usize>,
     /// Our CPU cycles per entry, if the case has entries and the clock rate is known.
     pub cycles_per_entry: Option<f64>,
@@ -130,19 +130,20 @@ impl Row {
         self
     }
 
-    fn figure_of(&self, bar: Bar) -> Option<String> {
-        let told =
-            |figure, places, bar, unit| Some(format!("{}{unit}", told_apart(figure, places, bar)));
-        match bar {
-            Bar::Times(bar) => told(self.ratio?, times_places(self.ratio?), bar, "x"),
-            Bar::WithinTimes(bar) => told(1.0 / self.ratio?, 2, bar, "x"),
-            Bar::Allocations(bar) => told(self.allocations?, 2, bar, ""),
+    fn figure_of(&self, target: Bar) -> Option<String> {
+        let show = |figure, decimals, target, unit| {
+            Some(format!("{}{unit}", format_distinct(figure, decimals, target)))
+        };
+        match target {
+            Bar::Times(target) => show(self.ratio?, ratio_decimals(self.ratio?), target, "x"),
+            Bar::WithinTimes(target) => show(1.0 / self.ratio?, 2, target, "x"),
+            Bar::Allocations(target) => show(self.allocations?, 2, target, ""),
             Bar::Bytes(_) => self.bytes.map(|bytes| format!("{bytes} bytes")),
         }
     }
 }
 
-/// Nanoseconds in three figures or more.
+/// Formats nanoseconds with at least three significant digits.
 pub(super) fn nanoseconds(value: f64) -> String {
     if value >= 100.0 {
         format!("{value:.0}")
@@ -153,12 +154,12 @@ pub(super) fn nanoseconds(value: f64) -> String {
     }
 }
 
-/// A ratio in three figures.
+/// Formats a ratio with three significant digits.
 pub(super) fn times(ratio: f64) -> String {
-    format!("{ratio:.*}x", times_places(ratio))
+    format!("{ratio:.*}x", ratio_decimals(ratio))
 }
 
-fn times_places(ratio: f64) -> usize {
+fn ratio_decimals(ratio: f64) -> usize {
     match ratio {
         100.0.. => 0,
         10.0.. => 1,
@@ -166,15 +167,16 @@ fn times_places(ratio: f64) -> usize {
     }
 }
 
-/// Formats `figure` with `places` decimals, or more if needed to distinguish it from `bar`.
-fn told_apart(figure: f64, places: usize, bar: f64) -> String {
-    const PLACES_MAX: usize = 9;
-    let side = figure.partial_cmp(&bar);
-    let shown = |places| format!("{figure:.places$}");
-    (places..PLACES_MAX)
+/// Formats `figure` with the given number of decimals, or more if needed to distinguish it from
+/// `target`.
+fn format_distinct(figure: f64, decimals: usize, target: f64) -> String {
+    const DECIMALS_MAX: usize = 9;
+    let side = figure.partial_cmp(&target);
+    let shown = |decimals| format!("{figure:.decimals$}");
+    (decimals..DECIMALS_MAX)
         .map(shown)
-        .find(|text| text.parse().is_ok_and(|read: f64| read.partial_cmp(&bar) == side))
-        .unwrap_or_else(|| shown(PLACES_MAX))
+        .find(|text| text.parse().is_ok_and(|read: f64| read.partial_cmp(&target) == side))
+        .unwrap_or_else(|| shown(DECIMALS_MAX))
 }
 
 #[cfg(test)]
@@ -186,32 +188,32 @@ mod tests {
     }
 
     #[test]
-    fn a_bar_is_met_or_not_on_the_right_side() {
+    fn targets_compare_in_correct_direction() {
         let row = Row::new("merge", 64, &timed("us", 10.0), Some(&timed("them", 500.0)));
-        let met = |bar| row.clone().with_bar(bar).met;
+        let met = |target| row.clone().with_bar(target).met;
         assert_eq!(met(Bar::Times(50.0)), Some(true));
         assert_eq!(met(Bar::Times(51.0)), Some(false));
         assert_eq!(met(Bar::WithinTimes(1.0)), Some(true));
         assert_eq!(met(Bar::WithinTimes(0.01)), Some(false));
         assert_eq!(met(Bar::Allocations(0.0)), Some(true));
-        assert_eq!(met(Bar::Bytes(9)), Some(false), "there are no bytes");
+        assert_eq!(met(Bar::Bytes(9)), Some(false), "the row has no encoded size");
     }
 
     #[test]
-    fn the_figure_is_the_one_that_the_bar_is_about() {
+    fn figure_matches_target_metric() {
         let row = Row::new("merge", 64, &timed("us", 10.0), Some(&timed("them", 5.0)));
-        let figure = |bar| row.clone().with_bar(bar).figure.unwrap_or_default();
+        let figure = |target| row.clone().with_bar(target).figure.unwrap_or_default();
         assert_eq!(figure(Bar::Times(1.0)), "0.50x");
         assert_eq!(figure(Bar::WithinTimes(1.6)), "2.00x");
         assert_eq!(figure(Bar::Allocations(0.0)), "0.00");
     }
 
     #[test]
-    fn a_figure_near_its_bar_shows_on_which_side_it_is() {
-        assert_eq!(told_apart(2.97, 2, 3.0), "2.97");
-        assert_eq!(told_apart(3.0, 2, 3.0), "3.00");
-        assert_eq!(told_apart(3.0004, 2, 3.0), "3.0004");
-        assert_eq!(told_apart(49.96, 1, 50.0), "49.96");
-        assert_eq!(told_apart(3.0 + 1e-12, 2, 3.0), "3.000000000");
+    fn figure_near_target_gets_more_decimals() {
+        assert_eq!(format_distinct(2.97, 2, 3.0), "2.97");
+        assert_eq!(format_distinct(3.0, 2, 3.0), "3.00");
+        assert_eq!(format_distinct(3.0004, 2, 3.0), "3.0004");
+        assert_eq!(format_distinct(49.96, 1, 50.0), "49.96");
+        assert_eq!(format_distinct(3.0 + 1e-12, 2, 3.0), "3.000000000");
     }
 }

@@ -12,11 +12,11 @@ use super::{Chain, Contender, FxClock, SipClock};
 
 /// Our join into a new vector.
 pub const OURS: &str = "clocks VersionVector";
-/// Our clone followed by a merge, which is how the peers join.
+/// Our clone followed by a merge, which is how the competitors join.
 pub const OURS_CLONED: &str = "clocks, clone and merge";
 /// Our join into a reused vector.
 pub const OURS_REUSED: &str = "clocks, join_into a kept one";
-/// The names of all map-based peers.
+/// The names of all map-based competitors.
 pub const MAPS: &[&str] = &[
     merge::HASH_MAP,
     merge::FX_MAP,
@@ -36,7 +36,7 @@ pub const MAPS: &[&str] = &[
 /// # Ok::<(), benches::Error>(())
 /// ```
 #[must_use]
-pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
+pub fn fresh(inputs: &[Meeting]) -> Vec<Contender> {
     let version_vector = |entries: &Entries| {
         let entries = entries.iter().copied();
         VersionVector::from_pairs(entries).unwrap_or_default()
@@ -45,10 +45,11 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
         let pairs = vector.iter().map(|(actor, counter)| (*actor, counter));
         pairs.collect::<Entries>()
     };
+
     vec![
         fresh_of(
             OURS,
-            meetings,
+            inputs,
             version_vector,
             |out, left, right| {
                 *out = VersionVector::new();
@@ -58,7 +59,7 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
         ),
         fresh_of(
             OURS_CLONED,
-            meetings,
+            inputs,
             version_vector,
             |out, left, right| {
                 *out = left.clone();
@@ -66,10 +67,10 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
             },
             pairs,
         ),
-        fresh_of(OURS_REUSED, meetings, version_vector, VersionVector::join_into, pairs),
+        fresh_of(OURS_REUSED, inputs, version_vector, VersionVector::join_into, pairs),
         fresh_of(
             merge::HASH_MAP,
-            meetings,
+            inputs,
             |entries| SipClock::of(entries.iter().copied()),
             |out, left, right| {
                 *out = left.clone();
@@ -79,7 +80,7 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
         ),
         fresh_of(
             merge::FX_MAP,
-            meetings,
+            inputs,
             |entries| FxClock::of(entries.iter().copied()),
             |out, left, right| {
                 *out = left.clone();
@@ -87,17 +88,17 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
             },
             FxClock::entries,
         ),
-        crdts_fresh(merge::CRDTS, meetings, |out, right| {
+        crdts_fresh(merge::CRDTS, inputs, |out, right| {
             out.merge(right.clone());
         }),
-        crdts_fresh(merge::CRDTS_BY_REFERENCE, meetings, |out, right| {
+        crdts_fresh(merge::CRDTS_BY_REFERENCE, inputs, |out, right| {
             for dot in right.iter() {
                 out.apply(crdts::Dot::new(*dot.actor, dot.counter));
             }
         }),
         fresh_of(
             merge::VCLOCK,
-            meetings,
+            inputs,
             |entries| vclock_clock(entries.iter().copied()),
             |out, left, right| {
                 *out = left.clone();
@@ -111,7 +112,7 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
         #[cfg(minerva)]
         fresh_of(
             merge::MINERVA,
-            meetings,
+            inputs,
             |entries| merge::minerva_clock(entries.iter().copied()),
             |out, left, right| *out = left.merge(right),
             |clock| {
@@ -124,12 +125,12 @@ pub fn fresh(meetings: &[Meeting]) -> Vec<Contender> {
 
 fn crdts_fresh(
     name: &str,
-    meetings: &[Meeting],
+    inputs: &[Meeting],
     merge: impl Fn(&mut crdts::VClock<usize>, &crdts::VClock<usize>) + 'static,
 ) -> Contender {
     fresh_of(
         name,
-        meetings,
+        inputs,
         |entries| crdts_clock(entries.iter().copied()),
         move |out, left, right| {
             *out = left.clone();
@@ -139,16 +140,16 @@ fn crdts_fresh(
     )
 }
 
-/// Joins each meeting in turn into one clock, which drops what it held.
+/// Joins each pair into the same output clock, replacing its previous value.
 fn fresh_of<C: Clone + 'static>(
     name: &str,
-    meetings: &[Meeting],
+    inputs: &[Meeting],
     make: impl Fn(&Entries) -> C,
     join: impl Fn(&mut C, &C, &C) + 'static,
     entries: impl Fn(&C) -> Entries + 'static,
 ) -> Contender {
     let pairs: Vec<(C, C)> =
-        meetings.iter().map(|meeting| (make(&meeting.left), make(&meeting.right))).collect();
+        inputs.iter().map(|pair| (make(&pair.left), make(&pair.right))).collect();
     let out = make(&Vec::new());
     Contender::new(
         name,
@@ -161,14 +162,14 @@ fn fresh_of<C: Clone + 'static>(
         },
         move |(out, pairs, join)| {
             let mut out = out.clone();
-            let mut answer = Vec::new();
+            let mut result = Vec::new();
             for (left, right) in pairs {
                 join(&mut out, left, right);
                 let mut entries = entries(&out);
                 entries.sort_unstable();
-                answer.extend(entries.iter().flat_map(|&(id, counter)| [id as u64, counter]));
+                result.extend(entries.iter().flat_map(|&(id, counter)| [id as u64, counter]));
             }
-            answer
+            result
         },
     )
 }
@@ -188,8 +189,9 @@ pub fn in_place(chain: &Chain) -> Vec<Contender> {
     let n = chain.start.len();
     let ids: Vec<usize> = meetings(n, n)
         .first()
-        .map(|meeting| meeting.left.iter().map(|(id, _)| *id).collect())
+        .map(|pair| pair.left.iter().map(|(id, _)| *id).collect())
         .unwrap_or_default();
+
     let make =
         |counters: &[u64]| VersionVector::from_pairs(entries(&ids, counters)).unwrap_or_default();
     let ours = State::of(chain, make).contender(

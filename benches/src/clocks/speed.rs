@@ -15,6 +15,7 @@ pub fn cycles_per_ns() -> Option<f64> {
     if !cfg!(target_arch = "x86_64") {
         return None;
     }
+
     let chain = || {
         let factor = black_box(0x9e37_79b9_7f4a_7c15_u64);
         let mut link = black_box(1_u64);
@@ -32,7 +33,7 @@ pub fn cycles_per_ns() -> Option<f64> {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_core_runs_at_a_believable_speed() {
+    fn estimated_frequency_is_plausible() {
         // An unoptimized build has a longer chain, which only lowers the estimate.
         if let Some(cycles) = super::cycles_per_ns() {
             assert!((0.05..10.0).contains(&cycles), "{cycles}");

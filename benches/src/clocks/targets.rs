@@ -5,7 +5,7 @@ use clocks::kernel::Kernel;
 use super::merge::{CRDTS, HASH_MAP, MEMCPY, OUR_BASELINE};
 use super::{Bar, Timed};
 
-/// The targets for a merge of `slots` slots with `kernel`, each with the name of its peer.
+/// The targets for a merge of `slots` slots with `kernel`, each with the name of its competitor.
 ///
 /// No merge is faster than a copy, so a target that `memcpy` misses in the same run is left out.
 #[must_use]
@@ -22,6 +22,7 @@ pub fn merge_targets(slots: usize, kernel: Kernel, timed: &[Timed]) -> Vec<(&'st
         (1024, _) => &[(HASH_MAP, 90.0)],
         _ => &[],
     };
+
     let named = |name: &str| timed.iter().find(|timed| timed.name == name);
     let memcpy_speedup = |peer| Some(named(peer)?.ratio(named(MEMCPY)?)?.median);
     let reachable = speedups
@@ -36,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_target_that_memcpy_misses_is_left_out() {
+    fn target_missed_by_memcpy_is_omitted() {
         let timed =
             |name: &str, ns| Timed { name: name.to_owned(), ns: vec![ns], allocations: 0.0 };
         let targets =

@@ -35,8 +35,8 @@ impl Trace {
         (Self::Groups, "receive, groups of 4, 99 % local"),
     ];
 
-    /// Generates `receipts` pairs of receiver and sender.
-    fn pairs(self, actors: usize, receipts: usize) -> Vec<[usize; 2]> {
+    /// Generates `count` pairs of receiver and sender.
+    fn pairs(self, actors: usize, count: usize) -> Vec<[usize; 2]> {
         let mut random = Random::new(23);
         let mut below = |bound: usize| random.below(bound as u64) as usize;
         let mut client = 1;
@@ -63,12 +63,12 @@ impl Trace {
                 }
             }
         };
-        (0..receipts).map(&mut pair).collect()
+        (0..count).map(&mut pair).collect()
     }
 }
 
-/// Returns the dense and tree clock contenders for a trace, dense first. A lap has 8 receives per
-/// actor, and at least 4096. Clocks are not reset between laps.
+/// Returns the dense and tree clock contenders for a trace, dense first. A batch has 8 receives per
+/// actor, and at least 4096. Clocks are not reset between batches.
 ///
 /// ```
 /// use benches::clocks::{Effort, time, tree};
@@ -83,7 +83,7 @@ pub fn contenders(actors: usize, trace: Trace) -> Vec<Contender> {
     let dense = || (0..actors).filter_map(|_| VectorClock::new(actors).ok()).collect();
     let trees = (0..actors).filter_map(|slot| TreeClock::new(actors, slot).ok());
     vec![
-        of(
+        contender(
             OURS,
             dense(),
             &pairs,
@@ -92,7 +92,7 @@ pub fn contenders(actors: usize, trace: Trace) -> Vec<Contender> {
             },
             |clock| clock.as_slice().to_vec(),
         ),
-        of(
+        contender(
             OURS_SKIPPING,
             dense(),
             &pairs,
@@ -105,7 +105,7 @@ pub fn contenders(actors: usize, trace: Trace) -> Vec<Contender> {
             },
             |clock| clock.as_slice().to_vec(),
         ),
-        of(
+        contender(
             TREE,
             trees.collect(),
             &pairs,
@@ -117,7 +117,7 @@ pub fn contenders(actors: usize, trace: Trace) -> Vec<Contender> {
     ]
 }
 
-fn of<C: 'static>(
+fn contender<C: 'static>(
     name: &str,
     clocks: Vec<C>,
     pairs: &[[usize; 2]],

@@ -8,7 +8,7 @@ use std::hint::black_box;
 use clocks::VersionVector;
 use crdts::{CmRDT, CvRDT};
 
-use super::data::{Meeting, random_meetings};
+use super::data::{Meeting, random_pairs};
 use super::merge::{CRDTS, CRDTS_BY_REFERENCE, State, VCLOCK};
 use super::row::{nanoseconds, times};
 use super::{Chain, Changing, Contender, Effort, Row, Timed, time_anew};
@@ -17,10 +17,10 @@ use crate::Error;
 /// The numbers of actors in each clock.
 const SIZES: [usize; 3] = [5, 16, 64];
 
-/// The entries of the clocks that one lap extends. A branch predictor would learn a short lap.
-const LAP_ENTRIES: usize = 2_048;
+/// The total number of clock entries in one batch. A branch predictor would learn a shorter batch.
+const BATCH_ENTRIES: usize = 2_048;
 
-/// The headings of the peers, in the order of [`Case::contenders`].
+/// The headings of the competitors, in the order of [`Case::contenders`].
 const HEADINGS: [&str; 4] = ["HashMap", "crdts", "crdts dots", "vclock"];
 
 /// The measurements of each case, ours first.
@@ -30,7 +30,7 @@ pub struct Versions(Vec<(Case, Vec<Timed>)>);
 #[derive(Clone, Copy, Debug)]
 struct Case {
     has_names: bool,
-    /// Otherwise half of the actors of the merged clock are new.
+    /// Whether both clocks have the same actors. If not, half of the merged clock's actors are new.
     has_same_actors: bool,
     actors: usize,
 }
@@ -40,7 +40,7 @@ impl Versions {
     ///
     /// # Errors
     ///
-    /// [`Error::Differs`] if a contender computes another result; [`Error::NoSamples`].
+    /// [`Error::Differs`] if a contender computes a different result; [`Error::NoSamples`].
     pub fn measure(effort: Effort) -> Result<Self, Error> {
         let mut measured = Vec::new();
         for has_same_actors in [true, false] {
@@ -79,7 +79,7 @@ impl Versions {
         table + "\n\ncrdts dots: each entry is applied by reference, without a clone of the clock."
     }
 
-    /// One row for each case and peer.
+    /// One row for each case and competitor.
     #[must_use]
     pub fn rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
@@ -110,21 +110,21 @@ impl Case {
     }
 
     fn contender<C: Clock>(self, name: &str, merge: impl Fn(&mut C, &C) + 'static) -> Contender {
-        let count = if self.has_same_actors { 1 } else { LAP_ENTRIES / self.actors };
-        let meetings = random_meetings(count, self.actors, self.actors.div_ceil(2));
+        let count = if self.has_same_actors { 1 } else { BATCH_ENTRIES / self.actors };
+        let inputs = random_pairs(count, self.actors, self.actors.div_ceil(2));
         if self.has_same_actors {
-            let ids = || meetings[0].left.iter().map(|&(id, _)| id);
+            let ids = || inputs[0].left.iter().map(|&(id, _)| id);
             let make = |counters: &[u64]| C::of(ids().zip(counters.iter().copied()));
             let state = State::of(&Chain::new(self.actors, Changing::Half, 1), make);
             return state.contender(name, C::clone_from, merge, C::counters);
         }
 
-        let pairs: Vec<Pair<C>> = meetings.iter().map(Pair::new).collect();
+        let pairs: Vec<Pair<C>> = inputs.iter().map(Pair::new).collect();
         Contender::with_reset(
             name,
             pairs.len() as u64,
             pairs,
-            // A fresh clone has no room left from the previous lap, so each merge pays for growing.
+            // A fresh clone has no spare capacity, so each merge includes the cost of growing.
             |pairs| pairs.iter_mut().for_each(|pair| pair.own = pair.start.clone()),
             move |pairs| {
                 for pair in pairs {
@@ -152,9 +152,9 @@ struct Pair<C> {
 }
 
 impl<C: Clock> Pair<C> {
-    fn new(meeting: &Meeting) -> Self {
-        let start = C::of(meeting.left.iter().copied());
-        Self { own: start.clone(), start, other: C::of(meeting.right.iter().copied()) }
+    fn new(input: &Meeting) -> Self {
+        let start = C::of(input.left.iter().copied());
+        Self { own: start.clone(), start, other: C::of(input.right.iter().copied()) }
     }
 }
 
@@ -180,7 +180,7 @@ impl Actor for usize {
 }
 
 impl Actor for String {
-    /// Names of one length, with a common prefix, like those of hosts.
+    /// Returns a name like a host name: fixed length, with a common prefix.
     fn of(id: usize) -> Self {
         format!("node-{id:08x}")
     }

@@ -35,15 +35,15 @@ impl Done {
 /// The outcome of a child process.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// It completed.
+    /// The child completed.
     Done(Done),
-    /// It was killed after this many seconds of wall-clock time.
+    /// The child was killed after this many seconds of wall-clock time.
     GivenUp(u64),
-    /// It failed with this message.
+    /// The child failed with this message.
     Failed(String),
 }
 
-/// Runs `work` with `contender` in a new process of this executable, with the timeout `patience`.
+/// Runs `work` with `contender` in a new process of this executable, and kills it after `timeout`.
 ///
 /// # Errors
 ///
@@ -52,7 +52,7 @@ pub fn ask(
     work: &str,
     contender: &str,
     input: Option<&Path>,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Answer, Error> {
     let failed = |why: String| Error::Child { program: format!("{contender} on {work}"), why };
     let program = std::env::current_exe().map_err(|error| failed(error.to_string()))?;
@@ -67,8 +67,9 @@ pub fn ask(
         .stderr(Stdio::piped())
         .spawn()
         .map_err(|error| failed(error.to_string()))?;
-    let Some(output) = wait(child, patience).map_err(|error| failed(error.to_string()))? else {
-        return Ok(Answer::GivenUp(patience.as_secs()));
+
+    let Some(output) = wait(child, timeout).map_err(|error| failed(error.to_string()))? else {
+        return Ok(Answer::GivenUp(timeout.as_secs()));
     };
     if !output.status.success() {
         let text = String::from_utf8_lossy(&output.stderr);
@@ -81,10 +82,10 @@ pub fn ask(
 }
 
 /// Waits for a child that prints one short line, and kills it on timeout.
-fn wait(mut child: Child, patience: Duration) -> std::io::Result<Option<std::process::Output>> {
+fn wait(mut child: Child, timeout: Duration) -> std::io::Result<Option<std::process::Output>> {
     let start = Instant::now();
     while child.try_wait()?.is_none() {
-        if start.elapsed() > patience {
+        if start.elapsed() > timeout {
             child.kill()?;
             child.wait()?;
             return Ok(None);

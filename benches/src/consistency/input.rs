@@ -17,7 +17,7 @@ use crate::Error;
 
 /// The seed of every generated history.
 pub(super) const SEED: u64 = 1;
-/// "Never written" for peers that hold integers.
+/// Represents nil in the checkers whose values are integers.
 #[cfg(feature = "peers")]
 pub(super) const NIL: i64 = -1;
 
@@ -32,7 +32,7 @@ pub(super) fn etcd(histories: Option<&Path>) -> Result<Vec<Registers>, Error> {
         .collect()
 }
 
-/// A log of ten clients on ten keys, whose texts start empty.
+/// Reads a log of ten clients on ten keys, whose values start as empty strings.
 pub(super) fn key_value_log(
     histories: Option<&Path>,
     name: &str,
@@ -48,14 +48,14 @@ fn read<M: Notation>(
     format: Format,
     model: &M,
 ) -> Result<Operations<M>, Error> {
-    let refused = |why: &dyn std::fmt::Display| refused("the benchmark", format!("{name}: {why}"));
-    let folder = histories.ok_or_else(|| refused(&"no --histories DIR"))?;
-    let bytes = std::fs::read(folder.join(name)).map_err(|error| refused(&error))?;
-    let history = parse(&bytes, format).map_err(|error| refused(&error))?;
-    history.operations(model).map_err(|error| refused(&error))
+    let failed = |why: &dyn std::fmt::Display| failed("the benchmark", format!("{name}: {why}"));
+    let dir = histories.ok_or_else(|| failed(&"no --histories DIR"))?;
+    let bytes = std::fs::read(dir.join(name)).map_err(|error| failed(&error))?;
+    let history = parse(&bytes, format).map_err(|error| failed(&error))?;
+    history.operations(model).map_err(|error| failed(&error))
 }
 
-/// The integer a peer gets for a value.
+/// Converts a value for the checkers that use integers.
 #[cfg(feature = "peers")]
 pub(super) fn number(value: &Value) -> i64 {
     match value {
@@ -86,7 +86,7 @@ pub(super) const fn settings(operations: usize, clients: usize) -> Settings {
     }
 }
 
-/// A register history for the cases that peers also run.
+/// A register history for the cases that competitors also run.
 pub(super) fn register(work: &str) -> Registers {
     generate::register(&match work {
         "search-40k" => settings(40_000, 5),
@@ -94,7 +94,8 @@ pub(super) fn register(work: &str) -> Registers {
     })
 }
 
-/// A million operations of an up-to-date store, one at a time, each by any of 1,000 sessions.
+/// Generates a million sequential operations without stale reads, each in one of 1,000 sessions
+/// chosen at random.
 pub(super) fn sessions(keys: usize) -> Result<Transactions, Error> {
     let mut history = generate::stale_store(&settings(1_000_000, 1), keys, 0);
     let mut word = 88_172_645_463_325_252_u64;
@@ -106,24 +107,25 @@ pub(super) fn sessions(keys: usize) -> Result<Transactions, Error> {
         operation.process = ProcessId((word >> 11) % 1_000);
     }
     causal::of_operations(&KeyValue::new(Value::Nil), &history)
-        .map_err(|error| refused("the generator", error))
+        .map_err(|error| failed("the generator", error))
 }
 
-/// A register's history as JSON lines, some 100 MB.
+/// Generates a register history as about 100 MB of JSON lines.
 pub(super) fn json_lines() -> Result<String, Error> {
     let model = Register::new(Value::Nil);
     let history = generate::register(&settings(500_000, 20));
     History::from_operations(&model, &history)
         .map(|history| write_json_lines(&history))
-        .map_err(|error| refused("the generator", error))
+        .map_err(|error| failed("the generator", error))
 }
 
-/// The same events as a vector of EDN maps.
+/// Generates the events of [`json_lines`] as a vector of EDN maps.
 pub(super) fn edn() -> Result<String, Error> {
     let model = Register::new(Value::Nil);
     let history = generate::register(&settings(500_000, 20));
     let history = History::from_operations(&model, &history)
-        .map_err(|error| refused("the generator", error))?;
+        .map_err(|error| failed("the generator", error))?;
+
     let mut text = String::from("[");
     for (index, event) in history.events().iter().enumerate() {
         let value = match &event.value {
@@ -141,7 +143,7 @@ pub(super) fn edn() -> Result<String, Error> {
     Ok(text)
 }
 
-/// Lists of at most some hundred elements.
+/// A list-append workload, whose lists have at most a few hundred elements.
 pub(super) const LISTS: Plan = Plan {
     seed: SEED,
     level: Consistency::StrictSerializable,
@@ -177,15 +179,16 @@ pub fn prepare(work: &str) -> Result<PathBuf, Error> {
         steps: 5,
         ..LISTS
     });
+
     let path = std::env::temp_dir().join(format!("concord-bench-{}-{work}", std::process::id()));
-    write(&history, &path).map_err(|error| refused("the benchmark", error))?;
+    write(&history, &path).map_err(|error| failed("the benchmark", error))?;
     Ok(path)
 }
 
 fn write(history: &Transactions, path: &Path) -> std::io::Result<()> {
     let mut out = BufWriter::new(File::create(path)?);
-    for place in 0..history.len() {
-        let Some(transaction) = history.get(OperationId(place)) else {
+    for index in 0..history.len() {
+        let Some(transaction) = history.get(OperationId(index)) else {
             continue;
         };
         for step in &transaction.steps {
@@ -202,7 +205,7 @@ fn write(history: &Transactions, path: &Path) -> std::io::Result<()> {
             let key = step.key().to_string();
             let key = key.trim_matches(|character: char| !character.is_ascii_digit());
             let process = transaction.process;
-            writeln!(out, "{letter}({key},{value},{process},{place})")?;
+            writeln!(out, "{letter}({key},{value},{process},{index})")?;
         }
     }
     out.flush()
@@ -222,6 +225,6 @@ pub(super) fn with_serde_json() -> Result<Done, Error> {
     }))
 }
 
-pub(super) fn refused(contender: &'static str, why: impl std::fmt::Display) -> Error {
+pub(super) fn failed(contender: &'static str, why: impl std::fmt::Display) -> Error {
     Error::Refused { contender, why: why.to_string() }
 }

@@ -23,8 +23,8 @@ pub(super) fn run(work: &str, input: Option<&Path>) -> Result<Done, Error> {
             let items = logs.iter().map(Vec::len).sum::<usize>() as u64;
             let model = CasRegister::new(Value::Nil);
             Ok(Done::of(items, || {
-                let said: Vec<&str> = logs.iter().map(|log| search(&model, log)).collect();
-                said.join(", ")
+                let verdicts: Vec<&str> = logs.iter().map(|log| search(&model, log)).collect();
+                verdicts.join(", ")
             }))
         }
         "c10-ok" | "c10-bad" => {
@@ -39,19 +39,19 @@ pub(super) fn run(work: &str, input: Option<&Path>) -> Result<Done, Error> {
         }
         "register-1m" => {
             let history = generate::register(&MILLION);
-            Ok(full(&Register::new(Value::Nil), &history))
+            Ok(linearizable(&Register::new(Value::Nil), &history))
         }
-        "set-1m" => Ok(full(&Set, &generate::set(&MILLION))),
-        "queue-1m" => Ok(full(&FifoQueue, &generate::queue(&MILLION))),
-        "stack-1m" => Ok(full(&Stack, &generate::stack(&MILLION))),
+        "set-1m" => Ok(linearizable(&Set, &generate::set(&MILLION))),
+        "queue-1m" => Ok(linearizable(&FifoQueue, &generate::queue(&MILLION))),
+        "stack-1m" => Ok(linearizable(&Stack, &generate::stack(&MILLION))),
         "priority-queue-1m" => {
             let history = generate::priority_queue(&MILLION);
-            Ok(full(&PriorityQueue, &history))
+            Ok(linearizable(&PriorityQueue, &history))
         }
-        "counter-2k" => Ok(full(&Counter::new(0), &generate::counter(&CROWDED))),
+        "counter-2k" => Ok(linearizable(&Counter::new(0), &generate::counter(&CONTENDED))),
         "bank-2k" => {
-            let (bank, history) = generate::bank(&CROWDED, 8);
-            Ok(full(&bank, &history))
+            let (bank, history) = generate::bank(&CONTENDED, 8);
+            Ok(linearizable(&bank, &history))
         }
         "sequential-100k" => Ok(sequential(0)),
         "sequential-100k-bad" => Ok(sequential(1)),
@@ -59,28 +59,28 @@ pub(super) fn run(work: &str, input: Option<&Path>) -> Result<Done, Error> {
         "causal-10-keys" => sessions(10, Consistency::Causal),
         "convergence-10k-keys" => sessions(10_000, Consistency::CausalConvergence),
         "convergence-10-keys" => sessions(10, Consistency::CausalConvergence),
-        "read-committed" => weak(input, Consistency::StrongSessionMonotonicAtomicView),
-        "read-atomic" => weak(input, Consistency::StrongSessionReadAtomic),
-        "causal" => weak(input, Consistency::StrongSessionCausalTransactions),
+        "read-committed" => weak_isolation(input, Consistency::StrongSessionMonotonicAtomicView),
+        "read-atomic" => weak_isolation(input, Consistency::StrongSessionReadAtomic),
+        "causal" => weak_isolation(input, Consistency::StrongSessionCausalTransactions),
         "list-append" => {
             let history = transactions::generate(&input::LISTS);
             let level = Consistency::StrictSerializable;
             Ok(Done::of(history.len() as u64, || isolation(&history, level).to_owned()))
         }
-        "read-json" => reading(&input::json_lines()?, Format::JsonLines),
-        "read-edn" => reading(&input::edn()?, Format::JepsenEdn),
-        _ => Err(input::refused("consistency", format!("unknown case {work:?}"))),
+        "read-json" => parse(&input::json_lines()?, Format::JsonLines),
+        "read-edn" => parse(&input::edn()?, Format::JepsenEdn),
+        _ => Err(input::failed("consistency", format!("unknown case {work:?}"))),
     }
 }
 
 const MILLION: Settings = input::settings(1_000_000, 20);
-const CROWDED: Settings = Settings { unknown_per_mille: 20, ..input::settings(2_000, 30) };
+const CONTENDED: Settings = Settings { unknown_per_mille: 20, ..input::settings(2_000, 30) };
 
 /// Uses the fastest applicable algorithm, and excludes witness verification.
-fn full<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Done {
+fn linearizable<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> Done {
     Done::of(history.len() as u64, || {
         let verdict = check_linearizable(model, history, &Limits::default(), &mut || true);
-        said(&verdict).to_owned()
+        verdict_name(&verdict).to_owned()
     })
 }
 
@@ -88,63 +88,66 @@ fn sequential(faults: usize) -> Done {
     let settings = Settings { faults, faults_from: 90_000, ..input::settings(100_000, 10) };
     let (model, history) = (KeyValue::new(Value::Nil), generate::stale_store(&settings, 3, 3));
     Done::of(history.len() as u64, || {
-        judged(&check_sequential(&model, &history, &Limits::default(), &mut || true)).to_owned()
+        judgement_name(&check_sequential(&model, &history, &Limits::default(), &mut || true))
+            .to_owned()
     })
 }
 
 fn sessions(keys: usize, level: Consistency) -> Result<Done, Error> {
     let history = input::sessions(keys)?;
     Ok(Done::of(history.len() as u64, || {
-        judged(&causal::check(&history, level, &Limits::default(), &mut || true)).to_owned()
+        judgement_name(&causal::check(&history, level, &Limits::default(), &mut || true)).to_owned()
     }))
 }
 
 /// Measures reading the file in chunks, plus the check.
-fn weak(file: Option<&Path>, level: Consistency) -> Result<Done, Error> {
-    let refused = |why: &dyn std::fmt::Display| input::refused("consistency", why);
+fn weak_isolation(file: Option<&Path>, level: Consistency) -> Result<Done, Error> {
+    let failed = |why: &dyn std::fmt::Display| input::failed("consistency", why);
     let mut file = match file.map(File::open) {
         Some(Ok(file)) => file,
-        Some(Err(error)) => return Err(refused(&error)),
-        None => return Err(refused(&"no file to read")),
+        Some(Err(error)) => return Err(failed(&error)),
+        None => return Err(failed(&"no file to read")),
     };
-    let mut failure = None;
+
+    let mut steps = None;
     let mut done = Done::of(0, || match read(&mut file) {
         Ok(history) => {
-            let said = isolation(&history, level).to_owned();
-            failure = Some(Ok(history.steps_count() as u64));
-            said
+            let verdict = isolation(&history, level).to_owned();
+            steps = Some(Ok(history.steps_count() as u64));
+            verdict
         }
         Err(error) => {
-            failure = Some(Err(error));
+            steps = Some(Err(error));
             String::new()
         }
     });
-    done.items = failure.unwrap_or(Ok(0))?;
+    done.items = steps.unwrap_or(Ok(0))?;
     Ok(done)
 }
 
 fn read(file: &mut File) -> Result<Transactions, Error> {
-    let refused = |why: &dyn std::fmt::Display| input::refused("consistency", why);
+    let failed = |why: &dyn std::fmt::Display| input::failed("consistency", why);
     let mut reader = RecordedReader::new(Format::Plume);
-    let mut piece = vec![0; 1 << 20];
+    let mut chunk = vec![0; 1 << 20];
     loop {
-        let length = file.read(&mut piece).map_err(|error| refused(&error))?;
+        let length = file.read(&mut chunk).map_err(|error| failed(&error))?;
         if length == 0 {
             break;
         }
-        reader.feed(&piece[..length]).map_err(|error| refused(&error))?;
+        reader.feed(&chunk[..length]).map_err(|error| failed(&error))?;
     }
-    match reader.finish().map_err(|error| refused(&error))? {
+
+    match reader.finish().map_err(|error| failed(&error))? {
         Recorded::Transactions(history) => Ok(history),
-        _ => Err(refused(&"no transactions in the file")),
+        _ => Err(failed(&"no transactions in the file")),
     }
 }
 
 fn isolation(history: &Transactions, level: Consistency) -> &'static str {
-    judged(&transactions::check(history, level, &Limits::default(), &mut || true))
+    judgement_name(&transactions::check(history, level, &Limits::default(), &mut || true))
 }
 
-const fn judged<T>(judgement: &Judgement<T>) -> &'static str {
+const fn judgement_name<T>(judgement: &Judgement<T>) -> &'static str {
     match judgement {
         Judgement::Holds(_) => "holds",
         Judgement::Violated(_) => "violated",
@@ -152,8 +155,8 @@ const fn judged<T>(judgement: &Judgement<T>) -> &'static str {
     }
 }
 
-/// From bytes in memory, fed in pieces as a file would be, to typed operations.
-fn reading(text: &str, format: Format) -> Result<Done, Error> {
+/// Measures parsing into typed operations. The bytes are in memory, but fed in chunks like a file.
+fn parse(text: &str, format: Format) -> Result<Done, Error> {
     let model = Register::new(Value::Nil);
     let mut failure = None;
     let done = Done::of(text.len() as u64, || {
@@ -161,23 +164,23 @@ fn reading(text: &str, format: Format) -> Result<Done, Error> {
         let mut builder = OperationsBuilder::new(&model);
         let mut take = |line, event: Event| builder.push(line, event);
         let mut read =
-            text.as_bytes().chunks(1 << 20).try_for_each(|piece| reader.feed(piece, &mut take));
+            text.as_bytes().chunks(1 << 20).try_for_each(|chunk| reader.feed(chunk, &mut take));
         read = read.and_then(|()| reader.finish(&mut take));
         failure = read.err();
         format!("{} operations", builder.finish().0.len())
     });
     match failure {
         None => Ok(done),
-        Some(error) => Err(input::refused("consistency", error)),
+        Some(error) => Err(input::failed("consistency", error)),
     }
 }
 
 fn search<M: Model>(model: &M, history: &[Operation<M::Input, M::Output>]) -> &'static str {
     let checked = check_linearizable_by_search(model, history, &Limits::default(), &mut || true);
-    said(&checked.verdict)
+    verdict_name(&checked.verdict)
 }
 
-fn said<K>(verdict: &Verdict<K>) -> &'static str {
+fn verdict_name<K>(verdict: &Verdict<K>) -> &'static str {
     match verdict {
         Verdict::Holds(_) => "holds",
         Verdict::Violated(_) => "violated",

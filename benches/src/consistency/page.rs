@@ -11,7 +11,7 @@ use crate::{Error, Spread};
 pub struct Page {
     json: bool,
     missed: Vec<String>,
-    bars: usize,
+    targets: usize,
 }
 
 /// The result of one contender in one case.
@@ -40,7 +40,7 @@ impl Page {
     /// error.
     #[must_use]
     pub const fn new(json: bool) -> Self {
-        Self { json, missed: Vec::new(), bars: 0 }
+        Self { json, missed: Vec::new(), targets: 0 }
     }
 
     /// Prints explanatory text.
@@ -66,11 +66,12 @@ impl Page {
         if !self.json {
             print_line(&format!("\n{}: {}", work.name, work.about))?;
         }
+
         let ours = answers.first().map_or(&[][..], |(_, answers)| answers);
-        for (place, (contender, answers)) in answers.iter().enumerate() {
-            let row = row(work, contender, answers, ours, place == 0);
+        for (index, (contender, answers)) in answers.iter().enumerate() {
+            let row = row(work, contender, answers, ours, index == 0);
             if let (Some(met), Some(bar)) = (row.met, &row.bar) {
-                self.bars += 1;
+                self.targets += 1;
                 if !met {
                     self.missed.push(format!("{}: {bar}", work.name));
                 }
@@ -83,6 +84,7 @@ impl Page {
                 print_line(&line(&row))?;
             }
         }
+
         if !self.json && !work.quoted.is_empty() {
             print_line(&format!("  {}", work.quoted))?;
         }
@@ -95,8 +97,8 @@ impl Page {
     ///
     /// [`Error::Output`].
     pub fn end(&self) -> Result<(), Error> {
-        let met = self.bars - self.missed.len();
-        self.prose(&format!("\nTargets met: {met} of {}", self.bars))?;
+        let met = self.targets - self.missed.len();
+        self.prose(&format!("\nTargets met: {met} of {}", self.targets))?;
         for missed in &self.missed {
             self.prose(&format!("  NOT met  {missed}"))?;
         }
@@ -121,6 +123,7 @@ fn row<'a>(
         Answer::Done(done) => Some(done),
         Answer::GivenUp(_) | Answer::Failed(_) => None,
     });
+
     let peaks: Vec<f64> = answers
         .iter()
         .filter_map(|answer| match answer {
@@ -129,6 +132,7 @@ fn row<'a>(
         })
         .collect();
     let peak = Spread::of(&peaks).map(|spread| spread.max);
+
     let ratios: Vec<f64> = answers
         .iter()
         .zip(ours)
@@ -139,6 +143,7 @@ fn row<'a>(
         let cpu = spread.map(|spread| spread.median);
         work.bar.is_met(cpu, peak, rate)
     });
+
     Row {
         bench: "consistency",
         case: work.name,
@@ -182,24 +187,24 @@ fn line(row: &Row<'_>) -> String {
 
 impl Bar {
     fn is_met(&self, seconds: Option<f64>, mebibytes: Option<f64>, rate: Option<f64>) -> bool {
-        let most = |bar: Option<f64>, figure: Option<f64>| {
-            bar.is_none_or(|bar| figure.is_some_and(|figure| figure <= bar))
+        let at_most = |target: Option<f64>, figure: Option<f64>| {
+            target.is_none_or(|target| figure.is_some_and(|figure| figure <= target))
         };
-        let least = |bar: Option<f64>, figure: Option<f64>| {
-            bar.is_none_or(|bar| figure.is_some_and(|figure| figure >= bar))
+        let at_least = |target: Option<f64>, figure: Option<f64>| {
+            target.is_none_or(|target| figure.is_some_and(|figure| figure >= target))
         };
-        most(self.seconds_max, seconds)
-            && most(self.mebibytes_max, mebibytes)
-            && least(self.rate_min, rate)
+        at_most(self.seconds_max, seconds)
+            && at_most(self.mebibytes_max, mebibytes)
+            && at_least(self.rate_min, rate)
     }
 }
 
 impl std::fmt::Display for Bar {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let parts = [
-            self.seconds_max.map(|most| format!("<= {most} s")),
-            self.mebibytes_max.map(|most| format!("<= {most} MiB")),
-            self.rate_min.map(|least| format!(">= {} M/s", least / 1e6)),
+            self.seconds_max.map(|max| format!("<= {max} s")),
+            self.mebibytes_max.map(|max| format!("<= {max} MiB")),
+            self.rate_min.map(|min| format!(">= {} M/s", min / 1e6)),
         ];
         let parts: Vec<String> = parts.into_iter().flatten().collect();
         f.write_str(&parts.join(", "))
@@ -211,10 +216,10 @@ mod tests {
     use super::Bar;
 
     #[test]
-    fn a_bar_without_a_figure_is_not_met() {
-        let bar = Bar { seconds_max: Some(1.0), ..Bar::default() };
-        assert!(!bar.is_met(None, None, None));
-        assert!(bar.is_met(Some(1.0), None, None));
-        assert!(!bar.is_met(Some(1.1), None, None));
+    fn missing_measurement_fails_target() {
+        let target = Bar { seconds_max: Some(1.0), ..Bar::default() };
+        assert!(!target.is_met(None, None, None));
+        assert!(target.is_met(Some(1.0), None, None));
+        assert!(!target.is_met(Some(1.1), None, None));
     }
 }

@@ -10,19 +10,19 @@ use porcupine_rs::{CheckResult, Model, check_operations_timeout};
 use super::{Done, input};
 use crate::Error;
 
-pub(super) fn run(work: &str, folder: Option<&Path>) -> Result<Done, Error> {
+pub(super) fn run(work: &str, dir: Option<&Path>) -> Result<Done, Error> {
     match work {
         "etcd" => {
-            let logs = input::etcd(folder)?;
+            let logs = input::etcd(dir)?;
             let items = logs.iter().map(Vec::len).sum::<usize>() as u64;
             let logs: Vec<_> = logs.iter().map(|log| registers(log)).collect();
             Ok(Done::of(items, || {
-                let said: Vec<&str> = logs.iter().map(|log| verdict::<Register>(log)).collect();
-                said.join(", ")
+                let verdicts: Vec<&str> = logs.iter().map(|log| verdict::<Register>(log)).collect();
+                verdicts.join(", ")
             }))
         }
         "c10-ok" | "c10-bad" => {
-            let log = input::key_value_log(folder, work)?;
+            let log = input::key_value_log(dir, work)?;
             let operations = key_values(&log);
             let items = log.len() as u64;
             Ok(Done::of(items, || verdict::<Store>(&operations).to_owned()))
@@ -33,9 +33,10 @@ pub(super) fn run(work: &str, folder: Option<&Path>) -> Result<Done, Error> {
             let items = history.len() as u64;
             Ok(Done::of(items, || verdict::<Register>(&operations).to_owned()))
         }
-        _ => {
-            Err(Error::Refused { contender: "porcupine-rs", why: format!("it cannot do {work:?}") })
-        }
+        _ => Err(Error::Refused {
+            contender: "porcupine-rs",
+            why: format!("unsupported case {work:?}"),
+        }),
     }
 }
 
@@ -159,7 +160,7 @@ fn key_values(history: &[Operation<KvInput, KvOutput>]) -> Vec<porcupine_rs::Ope
     operations(history, step)
 }
 
-/// Failed operations are left out; indeterminate ones end with the history.
+/// Converts a history. Failed operations are omitted, and indeterminate ones return at its end.
 fn operations<I, O, M: Model>(
     history: &[Operation<I, O>],
     step: impl Fn(&Operation<I, O>) -> M::Op,

@@ -31,7 +31,7 @@ pub struct Work {
     pub item: &'static str,
     /// The project's target.
     pub bar: Bar,
-    /// The peers that support this case.
+    /// The competitors that support this case.
     pub peers: &'static [&'static str],
     /// A result measured elsewhere, with its source. Empty if there is none.
     pub quoted: &'static str,
@@ -44,7 +44,7 @@ pub struct Work {
 }
 
 impl Work {
-    /// Returns our name, and those of the peers in this build.
+    /// Returns our name, and those of the competitors in this build.
     #[must_use]
     pub fn contenders(&self) -> Vec<&'static str> {
         let is_built = |peer: &&&str| cfg!(feature = "peers") || **peer == SERDE_JSON;
@@ -77,7 +77,7 @@ const QUOTED_QUEUE: &str =
 /// Returns all cases in output order.
 #[must_use]
 pub fn works() -> Vec<Work> {
-    [searches(), fast_paths(), tallies(), weaker_models(), transactions(), parsers()].concat()
+    [searches(), fast_paths(), counters(), weaker_models(), transactions(), parsers()].concat()
 }
 
 fn searches() -> Vec<Work> {
@@ -137,7 +137,7 @@ fn fast_paths() -> Vec<Work> {
     ]
 }
 
-fn tallies() -> Vec<Work> {
+fn counters() -> Vec<Work> {
     let second = Bar { seconds_max: Some(1.0), ..Bar::default() };
     [
         ("counter-2k", "a counter, 2,000 operations, 30 clients, 2 % timeouts"),
@@ -148,7 +148,7 @@ fn tallies() -> Vec<Work> {
 }
 
 fn weaker_models() -> Vec<Work> {
-    let seconds = |most| Bar { seconds_max: Some(most), ..Bar::default() };
+    let seconds = |max| Bar { seconds_max: Some(max), ..Bar::default() };
     vec![
         work(
             "sequential-100k",

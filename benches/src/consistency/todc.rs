@@ -12,9 +12,10 @@ pub(super) fn run(work: &str) -> Result<Done, Error> {
     if !matches!(work, "search-40k" | "register-1k") {
         return Err(Error::Refused {
             contender: "todc-utils",
-            why: format!("it cannot do {work:?}"),
+            why: format!("unsupported case {work:?}"),
         });
     }
+
     let operations = input::register(work);
     let items = operations.len() as u64;
     let history = History::from_actions(actions(&operations));
@@ -50,7 +51,7 @@ impl Specification for Register {
 
 /// Invocations and responses in real-time order. Every operation must have completed.
 fn actions(history: &[Operation<RegisterInput, RegisterOutput>]) -> Vec<(usize, Action<Step>)> {
-    let mut placed = Vec::new();
+    let mut events = Vec::new();
     for operation in history {
         let step = match (&operation.input.call, operation.completion.output()) {
             (RegisterCall::Read, Some(RegisterOutput::Value(value))) => {
@@ -60,10 +61,11 @@ fn actions(history: &[Operation<RegisterInput, RegisterOutput>]) -> Vec<(usize, 
             _ => continue,
         };
         let process = usize::try_from(operation.process.0).unwrap_or(usize::MAX);
-        placed.push((operation.call.position, (process, Action::Call(step))));
+        events.push((operation.call.position, (process, Action::Call(step))));
         let end = operation.return_position();
-        placed.push((end, (process, Action::Response(step))));
+        events.push((end, (process, Action::Response(step))));
     }
-    placed.sort_by_key(|(position, _)| *position);
-    placed.into_iter().map(|(_, action)| action).collect()
+
+    events.sort_by_key(|(position, _)| *position);
+    events.into_iter().map(|(_, action)| action).collect()
 }

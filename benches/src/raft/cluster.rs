@@ -39,13 +39,13 @@ impl Tally {
 pub trait Cluster: Sized {
     /// The library and its version.
     const NAME: &'static str;
-    /// Which of its features are on, and what its driver adds.
+    /// The enabled features of the library, and any that its driver adds.
     const FEATURES: &'static str;
-    /// Whether it is ours.
+    /// Whether the library is Concord's.
     const OURS: bool = false;
-    /// Whether it has timers, and [`tick`](Self::tick) works.
+    /// Whether the library has timers, and so supports [`tick`](Self::tick).
     const HAS_TIMERS: bool = false;
-    /// Whether it has linearizable reads, and [`read`](Self::read) works.
+    /// Whether the library has linearizable reads, and so supports [`read`](Self::read).
     const HAS_READS: bool = false;
 
     /// Creates a cluster of `nodes` voters, led by the first. With `cuts_log`, a library that
@@ -80,7 +80,7 @@ pub trait Cluster: Sized {
     /// The library rejected a message.
     fn sweep(&mut self) -> Result<bool, Error>;
 
-    /// Lets one heartbeat interval pass on every node.
+    /// Advances time by one heartbeat interval on every node.
     ///
     /// # Errors
     ///
@@ -89,23 +89,23 @@ pub trait Cluster: Sized {
         Err(Error::Refused { contender: Self::NAME, why: "it has no timers".into() })
     }
 
-    /// The commands that node `node` applied; node 0 leads.
+    /// The commands that node `node` applied; node 0 is the leader.
     fn applied(&self, node: usize) -> Tally;
 
     /// Messages between nodes so far.
     fn messages(&self) -> u64;
 }
 
-/// One contender: a name and a way to run it.
+/// A library under comparison, with the function that runs it.
 #[derive(Clone, Copy, Debug)]
 pub struct Contender {
     /// The library and its version.
     pub name: &'static str,
-    /// Which of its features are on.
+    /// The enabled features of the library.
     pub features: &'static str,
-    /// Whether it is ours.
+    /// Whether the library is Concord's.
     pub ours: bool,
-    /// Whether it can run a load in which time passes.
+    /// Whether the library supports workloads with timers.
     pub has_timers: bool,
     has_reads: bool,
     run: fn(&Load) -> Result<Sample, Error>,
@@ -184,6 +184,7 @@ fn work<C: Cluster>(
             ticks = proposed / PROPOSALS_PER_TICK;
             cluster.tick()?;
         }
+
         match mode {
             Mode::Sync { batch } | Mode::Timed { batch } => {
                 let batch = batch.min(usize::try_from(proposals - proposed).unwrap_or(batch));
@@ -244,10 +245,11 @@ fn check<C: Cluster>(cluster: &mut C, load: &Load, payload: &[u8]) -> Result<(),
     let wanted = cluster.applied(0).count;
     cluster.propose(payload, 1)?;
     while cluster.sweep()? {}
+
     for node in 0..load.nodes {
         let tally = cluster.applied(node);
-        let bytes_fit = tally.first_bytes == tally.count * u64::from(FIRST_BYTE);
-        if tally.count < wanted || !bytes_fit {
+        let bytes_match = tally.first_bytes == tally.count * u64::from(FIRST_BYTE);
+        if tally.count < wanted || !bytes_match {
             return Err(Error::Lost { contender: C::NAME, node, done: tally.count, wanted });
         }
     }
@@ -261,14 +263,14 @@ mod tests {
     use crate::raft::raft_core::RaftCore;
     use crate::raft::{Load, Mode};
 
-    /// Applies at every sweep all that was proposed; `DEAF` never does.
-    struct Instant<const DEAF: bool> {
+    /// A mock cluster that applies all proposals in each sweep, or none if `STALLED`.
+    struct Mock<const STALLED: bool> {
         waiting: u64,
         tally: Tally,
         ticks: u64,
     }
 
-    impl<const DEAF: bool> Cluster for Instant<DEAF> {
+    impl<const STALLED: bool> Cluster for Mock<STALLED> {
         const NAME: &'static str = "instant";
         const FEATURES: &'static str = "none";
 
@@ -283,8 +285,8 @@ mod tests {
         }
 
         fn sweep(&mut self) -> Result<bool, Error> {
-            let busy = self.waiting > 0 && !DEAF;
-            while self.waiting > 0 && !DEAF {
+            let busy = self.waiting > 0 && !STALLED;
+            while self.waiting > 0 && !STALLED {
                 self.waiting -= 1;
                 self.tally.apply(&[7]);
             }
@@ -317,21 +319,21 @@ mod tests {
     }
 
     #[test]
-    fn only_the_measured_proposals_count() {
+    fn sample_excludes_warm_up() {
         for load in loads() {
-            let sample = drive::<Instant<false>>(&load).unwrap();
+            let sample = drive::<Mock<false>>(&load).unwrap();
             assert_eq!((sample.operations, sample.messages), (1_000, 2_000), "{load}");
         }
     }
 
     #[test]
-    fn time_passes_with_the_proposals() {
+    fn timed_mode_ticks_every_64_proposals() {
         let (mode, payload) = (Mode::Timed { batch: 64 }, [7]);
         let timed = loads().map(|load| Load { mode, ..load });
         for (load, ticks) in loads().zip([0; 2]).chain(timed.zip([9; 2])) {
-            let mut cluster = Instant::<false>::new(3, true).unwrap();
+            let mut cluster = Mock::<false>::new(3, true).unwrap();
             super::work(&mut cluster, load.mode, &payload, 640).unwrap();
-            // Before each 64 proposals but the first.
+            // One tick precedes each batch of 64 proposals, except the first.
             assert_eq!(cluster.ticks, ticks, "{load}");
         }
     }
@@ -340,15 +342,15 @@ mod tests {
     fn every_read_must_be_served() {
         for (load, are_concurrent) in loads().zip([false, true]) {
             let load = Load { mode: Mode::Reads { are_concurrent }, proposals: 20, ..load };
-            assert!(matches!(drive::<Instant<false>>(&load), Err(Error::Stalled { .. })));
+            assert!(matches!(drive::<Mock<false>>(&load), Err(Error::Stalled { .. })));
             assert_eq!(drive::<RaftCore>(&load).unwrap().operations, 20);
         }
     }
 
     #[test]
-    fn a_cluster_that_commits_nothing_is_an_error_not_a_number() {
+    fn stalled_cluster_is_an_error() {
         for load in loads() {
-            let error = drive::<Instant<true>>(&load).unwrap_err();
+            let error = drive::<Mock<true>>(&load).unwrap_err();
             assert!(matches!(error, Error::Stalled { done: 0, .. }), "{error}");
         }
     }

@@ -21,17 +21,17 @@ use crate::Error;
 /// The number of ticks per election timeout.
 const TICKS: u32 = 10;
 /// Ten election timeouts.
-const PATIENCE: u32 = 10 * TICKS;
+const TICKS_MAX: u32 = 10 * TICKS;
 
 /// The current connectivity between nodes, which are numbered from 1.
 #[derive(Clone, Debug, Default)]
-struct Paths {
+struct Connectivity {
     blocked: Vec<(u32, u32)>,
     down: Option<u32>,
 }
 
 #[cfg(feature = "consensus")]
-impl Paths {
+impl Connectivity {
     fn works(&self, from: u32, to: u32) -> bool {
         let is_up = |node| self.down != Some(node);
         is_up(from) && is_up(to) && !self.blocked.contains(&(from, to))
@@ -44,12 +44,13 @@ trait Net: Sized {
 
     fn new(nodes: u32) -> Result<Self, Error>;
 
-    /// A tick passes on every node, and all messages arrive whose links work.
-    fn tick(&mut self, paths: &Paths) -> Result<(), Error>;
+    /// Advances every node by one tick, and delivers all messages on working links.
+    fn tick(&mut self, links: &Connectivity) -> Result<(), Error>;
 
-    fn leads(&self, node: u32) -> bool;
+    fn is_leader(&self, node: u32) -> bool;
 
-    /// Proposes a command at a leader. An *awaited* one was proposed after the links failed.
+    /// Proposes a command at a leader. A command is *awaited* if it is proposed after the links
+    /// fail.
     fn propose(&mut self, node: u32, is_awaited: bool);
 
     /// Whether an awaited command is committed.
@@ -69,9 +70,9 @@ fn histories(nodes: u32, graph: Links) -> Vec<History> {
     for leader in 1..=nodes {
         let others: Vec<u32> = (1..=nodes).filter(|&node| node != leader).collect();
         for choice in (0..1_u32 << others.len()).filter(|it| it.count_ones() <= lagging_max) {
-            let lags = |place: &usize| choice >> place & 1 == 1;
+            let lags = |index: &usize| choice >> index & 1 == 1;
             let lagging: Vec<u32> =
-                (0..others.len()).filter(lags).map(|place| others[place]).collect();
+                (0..others.len()).filter(lags).map(|index| others[index]).collect();
             histories.push(History { leader, lagging: lagging.clone(), crashes: false });
             if graph.has_hub(Some(leader)) {
                 histories.push(History { leader, lagging, crashes: true });
@@ -81,42 +82,47 @@ fn histories(nodes: u32, graph: Links) -> Vec<History> {
     histories
 }
 
-/// The ticks until a command is committed that was proposed after the links had failed.
+/// Returns the ticks from the link failures to the first commit of a new command, or `None` on
+/// timeout.
 fn run<N: Net>(nodes: u32, graph: Links, history: &History) -> Result<Option<u32>, Error> {
     let mut net = N::new(nodes)?;
-    let mut paths = Paths::default();
+    let mut links = Connectivity::default();
     let mut leader = None;
-    for _ in 0..PATIENCE {
-        net.tick(&paths)?;
-        leader = (1..=nodes).find(|&node| net.leads(node));
+    for _ in 0..TICKS_MAX {
+        net.tick(&links)?;
+        leader = (1..=nodes).find(|&node| net.is_leader(node));
         if leader.is_some() {
             break;
         }
     }
-    let refused = || Error::Refused { contender: N::NAME, why: "no leader was elected".to_owned() };
-    let leader = leader.ok_or_else(refused)?;
+    let no_leader =
+        || Error::Refused { contender: N::NAME, why: "no leader was elected".to_owned() };
+    let leader = leader.ok_or_else(no_leader)?;
+
     // Swap the elected leader with the history's leader.
-    let name = |node| match node {
+    let relabel = |node| match node {
         _ if node == leader => history.leader,
         _ if node == history.leader => leader,
         _ => node,
     };
+
     for &node in &history.lagging {
-        paths.blocked.extend([(leader, name(node)), (name(node), leader)]);
+        links.blocked.extend([(leader, relabel(node)), (relabel(node), leader)]);
     }
     for _ in 0..2 {
         net.propose(leader, false);
-        net.tick(&paths)?;
+        net.tick(&links)?;
     }
-    paths.blocked = graph.broken().map(|(from, to)| (name(from), name(to))).collect();
-    paths.down = history.crashes.then_some(leader);
-    for ticks in 1..=PATIENCE {
+
+    links.blocked = graph.broken().map(|(from, to)| (relabel(from), relabel(to))).collect();
+    links.down = history.crashes.then_some(leader);
+    for ticks in 1..=TICKS_MAX {
         for node in 1..=nodes {
-            if paths.down != Some(node) && net.leads(node) {
+            if links.down != Some(node) && net.is_leader(node) {
                 net.propose(node, true);
             }
         }
-        net.tick(&paths)?;
+        net.tick(&links)?;
         if net.is_done() {
             return Ok(Some(ticks));
         }
@@ -145,6 +151,7 @@ fn try_all<N: Net>(nodes: u32) -> Result<Survival, Error> {
     // A tenth of the 6,243 graphs of five nodes.
     let every = if nodes > 4 { 10 } else { 1 };
     let graphs: Vec<Links> = graphs_with_a_hub(nodes).into_iter().step_by(every).collect();
+
     let (mut survived, mut times) = (0, Vec::new());
     'graphs: for &graph in &graphs {
         for history in histories(nodes, graph) {
@@ -155,6 +162,7 @@ fn try_all<N: Net>(nodes: u32) -> Result<Survival, Error> {
         }
         survived += 1;
     }
+
     times.sort_by(f64::total_cmp);
     let median = times.get(times.len() / 2).copied().unwrap_or(f64::NAN);
     let longest = times.last().copied().unwrap_or(f64::NAN);

@@ -18,7 +18,8 @@ pub enum Mode {
         /// Uncommitted proposals at which to pause.
         window: u64,
     },
-    /// As `Sync`, while time passes: one heartbeat interval for every [`PROPOSALS_PER_TICK`] proposals.
+    /// Like `Sync`, but time advances by one heartbeat interval every [`PROPOSALS_PER_TICK`]
+    /// proposals.
     Timed {
         /// Proposals per round.
         batch: usize,
@@ -33,7 +34,8 @@ pub enum Mode {
 /// The reads for each command of [`Mode::Reads`].
 pub const READS_PER_WRITE: u64 = 9;
 
-/// Some 2,000 commits a second, with a heartbeat every 30 ms: a lightly loaded cluster.
+/// Proposals per heartbeat interval. With a heartbeat every 30 ms, this is a lightly loaded cluster
+/// with about 2,000 commits per second.
 pub const PROPOSALS_PER_TICK: u64 = 64;
 
 /// A Raft workload.
@@ -67,6 +69,7 @@ impl Load {
             Mode::Sync { batch: 64 },
             Mode::Pipe { batch: 64, window: 1024 },
         ];
+
         let mut loads = Vec::new();
         for &payload_bytes in payloads {
             for nodes in [3, 5] {
@@ -79,6 +82,7 @@ impl Load {
                 }
             }
         }
+
         for batch in [1, 64] {
             loads.push(Self { mode: Mode::Timed { batch }, ..loads[usize::from(batch > 1)] });
         }

@@ -19,7 +19,7 @@ type Slot = Option<Arc<[u8]>>;
 /// A cluster of `noraft` nodes.
 pub(crate) struct Noraft {
     replicas: Vec<Replica>,
-    mail: Vec<Mail>,
+    outbox: Vec<Envelope>,
     messages: u64,
 }
 
@@ -35,7 +35,7 @@ struct Replica {
 }
 
 /// A message with the payloads of its entries; a broadcast shares them.
-struct Mail {
+struct Envelope {
     to: usize,
     message: Message,
     payloads: Option<Rc<[Slot]>>,
@@ -50,7 +50,7 @@ impl Cluster for Noraft {
         let ids: Vec<NodeId> = (0..nodes as u64).map(NodeId::new).collect();
         let mut cluster = Self {
             replicas: ids.iter().map(|&id| Replica::new(id, cuts_log)).collect(),
-            mail: Vec::new(),
+            outbox: Vec::new(),
             messages: 0,
         };
         cluster.replicas[0].node.create_cluster(&ids);
@@ -58,7 +58,7 @@ impl Cluster for Noraft {
         if cluster.replicas[0].node.role().is_leader() {
             Ok(cluster)
         } else {
-            Err(refused("no leader was elected"))
+            Err(library_error("no leader was elected"))
         }
     }
 
@@ -73,13 +73,13 @@ impl Cluster for Noraft {
 
     fn sweep(&mut self) -> Result<bool, Error> {
         let mut busy = false;
-        for (place, replica) in self.replicas.iter_mut().enumerate() {
-            busy |= replica.act(place, &mut self.mail);
+        for (node_index, replica) in self.replicas.iter_mut().enumerate() {
+            busy |= replica.act(node_index, &mut self.outbox);
         }
-        self.messages += self.mail.len() as u64;
-        for mail in self.mail.drain(..) {
+        self.messages += self.outbox.len() as u64;
+        for envelope in self.outbox.drain(..) {
             busy = true;
-            self.replicas[mail.to].receive(&mail)?;
+            self.replicas[envelope.to].receive(&envelope)?;
         }
         Ok(busy)
     }
@@ -105,8 +105,8 @@ impl Replica {
         }
     }
 
-    /// Puts `slot` at `index`. Nothing is lost here and one leader leads, so an index that is stored
-    /// already holds the same entry.
+    /// Stores `slot` at `index`. There is no message loss and no leader change, so an occupied
+    /// index already holds the same entry.
     fn store(&mut self, index: u64, slot: Slot) {
         let mut next = self.base + 1 + self.slots.len() as u64;
         while next < index {
@@ -119,7 +119,7 @@ impl Replica {
     }
 
     /// Performs the node's pending actions, and returns whether there were any.
-    fn act(&mut self, place: usize, mail: &mut Vec<Mail>) -> bool {
+    fn act(&mut self, node_index: usize, outbox: &mut Vec<Envelope>) -> bool {
         let mut busy = false;
         while let Some(action) = self.node.actions_mut().next() {
             busy = true;
@@ -127,14 +127,14 @@ impl Replica {
                 Action::BroadcastMessage(message) => {
                     let payloads = self.payloads(&message);
                     for peer in self.node.peers() {
-                        mail.push(Mail {
+                        outbox.push(Envelope {
                             to: peer.get() as usize,
                             message: message.clone(),
                             payloads: payloads.clone(),
                         });
                     }
                 }
-                Action::SendMessage(peer, message) => mail.push(Mail {
+                Action::SendMessage(peer, message) => outbox.push(Envelope {
                     to: peer.get() as usize,
                     payloads: self.payloads(&message),
                     message,
@@ -146,7 +146,7 @@ impl Replica {
                 | Action::SaveVotedFor
                 | Action::AppendLogEntries(_) => {}
                 Action::InstallSnapshot(id) => {
-                    debug_assert!(false, "node {place} fell behind: snapshot for {id:?}");
+                    debug_assert!(false, "node {node_index} fell behind: snapshot for {id:?}");
                 }
             }
         }
@@ -168,10 +168,12 @@ impl Replica {
         Some(self.slots.range(range).cloned().collect())
     }
 
-    fn receive(&mut self, mail: &Mail) -> Result<(), Error> {
-        self.node.handle_message(&mail.message).map_err(|error| refused(&error.to_string()))?;
+    fn receive(&mut self, envelope: &Envelope) -> Result<(), Error> {
+        self.node
+            .handle_message(&envelope.message)
+            .map_err(|error| library_error(&error.to_string()))?;
         if let (Message::AppendEntriesCall { entries, .. }, Some(payloads)) =
-            (&mail.message, &mail.payloads)
+            (&envelope.message, &envelope.payloads)
         {
             let first = entries.prev_position().index.get() + 1;
             for (index, slot) in (first..).zip(payloads.iter()) {
@@ -197,8 +199,8 @@ impl Replica {
     }
 
     fn compact(&mut self, index: u64) {
-        let cut = self.node.log().get_position_and_config(LogIndex::new(index));
-        if let Some((position, config)) = cut {
+        let snapshot = self.node.log().get_position_and_config(LogIndex::new(index));
+        if let Some((position, config)) = snapshot {
             let config = config.clone();
             if self.node.handle_snapshot_installed(position, config) {
                 self.slots.drain(..(index - self.base) as usize);
@@ -208,6 +210,6 @@ impl Replica {
     }
 }
 
-fn refused(why: &str) -> Error {
+fn library_error(why: &str) -> Error {
     Error::Refused { contender: Noraft::NAME, why: why.to_owned() }
 }

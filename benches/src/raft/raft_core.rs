@@ -16,50 +16,50 @@ const COMPACT_AFTER: u64 = 8192;
 /// The size of about 1024 entries, which compaction keeps.
 const KEPT_BYTES: usize = 1 << 18;
 
-/// The interval of the configuration's default.
+/// The default heartbeat interval.
 const HEARTBEAT: Duration = Duration::from_millis(30);
 
 /// A cluster of `raft-core` nodes.
 pub(crate) struct RaftCore {
     replicas: Vec<Replica>,
-    mail: Vec<Mail>,
+    outbox: Vec<Envelope>,
     messages: u64,
     now: Time,
     next_id: u64,
 }
 
-/// One node with its outbox and its choices.
+/// One node and the state of its driver.
 struct Replica {
     node: Raft<Bytes>,
     effects: Effects<Raft<Bytes>>,
-    patience: Patience,
+    timeout: Timeout,
     tally: Tally,
     served_reads: u64,
-    /// The last entry that was applied, and the last one of a snapshot.
+    /// The index of the last applied entry.
     applied: Index,
-    cut: Index,
+    snapshot_index: Index,
     cuts_log: bool,
-    /// A proposal that did not end well.
+    /// The last unexpected event, such as a failed proposal.
     failed: Option<String>,
 }
 
-struct Mail {
+struct Envelope {
     from: NodeId,
     to: usize,
     message: Message<Bytes>,
 }
 
 /// Deterministic election timeouts: the shortest for the first node, the longest for the others.
-enum Patience {
-    Least,
-    Most,
+enum Timeout {
+    Shortest,
+    Longest,
 }
 
-impl Choose for Patience {
+impl Choose for Timeout {
     fn choose(&mut self, n: u64) -> u64 {
         match self {
-            Self::Least => 0,
-            Self::Most => n.saturating_sub(1),
+            Self::Shortest => 0,
+            Self::Longest => n.saturating_sub(1),
         }
     }
 }
@@ -78,32 +78,34 @@ impl Cluster for RaftCore {
         for &id in &ids {
             let config = Config::new(id, ids.iter().copied())
                 .and_then(|config| config.appends_in_flight_max(256))
-                .map_err(refused)?
+                .map_err(library_error)?
                 .kept_bytes_max(KEPT_BYTES);
             replicas.push(Replica {
-                node: Raft::recover(&config, Vec::new()).map_err(refused)?,
+                node: Raft::recover(&config, Vec::new()).map_err(library_error)?,
                 effects: Effects::new(),
-                patience: if id == NodeId(0) { Patience::Least } else { Patience::Most },
+                timeout: if id == NodeId(0) { Timeout::Shortest } else { Timeout::Longest },
                 tally: Tally::default(),
                 served_reads: 0,
                 applied: Index(0),
-                cut: Index(0),
+                snapshot_index: Index(0),
                 cuts_log,
                 failed: None,
             });
         }
+
         let mut cluster =
-            Self { replicas, mail: Vec::new(), messages: 0, now: Time::ZERO, next_id: 0 };
+            Self { replicas, outbox: Vec::new(), messages: 0, now: Time::ZERO, next_id: 0 };
         for replica in &mut cluster.replicas {
             replica.step(Time::ZERO, Input::Start);
         }
+
         // Advance time once, to the first election timeout, and then freeze it.
         cluster.now = cluster.replicas[0].node.deadline().unwrap_or(Time::ZERO);
         while cluster.sweep()? {}
         if cluster.replicas[0].node.role() == Role::Leader {
             Ok(cluster)
         } else {
-            Err(refused("no leader was elected"))
+            Err(library_error("no leader was elected"))
         }
     }
 
@@ -132,13 +134,14 @@ impl Cluster for RaftCore {
     fn sweep(&mut self) -> Result<bool, Error> {
         let mut busy = false;
         for (id, replica) in (0..).map(NodeId).zip(&mut self.replicas) {
-            busy |= replica.act(id, self.now, &mut self.mail);
+            busy |= replica.act(id, self.now, &mut self.outbox);
             if let Some(why) = &replica.failed {
-                return Err(refused(why));
+                return Err(library_error(why));
             }
         }
-        self.messages += self.mail.len() as u64;
-        for Mail { from, to, message } in self.mail.drain(..) {
+
+        self.messages += self.outbox.len() as u64;
+        for Envelope { from, to, message } in self.outbox.drain(..) {
             busy = true;
             self.replicas[to].step(self.now, Input::Message { from, message });
         }
@@ -161,25 +164,26 @@ impl Cluster for RaftCore {
 
 impl Replica {
     fn step(&mut self, now: Time, input: Input<Raft<Bytes>>) {
-        let mut context = Context::new(now, now, &mut self.patience, &mut self.effects);
+        let mut context = Context::new(now, now, &mut self.timeout, &mut self.effects);
         self.node.step(input, &mut context);
     }
 
     /// Fires the node's timer if it is due, performs its effects, and returns whether there were
     /// any. In-memory writes are durable at once, so no message waits at the durability barrier.
-    fn act(&mut self, id: NodeId, now: Time, mail: &mut Vec<Mail>) -> bool {
+    fn act(&mut self, id: NodeId, now: Time, outbox: &mut Vec<Envelope>) -> bool {
         let mut busy = false;
         if self.node.deadline().is_some_and(|due| due <= now) {
             busy = true;
             self.step(now, Input::Wake);
         }
+
         while !self.effects.is_empty() {
             let mut durable = Token::NONE;
             for effect in self.effects.drain() {
                 busy = true;
                 match effect {
                     Effect::Send { to, message, .. } => {
-                        mail.push(Mail { from: id, to: to.0 as usize, message })
+                        outbox.push(Envelope { from: id, to: to.0 as usize, message })
                     }
                     Effect::Emit { event, .. } => match event {
                         Event::Committed(batch) => {
@@ -200,9 +204,10 @@ impl Replica {
                     }
                 }
             }
+
             if durable > Token::NONE {
                 self.step(now, Input::Durable(durable));
-                self.cut_log(now);
+                self.compact(now);
             }
         }
         busy
@@ -210,10 +215,11 @@ impl Replica {
 }
 
 impl Replica {
-    /// The state is a counter that the loop keeps, so a snapshot of it is empty.
-    fn cut_log(&mut self, now: Time) {
-        if self.cuts_log && self.applied.0 >= self.cut.0 + COMPACT_AFTER {
-            self.cut = self.applied;
+    /// Requests a snapshot if one is due. The snapshot is empty, because the only state is the
+    /// driver's counter.
+    fn compact(&mut self, now: Time) {
+        if self.cuts_log && self.applied.0 >= self.snapshot_index.0 + COMPACT_AFTER {
+            self.snapshot_index = self.applied;
             let request = Request::Snapshot {
                 id: RequestId(0),
                 index: self.applied,
@@ -225,6 +231,6 @@ impl Replica {
     }
 }
 
-fn refused(why: impl ToString) -> Error {
+fn library_error(why: impl ToString) -> Error {
     Error::Refused { contender: RaftCore::NAME, why: why.to_string() }
 }

@@ -16,7 +16,7 @@ const COMPACT_KEEP: u64 = 1024;
 /// A cluster of `raft` nodes over its own in-memory storage.
 pub(crate) struct RaftRs {
     replicas: Vec<Replica>,
-    mail: Vec<Message>,
+    outbox: Vec<Message>,
     messages: u64,
     requested_reads: u64,
 }
@@ -56,28 +56,30 @@ impl Cluster for RaftRs {
             };
             let storage = MemStorage::new_with_conf_state((ids.clone(), vec![]));
             replicas.push(Replica {
-                node: RawNode::new(&config, storage, &logger).map_err(refused)?,
+                node: RawNode::new(&config, storage, &logger).map_err(library_error)?,
                 applied: 0,
                 cuts_log,
                 tally: Tally::default(),
                 served_reads: 0,
             });
         }
-        let mut cluster = Self { replicas, mail: Vec::new(), messages: 0, requested_reads: 0 };
-        cluster.replicas[0].node.campaign().map_err(refused)?;
+
+        let mut cluster = Self { replicas, outbox: Vec::new(), messages: 0, requested_reads: 0 };
+        cluster.replicas[0].node.campaign().map_err(library_error)?;
         while cluster.sweep()? {}
         if cluster.replicas[0].node.raft.state == StateRole::Leader {
             Ok(cluster)
         } else {
-            Err(refused("no leader was elected"))
+            Err(library_error("no leader was elected"))
         }
     }
 
     fn propose(&mut self, payload: &[u8], count: usize) -> Result<(), Error> {
         let node = &mut self.replicas[0].node;
         if count == 1 {
-            return node.propose(vec![], payload.to_vec()).map_err(refused);
+            return node.propose(vec![], payload.to_vec()).map_err(library_error);
         }
+
         let mut entries = Vec::with_capacity(count);
         for _ in 0..count {
             entries.push(Entry { data: payload.to_vec().into(), ..Entry::default() });
@@ -86,11 +88,11 @@ impl Cluster for RaftRs {
         message.set_msg_type(MessageType::MsgPropose);
         message.from = node.raft.id;
         message.set_entries(entries.into());
-        node.raft.step(message).map_err(refused)
+        node.raft.step(message).map_err(library_error)
     }
 
-    /// The library starts a round for each call, so concurrent reads share one, as in TiKV. Its
-    /// context is the number of reads so far.
+    /// The library starts a ReadIndex round for each call, so concurrent reads share one call, as
+    /// in TiKV. The request context is the number of reads so far.
     fn read(&mut self, count: u64) {
         self.requested_reads += count;
         self.replicas[0].node.read_index(self.requested_reads.to_le_bytes().to_vec());
@@ -103,13 +105,13 @@ impl Cluster for RaftRs {
     fn sweep(&mut self) -> Result<bool, Error> {
         let mut busy = false;
         for replica in &mut self.replicas {
-            busy |= replica.act(&mut self.mail)?;
+            busy |= replica.act(&mut self.outbox)?;
         }
-        self.messages += self.mail.len() as u64;
-        for message in self.mail.drain(..) {
+        self.messages += self.outbox.len() as u64;
+        for message in self.outbox.drain(..) {
             busy = true;
             let to = message.to as usize - 1;
-            self.replicas[to].node.step(message).map_err(refused)?;
+            self.replicas[to].node.step(message).map_err(library_error)?;
         }
         Ok(busy)
     }
@@ -131,37 +133,41 @@ impl Cluster for RaftRs {
 }
 
 impl Replica {
-    /// Takes one `Ready` and carries it out; whether there was one.
-    fn act(&mut self, mail: &mut Vec<Message>) -> Result<bool, Error> {
+    /// Processes one `Ready`, and returns whether there was one.
+    fn act(&mut self, outbox: &mut Vec<Message>) -> Result<bool, Error> {
         if !self.node.has_ready() {
             return Ok(false);
         }
+
         let mut ready = self.node.ready();
-        mail.append(&mut ready.take_messages());
+        outbox.append(&mut ready.take_messages());
         self.apply(ready.take_committed_entries());
         for read in ready.read_states().iter().filter(|read| read.index <= self.applied) {
             self.served_reads =
-                u64::from_le_bytes(read.request_ctx[..].try_into().map_err(refused)?);
+                u64::from_le_bytes(read.request_ctx[..].try_into().map_err(library_error)?);
         }
+
         let storage = self.node.raft.raft_log.store.clone();
         if !ready.entries().is_empty() {
-            storage.wl().append(ready.entries()).map_err(refused)?;
+            storage.wl().append(ready.entries()).map_err(library_error)?;
         }
         if let Some(state) = ready.hs() {
             storage.wl().set_hardstate(state.clone());
         }
-        mail.append(&mut ready.take_persisted_messages());
+        outbox.append(&mut ready.take_persisted_messages());
+
         let mut light = self.node.advance(ready);
         if let Some(commit) = light.commit_index() {
             storage.wl().mut_hard_state().set_commit(commit);
         }
-        mail.append(&mut light.take_messages());
+        outbox.append(&mut light.take_messages());
         self.apply(light.take_committed_entries());
         self.node.advance_apply();
-        let first = storage.first_index().map_err(refused)?;
+
+        let first = storage.first_index().map_err(library_error)?;
         if self.cuts_log && self.applied + 1 >= first + COMPACT_AFTER + COMPACT_KEEP {
             let keep_from = self.applied - COMPACT_KEEP;
-            storage.wl().compact(keep_from).map_err(refused)?;
+            storage.wl().compact(keep_from).map_err(library_error)?;
         }
         Ok(true)
     }
@@ -176,6 +182,6 @@ impl Replica {
     }
 }
 
-fn refused(why: impl ToString) -> Error {
+fn library_error(why: impl ToString) -> Error {
     Error::Refused { contender: RaftRs::NAME, why: why.to_string() }
 }

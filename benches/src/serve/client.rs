@@ -23,7 +23,7 @@ impl Client {
             }
             Kind::Service => Ok(Self::Service(servers.nodes[node].clone())),
         };
-        connected.map_err(|error| kind.refused(&error))
+        connected.map_err(|error| kind.failure(&error))
     }
 
     pub(super) async fn put(&mut self, key: u64) -> io::Result<()> {

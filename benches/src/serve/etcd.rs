@@ -17,7 +17,7 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// A connection of its own, as etcd's benchmarks have it.
+    /// Opens a dedicated connection, as etcd's benchmarks do.
     pub(super) async fn connect(server: SocketAddr) -> io::Result<Self> {
         let stream = TcpStream::connect(server).await?;
         stream.set_nodelay(true)?;
@@ -34,7 +34,7 @@ impl Client {
         self.call("Put", &message).await.map(drop)
     }
 
-    /// `RangeRequest`: field 1 is the key. Linearizable unless told otherwise.
+    /// `RangeRequest`: field 1 is the key. Reads are linearizable by default.
     pub(super) async fn get(&mut self, key: u64) -> io::Result<()> {
         let mut message = Vec::new();
         field(1, format!("k{key:08}").as_bytes(), &mut message);
@@ -49,11 +49,13 @@ impl Client {
             .map_err(Error::other)?;
         let mut ready = self.requests.clone().ready().await.map_err(Error::other)?;
         let (response, mut body) = ready.send_request(request, false).map_err(Error::other)?;
-        // Not compressed; the length; the message.
+
+        // A gRPC frame: compression flag (off), length, message.
         let mut frame = vec![0];
         frame.extend_from_slice(&(message.len() as u32).to_be_bytes());
         frame.extend_from_slice(message);
         body.send_data(frame.into(), true).map_err(Error::other)?;
+
         let mut body = response.await.map_err(Error::other)?.into_body();
         let mut len = 0;
         while let Some(data) = body.data().await {
@@ -62,6 +64,7 @@ impl Client {
             let release = body.flow_control().release_capacity(data.len());
             release.map_err(Error::other)?;
         }
+
         let trailers = body.trailers().await.map_err(Error::other)?;
         let status = trailers.as_ref().and_then(|it| it.get("grpc-status"));
         match status.map(|status| status.as_bytes()) {
@@ -71,7 +74,7 @@ impl Client {
     }
 }
 
-/// A field of bytes in the format of Protocol Buffers.
+/// Encodes a length-delimited Protocol Buffers field.
 fn field(number: u8, bytes: &[u8], out: &mut Vec<u8>) {
     out.push(number << 3 | 2);
     let mut len = bytes.len();

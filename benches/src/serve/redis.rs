@@ -1,4 +1,4 @@
-//! The Redis protocol, as far as `GET` and `SET` need it.
+//! Minimal Redis client for `GET`, `SET` and `INFO`.
 
 use std::io::{self, Error};
 use std::net::SocketAddr;
@@ -23,7 +23,7 @@ impl Client {
 
     pub(super) async fn put(&mut self, key: u64) -> io::Result<()> {
         let value = std::mem::take(&mut self.value);
-        let reply = self.ask(&["SET", &format!("k{key:08}"), &value]).await;
+        let reply = self.call(&["SET", &format!("k{key:08}"), &value]).await;
         self.value = value;
         match reply?.as_deref() {
             Some("OK") => Ok(()),
@@ -32,17 +32,17 @@ impl Client {
     }
 
     pub(super) async fn get(&mut self, key: u64) -> io::Result<()> {
-        let reply = self.ask(&["GET", &format!("k{key:08}")]).await?;
+        let reply = self.call(&["GET", &format!("k{key:08}")]).await?;
         match reply.map_or(VALUE_BYTES, |value| value.len()) {
             VALUE_BYTES => Ok(()),
             len => Err(Error::other(format!("GET: {len} bytes"))),
         }
     }
 
-    /// The text of a reply; an error of the server is an error.
-    pub(super) async fn ask(&mut self, words: &[&str]) -> io::Result<Option<String>> {
+    /// Sends a command, and returns the text of its reply. An error reply becomes an `Err`.
+    pub(super) async fn call(&mut self, arguments: &[&str]) -> io::Result<Option<String>> {
         let mut request = Vec::new();
-        encode(words, &mut request);
+        encode(arguments, &mut request);
         self.stream.write_all(&request).await?;
 
         let mut line = String::new();

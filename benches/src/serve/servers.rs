@@ -11,31 +11,31 @@ use ::service::Node;
 use super::{redis, service};
 use crate::Error;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// `/proc` counts CPU time in hundredths of a second on every Linux.
 const TICK: Duration = Duration::from_millis(10);
 
-/// Which servers.
+/// The server implementation.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Kind {
     /// `concord serve`.
     Concord,
     /// etcd.
     Etcd,
-    /// redis-server that syncs its file before it answers.
+    /// redis-server, with an fsync before each reply.
     Redis,
     /// A key-value store on the crate `service`, inside this process.
     Service,
 }
 
-/// One node, or a cluster of three, until dropped.
+/// A running server or three-node cluster, which is stopped on drop.
 #[derive(Debug)]
 pub struct Servers {
     kind: Kind,
     processes: Vec<Child>,
     /// The processes whose CPU time counts.
-    ids: Vec<u32>,
-    /// Where each node hears clients.
+    pids: Vec<u32>,
+    /// The client address of each node.
     pub(super) clients: Vec<SocketAddr>,
     /// The nodes of [`Kind::Service`].
     pub(super) nodes: Vec<Node<service::Store>>,
@@ -53,56 +53,66 @@ impl Kind {
         }
     }
 
-    /// How far the port for peers is above that for clients.
+    /// The offset of the peer port from the client port.
     const fn peer_offset(self) -> u16 {
         if matches!(self, Self::Concord) { 1_000 } else { 5 }
     }
 
-    pub(super) fn refused(self, why: &dyn std::fmt::Display) -> Error {
+    pub(super) fn failure(self, why: &dyn std::fmt::Display) -> Error {
         Error::Refused { contender: self.name(), why: why.to_string() }
     }
 }
 
 impl Servers {
-    /// Starts `nodes` servers with their data in `folder`, on free ports from `port` on. `None`: the program is not installed.
+    /// Starts `nodes` servers with their data in `dir`, on free ports at or above `port`. Returns
+    /// `None` if the program is not installed.
     ///
     /// # Errors
     ///
-    /// They do not answer.
+    /// A server cannot be started, or does not accept connections in time.
     pub fn start(
         kind: Kind,
         program: &Path,
         nodes: u16,
-        folder: &Path,
+        dir: &Path,
         port: u16,
     ) -> Result<Option<Self>, Error> {
         if kind == Kind::Service {
-            let nodes = service::start(nodes, folder).map_err(|error| kind.refused(&error))?;
-            let ids = vec![std::process::id()];
-            return Ok(Some(Self { kind, processes: Vec::new(), ids, clients: Vec::new(), nodes }));
+            let nodes = service::start(nodes, dir).map_err(|error| kind.failure(&error))?;
+            let pids = vec![std::process::id()];
+            return Ok(Some(Self {
+                kind,
+                processes: Vec::new(),
+                pids,
+                clients: Vec::new(),
+                nodes,
+            }));
         }
+
         let port = free_ports(port, nodes, kind.peer_offset())
-            .ok_or_else(|| kind.refused(&"no free ports"))?;
+            .ok_or_else(|| kind.failure(&"no free ports"))?;
         let address = |port: u16| SocketAddr::from(([127, 0, 0, 1], port));
         let clients: Vec<SocketAddr> = (0..nodes).map(|node| address(port + node)).collect();
         let mut servers =
-            Self { kind, processes: Vec::new(), ids: Vec::new(), clients, nodes: Vec::new() };
-        for mut command in commands(kind, program, nodes, port, folder) {
+            Self { kind, processes: Vec::new(), pids: Vec::new(), clients, nodes: Vec::new() };
+
+        for mut command in commands(kind, program, nodes, port, dir) {
             match command.stdin(Stdio::null()).stderr(Stdio::null()).spawn() {
                 Ok(process) => servers.processes.push(process),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-                Err(error) => return Err(kind.refused(&error)),
+                Err(error) => return Err(kind.failure(&error)),
             }
         }
-        servers.ids = match kind {
-            Kind::Concord if nodes > 1 => servers.told_processes(nodes),
+        servers.pids = match kind {
+            Kind::Concord if nodes > 1 => servers.reported_pids(nodes),
             _ => servers.processes.iter().map(Child::id).collect(),
         };
+
         let begin = Instant::now();
         for client in &servers.clients {
             while TcpStream::connect(client).is_err() {
-                if begin.elapsed() > PATIENCE {
-                    return Err(kind.refused(&"it does not answer"));
+                if begin.elapsed() > TIMEOUT {
+                    return Err(kind.failure(&"timed out waiting for the server to start"));
                 }
                 std::thread::sleep(Duration::from_millis(50));
             }
@@ -110,53 +120,53 @@ impl Servers {
         Ok(Some(servers))
     }
 
-    /// The processes that `concord serve --local` names.
-    fn told_processes(&mut self, nodes: u16) -> Vec<u32> {
+    /// Reads the process IDs that `concord serve --local` prints.
+    fn reported_pids(&mut self, nodes: u16) -> Vec<u32> {
         let output = self.processes.first_mut().and_then(|it| it.stdout.take());
         let lines = output.into_iter().flat_map(|it| BufReader::new(it).lines());
         let lines = lines.map_while(Result::ok);
-        let ids = lines.filter_map(|line| line.rsplit_once("process ")?.1.parse().ok());
-        ids.take(nodes.into()).collect()
+        let pids = lines.filter_map(|line| line.rsplit_once("process ")?.1.parse().ok());
+        pids.take(nodes.into()).collect()
     }
 
-    /// Which servers these are.
+    /// Returns the server implementation.
     #[must_use]
     pub const fn kind(&self) -> Kind {
         self.kind
     }
 
-    pub(super) fn refused(&self, why: &dyn std::fmt::Display) -> Error {
-        self.kind.refused(why)
+    pub(super) fn failure(&self, why: &dyn std::fmt::Display) -> Error {
+        self.kind.failure(why)
     }
 
-    /// The position of the leader among the nodes.
+    /// Waits for a leader, and returns its index.
     pub(super) async fn leader(&self) -> Result<usize, Error> {
         let begin = Instant::now();
-        while begin.elapsed() < PATIENCE {
+        while begin.elapsed() < TIMEOUT {
             let mut statuses = self.nodes.iter().map(Node::status);
             if let Some(node) = statuses.position(|it| it.is_ready && it.leader == Some(it.id)) {
                 return Ok(node);
             }
             for (node, &client) in self.clients.iter().enumerate() {
-                let leads = match self.kind {
+                let is_leader = match self.kind {
                     Kind::Redis | Kind::Service => true,
                     Kind::Etcd => metric(client, "etcd_server_is_leader") == Some(1.0),
                     Kind::Concord => {
                         self.info(client, "raft_role").await.as_deref() == Some("leader")
                     }
                 };
-                if leads {
+                if is_leader {
                     return Ok(node);
                 }
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        Err(self.refused(&"no node leads"))
+        Err(self.failure(&"no leader was elected"))
     }
 
     async fn info(&self, server: SocketAddr, name: &str) -> Option<String> {
         let mut client = redis::Client::connect(server).await.ok()?;
-        let info = client.ask(&["INFO"]).await.ok()??;
+        let info = client.call(&["INFO"]).await.ok()??;
         let mut lines = info.lines().filter_map(|line| line.split_once(':'));
         lines.find(|line| line.0 == name).map(|line| line.1.to_owned())
     }
@@ -173,10 +183,11 @@ impl Servers {
     /// CPU time that all servers have used, user and system.
     pub(super) fn cpu(&self) -> Result<Duration, Error> {
         let mut ticks = 0_u32;
-        for id in &self.ids {
+        for id in &self.pids {
             let text = std::fs::read_to_string(format!("/proc/{id}/stat"));
-            let text = text.map_err(|error| self.refused(&error))?;
-            // The name, in parentheses, may hold anything. The fields 14 and 15 follow it.
+            let text = text.map_err(|error| self.failure(&error))?;
+            // Skip the process name, which may contain any character. Fields 14 and 15 are `utime`
+            // and `stime`.
             let fields = text.rsplit_once(')').map_or("", |it| it.1).split_whitespace();
             let used = fields.skip(11).take(2).filter_map(|it| it.parse::<u32>().ok());
             ticks += used.sum::<u32>();
@@ -194,10 +205,10 @@ impl Drop for Servers {
     }
 }
 
-fn commands(kind: Kind, program: &Path, nodes: u16, port: u16, folder: &Path) -> Vec<Command> {
+fn commands(kind: Kind, program: &Path, nodes: u16, port: u16, dir: &Path) -> Vec<Command> {
     let command = || {
         let mut command = Command::new(program);
-        command.current_dir(folder).stdout(Stdio::piped());
+        command.current_dir(dir).stdout(Stdio::piped());
         command
     };
     match kind {
@@ -239,14 +250,15 @@ fn commands(kind: Kind, program: &Path, nodes: u16, port: u16, folder: &Path) ->
     }
 }
 
-/// The first of some ports in a row that are free, and so are those `offset` above them.
+/// Finds `count` consecutive free ports whose peer ports, `offset` higher, are free too. Returns
+/// the first.
 fn free_ports(first: u16, count: u16, offset: u16) -> Option<u16> {
     let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let all_free = |&port: &u16| (port..port + count).all(|it| is_free(it) && is_free(it + offset));
     (first..first.saturating_add(9_000).min(60_000)).step_by(10).find(all_free)
 }
 
-/// A metric of a server that speaks HTTP.
+/// Reads a metric from the server's `/metrics` endpoint.
 fn metric(server: SocketAddr, name: &str) -> Option<f64> {
     let mut stream = TcpStream::connect(server).ok()?;
     stream.set_read_timeout(Some(Duration::from_secs(5))).ok()?;

@@ -16,7 +16,7 @@ pub struct Child {
 }
 
 impl Child {
-    /// The child at `program`.
+    /// Creates a contender that runs `program`.
     #[must_use]
     pub fn new(program: &Path) -> Self {
         Self { program: program.to_owned() }
@@ -26,7 +26,7 @@ impl Child {
     ///
     /// # Errors
     ///
-    /// [`Error::Child`]: it cannot be started, it failed, or it printed something else.
+    /// [`Error::Child`] if the program cannot be started, fails, or prints invalid output.
     ///
     /// ```
     /// use benches::{Error, simulator::{Child, Load}};

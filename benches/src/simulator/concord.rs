@@ -13,17 +13,17 @@ use crate::{Error, Sample, measure};
 
 /// The server; every other node is a client.
 const SERVER: NodeId = NodeId(0);
-/// How long messages take, in nanoseconds.
+/// The range of message delays, in nanoseconds.
 const DELAY: [u64; 2] = [1_000_000, 10_000_000];
 /// The client's retry timeout when faults are injected.
-const PATIENCE: Duration = Duration::from_millis(50);
+const RETRY_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// Whether faults are injected.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Faults {
     /// None: random delays only.
     Off,
-    /// Every network, node and clock fault; nothing is written, so disks have none.
+    /// Every network, node and clock fault. There are no disk faults, because nothing is written.
     On,
 }
 
@@ -36,9 +36,9 @@ pub(super) fn run_load(load: Load, messages: u64, faults: Faults) -> Result<Samp
     let nodes = load.clients + 1;
     let in_flight = u64::from(load.clients) * u64::from(load.in_flight);
     let span = Duration::from_nanos(messages * (DELAY[0] + DELAY[1]) / 2 / in_flight);
-    let (patience, plan) = match faults {
+    let (timeout, plan) = match faults {
         Faults::Off => (None, FaultPlan::none()),
-        Faults::On => (Some(PATIENCE), storm()),
+        Faults::On => (Some(RETRY_TIMEOUT), fault_plan()),
     };
     let settings = Settings {
         links: Links::Reordering,
@@ -52,28 +52,29 @@ pub(super) fn run_load(load: Load, messages: u64, faults: Faults) -> Result<Samp
         events_max: u64::MAX,
         ..Settings::new(nodes)
     };
-    let role = |node| Role {
-        in_flight: if NodeId(node) == SERVER { 0 } else { load.in_flight },
-        patience,
-    };
+
+    let role =
+        |node| Role { in_flight: if NodeId(node) == SERVER { 0 } else { load.in_flight }, timeout };
     let roles: Vec<Role> = (0..nodes).map(role).collect();
+
     let (outcome, usage) = measure(|| {
         let tape = Tape::seeded(1);
         run::<Echo, _, _>(&settings, &roles, &mut Until(span), &mut (), tape)
     });
-    let refused = |why: String| Error::Refused { contender: "simulator", why };
-    let outcome = outcome.map_err(|error| refused(error.to_string()))?;
+
+    let failed = |why: String| Error::Refused { contender: "simulator", why };
+    let outcome = outcome.map_err(|error| failed(error.to_string()))?;
     if !outcome.holds() {
-        return Err(refused(format!("{:?}", outcome.violation)));
+        return Err(failed(format!("{:?}", outcome.violation)));
     }
     if !outcome.silent_faults.is_empty() {
-        return Err(refused(format!("never delivered: {:?}", outcome.silent_faults)));
+        return Err(failed(format!("faults never injected: {:?}", outcome.silent_faults)));
     }
     Ok(Sample { operations: outcome.messages, messages: outcome.messages, usage })
 }
 
-/// The faults of the disturbed run.
-fn storm() -> FaultPlan {
+/// The faults of [`Faults::On`].
+fn fault_plan() -> FaultPlan {
     let every =
         |seconds: u64| Some(Episodes { gap_ns: seconds * 1_000_000_000, length_ns: 100_000_000 });
     FaultPlan {
@@ -99,7 +100,7 @@ struct Until(Duration);
 
 impl<P: Simulated> Workload<P> for Until {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
-        // A moment after the last fault, so that every phase takes place.
+        // Stop just after the last fault, so that the run includes every phase.
         cx.set_timer(self.0 + Duration::from_millis(1), 0);
     }
 
@@ -120,18 +121,18 @@ struct Role {
     /// Requests a client keeps in flight; the server keeps none.
     in_flight: u32,
     /// The retry timeout. `None` without faults.
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
 }
 
 /// An echo server, or a client with a fixed number of slots for outstanding requests.
 struct Echo {
     /// The number of each slot's request, and when it was sent.
     slots: Vec<(u32, Time)>,
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     next_check: Time,
 }
 
-/// A slot and the number of its request: the 8 bytes that travel.
+/// The 8-byte message: a slot and the sequence number of its request.
 #[derive(Clone, Copy, Debug, Hash)]
 struct Ping {
     slot: u32,
@@ -140,7 +141,7 @@ struct Ping {
 
 impl Echo {
     /// Sends the next request of a slot.
-    fn ask(&mut self, slot: u32, cx: &mut Context<'_, Self>) {
+    fn send_request(&mut self, slot: u32, cx: &mut Context<'_, Self>) {
         let now = cx.now();
         if let Some((number, sent)) = self.slots.get_mut(slot as usize) {
             *number = number.wrapping_add(1);
@@ -150,13 +151,13 @@ impl Echo {
         }
     }
 
-    /// Retries the requests that have waited longer than `patience`.
-    fn check(&mut self, patience: Duration, cx: &mut Context<'_, Self>) {
+    /// Retries the requests that have waited longer than `timeout`.
+    fn check(&mut self, timeout: Duration, cx: &mut Context<'_, Self>) {
         let now = cx.now();
-        self.next_check = now + patience;
+        self.next_check = now + timeout;
         for slot in 0..self.slots.len() {
-            if now >= self.slots[slot].1 + patience {
-                self.ask(slot as u32, cx);
+            if now >= self.slots[slot].1 + timeout {
+                self.send_request(slot as u32, cx);
             }
         }
     }
@@ -175,16 +176,16 @@ impl Process for Echo {
                 let slot = self.slots.get(message.slot as usize);
                 // A late or duplicate response must not start a second request in the slot.
                 if slot.is_some_and(|(number, _)| *number == message.number) {
-                    self.ask(message.slot, cx);
+                    self.send_request(message.slot, cx);
                 }
             }
             Input::Start => {
-                self.next_check = self.patience.map_or(Time::MAX, |wait| cx.now() + wait);
-                (0..self.slots.len()).for_each(|slot| self.ask(slot as u32, cx));
+                self.next_check = self.timeout.map_or(Time::MAX, |wait| cx.now() + wait);
+                (0..self.slots.len()).for_each(|slot| self.send_request(slot as u32, cx));
             }
             Input::Wake => {
-                if let Some(patience) = self.patience {
-                    self.check(patience, cx);
+                if let Some(timeout) = self.timeout {
+                    self.check(timeout, cx);
                 }
             }
             Input::Request(()) | Input::Durable(_) => {}
@@ -192,7 +193,7 @@ impl Process for Echo {
     }
 
     fn deadline(&self) -> Option<Time> {
-        (self.patience.is_some() && !self.slots.is_empty()).then_some(self.next_check)
+        (self.timeout.is_some() && !self.slots.is_empty()).then_some(self.next_check)
     }
 }
 
@@ -203,7 +204,7 @@ impl Recover for Echo {
     fn recover(role: &Role, _: Vec<Stored<()>>) -> Result<Self, Infallible> {
         Ok(Self {
             slots: vec![(0, Time::ZERO); role.in_flight as usize],
-            patience: role.patience,
+            timeout: role.timeout,
             next_check: Time::MAX,
         })
     }
@@ -215,7 +216,7 @@ mod tests {
     use crate::simulator::Load;
 
     #[test]
-    fn as_many_messages_are_delivered_as_were_asked_for() {
+    fn delivers_about_requested_message_count() {
         for load in [Load::PING_PONG, Load::FOUR_CLIENTS] {
             let sample = run_load(load, 20_000, Faults::Off).unwrap();
             assert!((18_000..22_000).contains(&sample.operations), "{sample:?}");
@@ -223,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn under_every_fault_the_clients_go_on() {
+    fn clients_make_progress_under_faults() {
         let sample = run_load(Load::FOUR_CLIENTS, 2_000_000, Faults::On).unwrap();
         assert!(sample.operations > 1_000_000, "{sample:?}");
     }

@@ -10,7 +10,7 @@ use crate::{Error, Sample};
 pub struct Contender {
     /// Its name, version and configuration.
     pub name: &'static str,
-    /// Which variant of ours it is; `None` for a peer.
+    /// The variant of our simulator, or `None` for a competitor.
     pub ours: Option<&'static str>,
     /// The messages per run of the `1x1` and `4x64` workloads, chosen so that a run takes about 0.1
     /// s.
@@ -18,7 +18,7 @@ pub struct Contender {
     run: Box<Run>,
 }
 
-/// Runs a load for about so many messages.
+/// Runs a workload for approximately the given number of messages.
 type Run = dyn Fn(Load, u64) -> Result<Sample, Error>;
 
 impl Contender {
@@ -70,6 +70,7 @@ pub fn contenders(madsim: Option<Child>) -> Vec<Contender> {
             run_load(load, messages, Faults::On)
         }),
     ];
+
     #[cfg(feature = "peers")]
     {
         use super::turmoil_udp::{Latency, run};
@@ -88,6 +89,7 @@ pub fn contenders(madsim: Option<Child>) -> Vec<Contender> {
             move |load, messages| run(load, messages, ten),
         ));
     }
+
     if let Some(child) = madsim {
         contenders.push(Contender::new(
             "madsim 0.2.34 Endpoint, 1-10 ms",

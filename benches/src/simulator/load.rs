@@ -3,20 +3,20 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// Clients that each keep some requests in flight to one echoing server.
+/// A workload in which each client keeps a fixed number of requests in flight to one echo server.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Load {
-    /// Clients, each a node of its own.
+    /// The number of clients, each on its own node.
     pub clients: u32,
-    /// Requests that each keeps in flight.
+    /// The number of requests that each client keeps in flight.
     pub in_flight: u32,
 }
 
 impl Load {
-    /// One client, one request in flight: every message costs the simulator a step of time.
+    /// One client with one request in flight, so every message needs its own time step.
     pub const PING_PONG: Self = Self { clients: 1, in_flight: 1 };
 
-    /// Four clients with 64 requests in flight each: many messages share a step of time.
+    /// Four clients with 64 requests in flight each: many messages share a time step.
     pub const FOUR_CLIENTS: Self = Self { clients: 4, in_flight: 64 };
 
     /// Returns the round trips per client for about `messages` messages in total, and at least one

@@ -10,7 +10,7 @@ use madsim::{Config, time};
 use super::Load;
 use crate::{Error, Sample, measure};
 
-/// The one tag of all messages.
+/// The tag of all messages.
 const TAG: u64 = 1;
 /// Bytes of a request.
 const PAYLOAD: [u8; 8] = [7; 8];
@@ -23,6 +23,7 @@ const PAYLOAD: [u8; 8] = [7; 8];
 pub fn run(load: Load, messages: u64) -> Result<Sample, Error> {
     let round_trips = load.round_trips(messages);
     let runtime = Runtime::with_seed_and_config(1, Config::default());
+
     let server = address(0);
     let node = runtime.create_node().ip(server.ip()).build();
     node.spawn(async move {
@@ -35,6 +36,7 @@ pub fn run(load: Load, messages: u64) -> Result<Sample, Error> {
         #[expect(unreachable_code, reason = "gives the task its type")]
         Ok::<(), std::io::Error>(())
     });
+
     let clients: Vec<_> = (1..=load.clients)
         .map(|client| {
             let own = address(client);
@@ -46,6 +48,7 @@ pub fn run(load: Load, messages: u64) -> Result<Sample, Error> {
                 for _ in 0..load.in_flight {
                     endpoint.send_to(server, TAG, &PAYLOAD).await?;
                 }
+
                 let mut buffer = [0; 16];
                 let mut sent = u64::from(load.in_flight);
                 for _ in 0..round_trips {
@@ -59,6 +62,7 @@ pub fn run(load: Load, messages: u64) -> Result<Sample, Error> {
             })
         })
         .collect();
+
     let (result, usage) = measure(|| {
         runtime.block_on(async move {
             for client in clients {

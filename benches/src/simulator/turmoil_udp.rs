@@ -17,9 +17,9 @@ const PAYLOAD: [u8; 8] = [7; 8];
 /// is the default of 1 ms.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) struct Latency {
-    /// At least.
+    /// The minimum latency.
     pub min_ms: u64,
-    /// At most.
+    /// The maximum latency.
     pub max_ms: u64,
 }
 
@@ -38,6 +38,7 @@ pub(super) fn run(load: Load, messages: u64, latency: Latency) -> Result<Sample,
         .udp_capacity(4096)
         .rng_seed(1)
         .build();
+
     sim.host("server", || async {
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
         let mut buffer = [0; 16];
@@ -46,6 +47,7 @@ pub(super) fn run(load: Load, messages: u64, latency: Latency) -> Result<Sample,
             socket.send_to(&buffer[..length], from).await?;
         }
     });
+
     for client in 0..load.clients {
         sim.client(format!("client-{client}"), async move {
             let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, PORT)).await?;
@@ -53,6 +55,7 @@ pub(super) fn run(load: Load, messages: u64, latency: Latency) -> Result<Sample,
             for _ in 0..load.in_flight {
                 socket.send_to(&PAYLOAD, server).await?;
             }
+
             let mut buffer = [0; 16];
             let mut sent = u64::from(load.in_flight);
             for _ in 0..round_trips {
@@ -65,6 +68,7 @@ pub(super) fn run(load: Load, messages: u64, latency: Latency) -> Result<Sample,
             Ok(())
         });
     }
+
     let (result, usage) = measure(|| sim.run());
     result.map_err(|error| Error::Refused { contender: "turmoil", why: error.to_string() })?;
     let messages = load.messages(round_trips);

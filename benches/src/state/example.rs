@@ -1,4 +1,4 @@
-//! Nodes of the examples of `service`, which take requests on their standard input.
+//! Driver for the example programs of `service`, which read requests from standard input.
 
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
@@ -7,13 +7,13 @@ use std::process::{ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
 
-use super::process::{PATIENCE, Process};
+use super::process::{Process, TIMEOUT};
 
 pub(super) fn peak_bytes(nodes: &[Node]) -> io::Result<u64> {
     nodes.iter().try_fold(0, |peak, node| Ok(node.process.peak_bytes()?.max(peak)))
 }
 
-/// A process of an example, which answers each line of its input with one line.
+/// A running example, which prints one response line per request line.
 pub(super) struct Node {
     pub(super) process: Process,
     input: ChildStdin,
@@ -35,24 +35,24 @@ impl Node {
     }
 
     /// Repeats a request until it succeeds. All requests of the benchmark are idempotent.
-    pub(super) fn ask(&mut self, request: &str) -> io::Result<String> {
+    pub(super) fn call(&mut self, request: &str) -> io::Result<String> {
         let Self { process, input, output, .. } = self;
-        process.until(|| {
+        process.retry(|| {
             writeln!(input, "{request}")?;
-            let line = output.recv_timeout(PATIENCE);
+            let line = output.recv_timeout(TIMEOUT);
             let line = line.map_err(io::Error::other)?;
             if line.starts_with("error") { Err(io::Error::other(line)) } else { Ok(line) }
         })
     }
 
-    pub(super) fn has(&mut self, keys: u64) -> io::Result<()> {
-        match self.ask("len")? {
+    pub(super) fn check_len(&mut self, keys: u64) -> io::Result<()> {
+        match self.call("len")? {
             found if found == keys.to_string() => Ok(()),
             found => Err(io::Error::other(format!("a node has {found} of {keys} keys"))),
         }
     }
 
-    /// The size of the data directory without the database, which has directories of its own.
+    /// The size of the data directory without the database, which is in subdirectories.
     pub(super) fn log_bytes(&self) -> u64 {
         let entries = fs::read_dir(&self.directory).into_iter().flatten().flatten();
         let files = entries.filter_map(|entry| entry.metadata().ok()).filter(fs::Metadata::is_file);

@@ -1,4 +1,4 @@
-//! Snapshots of a large state in memory: three nodes of the example `queue`.
+//! Snapshot benchmark for a large in-memory state, on three nodes of the `queue` example.
 
 use std::path::Path;
 use std::process::Command;
@@ -18,7 +18,7 @@ const FILL_JOBS: u64 = 500;
 /// How long a snapshot may still take after the last write.
 const SETTLING: Duration = Duration::from_secs(5);
 
-/// The target for the pause, in seconds for each megabyte: 0.7 s at 230 MB.
+/// The target for the pause, in seconds per megabyte: 0.7 s at 230 MB.
 const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
 
 /// Fills the queue, and replaces its jobs until every node has taken two snapshots of the whole state.
@@ -26,14 +26,14 @@ const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
 /// # Errors
 ///
 /// A node exited, rejected a request, or lost jobs.
-pub fn snapshots(queue: &Path, place: &Place, size_mb: u64) -> Result<Vec<Figure>, Error> {
-    run(queue, place, size_mb).map_err(failed("queue"))
+pub fn snapshots(queue: &Path, location: &Place, size_mb: u64) -> Result<Vec<Figure>, Error> {
+    run(queue, location, size_mb).map_err(failed("queue"))
 }
 
-fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
-    let addresses = free_addresses(place.first_port, 3)?;
+fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
+    let addresses = free_addresses(location.first_port, 3)?;
     let start = |id: u32| {
-        let directory = place.directory.join(id.to_string());
+        let directory = location.directory.join(id.to_string());
         let mut command = Command::new(queue);
         command.arg(&directory).arg(id.to_string()).args(&addresses);
         Node::start(&mut command, directory)
@@ -41,13 +41,13 @@ fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
     let mut nodes = [start(1)?, start(2)?, start(3)?];
 
     let jobs = size_mb * 1_000_000 / JOB_BYTES;
-    let mut firsts = (0..jobs).step_by(FILL_JOBS as usize).cycle();
+    let mut offsets = (0..jobs).step_by(FILL_JOBS as usize).cycle();
     let mut write = |node: &mut Node| {
-        let first = firsts.next().unwrap_or(0);
-        node.ask(&format!("fill {first} {} {JOB_BYTES}", FILL_JOBS.min(jobs - first))).map(drop)
+        let first = offsets.next().unwrap_or(0);
+        node.call(&format!("fill {first} {} {JOB_BYTES}", FILL_JOBS.min(jobs - first))).map(drop)
     };
 
-    // The last snapshot that ends while the queue grows is the largest one.
+    // The last snapshot that completes while the queue grows is the largest one.
     let (mut taken, mut growing) = (vec![0; nodes.len()], f64::NAN);
     let mut watch = |nodes: &mut [Node], written: u64| {
         for (node, before) in nodes.iter_mut().zip(&mut taken) {
@@ -62,12 +62,12 @@ fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
         write(&mut nodes[0])?;
         watch(&mut nodes, jobs.min(first + FILL_JOBS))?;
     }
-    nodes.iter_mut().try_for_each(|node| node.has(jobs))?;
+    nodes.iter_mut().try_for_each(|node| node.check_len(jobs))?;
     thread::sleep(SETTLING);
     watch(&mut nodes, jobs)?;
 
-    for (at, before) in taken.into_iter().enumerate() {
-        while numbers(&mut nodes[at], "snapshots")?[0] < before + 2 {
+    for (index, before) in taken.into_iter().enumerate() {
+        while numbers(&mut nodes[index], "snapshots")?[0] < before + 2 {
             write(&mut nodes[0])?;
         }
     }
@@ -95,5 +95,5 @@ fn run(queue: &Path, place: &Place, size_mb: u64) -> io::Result<Vec<Figure>> {
 
 /// The numbers in a node's response.
 fn numbers(node: &mut Node, request: &str) -> io::Result<Vec<u64>> {
-    node.ask(request)?.split(' ').map(|it| it.parse().map_err(io::Error::other)).collect()
+    node.call(request)?.split(' ').map(|it| it.parse().map_err(io::Error::other)).collect()
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use testkit::resp::{Frame, Reply};
 
-use super::process::PATIENCE;
+use super::process::TIMEOUT;
 
 const CONNECTIONS: usize = 16;
 const PIPELINE: u64 = 64;
@@ -21,40 +21,40 @@ impl Client {
         let connect = |_| {
             let stream = TcpStream::connect(address)?;
             stream.set_nodelay(true)?;
-            stream.set_read_timeout(Some(PATIENCE))?;
+            stream.set_read_timeout(Some(TIMEOUT))?;
             Ok(BufReader::new(stream))
         };
         (0..CONNECTIONS).map(connect).collect::<io::Result<_>>().map(Self)
     }
 
-    /// Sends an inline command, and returns the text of its reply. An error reply is an error.
-    pub(super) fn ask(&mut self, command: &str) -> io::Result<String> {
+    /// Sends an inline command, and returns the text of its reply. An error reply becomes an `Err`.
+    pub(super) fn call(&mut self, command: &str) -> io::Result<String> {
         let stream = &mut self.0[0];
         stream.get_mut().write_all(format!("{command}\r\n").as_bytes())?;
         reply(stream)
     }
 
-    /// A value of `INFO`.
+    /// Returns a field of `INFO`.
     pub(super) fn info(&mut self, name: &str) -> io::Result<String> {
-        let info = self.ask("INFO")?;
+        let info = self.call("INFO")?;
         let value = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
         value.map(str::to_owned).ok_or_else(|| Error::other(format!("INFO has no {name}")))
     }
 
-    /// Sets the keys `number(turn)`, which have 16 bytes and are not in order. It reads all replies
-    /// even after an error, so it can be repeated.
+    /// Sets one key for each of `indices`, derived from `number(index)`. The keys have 16 bytes and
+    /// are unordered. All replies are read even after an error, so the call can be retried.
     pub(super) fn set(
         &mut self,
-        turns: Range<u64>,
+        indices: Range<u64>,
         number: impl Fn(u64) -> u64,
         value: &str,
     ) -> io::Result<()> {
-        let (mut turns, mut counts, len) = (turns, Vec::new(), value.len());
+        let (mut indices, mut counts, len) = (indices, Vec::new(), value.len());
         for stream in &mut self.0 {
             let (mut requests, mut count) = (Vec::new(), 0);
-            for turn in turns.by_ref().take(PIPELINE as usize) {
-                // The factor has no divisor in common with the modulus, so all keys differ.
-                let key = u128::from(number(turn)) * 618_033_988_751 % 1_000_000_000_000;
+            for index in indices.by_ref().take(PIPELINE as usize) {
+                // The factor is coprime to the modulus, so all keys differ.
+                let key = u128::from(number(index)) * 618_033_988_751 % 1_000_000_000_000;
                 write!(
                     requests,
                     "*3\r\n$3\r\nSET\r\n$16\r\nkey:{key:012}\r\n${len}\r\n{value}\r\n"
@@ -64,6 +64,7 @@ impl Client {
             stream.get_mut().write_all(&requests)?;
             counts.push(count);
         }
+
         let mut outcome = Ok(());
         for (stream, count) in self.0.iter_mut().zip(counts) {
             for _ in 0..count {

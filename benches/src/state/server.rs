@@ -1,4 +1,4 @@
-//! `concord serve`: its restart beside that of Redis, and its memory under a limit.
+//! Benchmarks of `concord serve`: restart time compared with Redis, and peak memory under a limit.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -10,9 +10,9 @@ use super::{Figure, Place, failed, median};
 use crate::Error;
 
 const OURS: &str = "concord serve";
-const PEER: &str = "redis-server";
+const REDIS: &str = "redis-server";
 
-/// The load of [`memory`].
+/// The workload of [`memory`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Limited {
     /// The size of the cluster.
@@ -30,37 +30,41 @@ pub struct Limited {
 ///
 /// # Errors
 ///
-/// A server exited, or did not get its keys back.
+/// A server exited, or did not recover its keys.
 pub fn restart(
     concord: &Path,
-    place: &Place,
+    location: &Place,
     keys: u64,
     samples: usize,
 ) -> Result<Vec<Figure>, Error> {
-    let addresses = free_addresses(place.first_port, 2).map_err(failed(OURS))?;
-    let mut ours = serve(concord, place, &addresses[..1], 0);
-    let mut peer = Command::new(PEER);
+    let addresses = free_addresses(location.first_port, 2).map_err(failed(OURS))?;
+    let mut ours = serve(concord, location, &addresses[..1], 0);
+    let mut redis = Command::new(REDIS);
     let port = addresses[1].rsplit(':').next().unwrap_or_default();
-    peer.args(["--bind", "127.0.0.1", "--port", port, "--save", "", "--dir"]).arg(&place.directory);
-    peer.stdin(Stdio::null()).stdout(Stdio::null());
+    redis
+        .args(["--bind", "127.0.0.1", "--port", port, "--save", "", "--dir"])
+        .arg(&location.directory);
+    redis.stdin(Stdio::null()).stdout(Stdio::null());
 
     fill(&mut ours, &addresses[0], keys).map_err(failed(OURS))?;
-    let has_peer = match fill(&mut peer, &addresses[1], keys) {
+    let has_redis = match fill(&mut redis, &addresses[1], keys) {
         Err(error) if error.kind() == ErrorKind::NotFound => false,
-        filled => filled.map(|()| true).map_err(failed(PEER))?,
+        filled => filled.map(|()| true).map_err(failed(REDIS))?,
     };
+
     let (mut own, mut others) = (Vec::new(), Vec::new());
     for _ in 0..samples {
         own.push(load(&mut ours, &addresses[0], keys).map_err(failed(OURS))?);
-        if has_peer {
-            others.push(load(&mut peer, &addresses[1], keys).map_err(failed(PEER))?);
+        if has_redis {
+            others.push(load(&mut redis, &addresses[1], keys).map_err(failed(REDIS))?);
         }
     }
+
     let case = format!("restart with {keys} keys, CPU");
     let mut figures = vec![Figure::new(format!("{case}: {OURS}"), median(&own), "s")];
-    if has_peer {
+    if has_redis {
         let ratios: Vec<f64> = own.iter().zip(&others).map(|(own, other)| own / other).collect();
-        figures.push(Figure::new(format!("{case}: {PEER}"), median(&others), "s"));
+        figures.push(Figure::new(format!("{case}: {REDIS}"), median(&others), "s"));
         figures.push(Figure::new(format!("{case}: ours/peer"), median(&ratios), "x").at_most(2.0));
     } else {
         crate::error::note("redis-server is not installed: NOT RUN");
@@ -74,8 +78,8 @@ pub fn restart(
 /// # Errors
 ///
 /// A node exited, or rejected writes.
-pub fn memory(concord: &Path, place: &Place, load: Limited) -> Result<Vec<Figure>, Error> {
-    let peak_bytes = overwrite(concord, place, load).map_err(failed(OURS))?;
+pub fn memory(concord: &Path, location: &Place, load: Limited) -> Result<Vec<Figure>, Error> {
+    let peak_bytes = overwrite(concord, location, load).map_err(failed(OURS))?;
     let Limited { limit_mib, value_bytes, .. } = load;
     let case = format!("peak memory, --memory-max {limit_mib}M, values of {value_bytes} bytes");
     let ratio = peak_bytes as f64 / (limit_mib << 20) as f64;
@@ -83,36 +87,38 @@ pub fn memory(concord: &Path, place: &Place, load: Limited) -> Result<Vec<Figure
     Ok(vec![Figure::megabytes(case, peak_bytes), ratio])
 }
 
-fn overwrite(concord: &Path, place: &Place, load: Limited) -> io::Result<u64> {
+fn overwrite(concord: &Path, location: &Place, load: Limited) -> io::Result<u64> {
     let limit_bytes = load.limit_mib << 20;
-    let addresses = free_addresses(place.first_port, load.nodes)?;
+    let addresses = free_addresses(location.first_port, load.nodes)?;
     let start = |node| {
-        let mut command = serve(concord, place, &addresses, node);
+        let mut command = serve(concord, location, &addresses, node);
         Process::start(command.args(["--memory-max", &limit_bytes.to_string()]))
     };
     let mut nodes = (0..load.nodes).map(start).collect::<io::Result<Vec<_>>>()?;
     let first = &mut nodes[0];
-    let mut client = first.until(|| Client::connect(&addresses[0]))?;
+    let mut client = first.retry(|| Client::connect(&addresses[0]))?;
+
     let value = "x".repeat(load.value_bytes);
     // No round may cross the limit, or writes would be rejected.
     let round = (limit_bytes / 64 / (load.value_bytes as u64 + 100)).clamp(1, ROUND_KEYS);
     let mut keys = 0;
     while client.info("used_memory")?.parse().is_ok_and(|used: u64| used < limit_bytes / 20 * 19) {
-        first.until(|| client.set(keys..keys + round, |turn| turn, &value))?;
+        first.retry(|| client.set(keys..keys + round, |index| index, &value))?;
         keys += round;
     }
-    let random = |turn: u64| (turn.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24) % keys;
+
+    let random = |index: u64| (index.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 24) % keys;
     for begin in (0..keys * load.overwrites).step_by(round as usize) {
-        first.until(|| client.set(begin..begin + round, random, &value))?;
+        first.retry(|| client.set(begin..begin + round, random, &value))?;
     }
     nodes.iter().try_fold(0, |peak, node| Ok(node.peak_bytes()?.max(peak)))
 }
 
 /// The command that starts one of the members at these addresses.
-fn serve(concord: &Path, place: &Place, addresses: &[String], node: usize) -> Command {
+fn serve(concord: &Path, location: &Place, addresses: &[String], node: usize) -> Command {
     let mut command = Command::new(concord);
     command.args(["serve", "--node", &(node + 1).to_string(), "--data"]);
-    command.arg(place.directory.join(format!("node{node}")));
+    command.arg(location.directory.join(format!("node{node}")));
     for (id, address) in (1..).zip(addresses) {
         command.args(["--member", &format!("{id}={address}")]);
     }
@@ -123,20 +129,20 @@ fn serve(concord: &Path, place: &Place, addresses: &[String], node: usize) -> Co
 /// Starts a server, writes its keys, and kills it.
 fn fill(command: &mut Command, address: &str, keys: u64) -> io::Result<()> {
     let mut server = Process::start(command)?;
-    let mut client = server.until(|| Client::connect(address))?;
+    let mut client = server.retry(|| Client::connect(address))?;
     for begin in (0..keys).step_by(ROUND_KEYS as usize) {
         let end = keys.min(begin + ROUND_KEYS);
-        server.until(|| client.set(begin..end, |turn| turn, "0123456789abcdef"))?;
+        server.retry(|| client.set(begin..end, |index| index, "0123456789abcdef"))?;
     }
     // Redis writes its file now. Concord has nothing to do.
-    client.ask("SAVE").map(drop)
+    client.call("SAVE").map(drop)
 }
 
 /// Starts a server, and returns its CPU time when it first reports its keys.
 fn load(command: &mut Command, address: &str, keys: u64) -> io::Result<f64> {
     let mut server = Process::start(command)?;
-    let mut client = server.until(|| Client::connect(address))?;
-    let found = server.until(|| client.ask("DBSIZE"))?;
+    let mut client = server.retry(|| Client::connect(address))?;
+    let found = server.retry(|| client.call("DBSIZE"))?;
     if found != keys.to_string() {
         return Err(io::Error::other(format!("{found} of {keys} keys after the restart")));
     }

@@ -1,4 +1,4 @@
-//! A service with its state on disk: the example `store` of the crate `service`, at two sizes.
+//! Benchmark of an on-disk service: the `store` example of `service`, at two state sizes.
 
 use std::fs;
 use std::io;
@@ -17,7 +17,7 @@ const VALUE_BYTES: u64 = 4_000;
 /// How many keys one request writes.
 const FILL_KEYS: u64 = 500;
 
-/// The writes during a join: 0.5 MB/s. A transfer starts over once 64 MiB are written during it.
+/// The write rate during a join: 0.5 MB/s. A transfer restarts if 64 MiB are written meanwhile.
 const JOIN_KEYS: u64 = 25;
 const JOIN_PAUSE: Duration = Duration::from_millis(200);
 
@@ -27,7 +27,7 @@ const LOG_MB_MAX: f64 = 128.0;
 /// A smaller state does not fill the node's caches and its log, so ratios to it have no target.
 const SATURATED_MB: u64 = 200;
 
-/// The figures of one size.
+/// The measurements at one state size.
 struct Run {
     writing_bytes: u64,
     joining_bytes: u64,
@@ -44,16 +44,17 @@ struct Run {
 /// A node exited, rejected a request, or lost keys.
 pub fn on_disk(
     store: &Path,
-    place: &Place,
+    location: &Place,
     sizes_mb: [u64; 2],
     samples: usize,
 ) -> Result<Vec<Figure>, Error> {
     let (mut figures, mut runs) = (Vec::new(), Vec::new());
     for size_mb in sizes_mb {
-        let place = Place { directory: place.directory.join("store"), ..*place };
-        let run = run(store, &place, size_mb * 1_000_000 / VALUE_BYTES, samples);
-        let removed = fs::remove_dir_all(&place.directory);
+        let location = Place { directory: location.directory.join("store"), ..*location };
+        let run = run(store, &location, size_mb * 1_000_000 / VALUE_BYTES, samples);
+        let removed = fs::remove_dir_all(&location.directory);
         let run = run.and_then(|run| removed.map(|()| run)).map_err(failed("store"))?;
+
         let case = |what: &str| format!("{size_mb} MB on disk: {what}");
         figures.extend([
             Figure::megabytes(case("peak memory under writes"), run.writing_bytes).at_most(200.0),
@@ -65,6 +66,7 @@ pub fn on_disk(
         ]);
         runs.push(run);
     }
+
     let memory = |run: &Run| run.writing_bytes.max(run.joining_bytes) as f64;
     let (small, large) = (&runs[0], &runs[1]);
     let ratios = [
@@ -78,32 +80,33 @@ pub fn on_disk(
     Ok(figures)
 }
 
-fn run(store: &Path, place: &Place, keys: u64, samples: usize) -> io::Result<Run> {
-    let addresses = free_addresses(place.first_port, 3)?;
+fn run(store: &Path, location: &Place, keys: u64, samples: usize) -> io::Result<Run> {
+    let addresses = free_addresses(location.first_port, 3)?;
     let members = format!("1={},2={}", addresses[0], addresses[1]);
     let start = |id: usize| {
-        let directory = place.directory.join(id.to_string());
+        let directory = location.directory.join(id.to_string());
         let mut command = Command::new(store);
         command.arg(id.to_string()).arg(&directory).args([&addresses[id - 1], &members]);
         Node::start(&mut command, directory)
     };
+
     let mut nodes = [start(1)?, start(2)?];
     let mut log_bytes = 0;
     for first in (0..keys).step_by(FILL_KEYS as usize) {
         nodes[0].fill(first, keys)?;
         log_bytes = nodes.iter().map(Node::log_bytes).fold(log_bytes, u64::max);
     }
-    nodes.iter_mut().try_for_each(|node| node.has(keys))?;
+    nodes.iter_mut().try_for_each(|node| node.check_len(keys))?;
     let writing_bytes = peak_bytes(&nodes)?;
 
     let (mut times, mut cpu) = (Vec::new(), Vec::new());
     for _ in 0..samples {
-        // Each start has uncommitted changes of the database to recover from.
+        // Leave uncommitted database changes, so that each restart has to recover.
         nodes[0].fill(0, keys)?;
         drop(nodes);
         let begin = Instant::now();
         nodes = [start(1)?, start(2)?];
-        nodes[0].has(keys)?;
+        nodes[0].check_len(keys)?;
         times.push(begin.elapsed().as_secs_f64());
         cpu.push(nodes[0].process.cpu_s()?);
     }
@@ -112,17 +115,18 @@ fn run(store: &Path, place: &Place, keys: u64, samples: usize) -> io::Result<Run
     let ([mut writer, mut operator], mut new) = (nodes, start(3)?);
     thread::scope(|scope| {
         let joining = scope.spawn(|| {
-            operator.ask(&format!("add 3 {}", addresses[2]))?;
-            new.has(keys)
+            operator.call(&format!("add 3 {}", addresses[2]))?;
+            new.check_len(keys)
         });
-        let mut firsts = (0..keys).step_by(JOIN_KEYS as usize).cycle();
+        let mut offsets = (0..keys).step_by(JOIN_KEYS as usize).cycle();
         while !joining.is_finished() {
-            let first = firsts.next().unwrap_or(0);
+            let first = offsets.next().unwrap_or(0);
             writer.fill(first, keys.min(first + JOIN_KEYS))?;
             thread::sleep(JOIN_PAUSE);
         }
-        joining.join().unwrap_or_else(|_| Err(io::Error::other("the join has panicked")))
+        joining.join().unwrap_or_else(|_| Err(io::Error::other("the join thread panicked")))
     })?;
+
     let join_s = begin.elapsed().as_secs_f64();
     let joining_bytes = peak_bytes(&[writer, operator, new])?;
     let (start_s, start_cpu_s) = (median(&times), median(&cpu));
@@ -130,8 +134,8 @@ fn run(store: &Path, place: &Place, keys: u64, samples: usize) -> io::Result<Run
 }
 
 impl Node {
-    /// Writes some keys from `first` on, below `keys`.
+    /// Writes up to [`FILL_KEYS`] keys from the start of the range `first..keys`.
     fn fill(&mut self, first: u64, keys: u64) -> io::Result<()> {
-        self.ask(&format!("fill {first} {} {VALUE_BYTES}", FILL_KEYS.min(keys - first))).map(drop)
+        self.call(&format!("fill {first} {} {VALUE_BYTES}", FILL_KEYS.min(keys - first))).map(drop)
     }
 }

@@ -1,6 +1,6 @@
 //! The time to merge one delta into states of three sizes, and the memory of those states.
 //!
-//! Before each lap, the sender updates random keys. Only the receiver's merges are timed.
+//! Before each batch, the sender updates random keys. Only the receiver's merges are timed.
 
 use std::hint::black_box;
 
@@ -14,7 +14,7 @@ type Set = DeltaSet<u64, u64>;
 type Nested = OrMap<u64, OrMap<u64, Counter<u64>>>;
 
 const SIZES: [u64; 3] = [1_000, 10_000, 100_000];
-const DELTAS_PER_LAP: u64 = 100;
+const DELTAS_PER_BATCH: u64 = 100;
 const SENDER: u64 = 0;
 const RECEIVER: u64 = 1;
 
@@ -55,7 +55,8 @@ fn rows<T: Keyed>(name: &str, options: Options) -> Result<(), Error> {
         let mut contenders = SIZES.map(|size| contender::<T>(kind, size));
         let timed = time(&case, &mut contenders, Effort::of(options))?;
 
-        let rows = [0, 1, 2].map(|at| Row::new(&case, SIZES[at] as usize, &timed[at], None));
+        let rows =
+            [0, 1, 2].map(|index| Row::new(&case, SIZES[index] as usize, &timed[index], None));
         print(rows, |row| row.ns, options.json)?;
     }
 
@@ -87,36 +88,38 @@ fn filled<T: Keyed>(size: u64) -> T {
 
 fn contender<T: Keyed>(kind: Kind, size: u64) -> Contender {
     let sender: T = filled(size);
-    let lap = Lap { receiver: sender.clone(), sender, keys: Vec::new(), deltas: Vec::new() };
+    let batch = Batch { receiver: sender.clone(), sender, keys: Vec::new(), deltas: Vec::new() };
     let mut random = Random::new(size);
 
-    // One key from each stretch, so that no two are equal.
-    let stretch = size / DELTAS_PER_LAP;
-    let reset = move |lap: &mut Lap<T>| {
-        lap.restore();
-        (0..DELTAS_PER_LAP).for_each(|at| lap.prepare(kind, at * stretch + random.below(stretch)));
+    // Draw the keys from disjoint ranges, so that they are distinct.
+    let stride = size / DELTAS_PER_BATCH;
+    let reset = move |batch: &mut Batch<T>| {
+        batch.restore();
+        (0..DELTAS_PER_BATCH)
+            .for_each(|index| batch.prepare(kind, index * stride + random.below(stride)));
     };
-    let run = move |lap: &mut Lap<T>| {
-        for delta in &lap.deltas {
+    let run = move |batch: &mut Batch<T>| {
+        for delta in &batch.deltas {
             let has_changed = match kind {
-                Kind::Checked => lap.receiver.try_merge(black_box(delta)) == Ok(true),
-                _ => lap.receiver.merge(black_box(delta)),
+                Kind::Checked => batch.receiver.try_merge(black_box(delta)) == Ok(true),
+                _ => batch.receiver.merge(black_box(delta)),
             };
             assert_eq!(has_changed, kind != Kind::Duplicate);
         }
     };
-    Contender::with_reset("crdt", DELTAS_PER_LAP, lap, reset, run, |_| Vec::new()).timed_by_lap()
+    Contender::with_reset("crdt", DELTAS_PER_BATCH, batch, reset, run, |_| Vec::new())
+        .timed_by_lap()
 }
 
-struct Lap<T> {
+struct Batch<T> {
     sender: T,
     receiver: T,
     keys: Vec<u64>,
     deltas: Vec<T>,
 }
 
-impl<T: Keyed> Lap<T> {
-    /// Writes the keys of the last lap again, so that the size stays constant.
+impl<T: Keyed> Batch<T> {
+    /// Writes the keys of the last batch again, so that the size stays constant.
     fn restore(&mut self) {
         self.deltas.clear();
         for key in self.keys.drain(..) {

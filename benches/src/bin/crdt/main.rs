@@ -22,7 +22,7 @@ struct Command {
     options: Options,
 }
 
-/// Independent merges in one lap.
+/// Independent merges in one batch.
 const MERGES: usize = 16;
 
 fn main() -> ExitCode {
@@ -38,6 +38,7 @@ fn run(options: Options) -> Result<(), Error> {
     let sets: Contenders = contenders::<Sets, PeerSets>;
     let last: Contenders = contenders::<LwwRegister<u64, u64>, LWWReg<u64, (u64, u64)>>;
     let multi: Contenders = contenders::<MvRegister<u64, u64>, MVReg<u64, u64>>;
+
     let load = |actors, common, diverging| Load { actors, common, diverging };
     let cases = [
         ("Counter, 3 actors", counter, load(3, 30, 2)),
@@ -57,6 +58,7 @@ fn run(options: Options) -> Result<(), Error> {
         ("MvRegister, 3 actors", multi, load(3, 30, 1)),
         ("MvRegister, 16 actors", multi, load(16, 160, 8)),
     ];
+
     if !options.json {
         print_line(HEADING)?;
     }
@@ -98,7 +100,7 @@ fn print_case(case: &str, load: Load, timed: &[Timed], is_json: bool) -> Result<
 #[derive(Clone, Copy)]
 struct Load {
     actors: u64,
-    /// Updates that both replicas know.
+    /// The number of updates applied at both replicas.
     common: u64,
     /// Further updates at each replica, by actors that the other does not use.
     diverging: u64,
@@ -112,6 +114,7 @@ impl Load {
             let (value, is_removal) = (random.below(values), random.below(4) == 0);
             replica.update(Update { actor, time, value, is_removal });
         };
+
         let mut left = R::default();
         (0..self.common).for_each(|time| update(&mut left, time % self.actors, time));
         let mut right = left.clone();
@@ -138,8 +141,8 @@ struct Update {
 trait Replica: Clone + Default + 'static {
     fn update(&mut self, update: Update);
 
-    /// The value, in any order. Of a map only the keys: in `crdts`, an update that is concurrent
-    /// with a removal can bring back the removed part of a value.
+    /// Returns the contents, in any order. For a map, returns only the keys: in `crdts`, an update
+    /// that is concurrent with a removal can restore the removed part of a value.
     fn values(&self) -> Vec<u64>;
 }
 
@@ -159,7 +162,7 @@ fn contenders<Ours: Replica + Merge, Theirs: Replica + CvRDT>(load: Load) -> Vec
     ]
 }
 
-/// One merge of a lap.
+/// The operands of one merge.
 struct Pair<R> {
     start: R,
     own: R,
@@ -178,6 +181,7 @@ fn contender<R: Replica>(
         let (start, other) = load.replicas::<R>(seed);
         Pair { own: start.clone(), start, other, copy: None }
     });
+
     let reset = move |pairs: &mut Vec<Pair<R>>| {
         for pair in pairs {
             pair.own = pair.start.clone();
@@ -189,7 +193,7 @@ fn contender<R: Replica>(
             merge(black_box(own), black_box(other), copy);
         }
     };
-    let answer = |pairs: &Vec<Pair<R>>| {
+    let result = |pairs: &Vec<Pair<R>>| {
         let sorted = |pair: &Pair<R>| {
             let mut values = pair.own.values();
             values.sort_unstable();
@@ -197,12 +201,13 @@ fn contender<R: Replica>(
         };
         pairs.iter().flat_map(sorted).collect()
     };
-    let contender = Contender::with_reset(name, MERGES as u64, pairs.collect(), reset, run, answer);
+
+    let contender = Contender::with_reset(name, MERGES as u64, pairs.collect(), reset, run, result);
     let is_large = load.common + load.diverging >= 1_000;
     if is_large { contender.timed_by_lap() } else { contender }
 }
 
-const NO_OVERFLOW: &str = "a few thousand small updates exhaust no counter";
+const NO_OVERFLOW: &str = "a few thousand small updates cannot overflow a counter";
 
 impl Replica for Counter<u64> {
     fn update(&mut self, Update { actor, value, is_removal, .. }: Update) {
@@ -388,7 +393,7 @@ const ELEMENTS: u64 = 1_000;
 struct Sizes {
     case: &'static str,
     delta: usize,
-    /// The request of a peer that has lost the delta.
+    /// The size of the summary that a replica sends to request a lost delta.
     summary: usize,
     peer_state: usize,
     peer_operation: usize,

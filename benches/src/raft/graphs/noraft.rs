@@ -4,7 +4,7 @@
 use noraft::{Action, CommitStatus, LogPosition, Message, Node, NodeId};
 use transport::{Choose, Seeded};
 
-use super::{Net, Paths, TICKS};
+use super::{Connectivity, Net, TICKS};
 use crate::Error;
 
 pub(super) struct Noraft {
@@ -18,22 +18,21 @@ pub(super) struct Noraft {
 
 impl Noraft {
     /// Carries out the actions of a node.
-    fn act(&mut self, place: usize, mail: &mut Vec<(u32, u32, Message)>) {
-        let from = place as u32 + 1;
-        while let Some(action) = self.nodes[place].actions_mut().next() {
+    fn act(&mut self, index: usize, outbox: &mut Vec<(u32, u32, Message)>) {
+        let from = index as u32 + 1;
+        while let Some(action) = self.nodes[index].actions_mut().next() {
             match action {
                 Action::SetElectionTimeout => {
-                    let least =
-                        if self.nodes[place].role().is_leader() { TICKS / 5 } else { TICKS };
-                    let extra = if least == TICKS { self.random.choose(TICKS.into()) } else { 0 };
-                    self.due[place] = self.now + least + extra as u32;
+                    let base = if self.nodes[index].role().is_leader() { TICKS / 5 } else { TICKS };
+                    let extra = if base == TICKS { self.random.choose(TICKS.into()) } else { 0 };
+                    self.due[index] = self.now + base + extra as u32;
                 }
                 Action::BroadcastMessage(message) => {
-                    for peer in self.nodes[place].peers() {
-                        mail.push((from, peer.get() as u32, message.clone()));
+                    for peer in self.nodes[index].peers() {
+                        outbox.push((from, peer.get() as u32, message.clone()));
                     }
                 }
-                Action::SendMessage(to, message) => mail.push((from, to.get() as u32, message)),
+                Action::SendMessage(to, message) => outbox.push((from, to.get() as u32, message)),
                 // Terms, votes and logs are in memory, and no snapshot is ever taken.
                 _ => {}
             }
@@ -57,34 +56,35 @@ impl Net for Noraft {
         Ok(net)
     }
 
-    fn tick(&mut self, paths: &Paths) -> Result<(), Error> {
+    fn tick(&mut self, links: &Connectivity) -> Result<(), Error> {
         self.now += 1;
-        let mut mail = Vec::new();
-        for place in 0..self.nodes.len() {
-            if paths.down == Some(place as u32 + 1) {
+        let mut outbox = Vec::new();
+        for index in 0..self.nodes.len() {
+            if links.down == Some(index as u32 + 1) {
                 continue;
             }
-            if self.due[place] <= self.now {
-                self.nodes[place].handle_election_timeout();
+            if self.due[index] <= self.now {
+                self.nodes[index].handle_election_timeout();
             }
-            self.act(place, &mut mail);
+            self.act(index, &mut outbox);
         }
-        while !mail.is_empty() {
-            for (from, to, message) in std::mem::take(&mut mail) {
-                if paths.works(from, to) {
-                    let place = to as usize - 1;
-                    self.nodes[place].handle_message(&message).map_err(|error| Error::Refused {
+
+        while !outbox.is_empty() {
+            for (from, to, message) in std::mem::take(&mut outbox) {
+                if links.works(from, to) {
+                    let index = to as usize - 1;
+                    self.nodes[index].handle_message(&message).map_err(|error| Error::Refused {
                         contender: Self::NAME,
                         why: error.to_string(),
                     })?;
-                    self.act(place, &mut mail);
+                    self.act(index, &mut outbox);
                 }
             }
         }
         Ok(())
     }
 
-    fn leads(&self, node: u32) -> bool {
+    fn is_leader(&self, node: u32) -> bool {
         self.nodes[node as usize - 1].role().is_leader()
     }
 

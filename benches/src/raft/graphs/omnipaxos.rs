@@ -6,7 +6,7 @@ use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, OmniPaxosConfig, ServerConfig};
 use omnipaxos_storage::memory_storage::MemoryStorage;
 
-use super::{Net, Paths, TICKS};
+use super::{Connectivity, Net, TICKS};
 use crate::Error;
 
 #[derive(Clone, Debug)]
@@ -20,7 +20,7 @@ impl Entry for Command {
 
 pub(super) struct Omni {
     nodes: Vec<OmniPaxos<Command, MemoryStorage<Command>>>,
-    before: Paths,
+    previous: Connectivity,
 }
 
 impl Net for Omni {
@@ -45,43 +45,46 @@ impl Net for Omni {
                 why: format!("{error:?}"),
             })
         };
+
         let members = (1..=u64::from(nodes)).map(node).collect::<Result<Vec<_>, _>>()?;
-        Ok(Self { nodes: members, before: Paths::default() })
+        Ok(Self { nodes: members, previous: Connectivity::default() })
     }
 
-    fn tick(&mut self, paths: &Paths) -> Result<(), Error> {
-        // The library must be told which links have reconnected.
+    fn tick(&mut self, links: &Connectivity) -> Result<(), Error> {
+        // The library must be notified of reconnected links.
         let nodes = self.nodes.len() as u32;
         for from in 1..=nodes {
             for to in 1..=nodes {
-                if from != to && paths.works(from, to) && !self.before.works(from, to) {
+                if from != to && links.works(from, to) && !self.previous.works(from, to) {
                     self.nodes[to as usize - 1].reconnected(from.into());
                 }
             }
         }
-        self.before = paths.clone();
-        let is_up = |place: usize| paths.down != Some(place as u32 + 1);
-        for (_, node) in self.nodes.iter_mut().enumerate().filter(|(place, _)| is_up(*place)) {
+        self.previous = links.clone();
+
+        let is_up = |index: usize| links.down != Some(index as u32 + 1);
+        for (_, node) in self.nodes.iter_mut().enumerate().filter(|(index, _)| is_up(*index)) {
             node.tick();
         }
+
         loop {
-            let mut mail: Vec<Message<Command>> = Vec::new();
+            let mut outbox: Vec<Message<Command>> = Vec::new();
             for node in &mut self.nodes {
-                node.take_outgoing_messages(&mut mail);
+                node.take_outgoing_messages(&mut outbox);
             }
-            if mail.is_empty() {
+            if outbox.is_empty() {
                 return Ok(());
             }
-            for message in mail {
+            for message in outbox {
                 let (from, to) = (message.get_sender() as u32, message.get_receiver() as u32);
-                if paths.works(from, to) {
+                if links.works(from, to) {
                     self.nodes[to as usize - 1].handle_incoming(message);
                 }
             }
         }
     }
 
-    fn leads(&self, node: u32) -> bool {
+    fn is_leader(&self, node: u32) -> bool {
         let leader = self.nodes[node as usize - 1].get_current_leader();
         leader == Some((node.into(), true))
     }

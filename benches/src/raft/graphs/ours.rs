@@ -6,7 +6,7 @@ use raft_core::{Config, Event, Outcome, Raft, Request, Role};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
 
-use super::{Net, Paths, TICKS};
+use super::{Connectivity, Net, TICKS};
 use crate::Error;
 
 /// The default election timeout.
@@ -19,7 +19,7 @@ pub(super) struct Ours {
     proposed: u64,
 }
 
-fn refused(why: impl ToString) -> Error {
+fn library_error(why: impl ToString) -> Error {
     Error::Refused { contender: Ours::NAME, why: why.to_string() }
 }
 
@@ -28,25 +28,25 @@ impl Net for Ours {
 
     fn new(nodes: u32) -> Result<Self, Error> {
         let ids = || (1..=nodes).map(NodeId);
-        let config = |id| Config::new(id, ids()).expect("a few voters");
-        let cluster = Cluster::new(ids(), config).start().map_err(refused)?;
+        let config = |id| Config::new(id, ids()).expect("the voter set is valid");
+        let cluster = Cluster::new(ids(), config).start().map_err(library_error)?;
         Ok(Self { cluster, proposed: 0 })
     }
 
-    fn tick(&mut self, paths: &Paths) -> Result<(), Error> {
+    fn tick(&mut self, links: &Connectivity) -> Result<(), Error> {
         self.cluster.heal();
-        for &(from, to) in &paths.blocked {
+        for &(from, to) in &links.blocked {
             self.cluster.cut_one_way(NodeId(from), NodeId(to));
         }
-        if let Some(down) = paths.down.map(NodeId)
+        if let Some(down) = links.down.map(NodeId)
             && self.cluster.process(down).is_some()
         {
-            self.cluster.crash(down, 0).map_err(refused)?;
+            self.cluster.crash(down, 0).map_err(library_error)?;
         }
-        self.cluster.run(ELECTION_TIMEOUT / TICKS).map_err(refused)
+        self.cluster.run(ELECTION_TIMEOUT / TICKS).map_err(library_error)
     }
 
-    fn leads(&self, node: u32) -> bool {
+    fn is_leader(&self, node: u32) -> bool {
         let process = self.cluster.process(NodeId(node));
         process.is_some_and(|raft| raft.role() == Role::Leader)
     }

@@ -4,7 +4,7 @@ use raft::eraftpb::Message;
 use raft::storage::MemStorage;
 use raft::{Config, RawNode, StateRole};
 
-use super::{Net, Paths, TICKS};
+use super::{Connectivity, Net, TICKS};
 use crate::Error;
 
 /// The first byte of an awaited command.
@@ -15,26 +15,28 @@ pub(super) struct RaftRs {
     is_done: bool,
 }
 
-fn refused(why: impl ToString) -> Error {
+fn library_error(why: impl ToString) -> Error {
     Error::Refused { contender: RaftRs::NAME, why: why.to_string() }
 }
 
 impl RaftRs {
-    /// Carries out what a node has ready.
-    fn act(&mut self, place: usize, mail: &mut Vec<Message>) -> Result<(), Error> {
-        let node = &mut self.nodes[place];
+    /// Processes all pending `Ready` batches of a node.
+    fn act(&mut self, index: usize, outbox: &mut Vec<Message>) -> Result<(), Error> {
+        let node = &mut self.nodes[index];
         while node.has_ready() {
             let mut ready = node.ready();
-            mail.append(&mut ready.take_messages());
+            outbox.append(&mut ready.take_messages());
             let mut committed = ready.take_committed_entries();
+
             let storage = node.raft.raft_log.store.clone();
-            storage.wl().append(ready.entries()).map_err(refused)?;
+            storage.wl().append(ready.entries()).map_err(library_error)?;
             if let Some(state) = ready.hs() {
                 storage.wl().set_hardstate(state.clone());
             }
-            mail.append(&mut ready.take_persisted_messages());
+            outbox.append(&mut ready.take_persisted_messages());
+
             let mut light = node.advance(ready);
-            mail.append(&mut light.take_messages());
+            outbox.append(&mut light.take_messages());
             committed.append(&mut light.take_committed_entries());
             node.advance_apply();
             self.is_done |= committed.iter().any(|entry| entry.data.first() == Some(&AWAITED));
@@ -60,41 +62,43 @@ impl Net for RaftRs {
                 ..Config::default()
             };
             let storage = MemStorage::new_with_conf_state((ids.clone(), vec![]));
-            RawNode::new(&config, storage, &logger).map_err(refused)
+            RawNode::new(&config, storage, &logger).map_err(library_error)
         };
+
         let mut nodes = ids.iter().map(node).collect::<Result<Vec<_>, _>>()?;
-        nodes[0].campaign().map_err(refused)?;
+        nodes[0].campaign().map_err(library_error)?;
         Ok(Self { nodes, is_done: false })
     }
 
-    fn tick(&mut self, paths: &Paths) -> Result<(), Error> {
-        let mut mail = Vec::new();
-        for place in 0..self.nodes.len() {
-            if paths.down != Some(place as u32 + 1) {
-                self.nodes[place].tick();
-                self.act(place, &mut mail)?;
+    fn tick(&mut self, links: &Connectivity) -> Result<(), Error> {
+        let mut outbox = Vec::new();
+        for index in 0..self.nodes.len() {
+            if links.down != Some(index as u32 + 1) {
+                self.nodes[index].tick();
+                self.act(index, &mut outbox)?;
             }
         }
-        while !mail.is_empty() {
-            for message in std::mem::take(&mut mail) {
-                if paths.works(message.from as u32, message.to as u32) {
-                    let place = message.to as usize - 1;
-                    // It also rejects stale messages, which is not a failure.
-                    let _ = self.nodes[place].step(message);
-                    self.act(place, &mut mail)?;
+
+        while !outbox.is_empty() {
+            for message in std::mem::take(&mut outbox) {
+                if links.works(message.from as u32, message.to as u32) {
+                    let index = message.to as usize - 1;
+                    // `step` also rejects stale messages, which is not a failure.
+                    let _ = self.nodes[index].step(message);
+                    self.act(index, &mut outbox)?;
                 }
             }
         }
         Ok(())
     }
 
-    fn leads(&self, node: u32) -> bool {
+    fn is_leader(&self, node: u32) -> bool {
         self.nodes[node as usize - 1].raft.state == StateRole::Leader
     }
 
     fn propose(&mut self, node: u32, is_awaited: bool) {
         let command = vec![if is_awaited { AWAITED } else { 0 }];
-        // Dropped while the leadership is being handed over: the next tick proposes again.
+        // Proposals are dropped during a leadership transfer. The next tick proposes again.
         let _ = self.nodes[node as usize - 1].propose(vec![], command);
     }
 
