@@ -52,7 +52,7 @@ jobs:
       - run: ${{ matrix.run }}
         shell: bash
 
-  # The first commands of the README. Without nextest, as on most machines.
+  # The first commands of the README, run without nextest, as on most machines.
   native:
     name: ${{ matrix.os }}
     runs-on: ${{ matrix.os }}
