@@ -90,7 +90,7 @@ const RAFT: &[Weakness] = &[
         "stale-append-answer-counted",
         "a response from an older term is ignored",
         "does harm only to a node that leads, loses entries, and leads again: four elections, too many states. The test \
-         `an_answer_of_an_older_term_counts_for_nothing` of raft-core shows it",
+         `stale_append_response_is_ignored` of raft-core shows it",
     ),
 ];
 
@@ -126,25 +126,25 @@ const PAXOS: &[Weakness] = &[
         "accept-raises-no-promise",
         "accepting a ballot promises it: no lower one may replace it",
         "does no harm to three nodes: where an acceptor was not asked about the higher ballot, the lower proposer was, and its \
-         value is kept. The test `an_accept_above_the_promise_is_accepted_and_raises_it` of paxos-core shows it",
+         value is kept. The test `accept_above_promise_raises_promise` of paxos-core shows it",
     ),
     undetected(
         "ballot-used-again-after-restart",
         "a node's own promise is durable before it sends its ballot, so no ballot is used twice",
         "does no harm alone: an acceptance is durable before it is sent, so a ballot that is used again had no value. The \
-         test `a_ballot_is_not_used_again_after_a_restart` of paxos-core shows it",
+         test `ballot_is_not_reused_after_restart` of paxos-core shows it",
     ),
     undetected(
         "ballots-mixed-by-the-learner",
         "acceptances of different ballots are never added up (Paxos Made Simple, §2.1)",
         "does no harm to three nodes: the proposer has accepted its own ballot, and with any other acceptance of it that is a \
-         majority. The test `acceptances_of_different_ballots_are_never_added_up` of paxos-core shows it",
+         majority. The test `learner_does_not_combine_ballots` of paxos-core shows it",
     ),
     undetected(
         "own-acceptance-counted-early",
         "a node counts its own acceptance once it is durable",
         "needs an fsync that covers only some pending records, and here it covers all. The test \
-         `a_node_counts_its_own_promise_and_acceptance_only_when_durable` of paxos-core shows it",
+         `own_votes_count_only_when_durable` of paxos-core shows it",
     ),
 ];
 
