@@ -2,8 +2,9 @@
 
 use std::hint::black_box;
 
+use clocks::VectorClock;
+use clocks::delta::VectorDelta;
 use clocks::wire::{DeltaReceiver, DeltaSender, Wire};
-use clocks::{VectorClock, VectorDelta};
 
 use super::{Bar, Contender, Random, Row, merge};
 use crate::Error;

@@ -2,7 +2,8 @@
 
 use std::hint::black_box;
 
-use clocks::{CausalBuffer, CausalMessage, VectorClock};
+use clocks::VectorClock;
+use clocks::broadcast::{CausalBuffer, CausalMessage};
 
 use super::{Contender, Random};
 

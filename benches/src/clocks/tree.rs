@@ -2,7 +2,8 @@
 
 use std::hint::black_box;
 
-use clocks::{TreeClock, VectorClock};
+use clocks::VectorClock;
+use clocks::specialized::TreeClock;
 
 use super::{Contender, Random};
 

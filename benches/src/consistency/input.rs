@@ -4,13 +4,14 @@ use std::fs::File;
 use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use consistency::generate::{self, Settings};
-use consistency::transactions::{self, MicroOperation, Plan, Transactions};
-use consistency::{
-    CasRegister, Consistency, Format, History, KeyValue, KvInput, KvOutput, Notation, Operation,
-    OperationId, Operations, ProcessId, Register, RegisterInput, RegisterOutput, Value, causal,
-    parse, write_json_lines,
+use consistency::history::generate::{self, Settings};
+use consistency::history::{Operation, OperationId, Operations, ProcessId, write_json_lines};
+use consistency::model::{
+    CasRegister, KeyValue, KvInput, KvOutput, Notation, Register, RegisterInput, RegisterOutput,
 };
+use consistency::transactions::{self, MicroOperation, Plan, Transactions};
+use consistency::verdict::Consistency;
+use consistency::{Format, History, Value, causal, parse};
 
 use super::Done;
 use crate::Error;

@@ -4,13 +4,16 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use consistency::generate::{self, Settings};
+use consistency::history::generate::{self, Settings};
+use consistency::history::{Event, Operation, OperationsBuilder, Reader, Recorded, RecordedReader};
+use consistency::linearizable::check_linearizable_by_search;
+use consistency::model::{
+    CasRegister, Counter, FifoQueue, KeyValue, PriorityQueue, Register, Set, Stack, Whole,
+};
 use consistency::transactions::{self, Transactions};
+use consistency::verdict::{Consistency, Judgement};
 use consistency::{
-    CasRegister, Consistency, Counter, Event, FifoQueue, Format, Judgement, KeyValue, Limits,
-    Model, Operation, OperationsBuilder, PriorityQueue, Reader, Recorded, RecordedReader, Register,
-    Set, Stack, Value, Verdict, Whole, causal, check_linearizable, check_linearizable_by_search,
-    check_sequential,
+    Format, Limits, Model, Value, Verdict, causal, check_linearizable, check_sequential,
 };
 
 use super::{Done, input};

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use consistency::{
-    Completion, KvInput, KvOutput, Operation, RegisterCall, RegisterInput, RegisterOutput, Value,
-};
+use consistency::Value;
+use consistency::history::{Completion, Operation};
+use consistency::model::{KvInput, KvOutput, RegisterCall, RegisterInput, RegisterOutput};
 use porcupine_rs::{CheckResult, Model, check_operations_timeout};
 
 use super::{Done, input};

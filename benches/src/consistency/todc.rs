@@ -1,6 +1,7 @@
 //! Adapter for the `todc-utils` linearizability checker, with an integer register.
 
-use consistency::{Operation, RegisterCall, RegisterInput, RegisterOutput};
+use consistency::history::Operation;
+use consistency::model::{RegisterCall, RegisterInput, RegisterOutput};
 use todc_utils::linearizability::WGLChecker;
 use todc_utils::linearizability::history::{Action, History};
 use todc_utils::specifications::Specification;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use raft_core::{Config, Event, Index, Message, Outcome, Raft, Request, Role};
+use transport::environment::Choose;
 use transport::{
-    Bytes, Choose, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time,
-    Token,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token,
 };
 
 use super::{Cluster, Tally};

@@ -32,10 +32,9 @@ use objects::{
 use transport::{NodeId, Time};
 
 use crate::client::{Client, Reply};
-use crate::{
-    Answered, CapError, InputOf, Laboratory, Operation, OutputOf, Settings, Shape, Side, Splice,
-    Subject, Witness, splits,
-};
+use crate::evidence::{Answered, Splice};
+use crate::subject::{InputOf, OutputOf};
+use crate::{CapError, Laboratory, Operation, Settings, Shape, Side, Subject, Witness, splits};
 
 /// Shows that the subject is not both linearizable and available when `side` is partitioned from
 /// the other nodes.
@@ -140,7 +139,9 @@ pub enum Finding<M: Model> {
 /// A control experiment: a case to which the theorem does not apply, so it must yield no witness.
 ///
 /// ```
-/// # use cap_model::{Adversary, ControlKind, Settings, sample::SampleStore};
+/// # use cap_model::evidence::ControlKind;
+/// # use cap_model::sample::SampleStore;
+/// # use cap_model::{Adversary, Settings};
 /// # let subject = SampleStore::majority(1)?;
 /// let controls = Adversary::new(&subject, &Settings::default())?.controls()?;
 /// assert!(matches!(controls[0].kind, ControlKind::OneNode));

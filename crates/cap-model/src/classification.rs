@@ -42,7 +42,7 @@ pub enum Availability {
 
 impl Availability {
     /// Classifies one side from its responding nodes. `is_sticky` is whether a client that switches
-    /// nodes may miss its own updates: see [`Measurement`](crate::Measurement).
+    /// nodes may miss its own updates: see [`Measurement`](crate::measure::Measurement).
     pub(crate) fn of_side(side: Side, answering: Side, shape: &Shape, is_sticky: bool) -> Self {
         Self::of_answering(side, answering, shape.nodes(), is_sticky, |node| {
             has_equal(node, side, shape)

@@ -21,11 +21,9 @@ use alloc::vec::Vec;
 
 use transport::{NodeId, RequestId, Time};
 
-use crate::subject::Heard;
-use crate::{
-    Answer, Answered, Asked, CapError, Laboratory, Operation, Outcome, OutputOf, Shape, Side,
-    Subject, Unanswered,
-};
+use crate::evidence::{Answered, Asked, Outcome, Unanswered};
+use crate::subject::{Heard, OutputOf};
+use crate::{Answer, CapError, Laboratory, Operation, Shape, Side, Subject};
 
 /// A client: its own node, and the nodes that it can reach.
 #[derive(Clone, Copy)]

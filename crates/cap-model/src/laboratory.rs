@@ -27,8 +27,8 @@ use alloc::vec::Vec;
 use transport::{Input, NodeId, Process, RequestId, Time, Token};
 
 use crate::shape::index;
-use crate::subject::{Ask, Heard, Operation};
-use crate::{CapError, EventOf, OutputOf, RequestOf, Settings, Shape, Side, Subject};
+use crate::subject::{Ask, EventOf, Heard, Operation, OutputOf, RequestOf};
+use crate::{CapError, Settings, Shape, Side, Subject};
 use node::{Node, Release};
 pub(crate) use trace::Step;
 

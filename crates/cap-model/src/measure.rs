@@ -23,10 +23,9 @@ use objects::Model;
 use transport::NodeId;
 
 use crate::client::Client;
-use crate::{
-    Adversary, Answered, CapError, Finding, Laboratory, Operation, OutputOf, Settings, Shape, Side,
-    Splice, Subject, Unanswered, Witness,
-};
+use crate::evidence::{Answered, Finding, Splice, Unanswered};
+use crate::subject::OutputOf;
+use crate::{Adversary, CapError, Laboratory, Operation, Settings, Shape, Side, Subject, Witness};
 
 pub use crate::classification::{Availability, Consistency, Latency};
 
@@ -84,7 +83,9 @@ pub struct Trial<O> {
 /// Whether an observation at one node saw a completed update at another.
 ///
 /// ```
-/// # use cap_model::{Adversary, Consistency, Settings, Shape, sample::SampleStore};
+/// # use cap_model::measure::Consistency;
+/// # use cap_model::sample::SampleStore;
+/// # use cap_model::{Adversary, Settings, Shape};
 /// # let subject = SampleStore::local(2)?;
 /// # let adversary = Adversary::new(&subject, &Settings::default())?;
 /// // This store replicates asynchronously, so other nodes see updates late.
@@ -108,7 +109,9 @@ pub struct Pair<M: Model> {
 /// The availability, latency and consistency of one operation on one side of a shape.
 ///
 /// ```
-/// # use cap_model::{Adversary, Latency, Operation, Settings, Shape, Side, sample::SampleStore};
+/// # use cap_model::measure::Latency;
+/// # use cap_model::sample::SampleStore;
+/// # use cap_model::{Adversary, Operation, Settings, Shape, Side};
 /// # let subject = SampleStore::majority(3)?;
 /// # let adversary = Adversary::new(&subject, &Settings::default())?;
 /// let measured = adversary.measure(&Shape::whole(3)?)?;

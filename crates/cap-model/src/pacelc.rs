@@ -143,7 +143,7 @@ pub fn derive<S: Subject>(
     injection: &Injection,
 ) -> Result<Derivation<S::Model>, CapError> {
     let controls = adversary.controls()?;
-    let is_refuted = |finding: &crate::Finding<S::Model>| !finding.is_clear();
+    let is_refuted = |finding: &crate::evidence::Finding<S::Model>| !finding.is_clear();
     let refuted = controls.iter().filter(|control| is_refuted(&control.finding));
     let controls_refuted = refuted.count();
 

@@ -10,7 +10,7 @@
 //! - *Clients* are sticky, and use only their own node, as in
 //!   [`Adversary::measure`](crate::Adversary::measure). So a side on which only the leader responds
 //!   is leader-bound. A client that may try every node of its side is served unless the
-//!   availability is [`None`](crate::Availability::None).
+//!   availability is [`None`](crate::measure::Availability::None).
 //!
 //! # Requirements of each protocol
 //!

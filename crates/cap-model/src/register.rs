@@ -6,7 +6,8 @@ use core::fmt::{self, Debug};
 use objects::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{NodeId, Process, RequestId};
 
-use crate::{Ask, Heard, Operation, Side, Subject};
+use crate::subject::{Ask, Heard};
+use crate::{Operation, Side, Subject};
 
 /// The value of the update. The register starts at 0.
 const WRITTEN: i64 = 1;

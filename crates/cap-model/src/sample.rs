@@ -15,7 +15,8 @@ use objects::{Register, RegisterInput, RegisterOutput, Value};
 use transport::sorted::SortedMap;
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
-use crate::{Ask, CapError, Heard, Operation, Side, Subject};
+use crate::subject::{Ask, Heard};
+use crate::{CapError, Operation, Side, Subject};
 
 /// The maximum number of pending requests at a node.
 const REQUESTS_MAX: usize = 1_024;

@@ -196,7 +196,9 @@ impl fmt::Display for Operation {
 /// The parameters from which a [`Subject`] builds a request.
 ///
 /// ```
-/// use cap_model::{Ask, Operation, Subject, sample::{SampleRequest, SampleStore}};
+/// use cap_model::sample::{SampleRequest, SampleStore};
+/// use cap_model::subject::Ask;
+/// use cap_model::{Operation, Subject};
 /// use transport::{NodeId, RequestId};
 /// let (id, node) = (RequestId(1), NodeId(0));
 /// let ask = Ask { operation: Operation::Observe, id, node, prepared: None };

@@ -102,7 +102,9 @@ pub enum Outcome {
 /// A completed operation.
 ///
 /// ```
-/// # use cap_model::{Finding, Settings, Side, Witness, refute, sample::SampleStore};
+/// # use cap_model::evidence::Finding;
+/// # use cap_model::sample::SampleStore;
+/// # use cap_model::{Settings, Side, Witness, refute};
 /// # use transport::NodeId;
 /// # let subject = SampleStore::local(2)?;
 /// # let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;

@@ -8,7 +8,8 @@ use core::fmt;
 use core::iter::{Copied, Enumerate};
 use core::slice;
 
-use crate::{Causality, ClockError, Dot, VectorClock, VectorDelta, kernel};
+use crate::delta::VectorDelta;
+use crate::{Causality, ClockError, Dot, VectorClock, kernel};
 
 /// A vector clock with `N` inline slots. It is `Copy` and never allocates.
 ///

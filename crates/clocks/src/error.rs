@@ -47,7 +47,7 @@ pub enum ClockError {
         /// The requested width.
         slots: usize,
         /// The maximum width: [`VectorClock::SLOTS_MAX`](crate::VectorClock::SLOTS_MAX), or
-        /// [`MatrixClock::SLOTS_MAX`](crate::MatrixClock::SLOTS_MAX) where each member has a row,
+        /// [`MatrixClock::SLOTS_MAX`](crate::specialized::MatrixClock::SLOTS_MAX) where each member has a row,
         /// or the limit that a [`DeltaReceiver`](crate::wire::DeltaReceiver) was made with.
         slots_max: usize,
     },
@@ -56,12 +56,12 @@ pub enum ClockError {
         /// The resulting count.
         actors: usize,
         /// The limit passed to [`merge_within`](crate::VersionVector::merge_within), or
-        /// [`DvvSet::ACTORS_MAX`](crate::DvvSet::ACTORS_MAX).
+        /// [`DvvSet::ACTORS_MAX`](crate::dots::DvvSet::ACTORS_MAX).
         actors_max: usize,
     },
     /// A set of dots would have more runs than are allowed.
     TooManyRuns {
-        /// The maximum number of runs: [`DotSet::RUNS_MAX`](crate::DotSet::RUNS_MAX).
+        /// The maximum number of runs: [`DotSet::RUNS_MAX`](crate::dots::DotSet::RUNS_MAX).
         runs_max: usize,
     },
     /// Two clocks of different epochs: their slots may belong to different actors.
@@ -160,16 +160,16 @@ pub enum ClockError {
     TooManySiblings {
         /// The resulting count.
         siblings: usize,
-        /// The limit: [`DvvSet::SIBLINGS_MAX`](crate::DvvSet::SIBLINGS_MAX).
+        /// The limit: [`DvvSet::SIBLINGS_MAX`](crate::dots::DvvSet::SIBLINGS_MAX).
         siblings_max: usize,
     },
     /// The number of counters or hash functions of a Bloom clock is out of range.
     BloomShape {
         /// The requested number of counters: from 1 to
-        /// [`BloomClock::COUNTERS_MAX`](crate::BloomClock::COUNTERS_MAX) are allowed.
+        /// [`BloomClock::COUNTERS_MAX`](crate::specialized::BloomClock::COUNTERS_MAX) are allowed.
         counters: usize,
         /// The requested number of hashes: from 1 to
-        /// [`BloomClock::HASHES_MAX`](crate::BloomClock::HASHES_MAX) are allowed.
+        /// [`BloomClock::HASHES_MAX`](crate::specialized::BloomClock::HASHES_MAX) are allowed.
         hashes: u8,
     },
     /// Two Bloom clocks differ in their number of counters or hash functions.

@@ -20,8 +20,9 @@ use alloc::vec::Vec;
 use core::borrow::Borrow;
 use core::fmt;
 
+use crate::broadcast::StableCut;
 use crate::text::{Form, Name};
-use crate::{ClockError, Defect, StableCut, VectorClock, kernel};
+use crate::{ClockError, Defect, VectorClock, kernel};
 
 /// The membership change that produced a roster from its predecessor.
 ///

@@ -22,7 +22,8 @@ use core::iter::{Copied, Enumerate};
 use core::slice;
 
 use crate::counters::Counters;
-use crate::{Causality, ClockError, Dot, VectorDelta, kernel};
+use crate::delta::VectorDelta;
+use crate::{Causality, ClockError, Dot, kernel};
 
 /// A dense vector clock: entry `i` counts the known events of the actor in slot `i`.
 ///

@@ -31,7 +31,8 @@ use alloc::borrow::ToOwned;
 use alloc::vec::Vec;
 use core::borrow::Borrow;
 
-use crate::{Causality, ClockError, Delta, Dot, Span, kernel};
+use crate::delta::{Delta, Span};
+use crate::{Causality, ClockError, Dot, kernel};
 use entries::{Entries, search};
 pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 
@@ -39,7 +40,7 @@ pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 ///
 /// A counter `n` means that the events 1 to `n` of the actor are known; an actor without an entry
 /// has no known event. Actors need no slots and no registration: the first event creates the entry.
-/// For events that arrive with gaps, see [`DotContext`](crate::DotContext); for a fixed set of
+/// For events that arrive with gaps, see [`DotContext`](crate::dots::DotContext); for a fixed set of
 /// actors, a [`VectorClock`](crate::VectorClock) over a [`Roster`](crate::Roster) is several times
 /// faster.
 ///

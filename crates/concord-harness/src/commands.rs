@@ -1,7 +1,7 @@
 //! Skewed command selection: in each run, a few (command, key) pairs make up half of the traffic.
 
 use simulator::Mix;
-use transport::Choose;
+use transport::environment::Choose;
 
 /// The command generator of a run. Its distribution is chosen on first use.
 #[derive(Default)]

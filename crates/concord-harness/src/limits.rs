@@ -1,6 +1,6 @@
 //! Random selection of node limits, so that simulations reach them.
 
-use transport::Choose;
+use transport::environment::Choose;
 
 /// Picks one of three limits. The first is the normal limit, which the benign choice 0 selects.
 pub fn pick<T: Copy>(choices: &mut impl Choose, options: [T; 3]) -> T {

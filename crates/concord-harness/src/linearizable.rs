@@ -1,11 +1,11 @@
 //! Linearizability check of a simulated key-value store: records the client history, and checks it
 //! after the run.
 
+use consistency::history::{Operation, OperationId, ProcessId, Recorder};
+use consistency::linearizable::replay;
+use consistency::model::{KeyValue, KvInput, KvOutput, Object, ObjectInput, ObjectOutput};
 use consistency::report::describe;
-use consistency::{
-    History, KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput, Operation,
-    OperationId, ProcessId, Recorder, Value, Verdict, replay,
-};
+use consistency::{History, Limits, Value, Verdict};
 use simulator::{Outcome, Violation};
 use transport::Time;
 

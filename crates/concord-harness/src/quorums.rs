@@ -2,7 +2,8 @@
 
 use quorum::{QuorumError, QuorumSystem};
 use serde::{Deserialize, Serialize};
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 /// A kind of quorum system, for any number of nodes.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]

@@ -16,7 +16,8 @@ mod leaders;
 mod rounds;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
-use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record, Verdict};
+use raft_core::parts::Verdict;
+use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record};
 use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;

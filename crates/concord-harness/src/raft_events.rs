@@ -1,6 +1,7 @@
 //! Detection of the events of a Raft node that may trigger a fault.
 
-use raft_core::{Index, Message, Position, Raft, Role, Snapshot, Term};
+use raft_core::compaction::Snapshot;
+use raft_core::{Index, Message, Position, Raft, Role, Term};
 use transport::{Effect, NodeId};
 
 /// The detector of one node, for [`simulator::Environment::triggers`].

@@ -2,7 +2,8 @@
 
 use runtime::simulated::SimulatedLog;
 use simulator::StoredLog;
-use transport::{Choose, Token};
+use transport::Token;
+use transport::environment::Choose;
 
 struct RuntimeLog(SimulatedLog);
 

@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use concord_models::error::TestbedError;
 use concord_models::rows::is_response;
+use consistency::History;
 use consistency::report::Finding;
-use consistency::space_time::{Row, SpaceTime};
-use consistency::{Consistency, History};
+use consistency::report::space_time::{Row, SpaceTime};
+use consistency::verdict::Consistency;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simulator::{
     Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape, Workload,
 };
-use transport::{Choose, Describe, Effect, NodeId, Process, Recover};
+use transport::environment::Choose;
+use transport::{Describe, Effect, NodeId, Process, Recover};
 
 use super::case::{Case, Faults, Setup, nanos};
 use super::clients::short_names;

@@ -1,7 +1,7 @@
 //! Protocol state as rows of boxes for HTML reports: Raft logs, Paxos acceptors, keys and siblings.
 
 use consistency::eventual::{EventualStore, Sibling, Versions};
-use consistency::space_time::{Cell, Row};
+use consistency::report::space_time::{Cell, Row};
 use paxos_core::{Ballot, Paxos};
 use raft_core::{Command, Index, Raft};
 use transport::Bytes;

@@ -6,8 +6,8 @@
 //! construction, except for the stale reads of [`stale_store`].
 //!
 //! ```
-//! # use consistency_history as consistency;
-//! use consistency::generate::{self, Settings};
+//! # mod consistency { pub use consistency_history::{self as history, *}; }
+//! use consistency::history::generate::{self, Settings};
 //!
 //! let settings = Settings { operations: 1_000, clients: 8, ..Settings::default() };
 //! let history = generate::queue(&settings);
@@ -35,8 +35,8 @@ use store::StoreObject;
 /// reads. O(operations).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::generate::{self, Settings};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::generate::{self, Settings};
 ///
 /// let correct = generate::register(&Settings::default());
 /// let faulty = generate::register(&Settings { faults: 5, faults_from: 900, ..Settings::default() });
@@ -51,8 +51,8 @@ pub fn register(settings: &Settings) -> Operations<Register> {
 /// even values report whether they found the value. O(n log n).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// # use consistency::generate::{Settings, set};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// # use consistency::history::generate::{Settings, set};
 /// assert_eq!(set(&Settings::default()), set(&Settings::default()));
 /// ```
 #[must_use]
@@ -63,8 +63,8 @@ pub fn set(settings: &Settings) -> Operations<Set> {
 /// A history of one queue: half enqueues of 1, 2, 3 …, half dequeues. O(operations).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// # use consistency::generate::{Settings, queue};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// # use consistency::history::generate::{Settings, queue};
 /// assert_ne!(queue(&Settings::default()), queue(&Settings { seed: 1, ..Settings::default() }));
 /// ```
 #[must_use]
@@ -75,8 +75,8 @@ pub fn queue(settings: &Settings) -> Operations<FifoQueue> {
 /// A history of one stack: half pushes of 1, 2, 3 …, half pops. O(operations).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// # use consistency::generate::{Settings, stack};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// # use consistency::history::generate::{Settings, stack};
 /// assert!(stack(&Settings { operations: 0, ..Settings::default() }).is_empty());
 /// ```
 #[must_use]
@@ -87,8 +87,8 @@ pub fn stack(settings: &Settings) -> Operations<Stack> {
 /// A history of one priority queue: half inserts of -1, 2, -3, 4 …, half takes of the greatest. O(n log n).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// # use consistency::generate::{Settings, priority_queue};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// # use consistency::history::generate::{Settings, priority_queue};
 /// assert_eq!(priority_queue(&Settings::default()).len(), 1_000);
 /// ```
 #[must_use]
@@ -100,8 +100,8 @@ pub fn priority_queue(settings: &Settings) -> Operations<PriorityQueue> {
 /// about 10 % too low. O(operations).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// # use consistency::generate::{Settings, counter};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// # use consistency::history::generate::{Settings, counter};
 /// assert_eq!(counter(&Settings::default()).len(), 1_000);
 /// ```
 #[must_use]
@@ -114,8 +114,8 @@ pub fn counter(settings: &Settings) -> Operations<Counter> {
 /// O(operations × accounts).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::generate::{self, Settings};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::generate::{self, Settings};
 ///
 /// let settings = Settings { operations: 100, ..Settings::default() };
 /// let (_model, history) = generate::bank(&settings, 8);
@@ -133,8 +133,8 @@ pub fn bank(settings: &Settings, accounts: usize) -> (Bank, Operations<Bank>) {
 /// sequentially consistent, and with a `lag` of 0 linearizable. A wrong get is far staler. O(n log n).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::generate::{self, Settings};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::generate::{self, Settings};
 ///
 /// let settings = Settings { operations: 100, ..Settings::default() };
 /// assert!(!generate::stale_store(&settings, 3, 3).is_empty());

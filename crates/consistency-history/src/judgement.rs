@@ -10,8 +10,8 @@ use crate::{Consistency, OperationId, ProcessId, UnknownReason, Value};
 /// The result of a check, with its certificate. Neither `Unknown` nor `NotCheckable` is success.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::Judgement;
+/// # mod consistency { pub use consistency_history::{self as verdict, *}; }
+/// use consistency::verdict::Judgement;
 ///
 /// let judgement = Judgement::Holds(vec![0, 1]);
 /// assert!(judgement.holds());
@@ -143,8 +143,8 @@ const fn about_nil(value: &Value) -> &'static str {
 /// A violated rule, by its name in the literature.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::Rule;
+/// # mod consistency { pub use consistency_history::{self as verdict, *}; }
+/// use consistency::verdict::Rule;
 ///
 /// const LOST: Rule = Rule { name: "lost-update", about: "two transactions read one version and both replace it" };
 /// assert_eq!(LOST.name, "lost-update");
@@ -191,8 +191,9 @@ impl Anomaly {
     /// The final edges, if they form a cycle. Empty otherwise.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Anomaly, Edge, OperationId, Reason, Rule};
+    /// # mod consistency { pub use consistency_history::{self as history, self as verdict, *}; }
+    /// use consistency::history::OperationId;
+    /// use consistency::verdict::{Anomaly, Edge, Reason, Rule};
     ///
     /// let edge = |source, target, reason| Edge { source: OperationId(source), target: OperationId(target), reason };
     /// let mut anomaly = Anomaly {
@@ -239,8 +240,9 @@ impl Anomaly {
 /// A dependency edge: `source` must precede `target`, for the given reason.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Edge, OperationId, Reason};
+/// # mod consistency { pub use consistency_history::{self as history, self as verdict, *}; }
+/// use consistency::history::OperationId;
+/// use consistency::verdict::{Edge, Reason};
 ///
 /// let edge = Edge {
 ///     source: OperationId(3),

@@ -44,8 +44,8 @@ use crate::{Event, EventKind, Function, Model, Value};
 /// [`History`](crate::History) adds the line and the value.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{CasRegister, Notation};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::{CasRegister, Notation};
 ///
 /// assert_eq!(CasRegister::NAME, "cas-register");
 /// ```

@@ -37,9 +37,11 @@ use crate::{Limits, Linearization, Model, Operation, UnknownReason, Verdict, Vio
 /// search runs first, and linearizes most valid histories in linear time.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{CasRegister, Limits, ProcessId, Recorder, RegisterInput, RegisterOutput};
-/// use consistency::{Value, Verdict, check_linearizable, replay};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::linearizable::replay;
+/// use consistency::model::{CasRegister, RegisterInput, RegisterOutput};
+/// use consistency::{Limits, Value, Verdict, check_linearizable};
 ///
 /// let mut recorder = Recorder::new();
 /// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;
@@ -66,8 +68,10 @@ pub fn check_linearizable<M: Model>(
 /// Like [`check_linearizable`], but also returns the algorithm that decided each key.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{CasRegister, Limits, Value, check_linearizable_in_full};
+/// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
+/// use consistency::linearizable::check_linearizable_in_full;
+/// use consistency::model::CasRegister;
+/// use consistency::{Limits, Value};
 ///
 /// let model = CasRegister::new(Value::Nil);
 /// let checked = check_linearizable_in_full(&model, &[], &Limits::default(), &mut || true);
@@ -86,8 +90,10 @@ pub fn check_linearizable_in_full<M: Model>(
 /// for the log-linear checkers, and for benchmarking the search.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Limits, Register, Value, check_linearizable_by_search};
+/// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
+/// use consistency::linearizable::check_linearizable_by_search;
+/// use consistency::model::Register;
+/// use consistency::{Limits, Value};
 ///
 /// let model = Register::new(Value::Nil);
 /// let checked = check_linearizable_by_search(&model, &[], &Limits::default(), &mut || true);

@@ -67,8 +67,11 @@ impl<K> Standing<K> {
 /// [`UnknownReason::OutputDecides`], but it is never wrong.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Online, ProcessId, Register, RegisterInput, RegisterOutput, Standing, Value};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
+/// use consistency::Value;
+/// use consistency::history::ProcessId;
+/// use consistency::linearizable::{Online, Standing};
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
 ///
 /// let mut online = Online::new(Register::new(Value::Nil));
 /// let write = online.invoke(ProcessId(0), RegisterInput::write(1))?;
@@ -284,8 +287,10 @@ impl<M: Notation> Online<M> {
     /// number as its line. The checker is then unchanged.
     ///
     /// ```
-    /// # use consistency_linearizable as consistency;
-    /// use consistency::{Format, Online, Register, Value, parse};
+    /// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
+    /// use consistency::linearizable::Online;
+    /// use consistency::model::Register;
+    /// use consistency::{Format, Value, parse};
     ///
     /// let log = b"0\t:invoke\t:write\t1\n1\t:invoke\t:read\tnil\n1\t:ok\t:read\t1\n";
     /// let mut online = Online::new(Register::new(Value::Nil));

@@ -69,9 +69,11 @@ const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 /// it then has no program order.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value};
-/// use consistency::{check_linearizable, check_sequential, replay_sequential};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, self as verdict, *}; }
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::linearizable::replay_sequential;
+/// use consistency::model::{KeyValue, KvInput, KvOutput};
+/// use consistency::{Limits, Value, check_linearizable, check_sequential};
 ///
 /// let mut recorder = Recorder::new();
 /// let put = recorder.invoke(ProcessId(0), KvInput::put("x", 1), 0)?;
@@ -83,7 +85,7 @@ const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 /// let limits = Limits::default();
 /// assert!(!check_linearizable(&model, &history, &limits, &mut || true).holds());
 /// let judgement = check_sequential(&model, &history, &limits, &mut || true);
-/// assert_eq!(judgement, consistency::Judgement::Holds(vec![stale, put]));
+/// assert_eq!(judgement, consistency::verdict::Judgement::Holds(vec![stale, put]));
 /// replay_sequential(&model, &history, &[stale, put])?;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```

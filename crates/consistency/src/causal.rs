@@ -78,9 +78,9 @@ pub use certificate::Certificate;
 pub use operations::{Access, ReadWrite, of_operations};
 pub use verify::verify;
 
-use crate::{
-    Consistency, Judgement, Limits, NotCheckable, UnknownReason, transactions::Transactions,
-};
+use crate::Limits;
+use crate::transactions::Transactions;
+use crate::verdict::{Consistency, Judgement, NotCheckable, UnknownReason};
 use graph::Graph;
 use model::Model;
 
@@ -100,7 +100,10 @@ use model::Model;
 ///
 /// ```
 /// use consistency::causal::{check, of_operations};
-/// use consistency::{Consistency, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value};
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{KeyValue, KvInput, KvOutput};
+/// use consistency::verdict::Consistency;
+/// use consistency::{Limits, Value};
 ///
 /// // Alice writes a question, Bob reads it and answers; Carol sees the answer, but not the question.
 /// let mut recorder = Recorder::new();

@@ -22,13 +22,12 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
+use crate::history::{OperationId, ProcessId};
 use crate::indexed::IndexedSet;
 use crate::order::Arrange;
-use crate::{
-    Anomaly, Edge, Judgement, Limits, NotCheckable, OperationId, ProcessId, Reason, Rule,
-    UnknownReason, Value,
-    transactions::{Ending, Header, MicroKind, Transactions},
-};
+use crate::transactions::{Ending, Header, MicroKind, Transactions};
+use crate::verdict::{Anomaly, Edge, Judgement, NotCheckable, Reason, Rule, UnknownReason};
+use crate::{Limits, Value};
 
 const DIVERGENT: Rule = Rule {
     name: "divergent-reads",
@@ -73,8 +72,11 @@ pub struct ConvergedKey {
 /// a read of a list is not checkable either. O(n log n).
 ///
 /// ```
-/// use consistency::{Judgement, Limits, Moment, OperationId, ProcessId, convergence};
+/// use consistency::Limits;
+/// use consistency::history::{Moment, OperationId, ProcessId};
+/// use consistency::properties::convergence;
 /// use consistency::transactions::{Builder, Ending, MicroOperation};
+/// use consistency::verdict::Judgement;
 ///
 /// let mut builder = Builder::new();
 /// let mut position = 0..;
@@ -201,7 +203,8 @@ pub struct FinalAnswer {
 /// for each key, even if earlier ones differ. O(n log n).
 ///
 /// ```
-/// use consistency::{Moment, ProcessId, final_answers};
+/// use consistency::history::{Moment, ProcessId};
+/// use consistency::properties::final_answers;
 /// use consistency::transactions::{Builder, Ending, MicroOperation};
 ///
 /// let mut builder = Builder::new();

@@ -25,15 +25,14 @@ use alloc::{boxed::Box, vec::Vec};
 pub use timeout::Timeout;
 use timeout::Undivided;
 
+use crate::causal::{self, Certificate, ReadWrite};
+use crate::history::{Completion, Operation, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
-use crate::{
-    Anomaly, Completion, Consistency, Converged, Judgement, Limits, Model, NotCheckable, Operation,
-    OperationId, ProcessId, Rule, Staleness, UnknownReason, Verdict,
-    causal::{self, Certificate, ReadWrite},
-    check_linearizable, check_sequential, convergence, staleness,
-    transactions::{self, Ending, Found, Transactions},
-};
+use crate::properties::{Converged, Staleness};
+use crate::transactions::{self, Ending, Found, Transactions};
+use crate::verdict::{Anomaly, Consistency, Judgement, NotCheckable, Rule, UnknownReason};
+use crate::{Limits, Model, Verdict, check_linearizable, check_sequential, convergence, staleness};
 
 /// The number of calls of `keep_going` that each check may make in the first round of
 /// [`check_all`].
@@ -85,7 +84,7 @@ pub enum Source {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum Proof {
-    /// An order for each key: [`replay`](crate::replay) checks them, keys ascending.
+    /// An order for each key: [`replay`](crate::linearizable::replay) checks them, keys ascending.
     OrderOfEachKey(Vec<Vec<OperationId>>),
     /// One order of all operations.
     Order(Vec<OperationId>),
@@ -134,7 +133,10 @@ impl ModelMap {
 /// of the history are always checked.
 ///
 /// ```
-/// use consistency::{Consistency, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, check_all};
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{KeyValue, KvInput, KvOutput};
+/// use consistency::verdict::Consistency;
+/// use consistency::{Limits, Value, check_all};
 ///
 /// let mut recorder = Recorder::new();
 /// let put = recorder.invoke(ProcessId(0), KvInput::put("x", 1), 0)?;
@@ -161,7 +163,11 @@ pub fn check_all<M: ReadWrite>(
 /// other models apply only to reads and writes, and are reported as not checkable.
 ///
 /// ```
-/// use consistency::{Consistency, Limits, Mutex, MutexInput, ProcessId, Recorder, check_all_of_object};
+/// use consistency::Limits;
+/// use consistency::classification::check_all_of_object;
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{Mutex, MutexInput};
+/// use consistency::verdict::Consistency;
 ///
 /// let mut recorder = Recorder::new();
 /// let acquire = recorder.invoke(ProcessId(0), MutexInput::acquire(ProcessId(0)), 0)?;
@@ -184,7 +190,10 @@ pub fn check_all_of_object<M: Model>(
 /// Checks a history of transactions against all isolation levels.
 ///
 /// ```
-/// use consistency::{Consistency, Limits, check_all_transactions, transactions::Builder};
+/// use consistency::Limits;
+/// use consistency::classification::check_all_transactions;
+/// use consistency::transactions::Builder;
+/// use consistency::verdict::Consistency;
 ///
 /// let map = check_all_transactions(&Builder::new().finish(), &Limits::default(), &mut || true);
 /// assert_eq!(map.strongest(), [Consistency::StrictSerializable]);

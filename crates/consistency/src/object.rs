@@ -10,12 +10,15 @@ use alloc::{string::ToString, vec::Vec};
 pub use any::{Object, ObjectInput, ObjectOutput, ObjectState};
 pub use keys::HistoryKeys;
 
-use crate::{
-    Bank, CasRegister, Checked, Counter, Error, FifoQueue, Judgement, KeyValue, Keys, Limits,
-    ModelMap, MultiRegister, Mutex, Notation, Operation, OperationId, OwnedMutex, PriorityQueue,
-    Register, Set, Stack, Timeout, UniqueIds, UnorderedQueue, Value, Verdict, check_all_beside,
-    check_all_within, check_linearizable, check_sequential,
+use crate::classification::{ModelMap, Timeout, check_all_beside, check_all_within};
+use crate::history::{Operation, OperationId};
+use crate::linearizable::{Checked, Keys};
+use crate::model::{
+    Bank, CasRegister, Counter, FifoQueue, KeyValue, MultiRegister, Mutex, Notation, OwnedMutex,
+    PriorityQueue, Register, Set, Stack, UniqueIds, UnorderedQueue,
 };
+use crate::verdict::Judgement;
+use crate::{Error, Limits, Value, Verdict, check_linearizable, check_sequential};
 
 /// These methods are non-generic versions of the functions with the same names. They are compiled
 /// once, in this crate, whereas the generic functions are instantiated in each program for each
@@ -31,7 +34,8 @@ impl Object {
     /// counter or a bank.
     ///
     /// ```
-    /// use consistency::{Object, Value};
+    /// use consistency::Value;
+    /// use consistency::model::Object;
     ///
     /// let bank = Object::named("bank", Value::map([("alice".into(), 10.into())]))?;
     /// assert!(matches!(bank, Object::Bank(_)));
@@ -86,7 +90,9 @@ impl Object {
     /// [`Keys::check`] for this type: decides one key, so that threads can share the keys of a history.
     ///
     /// ```
-    /// use consistency::{Checked, Limits, Object, Value, split_by_key};
+    /// use consistency::linearizable::{Checked, split_by_key};
+    /// use consistency::model::Object;
+    /// use consistency::{Limits, Value};
     ///
     /// let object = Object::named("kv", Value::Nil)?;
     /// let keys = split_by_key(&object, &[]);
@@ -114,7 +120,7 @@ impl Object {
     }
 
     /// Checks the history against all models: as [`check_all`](crate::check_all) for an object with
-    /// reads and writes, and as [`check_all_of_object`](crate::check_all_of_object) for any other.
+    /// reads and writes, and as [`check_all_of_object`](crate::classification::check_all_of_object) for any other.
     pub fn check_all(
         &self,
         history: &[Operation<ObjectInput, ObjectOutput>],

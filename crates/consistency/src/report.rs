@@ -31,7 +31,8 @@ use core::fmt::Write as _;
 pub use ::diagram::{Finding, page, space_time};
 pub use object::describe;
 
-use crate::{Annotations, Anomaly, Consistency, OperationId};
+use crate::history::{Annotations, OperationId};
+use crate::verdict::{Anomaly, Consistency};
 use diagram::{Arrow, Bar, Order};
 use text::grouped;
 
@@ -43,8 +44,10 @@ const ORDER_LINES_MAX: usize = 8;
 /// A verdict with its reasons and its diagram. O(operations shown) memory.
 ///
 /// ```
-/// use consistency::{Limits, ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value, check_linearizable};
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
 /// use consistency::report::{Finding, Report};
+/// use consistency::{Limits, Value, check_linearizable};
 ///
 /// let mut recorder = Recorder::new();
 /// for value in [1, 2] {

@@ -34,8 +34,11 @@ use alloc::vec::Vec;
 pub use evidence::StaleEvidence;
 pub use verify::verify_staleness;
 
+use crate::history::OperationId;
 use crate::order::Arrange;
-use crate::{Judgement, Limits, OperationId, UnknownReason, Value, transactions::Transactions};
+use crate::transactions::Transactions;
+use crate::verdict::{Judgement, UnknownReason};
+use crate::{Limits, Value};
 use clusters::{Cluster, Clusters};
 use zones::Piece;
 
@@ -72,8 +75,11 @@ pub struct Staleness {
 /// timestamps are equal, a bounded search is used for every k.
 ///
 /// ```
-/// use consistency::{Judgement, Limits, Moment, ProcessId, StaleEvidence, staleness, verify_staleness};
+/// use consistency::Limits;
+/// use consistency::history::{Moment, ProcessId};
+/// use consistency::properties::{StaleEvidence, staleness, verify_staleness};
 /// use consistency::transactions::{Builder, Ending, MicroOperation};
+/// use consistency::verdict::Judgement;
 ///
 /// let mut builder = Builder::new();
 /// let mut position = 0..;

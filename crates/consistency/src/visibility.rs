@@ -28,12 +28,13 @@
 
 use alloc::vec::Vec;
 
+use crate::history::{Completion, Moment, Operation, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
+use crate::intern::Interner;
+use crate::model::{SetCall, SetInput, SetOutput};
 use crate::order::{Arrange, set_of};
-use crate::{
-    Completion, History, Moment, NotCheckable, Operation, OperationId, ProcessId, SetCall,
-    SetInput, SetOutput, Value, intern::Interner,
-};
+use crate::verdict::NotCheckable;
+use crate::{History, Value};
 
 /// The status of each element of an eventually consistent set. See [`visibility`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -127,7 +128,9 @@ impl Visibility {
 /// [`NotCheckable::NotReadOrWrite`] if the history has a remove.
 ///
 /// ```
-/// use consistency::{ElementFate, ProcessId, Recorder, SetInput, SetOutput, visibility};
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{SetInput, SetOutput};
+/// use consistency::properties::{ElementFate, visibility};
 ///
 /// let mut recorder = Recorder::new();
 /// let add = recorder.invoke(ProcessId(0), SetInput::add(7), 0)?;
@@ -153,7 +156,9 @@ pub fn visibility(history: &[Operation<SetInput, SetOutput>]) -> Result<Visibili
 /// As [`visibility`].
 ///
 /// ```
-/// use consistency::{OperationId, ProcessId, Recorder, SetInput, SetOutput, visibility_with_final_reads};
+/// use consistency::history::{OperationId, ProcessId, Recorder};
+/// use consistency::model::{SetInput, SetOutput};
+/// use consistency::properties::visibility_with_final_reads;
 ///
 /// let mut recorder = Recorder::new();
 /// let add = recorder.invoke(ProcessId(0), SetInput::add(7), 0)?;
@@ -180,7 +185,9 @@ pub fn visibility_with_final_reads(
 /// As [`visibility`].
 ///
 /// ```
-/// use consistency::{Format, Set, parse, visibility_in_history};
+/// use consistency::model::Set;
+/// use consistency::properties::visibility_in_history;
+/// use consistency::{Format, parse};
 ///
 /// let text = br#"{"client":0,"f":"add","value":7,"start":0,"end":1}
 /// {"client":1,"f":"read","value":[7],"start":2,"end":3}

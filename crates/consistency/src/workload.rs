@@ -15,12 +15,14 @@ use alloc::{collections::BTreeMap, string::String, vec::Vec};
 pub(crate) use untyped::Plain;
 use untyped::PlainOperation;
 
-use crate::{Error, History, OperationId};
+use crate::history::OperationId;
+use crate::{Error, History};
 
 /// A Maelstrom or Jepsen workload with its own invariants.
 ///
 /// ```
-/// use consistency::{Format, Workload, parse};
+/// use consistency::properties::Workload;
+/// use consistency::{Format, parse};
 ///
 /// let text = br#"
 /// {"process":0,"type":"invoke","f":"add","value":3}

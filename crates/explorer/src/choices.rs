@@ -1,6 +1,6 @@
 //! Nondeterministic choices: records those of one step, so that the alternatives can be enumerated.
 
-use transport::Choose;
+use transport::environment::Choose;
 
 /// Returns the choices of a script, and then zeros.
 #[derive(Clone, Debug, Default)]

@@ -4,7 +4,8 @@ use core::fmt::Debug;
 
 use diagram::Finding;
 use diagram::space_time::{Condition, NodeState, Point, Row, SpaceTime};
-use transport::{Describe, Envelope, NodeId, Summary};
+use transport::network::Envelope;
+use transport::{Describe, NodeId, Summary};
 
 use crate::{Cause, Ended, Explorable, Explored, Happening};
 

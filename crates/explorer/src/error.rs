@@ -1,6 +1,7 @@
 //! Errors that prevent model checking, such as an invalid cluster or a contract violation.
 
-use transport::{GateError, NodeId};
+use transport::NodeId;
+use transport::environment::GateError;
 
 /// The reason why a cluster cannot be model checked.
 ///

@@ -9,7 +9,8 @@
 
 use std::hash::{Hash, Hasher};
 
-use transport::{Context, Disk, Effect, EffectOf, Effects, Gate, Input, NodeId, Time, Token};
+use transport::environment::{Disk, EffectOf, Gate};
+use transport::{Context, Effect, Effects, Input, NodeId, Time, Token};
 
 use crate::choices::Tape;
 use crate::{Explorable, ExploreError};
@@ -192,7 +193,7 @@ impl<P: Explorable> LocalState<P> {
     }
 
     /// Applies the effects of a step that the durability barrier lets through.
-    fn write(&mut self, output: &mut Output<P>) -> Result<(), transport::GateError> {
+    fn write(&mut self, output: &mut Output<P>) -> Result<(), transport::environment::GateError> {
         for effect in self.effects.drain() {
             match self.gate.pass(effect)? {
                 Some(Effect::Persist { token, record }) => self.disk.append(token, record, None)?,

@@ -11,7 +11,8 @@ use std::hash::{BuildHasherDefault, Hasher};
 use std::ops::Range;
 use std::rc::Rc;
 
-use transport::{Envelope, Input, NodeId, Time};
+use transport::network::Envelope;
+use transport::{Input, NodeId, Time};
 
 use crate::choices::Tape;
 use crate::interner::Interner;

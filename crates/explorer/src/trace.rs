@@ -3,7 +3,8 @@
 use core::fmt::{self, Debug, Display};
 use std::collections::HashMap;
 
-use transport::{Envelope, NodeId};
+use transport::NodeId;
+use transport::network::Envelope;
 
 use crate::Explorable;
 use crate::moves::{Action, Moves, Transition};

@@ -2,7 +2,8 @@
 
 use core::fmt;
 
-use transport::{Envelope, NodeId};
+use transport::NodeId;
+use transport::network::Envelope;
 
 use crate::moves::Moves;
 use crate::{Clients, Explorable};

@@ -90,7 +90,7 @@ pub trait Model {
     }
 
     /// Identifies the part of the state that this input affects, if the state consists of
-    /// independent objects, as in `consistency::Whole`. It helps to shrink a violation. Returning
+    /// independent objects, as in `consistency::model::Whole`. It helps to shrink a violation. Returning
     /// the same number for all inputs is always safe.
     fn part(&self, input: &Self::Input) -> u64 {
         let _ = input;
@@ -182,7 +182,7 @@ pub enum Shape {
     Stack,
     /// Returns the greatest value first.
     PriorityQueue,
-    /// Returns each value at most once, as `consistency::UniqueIds` does. Each operation inserts
+    /// Returns each value at most once, as `consistency::model::UniqueIds` does. Each operation inserts
     /// the value that it returns.
     Distinct,
 }

@@ -114,7 +114,7 @@ impl<O> Completion<O> {
 /// assert_eq!(write.return_position(), 5);
 /// ```
 ///
-/// `consistency::Recorder` collects operations while clients run.
+/// `consistency::history::Recorder` collects operations while clients run.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Operation<I, O> {

@@ -15,7 +15,7 @@ use crate::OperationId;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[must_use]
 pub enum Verdict<K> {
-    /// Linearizable, with a linearization as the witness. `consistency::replay` verifies it
+    /// Linearizable, with a linearization as the witness. `consistency::linearizable::replay` verifies it
     /// independently.
     Holds(Linearization<K>),
     /// Not linearizable, with the evidence.
@@ -69,7 +69,7 @@ pub struct Linearization<K> {
 /// the core forgotten, the whole history is violated. (Deleting a write instead would make a correct read of its value
 /// look wrong.)
 ///
-/// The log-linear checkers (`consistency::Method::Fast`) also omit all operations on values that
+/// The log-linear checkers (`consistency::linearizable::Method::Fast`) also omit all operations on values that
 /// neither `operations` nor `forgotten` touch. A legal order of a set, a queue, a stack or a
 /// priority queue stays legal without all operations on any one value. So a violation in the
 /// remainder is a violation of the whole history.
@@ -131,7 +131,7 @@ pub enum UnknownReason {
     MemoryBound,
     /// A shrinking attempt exhausted its step budget. A complete check never returns this reason.
     StepBound,
-    /// `consistency::Online` only: the next state of the model depends on an output that arrived
+    /// `consistency::linearizable::Online` only: the next state of the model depends on an output that arrived
     /// after other operations had observed the effect.
     OutputDecides,
     /// Parallel snapshot isolation only: none of the version orders that were tried explains all

@@ -10,10 +10,9 @@ use core::fmt::Write as _;
 use quorum::QuorumSystem;
 use transport::{Describe, NodeId, Summary};
 
+use crate::parts::{Entries, Verdict};
 use crate::raft::external::Offset;
-use crate::{
-    Command, Entries, Event, Index, Log, Members, Message, Outcome, Raft, Request, Role, Verdict,
-};
+use crate::{Command, Event, Index, Log, Members, Message, Outcome, Raft, Request, Role};
 
 /// The number of trailing log entries whose terms are shown.
 const ENTRIES_SHOWN: u64 = 24;

@@ -3,9 +3,11 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use transport::{EncodingError, Ends, NodeId, RequestId};
+use transport::environment::EncodingError;
+use transport::{Ends, NodeId, RequestId};
 
-use crate::{Batch, Entries, Index, Members, Position, Term};
+use crate::parts::Entries;
+use crate::{Batch, Index, Members, Position, Term};
 
 /// A request from the local application.
 ///

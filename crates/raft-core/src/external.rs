@@ -2,7 +2,8 @@
 
 use alloc::vec::Vec;
 
-use crate::{Entries, Position};
+use crate::Position;
+use crate::parts::Entries;
 
 /// Identifies a view: a consistent, read-only copy of the application's state, such as a read
 /// transaction. IDs do not repeat while a node runs.

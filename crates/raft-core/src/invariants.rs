@@ -23,8 +23,9 @@ use alloc::vec::Vec;
 use transport::NodeId;
 use transport::sorted::SortedMap;
 
+use crate::compaction::Snapshot;
 use crate::nodes::Nodes;
-use crate::{Batch, Command, Index, Log, Members, Raft, Role, Snapshot, Term};
+use crate::{Batch, Command, Index, Log, Members, Raft, Role, Term};
 
 #[doc(hidden)]
 pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};

@@ -6,7 +6,8 @@
 use alloc::vec::Vec;
 
 use crate::batch::MESSAGE_BYTES;
-use crate::{Batch, Command, Entries, Index, Position, Term};
+use crate::parts::Entries;
+use crate::{Batch, Command, Index, Position, Term};
 
 /// The memory of a batch without its commands, on a 64-bit target. It is a constant, so that a node
 /// retains the same entries on every platform.

@@ -21,7 +21,8 @@
 
 use alloc::boxed::Box;
 
-use crate::{Entries, Index, Members, Position, Term};
+use crate::parts::Entries;
+use crate::{Index, Members, Position, Term};
 
 /// The round number that marks catch-up messages. Leaders count up from 1 and never reach it.
 pub(crate) const CATCH_UP: u64 = u64::MAX;

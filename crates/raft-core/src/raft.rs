@@ -74,11 +74,13 @@ use transport::{
     Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
 };
 
+use crate::compaction::Snapshot;
 use crate::message::CATCH_UP;
+use crate::parts::Verdict;
 use crate::record::Durable;
 use crate::{
     Command, Config, Event, Index, Log, Members, Message, Record, RecoverError, Refusal, Request,
-    Snapshot, Term, Verdict,
+    Term,
 };
 use catch_up::CatchUp;
 use durability::Durability;

@@ -5,8 +5,9 @@ use alloc::vec::Vec;
 
 use transport::{NodeId, Stored, Token};
 
+use crate::compaction::Snapshot;
 use crate::raft::durability::Marks;
-use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Snapshot, Term};
+use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Term};
 
 /// A record of a node's write-ahead log. Recovery reads the records in the order in which they were
 /// written.
@@ -179,7 +180,7 @@ pub enum RecoverError {
         /// The last compacted entry.
         compacted: Position,
     },
-    /// [Forced recovery](crate::Rescue) would continue a log that lacks the last entry of the
+    /// [Forced recovery](crate::forced_recovery::Rescue) would continue a log that lacks the last entry of the
     /// application's database, as after a crash during an installation. Choose another survivor.
     #[error("the application's state is at {state}, which this log does not contain")]
     StateNotInLog {
@@ -206,7 +207,7 @@ pub enum RecoverError {
         /// The token of the checkpoint.
         token: Token,
     },
-    /// [Forced recovery](crate::Rescue) would reuse indexes that the application's database has
+    /// [Forced recovery](crate::forced_recovery::Rescue) would reuse indexes that the application's database has
     /// applied. Choose another survivor, or start with an empty database, which the log rebuilds.
     #[error(
         "the application's state contains the entries up to {}, but the log ends at {}: \

@@ -20,10 +20,9 @@ use raft_core::{Index, Members, Raft, RecoverError};
 use redis_commands::internal::Memory;
 use redis_commands::internal::V5;
 use replica::{Readiness, Routed};
-use transport::environment::{Change, Peers};
+use transport::environment::{Change, Peers, Standing};
 use transport::{
-    Bytes, Context, Ends, Input, Limits, NodeId, Process, Recover, RequestId, Standing, Stored,
-    Time,
+    Bytes, Context, Ends, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time,
 };
 
 use crate::{Calls, Command, Endpoint, Machine, Member, News};

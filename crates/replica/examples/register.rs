@@ -13,7 +13,8 @@ use raft_core::{Command, Index, Raft};
 use replica::{Config, Event, Machine, Plan, Replica, Request, Routed};
 use runtime::Runtime;
 use simulator::{SimulationReport, SimulatorError, Specification};
-use transport::{Choose, Ended, NodeId, RequestId, Time};
+use transport::environment::Choose;
+use transport::{Ended, NodeId, RequestId, Time};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const SET_SEVEN: Request<Operation> = Request { id: RequestId(1), ask: Operation::Set(7) };

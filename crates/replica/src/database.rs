@@ -3,7 +3,9 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use raft_core::{Entries, Position, ViewId};
+use raft_core::Position;
+use raft_core::compaction::ViewId;
+use raft_core::parts::Entries;
 
 /// The storage of a [`Machine`](crate::Machine) whose state does not fit into memory. `C` is the
 /// machine's command.

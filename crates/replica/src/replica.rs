@@ -40,12 +40,11 @@ use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use raft_core::{Command as _, Index, Outcome, Raft, Record, SnapshotSchedule, Term, Turn};
+use raft_core::compaction::{SnapshotSchedule, Turn};
+use raft_core::{Command as _, Index, Outcome, Raft, Record, Term};
+use transport::environment::{Founding, Rules, Standing};
 use transport::sorted::SortedSet;
-use transport::{
-    Context, Effect, Effects, Founding, Input, Limits, NodeId, Process, RequestId, Rules, Standing,
-    Time, Token,
-};
+use transport::{Context, Effect, Effects, Input, Limits, NodeId, Process, RequestId, Time, Token};
 
 use crate::message::{MessageOf, Origin, Resolution, Wire};
 use crate::routes::{Resend, Routes, Timeouts};

@@ -16,8 +16,9 @@
 use alloc::vec::Vec;
 
 use raft_core::{Batch, Members, Term};
+use transport::environment::Rules;
 use transport::sorted::SortedMap;
-use transport::{Context, NodeId, Rules};
+use transport::{Context, NodeId};
 
 use crate::message::{Origin, Wire};
 use crate::replica::ReplicaProcess;

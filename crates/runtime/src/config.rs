@@ -5,8 +5,10 @@ use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde::{Serialize, de::DeserializeOwned};
-use transport::{Bincode, Codec, FrameError, Limits, NodeId};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use transport::codec::{Bincode, Codec, FrameError};
+use transport::{Limits, NodeId};
 
 use crate::bootstrap::Progress;
 use crate::links::host_of;

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use serde::Serialize;
-use transport::{
-    Bincode, Codec, Context, Effect, EffectOf, Effects, Gate, Input, NodeId, Process, Rules,
-    Seeded, Token, Warning,
-};
+use transport::codec::{Bincode, Codec};
+use transport::environment::{EffectOf, Gate, Rules, Seeded};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
 use crate::log::{Frames, Writer};
 use crate::notice::Notifier;

@@ -2,7 +2,8 @@
 
 use std::io;
 
-use transport::{GateError, NodeId, Token};
+use transport::environment::GateError;
+use transport::{NodeId, Token};
 
 /// Why a node did not start, or why it exited by itself.
 ///
@@ -215,7 +216,7 @@ pub enum Error {
         found: u64,
     },
     /// The log needs a cluster version that this build does not support: see
-    /// [`Rules`](transport::Rules). Start a newer build.
+    /// [`Rules`](transport::environment::Rules). Start a newer build.
     #[error(
         "the log needs rules {needed}, and this program knows rules up to {known}: use a newer one"
     )]

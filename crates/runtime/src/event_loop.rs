@@ -16,9 +16,10 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError};
-use serde::{Serialize, de::DeserializeOwned};
-use transport::environment::Change;
-use transport::{INPUTS_PER_WAKE, Input, NodeId, Process, Warning};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use transport::environment::{Change, INPUTS_PER_WAKE};
+use transport::{Input, NodeId, Process, Warning};
 
 use crate::alarm::Alarm;
 use crate::bootstrap::Mailbox;

@@ -13,9 +13,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use mio::{Events, Interest, Poll};
-use serde::{Serialize, de::DeserializeOwned};
-use transport::environment::{Change, Rules};
-use transport::{Bincode, Codec, Effects, FrameError, Keepalives, NodeId, Process, Time, Token};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use transport::codec::{Bincode, Codec, FrameError};
+use transport::environment::{Change, Keepalives, Rules};
+use transport::{Effects, NodeId, Process, Time, Token};
 
 use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
 use crate::links::{CHUNK_BYTES, Connection, Directory, Queue, Socket, Target};

@@ -15,7 +15,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use transport::{StepMonitor, Time};
+use transport::Time;
+use transport::environment::StepMonitor;
 
 use crate::entry_file::EntryFile;
 

@@ -5,8 +5,10 @@ use std::num::NonZeroU64;
 use std::path::Path;
 use std::sync::Arc;
 
-use serde::{Serialize, de::DeserializeOwned};
-use transport::{Bincode, Codec, NodeId, Stored, Token};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use transport::codec::{Bincode, Codec};
+use transport::{NodeId, Stored, Token};
 
 use crate::links::Directory;
 use crate::log::{Frames, Log, OsDir, Owner};

@@ -307,7 +307,7 @@ fn read_frame(stream: &mut TcpStream) -> Vec<u8> {
 
 /// Acts as node 2 with link version 3: accepts a connection, and completes the handshake.
 fn accept_handshake(peer: &TcpListener) -> TcpStream {
-    let framing = transport::Framing::new(transport::Bincode, 256);
+    let framing = transport::codec::Framing::new(transport::codec::Bincode, 256);
     let (mut stream, _) = peer.accept().unwrap();
     (0..4).for_each(|_| drop(read_frame(&mut stream)));
     let mut rejection = Vec::new();

@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 
 use runtime::{Config, Error, Notice, Runtime, StoppedLog};
 use testkit::sockets::{self, PATIENCE, listen};
-use transport::{Bincode, Context, Framing, Input, NodeId, Process, Recover, Rules, Stored, Time};
+use transport::codec::{Bincode, Framing};
+use transport::environment::Rules;
+use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
 /// Persists each number from a client, and sends the count of stored numbers to its peers.
 struct Counter {

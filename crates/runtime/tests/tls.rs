@@ -214,7 +214,7 @@ struct Reader {
 
 impl Reader {
     fn accept(listener: &TcpListener, tls: &Tls) -> Self {
-        let framing = transport::Framing::new(transport::Bincode, 256);
+        let framing = transport::codec::Framing::new(transport::codec::Bincode, 256);
         let mut rejection = Vec::new();
         framing.encode(&(1_u8, 3_u32), &mut rejection).unwrap();
         Self::greeted(listener, tls, 4).stream.write_all(&rejection).unwrap();

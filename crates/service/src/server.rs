@@ -38,10 +38,10 @@ use std::mem;
 use raft_core::{Index, Record};
 use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
-use transport::environment::{Change, Founding, Peers};
+use transport::environment::{Change, Founding, Peers, Rules, Standing};
 use transport::{
-    Context, Effect, Effects, Ended, Ends, Input, NodeId, Process, Recover, RequestId, Rules,
-    Standing, Stored, Time, Token,
+    Context, Effect, Effects, Ended, Ends, Input, NodeId, Process, Recover, RequestId, Stored,
+    Time, Token,
 };
 
 use crate::application::Kind;

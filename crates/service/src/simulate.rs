@@ -38,7 +38,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use std::{fs, thread};
 
-use transport::Choose;
+use transport::environment::Choose;
 
 use crate::{OnDisk, Replicated, Service};
 use scenario::Options;

@@ -6,10 +6,8 @@ use std::rc::Rc;
 
 use raft_core::{Index, Members, Term};
 use transport::driver::{Driver, Now};
-use transport::environment::{Change, Peers};
-use transport::{
-    Effect, Founding, NodeId, Process, RequestId, Rules, Standing, Stored, Time, Token,
-};
+use transport::environment::{Change, Founding, Peers, Rules, Standing};
+use transport::{Effect, NodeId, Process, RequestId, Stored, Time, Token};
 
 use crate::{Application, Backup, Launch, Operation, Outcome, StartFailure};
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use simulator::Settings;
-use transport::{Choose, Time};
+use transport::Time;
+use transport::environment::Choose;
 
 use crate::sequence::{ForeignNode, Sequence};
 

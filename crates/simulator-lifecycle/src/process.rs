@@ -11,7 +11,8 @@ use std::time::Duration;
 use runtime::Error;
 use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings};
 use transport::driver::Now;
-use transport::{Context, NodeId, RequestId, Rules, Summary, Time, Token};
+use transport::environment::Rules;
+use transport::{Context, NodeId, RequestId, Summary, Time, Token};
 
 use crate::checks::{Sender, Watch};
 use crate::cluster::Options;

@@ -24,8 +24,9 @@ use std::time::Duration;
 
 use raft_core::{Index, Raft, Role, Term};
 use simulator::Violation;
+use transport::environment::Choose;
 use transport::sorted::SortedMap;
-use transport::{Choose, NodeId, RequestId, Time};
+use transport::{NodeId, RequestId, Time};
 
 /// The interval between two ticks. It is below the heartbeat interval of 30 ms, even on a fast
 /// clock.
@@ -290,7 +291,7 @@ fn lagging(members: &[&NodeProgress], target: Index, leader: &NodeProgress) -> O
 
 #[cfg(test)]
 mod tests {
-    use transport::Seeded;
+    use transport::environment::Seeded;
 
     use super::*;
 

@@ -5,7 +5,8 @@ use core::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bincode, Codec, FrameError, Limits, Process, Time};
+use transport::codec::{Bincode, Codec, FrameError};
+use transport::{Limits, Process, Time};
 
 use crate::run::run_traced;
 use crate::stored_log::StoredLogs;

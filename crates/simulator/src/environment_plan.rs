@@ -4,7 +4,8 @@ use core::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use transport::{Choose, Process};
+use transport::Process;
+use transport::environment::Choose;
 
 use crate::{Environment, Fault, FaultSet, TriggeredFaults};
 

@@ -10,7 +10,8 @@
 //! 5. A lost disk is a crash that leaves no records. The workload decides whether a node may lose
 //!    its disk now, and supplies the configuration that it uses from then on.
 
-use transport::{Disk, Effects, Gate, Input, NodeId};
+use transport::environment::{Disk, Gate};
+use transport::{Effects, Input, NodeId};
 
 use crate::state::{DiskFaults, Event, Mark, NEVER};
 use crate::stored_log::NodeLog;

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use transport::Choose;
+use transport::environment::Choose;
 
 /// The weight of a frequent kind in [`Mix::swarm`]. A rare kind has the weight 1.
 const FREQUENT: u32 = 4;

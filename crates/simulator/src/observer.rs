@@ -188,7 +188,7 @@ impl<'a, P: Simulated> Cluster<'a, P> {
     pub fn busy_time(&self, node: NodeId) -> core::time::Duration {
         let state = self.sim.nodes.get(node.0 as usize);
         state
-            .map(|state| transport::StepMonitor::busy_time(&state.timing.monitor))
+            .map(|state| transport::environment::StepMonitor::busy_time(&state.timing.monitor))
             .unwrap_or_default()
     }
 

@@ -1,7 +1,7 @@
 //! Fault plans: the faults of a run and their intensity, as plain data.
 
 use serde::{Deserialize, Serialize};
-use transport::Choose;
+use transport::environment::Choose;
 
 use crate::{Delay, Fault, FaultSet, SimulatorError};
 

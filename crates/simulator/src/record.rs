@@ -22,7 +22,7 @@ use crate::{
 /// self-contained HTML report.
 ///
 /// ```
-/// use consistency::space_time::SpaceTime;
+/// use consistency::report::space_time::SpaceTime;
 /// use simulator::{Settings, Tape, record};
 /// use transport::Describe;
 /// # use transport::*;

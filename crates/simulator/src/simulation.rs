@@ -33,7 +33,8 @@ use consistency_linearizable::{
     Completion, Limits, Model, Operation, OperationId, Recorder, Verdict, check_linearizable,
     replay,
 };
-use transport::{Choose, Ended, Ends, Process, RequestId};
+use transport::environment::Choose;
+use transport::{Ended, Ends, Process, RequestId};
 
 use crate::{FaultCounts, FaultSet, Outcome, Simulated, SimulatorError, Violation};
 

@@ -13,7 +13,8 @@ use core::sync::atomic::{AtomicU64, Ordering};
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use transport::{Keepalives, NodeId, StepMonitor, Time};
+use transport::environment::{Keepalives, StepMonitor};
+use transport::{NodeId, Time};
 
 use crate::run::Run;
 use crate::state::{Event, NEVER, Node};

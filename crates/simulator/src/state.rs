@@ -4,7 +4,8 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use std::collections::VecDeque;
 
-use transport::{Disk, Effects, Gate, NodeId, Process, Recover};
+use transport::environment::{Disk, Gate};
+use transport::{Effects, NodeId, Process, Recover};
 
 use crate::clock::Clock;
 use crate::network::{Network, Route};

@@ -12,7 +12,8 @@
 use core::hash::Hash;
 use std::collections::VecDeque;
 
-use transport::{Context, Disk, Effect, EffectOf, Input, NodeId, Token};
+use transport::environment::{Disk, EffectOf};
+use transport::{Context, Effect, Input, NodeId, Token};
 
 use crate::state::{ArmedCrash, Engine, Event, EventOf, Mark, NEVER, Node};
 use crate::tape::ProcessChoices;

@@ -6,7 +6,9 @@
 use std::sync::{Mutex, PoisonError};
 
 use serde::Serialize;
-use transport::{Bincode, Choose, Codec, Process, Token};
+use transport::codec::{Bincode, Codec};
+use transport::environment::Choose;
+use transport::{Process, Token};
 
 use crate::state::Engine;
 use crate::{Environment, Simulated};

@@ -5,7 +5,7 @@
 //! Zero is always the benign choice (no fault, the shortest delay), and a replay returns zero after
 //! the end of its recording.
 
-use transport::Choose;
+use transport::environment::Choose;
 
 use crate::Choices;
 use crate::choices::Reader;
@@ -16,7 +16,7 @@ use crate::rng::Rng;
 ///
 /// ```
 /// use simulator::Tape;
-/// use transport::Choose;
+/// use transport::environment::Choose;
 ///
 /// let mut seeded = Tape::seeded(7);
 /// let drawn: Vec<u64> = (0..5).map(|_| seeded.choose(10)).collect();

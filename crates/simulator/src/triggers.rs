@@ -16,7 +16,8 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use transport::{Choose, EffectOf, NodeId, Process};
+use transport::environment::{Choose, EffectOf};
+use transport::{NodeId, Process};
 
 use crate::nemesis::separate;
 use crate::run::Run;

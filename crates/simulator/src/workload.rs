@@ -3,7 +3,8 @@
 use core::fmt;
 use core::time::Duration;
 
-use transport::{Choose, NodeId, Process, Time};
+use transport::environment::Choose;
+use transport::{NodeId, Process, Time};
 
 use crate::state::{Event, SimState};
 use crate::{Cluster, Simulated, Violation};

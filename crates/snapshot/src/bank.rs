@@ -8,7 +8,8 @@ use core::convert::Infallible;
 
 use transport::{Context, Ends, Input, NodeId, Process, Recover, RequestId, Stored, Time};
 
-use crate::{GlobalSnapshot, Stamped, Timed};
+use crate::GlobalSnapshot;
+use crate::trace::{Stamped, Timed};
 
 /// One account, as a process.
 ///

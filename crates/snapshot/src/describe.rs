@@ -7,11 +7,11 @@ use core::fmt::Debug;
 use transport::{Describe, Summary};
 
 use crate::bank::{Bank, BankEvent, Transfer};
+use crate::fifo::{Fifo, FifoEvent, Frame, FrameBody, Weigh};
 use crate::restore::{CheckedRestore, Restored};
-use crate::{
-    Fifo, FifoEvent, Frame, FrameBody, Journaled, Recorder, SnapshotEvent, SnapshotMessage,
-    SnapshotRequest, Snapshotting, Traced, Weigh,
-};
+use crate::trace::Traced;
+use crate::verify::Journaled;
+use crate::{Recorder, SnapshotEvent, SnapshotMessage, SnapshotRequest, Snapshotting};
 
 impl Describe for Bank {
     fn message(amount: &u64) -> String {

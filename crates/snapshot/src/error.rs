@@ -8,7 +8,7 @@ use clocks::ClockError;
 use thiserror::Error;
 use transport::{NodeId, Token};
 
-/// An error in creating or recovering a [`Traced`](crate::Traced) process. `E` is the inner
+/// An error in creating or recovering a [`Traced`](crate::trace::Traced) process. `E` is the inner
 /// process's error.
 ///
 /// ```
@@ -41,7 +41,7 @@ pub enum TraceError<E = Infallible> {
 }
 
 /// An error in creating or recovering a [`Snapshotting`](crate::Snapshotting),
-/// [`Fifo`](crate::Fifo) or [`Journaled`](crate::Journaled) process. `E` is the inner process's
+/// [`Fifo`](crate::fifo::Fifo) or [`Journaled`](crate::verify::Journaled) process. `E` is the inner process's
 /// error.
 ///
 /// ```

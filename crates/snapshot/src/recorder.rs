@@ -3,7 +3,7 @@
 use clocks::VectorClock;
 use transport::Process;
 
-use crate::Traced;
+use crate::trace::Traced;
 
 /// Selects and copies the state of a process for a snapshot.
 ///
@@ -65,7 +65,7 @@ impl<P: Process + Clone> Recorder<P> for Cloned {
 }
 
 /// A recorder that adds the vector clock of a traced process to the state that `R` records.
-/// [`verify_cut`](crate::verify_cut) needs that clock.
+/// [`verify_cut`](crate::verify::verify_cut) needs that clock.
 ///
 /// ```
 /// use snapshot::trace::{Clocked, Traced, TracedConfig};

@@ -33,11 +33,11 @@ use core::fmt;
 use core::marker::PhantomData;
 use core::mem;
 
-use transport::environment::Change;
+use transport::environment::{Change, EffectOf};
 use transport::wrapper::{self, Verifier};
 use transport::{
-    Context, Effect, EffectOf, Effects, Input, LimitError, Limits, NodeId, Process, Recover,
-    RequestId, Stored, Time, Token, weakness,
+    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, RequestId,
+    Stored, Time, Token, weakness,
 };
 
 use crate::collection::{Collections, Completion, UnexpectedReport};
@@ -58,7 +58,7 @@ const RETRY_DELAY_DIVISOR: u64 = 16;
 /// A wrapper that takes Chandy-Lamport snapshots of a running system.
 ///
 /// It requires FIFO channels without loss or duplication while both ends are up. On other networks,
-/// wrap it in [`Fifo`](crate::Fifo). `R` selects the state to record, by default a clone of the
+/// wrap it in [`Fifo`](crate::fifo::Fifo). `R` selects the state to record, by default a clone of the
 /// process.
 ///
 /// A snapshot costs one marker per channel, and one report from each member other than the

@@ -12,8 +12,8 @@ use transport::{
 
 use crate::incarnation::WRAP_BYTES_MAX;
 use crate::recovery::Order;
+use crate::trace::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 use crate::tracer::Tracer;
-use crate::{Stamped, StampedRecord, TraceError, TraceEvent, TraceKind};
 
 /// A wrapper that stamps every message and record of a process with a vector clock.
 ///

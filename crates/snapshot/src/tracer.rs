@@ -32,12 +32,12 @@
 use alloc::vec::Vec;
 
 use clocks::{ClockError, VectorClock};
-use transport::{Context, Effect, EffectOf, NodeId, Process, Token};
+use transport::environment::EffectOf;
+use transport::{Context, Effect, NodeId, Process, Token};
 
 use crate::incarnation::NUMBER_MAX;
 use crate::spares::Spares;
-use crate::trace::Trace;
-use crate::{Stamped, StampedRecord, TraceError, TraceKind, Traced, TracedConfig};
+use crate::trace::{Stamped, StampedRecord, Trace, TraceError, TraceKind, Traced, TracedConfig};
 
 /// The number of event numbers that one record reserves. The next reservation is made when half are
 /// left, so that early messages rarely wait for it.

@@ -106,7 +106,7 @@ pub enum InvariantViolation {
     },
     /// Equal messages were sent on a channel, and some of them were received before the cut. The
     /// verdict may depend on which ones, and that is unknown. Number the messages, or stamp them
-    /// with [`Traced`](crate::Traced).
+    /// with [`Traced`](crate::trace::Traced).
     #[error("message {place} from {from} to {to} is equal to another one that was received")]
     Ambiguous {
         /// The sender.
@@ -143,7 +143,7 @@ impl InvariantViolation {
 /// O(n²).
 ///
 /// `cut` holds the clock of each of the `members`. Their order defines the slots of the clocks, as
-/// in [`Traced`](crate::Traced). The members are an argument because a cut without one of them may
+/// in [`Traced`](crate::trace::Traced). The members are an argument because a cut without one of them may
 /// look consistent.
 ///
 /// ```

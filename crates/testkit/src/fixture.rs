@@ -4,7 +4,7 @@ use std::fmt::Debug;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bincode, Codec};
+use transport::codec::{Bincode, Codec};
 
 /// Checks that each fixture of this kind decodes to the recorded value, and encodes to the same
 /// bytes. A fixture is a line `KIND HEX DEBUG-OUTPUT`.

@@ -9,7 +9,9 @@ use std::time::Duration;
 use std::{fmt, mem};
 
 use transport::cluster::{Cluster, ClusterError, Monitor};
-use transport::{Choose, Envelope, NodeId, Recover, Seeded, Time};
+use transport::environment::{Choose, Seeded};
+use transport::network::Envelope;
+use transport::{NodeId, Recover, Time};
 
 /// How long a message for a paused node waits before the next attempt to deliver it.
 const PAUSED_RETRY_NS: u64 = 1_000_000;

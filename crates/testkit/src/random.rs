@@ -1,6 +1,6 @@
 //! Seeded random inputs for tests.
 
-use transport::{Choose, Seeded};
+use transport::environment::{Choose, Seeded};
 
 /// A [`Seeded`] generator, with the distributions that tests need.
 #[derive(Clone, Debug)]

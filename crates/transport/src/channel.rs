@@ -14,7 +14,8 @@ use crossbeam_channel::{
     Receiver, RecvTimeoutError, Sender, TryRecvError, TrySendError, bounded, select,
 };
 
-use crate::{Envelope, NodeId, ReceiveError, SendError, Transport};
+use crate::network::{Envelope, ReceiveError, SendError};
+use crate::{NodeId, Transport};
 
 /// One node's endpoint of an in-memory network. It can be moved to another thread.
 ///

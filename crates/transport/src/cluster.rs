@@ -23,7 +23,9 @@ use core::fmt;
 use core::mem;
 use core::time::Duration;
 
-use crate::{Choose, Disk, Envelope, Input, NodeId, Recover, Seeded, Time};
+use crate::environment::{Choose, Disk, Seeded};
+use crate::network::Envelope;
+use crate::{Input, NodeId, Recover, Time};
 
 mod drive;
 

@@ -12,7 +12,7 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::EncodingError;
+use crate::environment::EncodingError;
 pub use crate::error::FrameError;
 pub use crate::frame::{FrameReader, Framing};
 

@@ -4,12 +4,10 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
+use crate::environment::{Choose, EffectOf, EncodingError, StepMonitor};
 use crate::keepalive::{Mark, Owner};
 use crate::wrapper::Verifier;
-use crate::{
-    Choose, Effect, EffectOf, Effects, EncodingError, Limits, NodeId, Process, StepMonitor, Time,
-    Token, Warning,
-};
+use crate::{Effect, Effects, Limits, NodeId, Process, Time, Token, Warning};
 
 /// Checks the encoding of a record as it would be stored by all enclosing wrappers.
 type VerifyWrapped<'a, R> = &'a dyn Fn(R) -> Result<(), EncodingError>;
@@ -324,7 +322,7 @@ impl<'a, P: Process> Context<'a, P> {
     }
 }
 
-/// Long steps. Wrappers need not forward these calls. See [`Keepalives`](crate::Keepalives) for an
+/// Long steps. Wrappers need not forward these calls. See [`Keepalives`](crate::environment::Keepalives) for an
 /// example.
 impl<P: Process> Context<'_, P> {
     /// How long the environment retransmits keepalives during a step. Zero if it does not, or if

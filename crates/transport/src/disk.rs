@@ -9,7 +9,8 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use crate::{GateError, Stored, Token};
+use crate::environment::GateError;
+use crate::{Stored, Token};
 
 /// An in-memory write-ahead log for one node, with simulated syncs, crashes and checkpoints.
 ///

@@ -14,7 +14,7 @@
 //! | | no room | returns the request; drops the message |
 //! | [`durable`](Driver::durable) | the record was returned to the caller | releases the effects that waited for it, and steps `Durable` |
 //! | [`wake`](Driver::wake) | the deadline has passed | steps `Wake` |
-//! | any input | the deadline has passed, and [`INPUTS_PER_WAKE`](crate::INPUTS_PER_WAKE) inputs came in a row | steps `Wake` after it |
+//! | any input | the deadline has passed, and [`INPUTS_PER_WAKE`](crate::environment::INPUTS_PER_WAKE) inputs came in a row | steps `Wake` after it |
 //! | any step | the process reuses a token | the driver stops permanently, and returns only the error |
 //! | [`shut_down`](Driver::shut_down) | | completes the open requests, and consumes the driver |
 //!
@@ -97,9 +97,9 @@ use core::{fmt, mem};
 
 #[cfg(doc)]
 use crate::Transport;
+use crate::environment::{EffectOf, Gate, Seeded, is_wake_due};
 use crate::{
-    Context, Effect, EffectOf, Effects, Gate, Input, Limits, NodeId, Process, Recover, Seeded,
-    Stored, Time, Token, Warning, is_wake_due,
+    Context, Effect, Effects, Input, Limits, NodeId, Process, Recover, Stored, Time, Token, Warning,
 };
 
 #[cfg(feature = "std")]

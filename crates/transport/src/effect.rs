@@ -99,7 +99,8 @@ impl<M, E, R> Effect<M, E, R> {
 /// state. It also tracks the node's latest token, so each node needs its own.
 ///
 /// ```
-/// # use transport::{Context, Effect, Effects, Input, NodeId, Process, Scripted, Time};
+/// # use transport::environment::Scripted;
+/// # use transport::{Context, Effect, Effects, Input, NodeId, Process, Time};
 /// # struct Echo;
 /// # impl Process for Echo {
 /// #     type Message = u8; type Request = (); type Event = (); type Record = ();
@@ -256,7 +257,7 @@ impl<P: Process> Effects<P> {
     }
 
     /// Whether the step may have changed the keepalives, so that
-    /// [`Keepalives::update`](crate::Keepalives::update) has work.
+    /// [`Keepalives::update`](crate::environment::Keepalives::update) has work.
     #[must_use]
     #[inline]
     pub const fn has_marks(&self) -> bool {

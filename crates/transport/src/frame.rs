@@ -23,7 +23,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::{Codec, FrameError};
+use crate::codec::{Codec, FrameError};
 
 mod header;
 use header::{HEADER_BYTES, VERSION, seal, split};

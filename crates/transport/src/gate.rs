@@ -16,7 +16,8 @@ use core::hash::{Hash, Hasher};
 
 use thiserror::Error;
 
-use crate::{Effect, EffectOf, Process, Token};
+use crate::environment::EffectOf;
+use crate::{Effect, Process, Token};
 
 /// The durability barrier of one node: holds messages and events until their records are durable.
 ///

@@ -68,10 +68,12 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::{fmt, mem};
 
+use crate::environment::{Disk, INPUTS_PER_WAKE, Rules};
 use crate::limits::Verify;
 use crate::wrapper::Verifier;
-use crate::{Context, Disk, Effect, Effects, INPUTS_PER_WAKE, Input, LimitError, Limits};
-use crate::{NodeId, Process, Recover, Rules, Time, Token};
+use crate::{
+    Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Time, Token,
+};
 
 mod config;
 pub use config::Config;

@@ -74,11 +74,12 @@ impl Marks {
 
 /// The keepalive messages of one node, each stored as a `T`.
 ///
-/// An environment with a [`StepMonitor`](crate::StepMonitor) has one for each node. It holds at
+/// An environment with a [`StepMonitor`](crate::environment::StepMonitor) has one for each node. It holds at
 /// most one message per peer and group.
 ///
 /// ```
-/// # use transport::{Context, Input, Process, StepMonitor};
+/// # use transport::environment::StepMonitor;
+/// # use transport::{Context, Input, Process};
 /// # struct Leader;
 /// # impl Process for Leader {
 /// #     type Message = &'static str; type Request = (); type Event = (); type Record = ();

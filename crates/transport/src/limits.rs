@@ -4,7 +4,7 @@ use core::fmt;
 
 use thiserror::Error;
 
-use crate::EncodingError;
+use crate::environment::EncodingError;
 
 /// Checks that a value survives encoding and decoding.
 pub(crate) type Verify<R> = fn(&R) -> Result<(), EncodingError>;

@@ -5,8 +5,9 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::environment::{Founding, Rules, Standing};
 use crate::peers::{Change, Peers};
-use crate::{Context, Effects, Founding, LimitError, Limits, NodeId, Rules, Standing, Time, Token};
+use crate::{Context, Effects, LimitError, Limits, NodeId, Time, Token};
 
 /// The maximum number of inputs that an environment steps before it wakes a process whose deadline
 /// has passed.
@@ -62,10 +63,10 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    environment drops messages to that node, as a network may, and delays its requests. The
 ///    process does not need to count them.
 /// 8. **Long steps.** A step may take a long time. During such a step, an environment with a
-///    [`StepMonitor`](crate::StepMonitor) retransmits the messages that the process has marked with
+///    [`StepMonitor`](crate::environment::StepMonitor) retransmits the messages that the process has marked with
 ///    [`Context::keep_alive`], so that peers can distinguish a busy node from a failed one.
 ///
-/// [`Gate`](crate::Gate) implements rules 2 and 7 for one node. A process that contains another
+/// [`Gate`](crate::environment::Gate) implements rules 2 and 7 for one node. A process that contains another
 /// [forwards](crate::wrapper) all provided items to it.
 ///
 /// # Example
@@ -298,7 +299,7 @@ pub trait Recover: Process {
     /// Every protocol of this workspace also accepts *log order*: the records as they were written,
     /// whether or not those before a checkpoint's `keep_from` were deleted. So your own event loop
     /// can append to a file, and read it from the start. A wrapper accepts log order if its inner
-    /// process does. [`Disk`](crate::Disk) converts log order for any other process.
+    /// process does. [`Disk`](crate::environment::Disk) converts log order for any other process.
     ///
     /// # Errors
     ///
@@ -331,7 +332,7 @@ pub trait Recover: Process {
     /// Rebuilds the process and creates its outbox, whose tokens continue after those of `records`.
     ///
     /// Pass the outbox's [`last_token`](Effects::last_token) to
-    /// [`Gate::resume`](crate::Gate::resume).
+    /// [`Gate::resume`](crate::environment::Gate::resume).
     ///
     /// # Errors
     ///

@@ -300,7 +300,7 @@ mod tests {
     use core::hash::{Hash, Hasher};
 
     use super::*;
-    use crate::{Choose, Seeded};
+    use crate::environment::{Choose, Seeded};
 
     /// Records each `write` call separately, because a trace hash may depend on their boundaries.
     #[derive(Debug, Default, PartialEq)]

@@ -1,7 +1,8 @@
 //! Allocation counts of steps, gates and decoders.
 
 use allocation_counter::{AllocationInfo, measure};
-use transport::{Context, Effect, Effects, Gate, Input, NodeId, Process, Scripted, Time, Token};
+use transport::environment::{Gate, Scripted};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Time, Token};
 
 /// Persists, replies to and emits every message.
 struct Pinger;
@@ -141,7 +142,8 @@ mod codec {
 
     use serde::Deserialize;
     use serde::de::DeserializeOwned;
-    use transport::{Bincode, Bytes, Codec, FrameError, FrameReader, Framing};
+    use transport::Bytes;
+    use transport::codec::{Bincode, Codec, FrameError, FrameReader, Framing};
 
     /// Bodies with false length prefixes, followed by a few bytes.
     fn hostile_bodies() -> Vec<Vec<u8>> {

@@ -5,7 +5,8 @@ use std::num::NonZeroUsize;
 use std::thread;
 use std::time::Duration;
 
-use transport::{ChannelEndpoint, Envelope, NodeId, ReceiveError, SendError, Transport};
+use transport::network::{ChannelEndpoint, Envelope, ReceiveError, SendError};
+use transport::{NodeId, Transport};
 
 fn network(nodes: u32, capacity: usize) -> Vec<ChannelEndpoint<u64>> {
     let capacity = NonZeroUsize::new(capacity).expect("not zero");

@@ -4,10 +4,9 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use transport::cluster::{Cluster, ClusterError, Monitor, Nodes};
-use transport::{
-    Context, Effect, Envelope, Gate, GateError, INPUTS_PER_WAKE, Input, NodeId, Process, Recover,
-    Stored, Time, Token,
-};
+use transport::environment::{Gate, GateError, INPUTS_PER_WAKE};
+use transport::network::Envelope;
+use transport::{Context, Effect, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);

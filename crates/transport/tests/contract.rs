@@ -4,10 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quickcheck::quickcheck;
-use transport::{
-    Bytes, Choose, Context, Effect, EffectOf, Effects, Input, NodeId, Process, Scripted, Seeded,
-    Time, Token,
-};
+use transport::environment::{Choose, EffectOf, Scripted, Seeded};
+use transport::{Bytes, Context, Effect, Effects, Input, NodeId, Process, Time, Token};
 
 /// A process that executes the actions in each request, in order.
 struct TestNode;

@@ -5,10 +5,11 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use transport::driver::{Busy, DriverError, Now, Output};
-use transport::network::IoError;
+use transport::environment::INPUTS_PER_WAKE;
+use transport::network::{Envelope, IoError, ReceiveError, SendError};
 use transport::{
-    Context, Driver, Effect, Envelope, INPUTS_PER_WAKE, Input, LimitError, Limits, NodeId, Process,
-    ReceiveError, Recover, SendError, Stored, Time, Token, Transport, Warning,
+    Context, Driver, Effect, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
+    Token, Transport, Warning,
 };
 
 const NODE: NodeId = NodeId(1);

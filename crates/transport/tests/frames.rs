@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use quickcheck::quickcheck;
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Bytes, Codec, FrameError, Framing};
+use transport::Bytes;
+use transport::codec::{Bincode, Codec, FrameError, Framing};
 
 const BODY_BYTES_MAX: u32 = 4_096;
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, BODY_BYTES_MAX);

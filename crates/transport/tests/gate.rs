@@ -1,9 +1,8 @@
 //! The durability barrier: no effect is released early, lost or reordered.
 
 use quickcheck::quickcheck;
-use transport::{
-    Context, Effect, EffectOf, Effects, Gate, GateError, Input, NodeId, Process, Time, Token,
-};
+use transport::environment::{EffectOf, Gate, GateError};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Time, Token};
 
 struct Noop;
 
@@ -150,7 +149,7 @@ fn outbox_not_resumed_after_recovery_is_detected() {
     assert_eq!(gate.pass(effect(1, 9)), Ok(Some(effect(1, 9))));
 
     let mut fresh_outbox = Effects::<Noop>::new();
-    let mut choices = transport::Scripted::default();
+    let mut choices = transport::environment::Scripted::default();
     Context::new(Time::ZERO, Time::ZERO, &mut choices, &mut fresh_outbox).persist(());
     let error = fresh_outbox.drain().find_map(|effect| gate.pass(effect).err());
 

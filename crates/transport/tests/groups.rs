@@ -5,10 +5,10 @@ use std::convert::Infallible;
 
 use quickcheck::{Arbitrary, Gen, quickcheck};
 use transport::cluster::Cluster;
+use transport::environment::{Disk, INPUTS_PER_WAKE, Rules, Scripted};
 use transport::groups::{Config, Event, GroupId, Groups, Message, Record, Refusal, Request};
 use transport::{
-    Context, Disk, Effects, INPUTS_PER_WAKE, Input, LimitError, Limits, NodeId, Process, Recover,
-    Rules, Scripted, Stored, Time, Token,
+    Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
 };
 
 const NODE: NodeId = NodeId(1);
@@ -498,8 +498,8 @@ fn due_groups_are_woken_round_robin() {
 #[cfg(feature = "codec")]
 #[test]
 fn record_and_message_encoding_is_stable() {
+    use transport::codec::{Bincode, Codec};
     use transport::groups::Record;
-    use transport::{Bincode, Codec};
     let (group, token, record) = (GroupId(300), Token(2), 7_u64);
     let keep_from = Token(1);
     let records = [

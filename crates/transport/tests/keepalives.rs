@@ -3,11 +3,9 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
+use transport::environment::{Keepalives, Scripted, StepMonitor};
 use transport::groups::{self, GroupId, Groups};
-use transport::{
-    Context, Effect, Effects, Input, Keepalives, NodeId, Process, Recover, Scripted, StepMonitor,
-    Stored, Time, Token,
-};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 const PEER: NodeId = NodeId(2);
 const INTERVAL: Duration = Duration::from_millis(50);

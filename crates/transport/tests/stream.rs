@@ -2,7 +2,8 @@
 #![cfg(feature = "codec")]
 
 use quickcheck::quickcheck;
-use transport::{Bincode, Bytes, FrameError, Framing};
+use transport::Bytes;
+use transport::codec::{Bincode, FrameError, Framing};
 
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 64);
 

@@ -3,8 +3,10 @@
 
 #![no_main]
 
+use clocks::delta::VectorDelta;
+use clocks::specialized::{BloomClock, MatrixClock};
 use clocks::wire::{Acknowledgement, DeltaReceiver, Wire};
-use clocks::{BloomClock, HlcStamp, Lamport, MatrixClock, VectorClock, VectorDelta};
+use clocks::{HlcStamp, Lamport, VectorClock};
 use libfuzzer_sys::fuzz_target;
 
 fn round_trip<T: Wire>(bytes: &[u8]) {

@@ -3,7 +3,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use transport::{Bincode, Framing};
+use transport::codec::{Bincode, Framing};
 
 type Body = (u64, Vec<u8>, Option<String>);
 

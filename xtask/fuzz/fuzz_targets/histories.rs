@@ -3,7 +3,8 @@
 
 #![no_main]
 
-use consistency::{Format, Recorded, RecordedReader, parse, parse_recorded, write_json_lines};
+use consistency::history::{Recorded, RecordedReader, parse_recorded, write_json_lines};
+use consistency::{Format, parse};
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|data: &[u8]| {

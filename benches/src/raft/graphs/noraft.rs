@@ -2,7 +2,7 @@
 //! PreVote nor CheckQuorum.
 
 use noraft::{Action, CommitStatus, LogPosition, Message, Node, NodeId};
-use transport::{Choose, Seeded};
+use transport::environment::{Choose, Seeded};
 
 use super::{Connectivity, Net, TICKS};
 use crate::Error;

@@ -4,7 +4,8 @@
 //! draw in `0..n` is the upper 64 bits of the product of `n` and a random 64-bit integer. Its bias
 //! is below n / 2^64.
 
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 #[derive(Clone, Copy)]
 pub(super) struct Rng(u64);

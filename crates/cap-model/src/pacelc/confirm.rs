@@ -11,11 +11,10 @@ use alloc::vec::Vec;
 use objects::{Model, Operation as Recorded, Verdict, check_every_order};
 
 use crate::client::Client;
+use crate::evidence::{Finding, Splice, Unanswered};
 use crate::pacelc::{Claim, Doubt, ElseChoice, InvariantViolation};
-use crate::{
-    Adversary, CapError, Finding, InputOf, Laboratory, Operation, OutputOf, Settings, Shape,
-    Splice, Subject, Unanswered, Witness,
-};
+use crate::subject::{InputOf, OutputOf};
+use crate::{Adversary, CapError, Laboratory, Operation, Settings, Shape, Subject, Witness};
 
 /// The validation failures of one operation's witnesses.
 pub(super) fn doubts<S: Subject>(

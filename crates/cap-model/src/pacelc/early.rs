@@ -17,9 +17,9 @@ use objects::{
 use transport::{NodeId, RequestId, Time};
 
 use crate::client::Client;
-use crate::{
-    Adversary, Answered, CapError, Heard, Laboratory, Operation, OutputOf, Shape, Splice, Subject,
-};
+use crate::evidence::{Answered, Splice};
+use crate::subject::{Heard, OutputOf};
+use crate::{Adversary, CapError, Laboratory, Operation, Shape, Subject};
 
 /// The latest observation time after an update is invoked, in units of half a link delay.
 const HALF_DELAYS_MAX: u64 = 8;

@@ -13,11 +13,10 @@ use transport::NodeId;
 use transport::sorted::SortedMap;
 
 use crate::client::Client;
+use crate::evidence::{Answered, Finding, Splice, Unanswered};
 use crate::pacelc::Doubt;
-use crate::{
-    Adversary, Answered, CapError, Finding, Laboratory, Operation, OutputOf, Shape, Side, Splice,
-    Subject, Unanswered, Witness, splits,
-};
+use crate::subject::OutputOf;
+use crate::{Adversary, CapError, Laboratory, Operation, Shape, Side, Subject, Witness, splits};
 
 /// The partition half of PACELC: the results of one operation on all splits.
 ///

@@ -20,7 +20,8 @@
 use objects::Consistency;
 
 use super::rules::Responders;
-use crate::{Availability, Operation, Side};
+use crate::measure::Availability;
+use crate::{Operation, Side};
 
 /// The strongest attainable models, none of which implies another. Empty if no client is served.
 pub(super) fn attainable(

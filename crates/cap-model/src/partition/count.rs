@@ -13,7 +13,8 @@ use super::links::{Links, bit};
 use super::rows::availability;
 use super::rules::{Responders, Rules};
 use super::{PartitionError, Protocol};
-use crate::{Availability, CapError, Operation};
+use crate::measure::Availability;
+use crate::{CapError, Operation};
 
 /// The maximum number of nodes. Five nodes have 1,048,576 link states.
 const NODES_MAX: u32 = 5;

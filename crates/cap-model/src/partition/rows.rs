@@ -13,7 +13,8 @@ use super::links::{Links, bit};
 use super::rules::{Responders, Rules};
 use super::succession::outage;
 use super::{Because, Outage, PartitionError, Protocol};
-use crate::{Availability, Operation, Shape, ShapeKind, Side};
+use crate::measure::Availability;
+use crate::{Operation, Shape, ShapeKind, Side};
 
 /// The availability and consistency of one operation, for the clients on one side of a shape.
 ///

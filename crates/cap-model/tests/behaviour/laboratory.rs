@@ -3,9 +3,10 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use cap_model::evidence::{Finding, Outcome};
+use cap_model::subject::{Ask, Heard};
 use cap_model::{
-    Adversary, Ask, CapError, Finding, Heard, Laboratory, Operation, Outcome, Settings, Shape,
-    Side, Subject, Witness, refute,
+    Adversary, CapError, Laboratory, Operation, Settings, Shape, Side, Subject, Witness, refute,
 };
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time, Token};
@@ -262,7 +263,7 @@ fn findings(behaviour: Behaviour) -> Vec<Finding<Register>> {
     cases.map(|case| case.finding).collect()
 }
 
-fn unavailability_witnesses(behaviour: Behaviour) -> Vec<cap_model::Unanswered> {
+fn unavailability_witnesses(behaviour: Behaviour) -> Vec<cap_model::evidence::Unanswered> {
     let witness = |finding| match finding {
         Finding::Witness(Witness::Unavailable(witness)) => witness,
         other => panic!("{other:?}"),
@@ -329,7 +330,7 @@ fn side_without_primary_is_unavailable() {
     let measured = adversary.measure(&Shape::whole(3).unwrap()).unwrap();
     let all = Side::all(3).unwrap();
     let cell = measured.cell(Operation::Update, all).unwrap();
-    let bound = cap_model::Availability::LeaderBound(NodeId(0));
+    let bound = cap_model::measure::Availability::LeaderBound(NodeId(0));
     assert_eq!(cell.availability, bound);
 }
 
@@ -439,8 +440,8 @@ fn randomness_depends_on_seed_and_node() {
         let settings = Settings { seed, ..short_settings() };
         let adversary = Adversary::new(&subject, &settings).unwrap();
         let measured = adversary.measure(&Shape::whole(3).unwrap()).unwrap();
-        let latency = |trial: &cap_model::Trial<RegisterOutput>| {
-            trial.result.as_ref().map(cap_model::Answered::latency_ns).ok()
+        let latency = |trial: &cap_model::measure::Trial<RegisterOutput>| {
+            trial.result.as_ref().map(cap_model::evidence::Answered::latency_ns).ok()
         };
         measured.trials.iter().map(latency).collect::<Vec<_>>()
     };

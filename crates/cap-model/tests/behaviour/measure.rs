@@ -1,10 +1,8 @@
 //! Measured availability and consistency agree with quorum arithmetic.
 
+use cap_model::measure::{Availability, Consistency};
 use cap_model::sample::{SampleRules, SampleStore};
-use cap_model::{
-    Adversary, Availability, Consistency, Forecast, Operation, Settings, Shape, Side, forecast,
-    link_states,
-};
+use cap_model::{Adversary, Forecast, Operation, Settings, Shape, Side, forecast, link_states};
 use quorum::QuorumSystem;
 use transport::NodeId;
 

@@ -6,7 +6,8 @@ use cap_model::pacelc::{
     Claim, Derivation, Doubt, Early, ElseChoice, Injection, Order, PartitionChoice, derive,
 };
 use cap_model::sample::{SampleEvent, SampleNode, SampleRequest, SampleRules, SampleStore};
-use cap_model::{Adversary, Ask, CapError, Heard, Operation, Settings, Subject};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Adversary, CapError, Operation, Settings, Subject};
 use consistency_linearizable::{
     Limits, Model, Register, RegisterInput, RegisterOutput, Value, Verdict, check_linearizable,
 };

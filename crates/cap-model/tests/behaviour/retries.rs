@@ -1,9 +1,9 @@
 //! Client retries, and the distinction between a timeout and proven unavailability.
 
-use cap_model::{
-    Ask, Availability, Heard, Laboratory, Operation, Outcome, Settings, Shape, Side, Subject,
-    Unanswered, Witness, refute,
-};
+use cap_model::evidence::{Outcome, Unanswered};
+use cap_model::measure::Availability;
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Laboratory, Operation, Settings, Shape, Side, Subject, Witness, refute};
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 

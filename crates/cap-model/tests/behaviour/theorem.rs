@@ -1,10 +1,9 @@
 //! The CAP theorem, checked on families of protocols (Gilbert and Lynch, "Brewer's conjecture and
 //! the feasibility of consistent, available, partition-tolerant web services", 2002).
 
+use cap_model::evidence::{ControlKind, Finding};
 use cap_model::sample::{SampleRules, SampleStore};
-use cap_model::{
-    Adversary, ControlKind, Finding, Operation, Settings, Side, Subject, Witness, splits,
-};
+use cap_model::{Adversary, Operation, Settings, Side, Subject, Witness, splits};
 use consistency_linearizable::{Limits, Verdict, check_linearizable};
 use transport::NodeId;
 
@@ -255,7 +254,7 @@ fn non_conflicting_operations_are_not_refuted() {
         }
         fn request(
             &self,
-            ask: &cap_model::Ask<'_, cap_model::sample::SampleEvent>,
+            ask: &cap_model::subject::Ask<'_, cap_model::sample::SampleEvent>,
         ) -> cap_model::sample::SampleRequest {
             cap_model::sample::SampleRequest::Read { id: ask.id }
         }
@@ -264,7 +263,7 @@ fn non_conflicting_operations_are_not_refuted() {
             event: &cap_model::sample::SampleEvent,
         ) -> Option<(
             transport::RequestId,
-            cap_model::Heard<consistency_linearizable::RegisterOutput>,
+            cap_model::subject::Heard<consistency_linearizable::RegisterOutput>,
         )> {
             self.0.hear(event)
         }

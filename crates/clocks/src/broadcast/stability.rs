@@ -18,7 +18,8 @@
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::{ClockError, Dot, MatrixClock, Roster, Succession, VectorClock};
+use crate::specialized::MatrixClock;
+use crate::{ClockError, Dot, Roster, Succession, VectorClock};
 
 /// Tracks causal stability: the latest reported clock of each member, and which members have left.
 ///

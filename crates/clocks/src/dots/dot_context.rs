@@ -15,7 +15,9 @@ use core::cmp::Ordering;
 use core::fmt;
 
 use super::dot_set::{History, Run, align, combine, compare, spans, write_spans};
-use crate::{Causality, ClockError, Dot, DotSet, Span, VersionVector, kernel};
+use crate::delta::Span;
+use crate::dots::DotSet;
+use crate::{Causality, ClockError, Dot, VersionVector, kernel};
 
 /// A causal context: a set of dots, compressed into a version vector where it has no gaps.
 ///
@@ -304,7 +306,7 @@ impl<A: Ord + Clone> DotContext<A> {
 
     /// The events of this context that are not in `base`.
     ///
-    /// Unlike a [`Delta`](crate::Delta), the result implies no earlier events, so any context can
+    /// Unlike a [`Delta`](crate::delta::Delta), the result implies no earlier events, so any context can
     /// [`apply`](Self::apply) it.
     ///
     /// # Errors

@@ -12,7 +12,8 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
 
-use crate::{Causality, ClockError, Dot, Span};
+use crate::delta::Span;
+use crate::{Causality, ClockError, Dot};
 pub(crate) use runs::{History, Run, align, combine, compare, insert, too_many};
 
 /// A set of dots, stored as *runs* of consecutive events of one actor.
@@ -33,7 +34,7 @@ pub(crate) use runs::{History, Run, align, combine, compare, insert, too_many};
 /// O(actors + runs of the actor) if they insert a run.
 ///
 /// Source: Malkhi and Terry, "Concise Version Vectors in WinFS" (2005), for the exceptions that are
-/// kept beside a vector; see [`DotContext`](crate::DotContext).
+/// kept beside a vector; see [`DotContext`](crate::dots::DotContext).
 ///
 /// ```
 /// use clocks::dots::DotSet;

@@ -29,7 +29,7 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 /// Equality, order and hash are those of the event, which its dot identifies.
 ///
 /// Space: the actor, 8 bytes, and the [`VersionVector`]. A store with several values of a key at a
-/// time keeps them in a [`DvvSet`](crate::DvvSet), which shares one vector among them.
+/// time keeps them in a [`DvvSet`](crate::dots::DvvSet), which shares one vector among them.
 ///
 /// Sources: Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted Version Vectors: Logical
 /// Clocks for Optimistic Replication" (2010); the same, "Dotted Version Vectors: Efficient
@@ -99,7 +99,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     /// # Errors
     ///
     /// `seen` is returned with [`ClockError::ContextAhead`] if the writer has seen events of the
-    /// server that it does not know (see [`DvvSet::update`](crate::DvvSet::update)), or with
+    /// server that it does not know (see [`DvvSet::update`](crate::dots::DvvSet::update)), or with
     /// [`ClockError::CounterExhausted`].
     ///
     /// ```

@@ -4,7 +4,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bounded::Bounded;
-use crate::BloomClock;
+use crate::specialized::BloomClock;
 
 impl Serialize for BloomClock {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

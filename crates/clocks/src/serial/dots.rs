@@ -12,8 +12,9 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::sparse::{Sorted, SortedVisitor};
+use crate::VersionVector;
 use crate::dots::dot_set::Run;
-use crate::{DotContext, DotSet, VersionVector};
+use crate::dots::{DotContext, DotSet};
 
 impl Serialize for Run {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

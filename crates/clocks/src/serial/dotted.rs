@@ -3,7 +3,8 @@
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Dot, DottedVersionVector, VersionVector};
+use crate::dots::DottedVersionVector;
+use crate::{Dot, VersionVector};
 
 impl<A: Serialize> Serialize for DottedVersionVector<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -7,7 +7,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bounded::Bounded;
-use crate::DvvSet;
+use crate::dots::DvvSet;
 use crate::dots::dvv_set::Entry;
 
 /// The limits of every set: they do not depend on the type parameters.

@@ -4,7 +4,8 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bounded::Bounded;
-use crate::{MatrixClock, Roster, Succession, VectorClock};
+use crate::specialized::MatrixClock;
+use crate::{Roster, Succession, VectorClock};
 
 impl<A: Serialize> Serialize for Roster<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -16,7 +16,8 @@ use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::bounded::reserved;
-use crate::{Delta, Dot, Span, VectorClock, VectorDelta, VersionVector};
+use crate::delta::{Delta, Span, VectorDelta};
+use crate::{Dot, VectorClock, VersionVector};
 
 impl<A: Serialize> Serialize for VersionVector<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

@@ -3,7 +3,8 @@
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{Truncated, VersionVector};
+use crate::VersionVector;
+use crate::specialized::Truncated;
 
 impl<A: Serialize> Serialize for Truncated<A> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

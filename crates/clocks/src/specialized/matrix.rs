@@ -20,7 +20,7 @@ use crate::{ClockError, Defect, Dot, Roster, VectorClock};
 ///
 /// The local row is an ordinary vector clock. The other rows show whether a given actor has seen an
 /// event ([`knows`](Self::knows)), and whether all actors have ([`cut`](Self::cut)), even from
-/// indirect reports. If members report to each other directly, [`Stability`](crate::Stability)
+/// indirect reports. If members report to each other directly, [`Stability`](crate::broadcast::Stability)
 /// computes the same from vector clocks, with smaller messages.
 ///
 /// Space: 8 bytes per pair of slots, in memory and at worst on the wire. A row that is close to the
@@ -191,7 +191,7 @@ impl MatrixClock {
     ///
     /// These events can be garbage-collected. The cut says nothing about departed members: to
     /// [retire](Roster::retire) one, pass the clock to
-    /// [`Stability::report_matrix`](crate::Stability::report_matrix).
+    /// [`Stability::report_matrix`](crate::broadcast::Stability::report_matrix).
     ///
     /// ```
     /// use clocks::specialized::MatrixClock;

@@ -4,7 +4,9 @@ use alloc::vec::Vec;
 use core::str::FromStr;
 
 use super::{Form, Part};
-use crate::{ClockError, Defect, DotContext, DotSet, DottedVersionVector, Span};
+use crate::delta::Span;
+use crate::dots::{DotContext, DotSet, DottedVersionVector};
+use crate::{ClockError, Defect};
 
 /// Parses the `Display` format: `actor:first-last`.
 ///

@@ -4,7 +4,8 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, write_count, write_u64};
-use crate::{BloomClock, ClockError, Defect};
+use crate::specialized::BloomClock;
+use crate::{ClockError, Defect};
 
 impl Wire for BloomClock {
     fn encode(&self, out: &mut Vec<u8>) {

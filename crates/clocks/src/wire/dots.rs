@@ -10,7 +10,8 @@ use alloc::vec::Vec;
 use super::sparse::next_actor;
 use super::{Reader, Wire, WireActor, write_count, write_u64};
 use crate::dots::dot_set::Run;
-use crate::{ClockError, Defect, DotContext, DotSet, VersionVector};
+use crate::dots::{DotContext, DotSet};
+use crate::{ClockError, Defect, VersionVector};
 
 impl<A: WireActor> Wire for DotSet<A> {
     fn encode(&self, out: &mut Vec<u8>) {

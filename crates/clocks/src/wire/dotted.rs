@@ -4,7 +4,8 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, WireActor, write_u64};
-use crate::{ClockError, Defect, Dot, DottedVersionVector, VersionVector};
+use crate::dots::DottedVersionVector;
+use crate::{ClockError, Defect, Dot, VersionVector};
 
 impl<A: WireActor> Wire for DottedVersionVector<A> {
     fn encode(&self, out: &mut Vec<u8>) {

@@ -4,8 +4,9 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, WireActor, write_count, write_u64};
+use crate::dots::DvvSet;
 use crate::dots::dvv_set::Entry;
-use crate::{ClockError, Defect, DvvSet};
+use crate::{ClockError, Defect};
 
 /// A value must take at least one byte.
 impl<A: WireActor, V: Wire> Wire for DvvSet<A, V> {

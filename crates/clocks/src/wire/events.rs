@@ -3,7 +3,8 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, WireActor, write_u64};
-use crate::{ClockError, Defect, Dot, Lamport, LamportStamp, Span};
+use crate::delta::Span;
+use crate::{ClockError, Defect, Dot, Lamport, LamportStamp};
 
 impl<A: WireActor> Wire for Dot<A> {
     fn encode(&self, out: &mut Vec<u8>) {

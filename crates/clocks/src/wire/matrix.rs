@@ -3,7 +3,8 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, write_count, write_u64};
-use crate::{ClockError, Defect, MatrixClock, VectorClock};
+use crate::specialized::MatrixClock;
+use crate::{ClockError, Defect, VectorClock};
 
 /// The local row dominates the others, so lags are never negative. A row that is ahead of it cannot
 /// be represented.

@@ -9,7 +9,8 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, WireActor, write_count, write_u64};
-use crate::{ClockError, Defect, Delta, Dot, Span, VectorClock, VectorDelta, VersionVector};
+use crate::delta::{Delta, Span, VectorDelta};
+use crate::{ClockError, Defect, Dot, VectorClock, VersionVector};
 
 impl<A: WireActor> Wire for VersionVector<A> {
     fn encode(&self, out: &mut Vec<u8>) {

@@ -3,7 +3,8 @@
 use alloc::vec::Vec;
 
 use super::{Reader, Wire, WireActor, write_count};
-use crate::{ClockError, Defect, Truncated, VersionVector};
+use crate::specialized::Truncated;
+use crate::{ClockError, Defect, VersionVector};
 
 impl<A: WireActor> Wire for Truncated<A> {
     fn encode(&self, out: &mut Vec<u8>) {

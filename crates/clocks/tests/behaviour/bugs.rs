@@ -1,7 +1,8 @@
 //! Regression tests for published bugs of other clock libraries, each with its source.
 
+use clocks::broadcast::Stability;
 use clocks::{
-    Actor, Causality, ClockError, Dot, DriftPolicy, Hlc, HlcStamp, Roster, Stability, VectorClock,
+    Actor, Causality, ClockError, Dot, DriftPolicy, Hlc, HlcStamp, Roster, VectorClock,
     VersionVector,
 };
 

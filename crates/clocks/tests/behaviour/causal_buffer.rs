@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use crate::broadcast::{below, broadcast, check_next, listener, stamp};
-use clocks::{CausalBuffer, CausalMessage, ClockError, Dot, Receipt, VectorClock};
+use clocks::broadcast::{CausalBuffer, CausalMessage, Receipt};
+use clocks::{ClockError, Dot, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
 #[test]

@@ -4,9 +4,8 @@
 use std::collections::BTreeSet;
 
 use crate::broadcast::{SentMessage, below, broadcast, check_next, listener, stamp};
-use clocks::{
-    CausalBuffer, CausalMessage, ClockError, Dot, Receipt, Roster, Stability, VectorClock,
-};
+use clocks::broadcast::{CausalBuffer, CausalMessage, Receipt, Stability};
+use clocks::{ClockError, Dot, Roster, VectorClock};
 use quickcheck::Gen;
 
 fn dot(actor: usize, counter: u64) -> Dot<usize> {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use clocks::dots::DottedVersionVector;
 use clocks::wire::Wire;
-use clocks::{Causality, ClockError, Defect, Dot, DottedVersionVector, VersionVector};
+use clocks::{Causality, ClockError, Defect, Dot, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
 type Stamp = DottedVersionVector<u8>;

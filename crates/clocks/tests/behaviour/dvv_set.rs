@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use clocks::dots::{DvvSet, ReadContext};
 use clocks::wire::Wire;
-use clocks::{Actor, Causality, ClockError, Defect, DvvSet, ReadContext};
+use clocks::{Actor, Causality, ClockError, Defect};
 use quickcheck::{Arbitrary, Gen};
 
 type Set = DvvSet<u8, u64>;

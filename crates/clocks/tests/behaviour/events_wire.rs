@@ -1,9 +1,9 @@
 //! The wire encoding of dots, Lamport times and sorted actor IDs.
 
+use clocks::delta::Span;
+use clocks::dots::DotSet;
 use clocks::wire::{Wire, WireActor};
-use clocks::{
-    Actor, ClockError, Defect, Dot, DotSet, Lamport, LamportStamp, Roster, Span, VersionVector,
-};
+use clocks::{Actor, ClockError, Defect, Dot, Lamport, LamportStamp, Roster, VersionVector};
 
 fn round_trips<T: Wire + PartialEq + std::fmt::Debug>(value: &T) {
     let bytes = value.to_bytes();

@@ -1,10 +1,9 @@
 //! Clocks and cuts of another roster or epoch are rejected.
 
+use clocks::broadcast::Stability;
+use clocks::specialized::MatrixClock;
 use clocks::wire::Wire;
-use clocks::{
-    Causality, ClockError, Defect, MatrixClock, NamedClock, Roster, Stability, VectorClock,
-    VersionVector,
-};
+use clocks::{Causality, ClockError, Defect, NamedClock, Roster, VectorClock, VersionVector};
 
 fn roster(epoch: u64, actors: &[&'static str]) -> Roster<&'static str> {
     Roster::new(epoch, actors.iter().copied()).unwrap()

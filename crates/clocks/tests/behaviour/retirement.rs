@@ -1,7 +1,9 @@
 //! Actor retirement: it requires a stable cut, and preserves the order of clocks.
 
+use clocks::broadcast::Stability;
+use clocks::specialized::MatrixClock;
 use clocks::wire::Wire;
-use clocks::{Causality, ClockError, Dot, MatrixClock, Roster, Stability, VectorClock};
+use clocks::{Causality, ClockError, Dot, Roster, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
 /// A random number below `bound`.

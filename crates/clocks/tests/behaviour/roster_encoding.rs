@@ -1,7 +1,9 @@
 //! Wire and serde encodings of rosters and matrix clocks.
 
+use clocks::broadcast::Stability;
+use clocks::specialized::MatrixClock;
 use clocks::wire::{Wire, write_u64};
-use clocks::{Actor, ClockError, Defect, MatrixClock, Roster, Stability};
+use clocks::{Actor, ClockError, Defect, Roster};
 use quickcheck::{Arbitrary, Gen};
 
 fn rosters() -> Vec<Roster<u64>> {
@@ -127,9 +129,12 @@ fn serde_enforces_constructor_invariants() {
     }
 
     let stamp = clocks::VectorClock::from_counters(&[3, 1]).unwrap();
-    let message = clocks::CausalMessage { from: 1, stamp, message: "m".to_string() };
+    let message = clocks::broadcast::CausalMessage { from: 1, stamp, message: "m".to_string() };
     let text = serde_json::to_string(&message).unwrap();
-    assert_eq!(serde_json::from_str::<clocks::CausalMessage<String>>(&text).unwrap(), message);
+    assert_eq!(
+        serde_json::from_str::<clocks::broadcast::CausalMessage<String>>(&text).unwrap(),
+        message
+    );
     let text = serde_json::to_string(&matrix()).unwrap();
     assert_eq!(serde_json::from_str::<MatrixClock>(&text).unwrap(), matrix());
 

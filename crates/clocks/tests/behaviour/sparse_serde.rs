@@ -1,7 +1,9 @@
 //! Serde encodings of version vectors, deltas and dot sets.
 #![cfg(feature = "serde")]
 
-use clocks::{Delta, Dot, DotContext, DotSet, Span, VectorClock, VectorDelta, VersionVector};
+use clocks::delta::{Delta, Span, VectorDelta};
+use clocks::dots::{DotContext, DotSet};
+use clocks::{Dot, VectorClock, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
 fn vector(g: &mut Gen) -> VersionVector<u8> {

@@ -3,10 +3,12 @@
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
+use clocks::delta::Span;
+use clocks::dots::{DotContext, DotSet, DottedVersionVector};
 use clocks::itc::{DEPTH_MAX, Events, Stamp};
 use clocks::{
-    Actor, ArrayClock, Causality, ClockError, Defect, Dot, DotContext, DotSet, DottedVersionVector,
-    HlcStamp, Lamport, LamportStamp, NamedClock, Roster, Span, VectorClock, VersionVector,
+    Actor, ArrayClock, Causality, ClockError, Defect, Dot, HlcStamp, Lamport, LamportStamp,
+    NamedClock, Roster, VectorClock, VersionVector,
 };
 use quickcheck::{Arbitrary, Gen};
 

@@ -1,7 +1,8 @@
 //! `TreeClock` agrees with `VectorClock`.
 #![cfg(feature = "tree-clock")]
 
-use clocks::{Causality, ClockError, TreeClock, VectorClock};
+use clocks::specialized::TreeClock;
+use clocks::{Causality, ClockError, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
 fn below(rng: &mut Gen, bound: usize) -> usize {

@@ -1,7 +1,8 @@
 //! Comparisons of truncated vectors are sound and as precise as possible.
 
+use clocks::specialized::{Truncated, TruncatedOrder};
 use clocks::wire::Wire;
-use clocks::{Causality, ClockError, Defect, Dot, Truncated, TruncatedOrder, VersionVector};
+use clocks::{Causality, ClockError, Defect, Dot, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
 type Vector = VersionVector<u8>;

@@ -3,11 +3,10 @@
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
+use clocks::delta::{Delta, VectorDelta};
+use clocks::dots::{DotContext, DotSet};
 use clocks::wire::{Wire, write_count};
-use clocks::{
-    Causality, ClockError, Defect, Delta, Dot, DotContext, DotSet, NamedClock, Roster, VectorClock,
-    VectorDelta, VersionVector,
-};
+use clocks::{Causality, ClockError, Defect, Dot, NamedClock, Roster, VectorClock, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
 const SEEDS: u64 = 3_000;

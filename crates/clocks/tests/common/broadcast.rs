@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use clocks::{CausalBuffer, VectorClock};
+use clocks::VectorClock;
+use clocks::broadcast::CausalBuffer;
 use quickcheck::{Arbitrary, Gen};
 
 /// A broadcast message. `after` is its causal history, against which delivery order is checked.

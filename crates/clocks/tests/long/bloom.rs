@@ -1,8 +1,9 @@
 //! Tests Bloom clocks against vector clocks in random executions: "concurrent" is always correct,
 //! and the false-positive rate of "before" matches the prediction.
 
+use clocks::specialized::{BloomClock, BloomOrder};
 use clocks::wire::Wire;
-use clocks::{BloomClock, BloomOrder, Causality, ClockError, Defect, Dot, VectorClock};
+use clocks::{Causality, ClockError, Defect, Dot, VectorClock};
 use quickcheck::{Arbitrary, Gen};
 
 /// The exact clock and the Bloom clock of one event.

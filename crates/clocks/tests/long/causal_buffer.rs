@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::broadcast::{SentMessage, below, broadcast, check_next, listener};
-use clocks::{CausalBuffer, Receipt};
+use clocks::broadcast::{CausalBuffer, Receipt};
 use quickcheck::Gen;
 use transport::testing::times;
 

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use clocks::{Causality, ClockError, Dot, DotContext, DotSet, Span, VersionVector};
+use clocks::delta::Span;
+use clocks::dots::{DotContext, DotSet};
+use clocks::{Causality, ClockError, Dot, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
 use transport::testing::times;

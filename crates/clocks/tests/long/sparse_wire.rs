@@ -1,10 +1,9 @@
 //! The wire encoding of version vectors, deltas and dot sets round-trips and is canonical.
 
+use clocks::delta::{Delta, Span, VectorDelta};
+use clocks::dots::{DotContext, DotSet};
 use clocks::wire::{Reader, Wire, WireActor, write_count, write_u64};
-use clocks::{
-    Actor, ClockError, Defect, Delta, Dot, DotContext, DotSet, Span, VectorClock, VectorDelta,
-    VersionVector,
-};
+use clocks::{Actor, ClockError, Defect, Dot, VectorClock, VersionVector};
 use quickcheck::{Arbitrary, Gen};
 
 use transport::testing::times;

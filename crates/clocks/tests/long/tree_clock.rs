@@ -2,7 +2,8 @@
 
 #![cfg(feature = "tree-clock")]
 
-use clocks::{TreeClock, VectorClock};
+use clocks::VectorClock;
+use clocks::specialized::TreeClock;
 use quickcheck::{Arbitrary, Gen};
 
 use transport::testing::times;

@@ -5,7 +5,8 @@
 //! | `acknowledged-is-durable` | the disk has each entry that a node acknowledges, or counts as durable |
 //! | `acknowledged-is-kept` | a follower keeps the entries that it has acknowledged in its current term, also across a restart |
 
-use raft_core::{Command, Log, Message, Position, Raft, Record, Role, Term, Verdict};
+use raft_core::parts::Verdict;
+use raft_core::{Command, Log, Message, Position, Raft, Record, Role, Term};
 use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;

@@ -13,7 +13,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raft_core::{Command, Index, Members, Message, Raft, Role, Term, Verdict};
+use raft_core::parts::Verdict;
+use raft_core::{Command, Index, Members, Message, Raft, Role, Term};
 use simulator::Violation;
 use transport::sorted::SortedMap;
 use transport::{NodeId, Time};

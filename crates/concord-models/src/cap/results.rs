@@ -1,6 +1,8 @@
 //! Results of the partition experiments on one protocol, as plain data.
 
-use cap_model::{Cell, ControlKind, Operation, Side};
+use cap_model::evidence::ControlKind;
+use cap_model::measure::Cell;
+use cap_model::{Operation, Side};
 use transport::NodeId;
 
 use super::shapes::Family;

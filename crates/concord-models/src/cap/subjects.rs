@@ -21,10 +21,9 @@ pub(crate) use registers::{PartialSubject, StrongSubject};
 
 #[cfg(test)]
 mod tests {
+    use cap_model::measure::Availability;
     use cap_model::pacelc::{Injection, derive};
-    use cap_model::{
-        Adversary, Availability, Forecast, Operation, Settings, Subject, forecast, link_states,
-    };
+    use cap_model::{Adversary, Forecast, Operation, Settings, Subject, forecast, link_states};
 
     use super::common::{majority, members};
     use super::*;

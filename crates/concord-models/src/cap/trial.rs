@@ -1,9 +1,8 @@
 //! Parallel execution of all partition experiments on one protocol.
 
-use cap_model::{
-    Adversary, CapError, Control, Finding, Measurement, Operation, Refutation, Settings, Shape,
-    Side, Subject, Witness, splits,
-};
+use cap_model::evidence::{Control, Finding, Refutation};
+use cap_model::measure::Measurement;
+use cap_model::{Adversary, CapError, Operation, Settings, Shape, Side, Subject, Witness, splits};
 use rayon::prelude::*;
 
 use super::protocol::Protocol;
@@ -123,7 +122,7 @@ fn measurement(
     let shape = measured.shape.to_string();
     let cells =
         measured.cells.iter().map(|cell| CellRow { family, shape: shape.clone(), cell: *cell });
-    let trial = |trial: &cap_model::Trial<_>| TrialRow {
+    let trial = |trial: &cap_model::measure::Trial<_>| TrialRow {
         shape: shape.clone(),
         text: match &trial.result {
             Ok(answered) => format_operation(subject, answered.operation, answered),

@@ -4,11 +4,10 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
+use consistency::history::{ProcessId, Recorder};
+use consistency::model::{KeyValue, KvInput, KvOutput, Object, ObjectInput, ObjectOutput};
 use consistency::strong::{Config, Event, Request, Store};
-use consistency::{
-    KeyValue, KvInput, KvOutput, Limits, Object, ObjectInput, ObjectOutput, ProcessId, Recorder,
-    Value, Verdict,
-};
+use consistency::{Limits, Value, Verdict};
 use explorer::{Clients, ExploreError, Explorer};
 use transport::{NodeId, RequestId};
 

@@ -4,7 +4,7 @@ use core::fmt::Debug;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use consistency::space_time::{Row, SpaceTime};
+use consistency::report::space_time::{Row, SpaceTime};
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
 use transport::{Describe, NodeId};
 

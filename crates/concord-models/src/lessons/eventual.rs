@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use consistency::eventual::{CausalContext, Config, Event, EventualStore, Request};
-use consistency::space_time::SpaceTime;
+use consistency::report::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use consistency::space_time::SpaceTime;
+use consistency::report::space_time::SpaceTime;
 use paxos_core::{Config, Event, Paxos, Request};
 use quorum::QuorumSystem;
 use simulator::{Workload, WorkloadContext};

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use consistency::space_time::SpaceTime;
+use consistency::report::space_time::SpaceTime;
 use raft_core::{Config, Event, Members, Outcome, Raft, Request};
 use simulator::{Workload, WorkloadContext};
 use transport::sorted::SortedMap;

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use consistency::space_time::{Cell, Event, NodeState, Row, SpaceTime};
+use consistency::report::space_time::{Cell, Event, NodeState, Row, SpaceTime};
 use simulator::{Violation, Workload, WorkloadContext};
 use snapshot::bank::{Bank, Transfer};
-use snapshot::{
-    Clocked, Cloned, Fifo, FifoConfig, FifoEvent, Journaled, Paged, SnapshotConfig, SnapshotEvent,
-    SnapshotRequest, Snapshotting, Traced, TracedConfig,
-};
+use snapshot::fifo::{Fifo, FifoConfig, FifoEvent};
+use snapshot::trace::{Clocked, Traced, TracedConfig};
+use snapshot::verify::{Journaled, Paged};
+use snapshot::{Cloned, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 use transport::{NodeId, Process, RequestId};
 
 use super::{Chapter, Script, text_contains, text_contains_at};

@@ -1,13 +1,14 @@
 //! `concord ctl rescue`: forced recovery on one node, after quorum loss or when no node can apply an entry.
 //!
 //! It edits the data directory of a stopped node, because there is no leader to execute a command.
-//! `raft_core::Rescue` documents the rules.
+//! `raft_core::forced_recovery::Rescue` documents the rules.
 
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core::{Config, Index, Members, Position, Rescue};
+use raft_core::forced_recovery::Rescue;
+use raft_core::{Config, Index, Members, Position};
 use redis_machine::Node;
 use runtime::StoppedLog;
 use transport::{NodeId, Process, Stored};

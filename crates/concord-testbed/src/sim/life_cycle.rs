@@ -17,7 +17,8 @@ use simulator::{Environment, EnvironmentPlan, Outcome, Settings, Tape};
 use simulator_lifecycle::{
     BadSelection, Enumeration, Host, HostConfig, Operator, Plan, Simulation,
 };
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::server::Server;
 use crate::error::TestbedError;

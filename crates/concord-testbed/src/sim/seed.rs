@@ -6,7 +6,8 @@ use concord_models::explore::weaknesses;
 use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, Fault, FaultPlan, FaultSet, SlowSteps, Tape};
 use simulator_lifecycle::Plan;
-use transport::{Choose, with_weakness};
+use transport::environment::Choose;
+use transport::with_weakness;
 
 use super::life_cycle;
 use super::systems::Protocol;

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cap_model::{Availability, Consistency, ControlKind, Latency, Operation, Settings, Side};
+use cap_model::evidence::ControlKind;
+use cap_model::measure::{Availability, Consistency, Latency};
+use cap_model::{Operation, Settings, Side};
 use concord_models::cap::{CaseRow, CellRow, ControlRow, Family, Found, Results};
 use serde_json::{Value, json};
 

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use cap_model::{Consistency, Latency, Operation};
+use cap_model::Operation;
+use cap_model::measure::{Consistency, Latency};
 use concord_models::cap::Family;
 
 use super::report::{Report, availability_name};

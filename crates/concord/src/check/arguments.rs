@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use consistency::{Consistency, Format};
+use consistency::Format;
+use consistency::verdict::Consistency;
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;

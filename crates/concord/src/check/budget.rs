@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use consistency::{
-    Checked, HistoryKeys, Judgement, Limits, Timeout, UnknownReason, Value, Verdict,
-};
+use consistency::classification::Timeout;
+use consistency::history::HistoryKeys;
+use consistency::linearizable::Checked;
+use consistency::verdict::{Judgement, UnknownReason};
+use consistency::{Limits, Value, Verdict};
 use indicatif::{ProgressBar, ProgressStyle};
 use rayon::prelude::*;
 

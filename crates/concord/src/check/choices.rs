@@ -1,7 +1,7 @@
 //! Options that resolve ambiguous notation in a history.
 
 use clap::ValueEnum;
-use consistency::KeyPlace;
+use consistency::history::KeyPlace;
 
 use super::models::ModelName;
 

@@ -6,13 +6,14 @@
 
 use std::time::Instant;
 
-use consistency::properties::convergence_of_last_reads;
+use consistency::history::Operation;
+use consistency::model::{Object, ObjectInput, ObjectOutput};
+use consistency::properties::{
+    Converged, FinalAnswer, convergence, convergence_of_last_reads, final_answers,
+};
 use consistency::report::Report;
 use consistency::transactions::Transactions;
-use consistency::{
-    Converged, FinalAnswer, Judgement, Object, ObjectInput, ObjectOutput, Operation, convergence,
-    final_answers,
-};
+use consistency::verdict::Judgement;
 
 use super::budget::Budget;
 use super::finding::Finding;
@@ -50,7 +51,7 @@ pub(super) fn decide(
         is_minimal: judgement.anomaly().is_some_and(|anomaly| anomaly.is_minimal),
         reason: budget.unknown_reason(&judgement),
         ..Finding::new(
-            Some(consistency::Notation::name(model)),
+            Some(consistency::model::Notation::name(model)),
             Property::Convergence.name(),
             operations.len(),
             seconds,

@@ -2,12 +2,13 @@
 
 use std::time::Instant;
 
+use consistency::classification::check_all_transactions_within;
+use consistency::history::{EventKind, Function, Recorded};
+use consistency::model::Object;
 use consistency::report::Report;
 use consistency::transactions::{self, Transactions};
-use consistency::{
-    Consistency, EventKind, Format, Function, History, Judgement, Object, Recorded, UnknownReason,
-    check_all_transactions_within,
-};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
+use consistency::{Format, History};
 
 use super::budget::Budget;
 use super::choices::NilReads;

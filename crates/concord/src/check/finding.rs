@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use consistency::Value;
+use consistency::history::OperationId;
+use consistency::linearizable::Method;
 use consistency::report::{Finding as Verdict, Report};
-use consistency::{Method, OperationId, Value};
 use serde::{Deserialize, Serialize};
 
 use super::successes::{Functions, Successes};

@@ -3,8 +3,9 @@
 //! The figures are peaks measured on a 64-bit machine, rounded up. They are charged before the data
 //! is built, because building it cannot be interrupted.
 
+use consistency::history::{Operation, RecordedReader};
+use consistency::model::{ObjectInput, ObjectOutput};
 use consistency::transactions::Transactions;
-use consistency::{ObjectInput, ObjectOutput, Operation, RecordedReader};
 
 use super::models::ModelName;
 use super::options::Property;

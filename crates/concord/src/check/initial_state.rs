@@ -4,7 +4,10 @@
 //! exists for every initial state of the registers in the evidence. Otherwise another initial state
 //! gives the verdict.
 
-use consistency::{Consistency, History, Object, Source};
+use consistency::History;
+use consistency::classification::Source;
+use consistency::model::Object;
+use consistency::verdict::Consistency;
 
 use super::budget::Budget;
 use super::finding::Finding;

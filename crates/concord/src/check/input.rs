@@ -4,7 +4,8 @@ use std::fs::File;
 use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
 use std::path::Path;
 
-use consistency::{Annotations, Error, EventKind, Format, Recorded, RecordedReader, Value};
+use consistency::history::{Annotations, EventKind, Recorded, RecordedReader};
+use consistency::{Error, Format, Value};
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use consistency::{
-    Event, EventKind, Function, History, KeyPlace, Object, OperationId, ProcessId, Value,
-};
+use consistency::history::{Event, EventKind, Function, KeyPlace, OperationId, ProcessId};
+use consistency::model::Object;
+use consistency::{History, Value};
 
 use super::choices::{Keys, NilReads};
 use super::models::ModelName;

@@ -1,8 +1,11 @@
 //! Hints for transaction histories: preexisting rows, and isolation levels that other tools name
 //! differently.
 
+use consistency::classification::ModelMap;
+use consistency::history::OperationId;
 use consistency::transactions::{Ending as End, MicroOperation, Transactions, check};
-use consistency::{Consistency, Format, ModelMap, OperationId, Value};
+use consistency::verdict::Consistency;
+use consistency::{Format, Value};
 
 use super::budget::Budget;
 use super::finding::Finding;

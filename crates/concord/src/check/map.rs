@@ -1,10 +1,10 @@
 //! `--consistency all`: checks every consistency model, and reports the strongest that hold.
 
+use consistency::causal::Certificate;
+use consistency::classification::{MapRow, ModelMap, Proof, Source};
+use consistency::history::OperationId;
 use consistency::report::{Finding as Verdict, Report};
-use consistency::{
-    Consistency, Judgement, MapRow, ModelMap, OperationId, Proof, Source, UnknownReason,
-    causal::Certificate,
-};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
 
 use super::budget::Budget;
 use super::finding::{Finding, ModelVerdicts};

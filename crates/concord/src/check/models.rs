@@ -3,7 +3,10 @@
 use std::collections::BTreeSet;
 
 use clap::ValueEnum;
-use consistency::{EventKind, Function, History, KeyPlace, Object, Value, Workload};
+use consistency::history::{EventKind, Function, KeyPlace};
+use consistency::model::Object;
+use consistency::properties::Workload;
+use consistency::{History, Value};
 
 use crate::exit::BadInput;
 

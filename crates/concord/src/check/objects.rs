@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use consistency::Verdict;
 use consistency::causal::{self, Certificate};
+use consistency::classification::ModelMap;
+use consistency::history::{HistoryKeys, OperationId, Operations};
+use consistency::linearizable::{Checked, replay_sequential};
+use consistency::model::{Notation as _, Object};
 use consistency::report::Report;
 use consistency::transactions::Transactions;
-use consistency::{
-    Checked, Consistency, HistoryKeys, Judgement, ModelMap, Notation as _, Object, OperationId,
-    Operations, UnknownReason, Verdict, replay_sequential,
-};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
 
 use super::finding::{Finding, invalid_witness_reason};
 use super::job::Job;

@@ -1,6 +1,7 @@
 //! The options of a check, as plain data. `arguments` converts the command line into them.
 
-use consistency::{Consistency, Format};
+use consistency::Format;
+use consistency::verdict::Consistency;
 
 use super::choices::{Keys, NilReads, Order};
 use super::models::ModelName;

@@ -6,9 +6,9 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use clap::ValueEnum;
-use consistency::{
-    Consistency, Error, Event, Format, Function, KeyPlace, Recorded, RecordedReader, Value,
-};
+use consistency::history::{Event, Function, KeyPlace, Recorded, RecordedReader};
+use consistency::verdict::Consistency;
+use consistency::{Error, Format, Value};
 use flate2::Crc;
 
 use super::choices::Keys;

@@ -2,8 +2,10 @@
 
 use std::time::Instant;
 
+use consistency::History;
+use consistency::model::Set;
+use consistency::properties::visibility_in_history;
 use consistency::report::Report;
-use consistency::{History, Set, visibility_in_history};
 
 use super::finding::Finding;
 use super::models::ModelName;

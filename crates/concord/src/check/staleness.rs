@@ -4,12 +4,12 @@
 
 use std::time::Instant;
 
+use consistency::history::Operations;
+use consistency::model::{Notation as _, Object};
+use consistency::properties::{staleness, verify_staleness};
 use consistency::report::Report;
 use consistency::transactions::Transactions;
-use consistency::{
-    Judgement, NotCheckable, Notation as _, Object, Operations, UnknownReason, staleness,
-    verify_staleness,
-};
+use consistency::verdict::{Judgement, NotCheckable, UnknownReason};
 
 use super::finding::{Finding, invalid_witness_reason};
 use super::job::Job;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{Function, History, Outcomes};
+use consistency::History;
+use consistency::history::{Function, Outcomes};
 use serde::{Deserialize, Serialize};
 
 use crate::exit::Ending;

@@ -3,8 +3,9 @@
 //!
 //! A write that timed out has not failed: it may have taken effect.
 
+use consistency::History;
+use consistency::history::OperationId;
 use consistency::transactions::{Ending as End, MicroOperation, Transaction, Transactions};
-use consistency::{History, OperationId};
 
 use super::choices::NilReads;
 use super::finding::Finding;

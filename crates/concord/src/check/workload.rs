@@ -2,8 +2,9 @@
 
 use std::time::Instant;
 
+use consistency::History;
+use consistency::properties::Workload;
 use consistency::report::Report;
-use consistency::{History, Workload};
 
 use super::choices::Keys;
 use super::finding::Finding;

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use concord_testbed::sim::{Faults, Scenario, Situations, Tally};
-use consistency::write_json_lines;
+use consistency::history::write_json_lines;
 use indicatif::{ProgressBar, ProgressState, ProgressStyle};
 use rayon::prelude::*;
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use concord_testbed::sim::{Artefact, Scenario, hash_text};
-use consistency::Consistency;
+use consistency::verdict::Consistency;
 use serde_json::{Value, json};
 use simulator::{Fault, FaultSet};
 

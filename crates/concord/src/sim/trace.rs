@@ -1,7 +1,7 @@
 //! Output of a single run: a text trace, and an HTML report with its space-time diagram.
 
 use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
-use consistency::space_time::SpaceTime;
+use consistency::report::space_time::SpaceTime;
 use simulator::Tape;
 
 use crate::exit::{BadInput, Ending};

@@ -14,9 +14,11 @@ use raft_core::{Index, Role, Term};
 use simulator::{
     Fault, FaultPlan, FaultSet, Settings, Tape, Violation, Workload, WorkloadContext, run,
 };
+use snapshot::fifo::{Fifo, FifoConfig, FifoEvent};
+use snapshot::trace::{Clocked, Stamped, Timed, Traced, TracedConfig};
+use snapshot::verify::verify_cut;
 use snapshot::{
-    Clocked, Fifo, FifoConfig, FifoEvent, GlobalSnapshot, Recorder, SnapshotConfig, SnapshotEvent,
-    SnapshotRequest, Snapshotting, Stamped, Timed, Traced, TracedConfig, verify_cut,
+    GlobalSnapshot, Recorder, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting,
 };
 use transport::{Bytes, NodeId, Process, RequestId};
 

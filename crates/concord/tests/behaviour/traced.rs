@@ -8,7 +8,7 @@ use simulator::{
     Cluster, FaultPlan, FaultSet, Observer, Settings, Tape, Violation, Workload, WorkloadContext,
     run,
 };
-use snapshot::{Traced, TracedConfig};
+use snapshot::trace::{Traced, TracedConfig};
 use transport::{NodeId, RequestId};
 
 const NODES: u32 = 3;

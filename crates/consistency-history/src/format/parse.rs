@@ -44,8 +44,9 @@ pub fn parse(bytes: &[u8], format: Format) -> Result<History, Error> {
 /// [`Error::KeyOfTwoKinds`], and [`Error::TwoSessions`].
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, Recorded, parse_recorded};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::Format;
+/// use consistency::history::{Recorded, parse_recorded};
 ///
 /// let text = b"{:type :invoke, :value [[:append 1 7] [:r 2 nil]]} {:type :ok, :value [[:append 1 7] [:r 2 [3]]]}";
 /// let recorded = parse_recorded(text, Format::JepsenEdn)?;

@@ -39,8 +39,9 @@ const EAGER_BYTES: usize = 4096;
 /// operations or concatenated logs, which [`RecordedReader`] sorts.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, Reader};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::Format;
+/// use consistency::history::Reader;
 ///
 /// let mut reader = Reader::new(Format::JepsenEdn);
 /// let mut functions = Vec::new();
@@ -103,8 +104,9 @@ impl Reader {
 /// [`Reader`].
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, Recorded, RecordedReader};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::Format;
+/// use consistency::history::{Recorded, RecordedReader};
 ///
 /// let mut reader = RecordedReader::new(Format::Plume);
 /// for byte in b"w(0,1,0,0)\nr(0,1,1,1)\n" {
@@ -142,14 +144,15 @@ impl RecordedReader {
     /// processes) memory.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Recorded, RecordedReader};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::{Recorded, RecordedReader};
     ///
     /// let text = br#"{"process":0,"type":"invoke","f":"put","key":"x","value":1}
     /// {"process":1,"type":"invoke","f":"get","key":"y"}
     /// {"process":0,"type":"ok","f":"put","key":"x","value":1}
     /// "#;
-    /// let mut is_wanted = |call: &consistency::Event| call.key == Some("x".into());
+    /// let mut is_wanted = |call: &consistency::history::Event| call.key == Some("x".into());
     /// let mut reader = RecordedReader::new(Format::JsonLines);
     /// reader.feed_selected(text, &mut is_wanted)?;
     /// let Recorded::Operations(history) = reader.finish_selected(&mut is_wanted)? else { panic!() };
@@ -208,8 +211,9 @@ impl RecordedReader {
     /// about 50 times the memory of its text.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Error, Format, RecordedReader};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::RecordedReader;
+    /// use consistency::{Error, Format};
     ///
     /// let mut reader = RecordedReader::new(Format::JepsenEdn).with_element_limit(16);
     /// let fed = reader.feed(b"{:process 0, :type :invoke, :f :read}");
@@ -244,8 +248,9 @@ impl RecordedReader {
     /// skewed.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Recorded, RecordedReader};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::{Recorded, RecordedReader};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :read, :time 9} {:process 0, :type :ok, :f :read, :time 7}";
     /// let mut reader = RecordedReader::new(Format::JepsenEdn).in_order_of_lines();
@@ -264,8 +269,9 @@ impl RecordedReader {
     /// [`Error::StepsDiffer`], with both numbers. Call it before the first chunk.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, RecordedReader};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::RecordedReader;
     ///
     /// let mut reader = RecordedReader::new(Format::JepsenEdn).counting_steps();
     /// let text = b"{:type :invoke, :value [[:r 1 nil] [:w 1 5]]}\n{:type :ok, :value [[:w 1 5]]}\n";

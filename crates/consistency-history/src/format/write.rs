@@ -14,9 +14,10 @@ use crate::{
 /// The history as JSON lines. [`parse`](crate::parse) gives an equal history. O(length).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, History, KeyValue, KvInput, KvOutput, ProcessId, Recorder, Value};
-/// use consistency::{parse, write_json_lines};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::history::{ProcessId, Recorder, write_json_lines};
+/// use consistency::model::{KeyValue, KvInput, KvOutput};
+/// use consistency::{Format, History, Value, parse};
 ///
 /// let mut recorder = Recorder::new();
 /// let put = recorder.invoke(ProcessId(0), KvInput::put("x", 3), 17)?;
@@ -74,8 +75,9 @@ fn write_event(out: &mut String, event: &Event, index: Option<usize>) -> fmt::Re
 /// error are transaction numbers, from 1.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, Recorded, parse_recorded, write_transactions};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::Format;
+/// use consistency::history::{Recorded, parse_recorded, write_transactions};
 ///
 /// let text = r#"{"process":0,"type":"invoke","f":"txn","value":[["append","x",1],["r","x",null]]}
 /// {"process":0,"type":"ok","f":"txn","value":[["append","x",1],["r","x",[1]]]}

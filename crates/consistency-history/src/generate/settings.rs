@@ -3,8 +3,8 @@
 /// The parameters of a history.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::generate::Settings;
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::generate::Settings;
 ///
 /// let broken = Settings { faults: 1, faults_from: 900, ..Settings::default() };
 /// assert_eq!(broken.operations, 1_000);

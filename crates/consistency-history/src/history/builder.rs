@@ -25,8 +25,10 @@ use crate::{
 /// Errors are reported in event order, by the first invalid event.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{CasRegister, Format, OperationsBuilder, Reader, Value};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::history::{OperationsBuilder, Reader};
+/// use consistency::model::CasRegister;
+/// use consistency::{Format, Value};
 ///
 /// let model = CasRegister::new(Value::Nil);
 /// let mut reader = Reader::new(Format::JsonLines);

@@ -8,8 +8,8 @@ use crate::{ProcessId, Value};
 /// The kind of an event.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::EventKind;
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::EventKind;
 ///
 /// assert_eq!(EventKind::from_name("info"), Some(EventKind::Info));
 /// assert_eq!(EventKind::Info.name(), "info");
@@ -55,8 +55,8 @@ impl EventKind {
 /// The function that an operation calls.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::Function;
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::Function;
 ///
 /// assert_eq!(Function::from_name("cas"), Function::Cas);
 /// assert_eq!(Function::from_name("drain").name(), "drain");
@@ -175,8 +175,9 @@ impl fmt::Display for Function {
 /// One event of a history, untyped. A [`Notation`](crate::Notation) gives it a meaning.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Event, EventKind, Function, ProcessId, Value};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::Value;
+/// use consistency::history::{Event, EventKind, Function, ProcessId};
 ///
 /// let call = Event {
 ///     process: ProcessId(0),

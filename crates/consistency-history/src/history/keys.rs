@@ -15,8 +15,9 @@ use crate::{Error, Value};
 /// Where the events of a history store their key.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, KeyPlace, parse};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::KeyPlace;
+/// use consistency::{Format, parse};
 ///
 /// let text = b"{:process 0, :type :invoke, :f :read, :value [3 nil]} {:process 0, :type :ok, :f :read, :value [3 1]}";
 /// let history = parse(text, Format::JepsenEdn)?;
@@ -41,8 +42,9 @@ impl KeyPlace {
     /// [`KeyPlace::Unclear`].
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, KeyPlace, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::KeyPlace;
+    /// use consistency::{Format, parse};
     ///
     /// let history = parse(b"{:process 0, :type :invoke, :f :read, :value [3 nil]}", Format::JepsenEdn)?;
     /// assert_eq!(KeyPlace::Unclear.after(&history.events()[0]), KeyPlace::Value);
@@ -127,8 +129,9 @@ impl History {
     /// Treats every read that returned nil as having an unknown result, as Knossos does. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Register, Value, parse};
+    /// # mod consistency { pub use consistency_history::{self as model, *}; }
+    /// use consistency::model::Register;
+    /// use consistency::{Format, Value, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :read} {:process 0, :type :ok, :f :read, :value nil}";
     /// let register = Register::new(Value::Int(0));

@@ -11,8 +11,10 @@ const ANCHOR_EVERY: usize = 64;
 /// The line of each event or transaction in its file, in the order of the file.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{CasRegister, Lines, OperationsBuilder, Value};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::Value;
+/// use consistency::history::{Lines, OperationsBuilder};
+/// use consistency::model::CasRegister;
 ///
 /// let model = CasRegister::new(Value::Nil);
 /// let (_, lines): (_, Lines) = OperationsBuilder::new(&model).finish();

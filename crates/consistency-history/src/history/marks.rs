@@ -59,8 +59,8 @@ impl Function {
     /// Whether this function returns a result in every model, as a read does.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::Function;
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::Function;
     ///
     /// assert!(Function::Dequeue.has_result() && !Function::Put.has_result());
     /// ```
@@ -75,8 +75,9 @@ impl History {
     /// recovery from all faults in this way. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, OperationId, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::OperationId;
+    /// use consistency::{Format, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :read} {:process 1, :type :invoke, :f :read, :final? true}";
     /// assert_eq!(parse(text, Format::JepsenEdn)?.final_operations(), [OperationId(1)]);
@@ -93,8 +94,9 @@ impl History {
     /// without its messages. Their results constrain nothing. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, OperationId, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::OperationId;
+    /// use consistency::{Format, parse};
     ///
     /// let read = |end: &str| format!("{{:process 0, :type :invoke, :f :read}} {{:process 0, :type :ok, :f :read {end}}}");
     /// let history = parse((read(":value nil") + &read("")).as_bytes(), Format::JepsenEdn)?;
@@ -113,8 +115,9 @@ impl History {
     /// of it returned `true`. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Function, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::Function;
+    /// use consistency::{Format, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :put, :value 1} {:process 0, :type :ok, :f :put}";
     /// let mut history = parse(text, Format::JepsenEdn)?;

@@ -14,8 +14,9 @@ impl History {
     /// counts only for a function that returns a value. It stops at the first match.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Function, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::Function;
+    /// use consistency::{Format, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :ok, :f :write, :value 1}";
     /// let history = parse(text, Format::JepsenEdn)?;

@@ -35,8 +35,9 @@ pub type OperationOf<M> = Operation<<M as Model>::Input, <M as Model>::Output>;
 /// [`History::iter`] and [`History::call_and_end`] do not.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Format, KeyValue, Value, parse};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::KeyValue;
+/// use consistency::{Format, Value, parse};
 ///
 /// let text = br#"
 /// {"process":0,"type":"invoke","f":"put","key":"x","value":3,"time":17}
@@ -103,8 +104,10 @@ impl History {
     /// process.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{History, KeyValue, KvInput, KvOutput, ProcessId, Recorder, Value};
+    /// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+    /// use consistency::history::{ProcessId, Recorder};
+    /// use consistency::model::{KeyValue, KvInput, KvOutput};
+    /// use consistency::{History, Value};
     ///
     /// let model = KeyValue::new(Value::Nil);
     /// let mut recorder = Recorder::new();
@@ -219,8 +222,9 @@ impl History {
     /// Iterates over the events, in order.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{EventKind, Format, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::EventKind;
+    /// use consistency::{Format, parse};
     ///
     /// let history = parse(b"{:process 0, :type :invoke, :f :read}", Format::JepsenEdn)?;
     /// assert!(history.iter().all(|event| event.kind == EventKind::Invoke));
@@ -240,8 +244,9 @@ impl History {
     /// The call and the completion of an operation, without a list of all events.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, OperationId, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::OperationId;
+    /// use consistency::{Format, parse};
     ///
     /// let history = parse(b"{:process 0, :type :invoke, :f :read}", Format::JepsenEdn)?;
     /// let (call, end) = history.call_and_end(OperationId(0)).ok_or("an operation")?;
@@ -268,8 +273,9 @@ impl History {
     /// The line of an operation's call in its file, from 1.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, OperationId, parse};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::history::OperationId;
+    /// use consistency::{Format, parse};
     ///
     /// let history = parse(b"\n{:process 0, :type :invoke, :f :read}", Format::JepsenEdn)?;
     /// assert_eq!(history.line_of(OperationId(0)), Some(2));

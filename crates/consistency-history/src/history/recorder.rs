@@ -12,8 +12,9 @@ use crate::{Completion, Error, Moment, Operation, OperationId, ProcessId};
 /// A rejected call of the [`Recorder`]: the error, and the value that was passed in.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{KvInput, KvOutput, ProcessId, Recorder};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{KvInput, KvOutput};
 ///
 /// let mut recorder: Recorder<KvInput, KvOutput> = Recorder::new();
 /// recorder.invoke(ProcessId(0), KvInput::get("x"), 0)?;
@@ -45,8 +46,9 @@ impl<T: fmt::Debug> core::error::Error for Refused<T> {
 /// recorder is the order of time. `time_ns` is only for display. Every call is O(log processes).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Completion, KvInput, KvOutput, ProcessId, Recorder};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::history::{Completion, ProcessId, Recorder};
+/// use consistency::model::{KvInput, KvOutput};
 ///
 /// let mut recorder = Recorder::new();
 /// let put = recorder.invoke(ProcessId(0), KvInput::put("x", 1), 10)?;

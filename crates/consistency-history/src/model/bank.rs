@@ -54,8 +54,9 @@ impl BankInput {
 /// moved.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Bank, BankInput, BankOutput, Model};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{Bank, BankInput, BankOutput};
 ///
 /// let bank = Bank::new([("a".into(), 5), ("b".into(), 0)]);
 /// let state = bank.initial(&());

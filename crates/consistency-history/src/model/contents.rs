@@ -32,8 +32,9 @@ type Group = Arc<[Chunk]>;
 /// words.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, Stack, PoolInput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{PoolInput, Stack};
 ///
 /// let empty = Stack.initial(&None);
 /// let full = Stack.step(&empty, &PoolInput::put(7), None).ok_or("a push is always allowed")?;

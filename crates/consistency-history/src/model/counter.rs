@@ -5,8 +5,8 @@ use crate::{Event, EventKind, Function, Model, Notation, Tally, Value};
 /// The input of a [`Counter`].
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{CounterCall, CounterInput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::{CounterCall, CounterInput};
 ///
 /// assert_eq!(CounterInput::add(-3).at("x").call, CounterCall::Add(-3));
 /// ```
@@ -62,8 +62,9 @@ impl CounterInput {
 /// A counter. In a history: `add` with an integer, and `read`.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Counter, CounterInput, CounterOutput, Model};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{Counter, CounterInput, CounterOutput};
 ///
 /// let model = Counter::new(0);
 /// let state = model.step(&0, &CounterInput::add(2), Some(&CounterOutput::Done));

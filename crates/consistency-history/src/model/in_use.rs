@@ -16,8 +16,9 @@ use crate::{
 /// contents explain: until a take finds it empty, any value may be pre-existing.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{InUse, Model, PoolInput, PoolOutput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{InUse, PoolInput, PoolOutput};
 ///
 /// let take = |state: &_, output| InUse::Queue.step(state, &PoolInput::take(), Some(&output));
 /// let before = InUse::Queue.initial(&None);
@@ -51,8 +52,9 @@ enum Earlier {
 /// One possible state of an [`InUse`] object.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{InUse, Model, Notation};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{InUse, Notation};
 ///
 /// let before = InUse::Stack.initial(&None);
 /// assert_eq!(InUse::Stack.write_state(&before), "[] and perhaps values from before");

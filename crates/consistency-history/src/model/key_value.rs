@@ -15,8 +15,8 @@ use crate::{
 /// The input of a key-value store.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::KvInput;
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::KvInput;
 ///
 /// let input = KvInput::cas("x", 1, 2);
 /// assert_eq!(input.key(), &"x".into());
@@ -123,8 +123,9 @@ pub enum KvOutput {
 /// A key-value store. The state is the value of one key; `Nil` is an absent key.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{KeyValue, KvInput, KvOutput, Model, Value};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::{KeyValue, KvInput, KvOutput};
+/// use consistency::{Model, Value};
 ///
 /// let store = KeyValue::new(Value::Nil);
 /// let absent = store.initial(&"x".into());
@@ -152,8 +153,9 @@ impl KeyValue {
     /// Overrides the initial values of these keys.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{KeyValue, Model, Value};
+    /// # mod consistency { pub use consistency_history::{self as model, *}; }
+    /// use consistency::model::KeyValue;
+    /// use consistency::{Model, Value};
     ///
     /// let store = KeyValue::new(Value::Nil).with_initials([("x".into(), 41.into())]);
     /// assert_eq!([store.initial(&"x".into()), store.initial(&"y".into())], [41.into(), Value::Nil]);
@@ -168,8 +170,9 @@ impl KeyValue {
     /// GET` and etcd's `prev_kv` do. The name of this model is `map`.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{KeyValue, KvInput, KvOutput, Model, Value};
+    /// # mod consistency { pub use consistency_history::{self as model, *}; }
+    /// use consistency::model::{KeyValue, KvInput, KvOutput};
+    /// use consistency::{Model, Value};
     ///
     /// let map = KeyValue::new(Value::Nil).answering_replaced_values();
     /// let (state, put) = (Value::Int(1), KvInput::put("x", 2));

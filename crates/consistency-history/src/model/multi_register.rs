@@ -16,8 +16,8 @@ use crate::{Event, EventKind, Function, Model, Notation, Value};
 /// The input of a [`MultiRegister`].
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{MultiInput, MultiStep};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::{MultiInput, MultiStep};
 ///
 /// let both = MultiInput::write([("x".into(), 1.into()), ("y".into(), 2.into())]);
 /// let MultiInput::Steps(steps) = both else { panic!() };
@@ -71,8 +71,9 @@ impl MultiInput {
 /// and a plain value, or `txn` with micro-operations `[["r","x",null],["w","y",2]]`.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, MultiInput, MultiOutput, MultiRegister, Value};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::{MultiInput, MultiOutput, MultiRegister};
+/// use consistency::{Model, Value};
 ///
 /// let model = MultiRegister::new(Value::Nil);
 /// let write = MultiInput::write([("x".into(), 1.into()), ("y".into(), 1.into())]);

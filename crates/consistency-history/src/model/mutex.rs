@@ -11,8 +11,9 @@ use crate::{Event, EventKind, Function, Model, Notation, ProcessId, Value};
 /// The input of a [`Mutex`] or an [`OwnedMutex`].
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{MutexInput, ProcessId};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::history::ProcessId;
+/// use consistency::model::MutexInput;
 ///
 /// let input = MutexInput::acquire(ProcessId(3)).at("x");
 /// assert_eq!(input.process, ProcessId(3));
@@ -61,8 +62,10 @@ impl MutexInput {
 /// A lock that any process may release. The state is whether it is held.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, Mutex, MutexInput, ProcessId};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::Model;
+/// use consistency::history::ProcessId;
+/// use consistency::model::{Mutex, MutexInput};
 ///
 /// let release = MutexInput::release(ProcessId(1));
 /// assert_eq!(Mutex.step(&true, &release, Some(&())), Some(false));
@@ -74,8 +77,10 @@ pub struct Mutex;
 /// A lock that only its holder may release. The state is the holder.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, MutexInput, OwnedMutex, ProcessId};
+/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
+/// use consistency::Model;
+/// use consistency::history::ProcessId;
+/// use consistency::model::{MutexInput, OwnedMutex};
 ///
 /// let release = MutexInput::release(ProcessId(1));
 /// assert_eq!(OwnedMutex.step(&Some(ProcessId(0)), &release, Some(&())), None);

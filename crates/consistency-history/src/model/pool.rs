@@ -12,8 +12,8 @@ use crate::{
 /// [`PriorityQueue`](crate::PriorityQueue).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::PoolInput;
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::PoolInput;
 ///
 /// let enqueue = PoolInput::put(1).at("jobs");
 /// assert_eq!(enqueue.key, Some("jobs".into()));
@@ -40,8 +40,9 @@ pub enum PoolCall {
 /// The output of a queue, a stack or a priority queue.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{FifoQueue, Model, PoolInput, PoolOutput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{FifoQueue, PoolInput, PoolOutput};
 ///
 /// let empty = FifoQueue.initial(&None);
 /// let dequeue = PoolInput::take();

@@ -7,8 +7,9 @@ use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 /// nothing.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, PoolInput, PoolOutput, PriorityQueue};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{PoolInput, PoolOutput, PriorityQueue};
 ///
 /// let mut state = PriorityQueue.initial(&None);
 /// for value in [3, 7, 5] {

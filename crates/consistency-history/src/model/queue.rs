@@ -6,8 +6,9 @@ use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 /// the queue is empty. An indeterminate dequeue may have taken the first value, or nothing.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{FifoQueue, Model, PoolInput, PoolOutput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{FifoQueue, PoolInput, PoolOutput};
 ///
 /// let mut state = FifoQueue.initial(&FifoQueue.key(&PoolInput::take()));
 /// for value in [1, 2] {

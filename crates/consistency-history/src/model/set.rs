@@ -11,8 +11,8 @@ use crate::{Contents, Event, EventKind, Function, Model, Notation, Role, Shape, 
 /// The input of a set.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::SetInput;
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::SetInput;
 ///
 /// let add = SetInput::add(1).at("members");
 /// assert_eq!(add.key, Some("members".into()));
@@ -43,8 +43,9 @@ pub enum SetCall {
 /// The output of a set.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, Set, SetInput, SetOutput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{Set, SetInput, SetOutput};
 ///
 /// let empty = Set.initial(&None);
 /// let remove = SetInput::remove(1);
@@ -102,8 +103,9 @@ impl SetInput {
 /// A set that starts empty.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, Set, SetInput, SetOutput};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{Set, SetInput, SetOutput};
 ///
 /// let add = SetInput::add(1);
 /// let state = Set.step(&Set.initial(&Set.key(&add)), &add, Some(&SetOutput::Done)).unwrap();

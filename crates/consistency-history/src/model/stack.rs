@@ -6,8 +6,9 @@ use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 /// empty. An indeterminate pop may have taken the top value, or nothing.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, PoolInput, PoolOutput, Stack};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{PoolInput, PoolOutput, Stack};
 ///
 /// let mut state = Stack.initial(&Stack.key(&PoolInput::take()));
 /// for value in [1, 2] {

@@ -11,8 +11,9 @@ use crate::{
 /// histories the function is `generate`, as in the workloads of Jepsen and Maelstrom.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, PoolInput, PoolOutput, UniqueIds};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{PoolInput, PoolOutput, UniqueIds};
 ///
 /// let (generate, id) = (PoolInput::take(), PoolOutput::Taken("a1".into()));
 /// let unused = UniqueIds.initial(&UniqueIds.key(&generate));

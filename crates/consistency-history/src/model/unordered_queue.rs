@@ -14,8 +14,9 @@ use crate::{
 /// The state also counts indeterminate takes, each of which may have removed one value.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Model, PoolInput, PoolOutput, UnorderedQueue};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::Model;
+/// use consistency::model::{PoolInput, PoolOutput, UnorderedQueue};
 ///
 /// let queue = UnorderedQueue;
 /// let put = |state, value: i64| queue.step(&state, &PoolInput::put(value), Some(&PoolOutput::Done));

@@ -17,8 +17,9 @@ use crate::{Event, EventKind, Function, Model, Notation, Value, intern::Mixer};
 /// multiply. A step costs O(keys used so far).
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{KeyValue, KvInput, Model, Value, Whole};
+/// # mod consistency { pub use consistency_history::{self as model, *}; }
+/// use consistency::model::{KeyValue, KvInput, Whole};
+/// use consistency::{Model, Value};
 ///
 /// let model = Whole::new(KeyValue::new(Value::Nil));
 /// assert_eq!(model.key(&KvInput::put("x", 1)), model.key(&KvInput::put("y", 1)));

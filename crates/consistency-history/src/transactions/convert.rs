@@ -25,8 +25,9 @@ impl Transactions {
     /// read, so that the read has no unique writer.
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Recorded, parse_recorded};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::{Recorded, parse_recorded};
     ///
     /// let text = b"{:type :invoke, :value [[:r 1 nil]]} {:type :ok, :value [[:r 1 0]]}";
     /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };

@@ -161,8 +161,8 @@ const OPEN: u32 = u32::MAX;
 /// order of their calls, which is also the order within a session.
 ///
 /// ```
-/// # use consistency_history as consistency;
-/// use consistency::{Moment, ProcessId};
+/// # mod consistency { pub use consistency_history::{self as history, *}; }
+/// use consistency::history::{Moment, ProcessId};
 /// use consistency::transactions::{Builder, Ending, MicroOperation};
 ///
 /// let mut builder = Builder::new();

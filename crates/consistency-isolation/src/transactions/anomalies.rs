@@ -82,9 +82,11 @@ pub struct Found {
 /// anomaly, and bounded effort for each form of cycle.
 ///
 /// ```
-/// # use consistency_isolation as consistency;
-/// use consistency::{Consistency, Limits, Moment, ProcessId};
+/// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
+/// use consistency::Limits;
+/// use consistency::history::{Moment, ProcessId};
 /// use consistency::transactions::{Builder, Ending, MicroOperation, anomalies};
+/// use consistency::verdict::Consistency;
 ///
 /// let mut builder = Builder::new();
 /// let at = |position| Moment { position, time_ns: None };

@@ -33,9 +33,11 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// snapshot isolation, which is stronger, does not hold either, the result is [`UnknownReason::NoOrderFound`](crate::UnknownReason::NoOrderFound).
 ///
 /// ```
-/// # use consistency_isolation as consistency;
-/// use consistency::{Consistency, Limits, Moment, OperationId, ProcessId};
+/// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
+/// use consistency::Limits;
+/// use consistency::history::{Moment, OperationId, ProcessId};
 /// use consistency::transactions::{Builder, Ending, MicroOperation, check};
+/// use consistency::verdict::Consistency;
 ///
 /// let mut builder = Builder::new();
 /// let at = |position| Moment { position, time_ns: None };
@@ -46,7 +48,7 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// builder.complete(second, Ending::Committed, Some(at(3)), [append])?;
 /// let history = builder.finish();
 /// let judgement = check(&history, Consistency::StrictSerializable, &Limits::default(), &mut || true);
-/// assert_eq!(judgement, consistency::Judgement::Holds(vec![second, first]));
+/// assert_eq!(judgement, consistency::verdict::Judgement::Holds(vec![second, first]));
 /// # Ok::<(), consistency::Error>(())
 /// ```
 pub fn check(

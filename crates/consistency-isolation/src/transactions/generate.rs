@@ -30,9 +30,10 @@ use crate::{Consistency, Moment, ProcessId, Rng, Value};
 /// The parameters of a generated history. The same plan gives the same history.
 ///
 /// ```
-/// # use consistency_isolation as consistency;
+/// # mod consistency { pub use consistency_isolation::{self as verdict, *}; }
+/// use consistency::Limits;
 /// use consistency::transactions::{Plan, Planted, check, generate};
-/// use consistency::{Consistency, Limits};
+/// use consistency::verdict::Consistency;
 ///
 /// let plan = Plan { transactions: 200, level: Consistency::SnapshotIsolation, ..Plan::default() };
 /// let history = generate(&plan);

@@ -46,9 +46,11 @@ use visibility::{Snapshot, Visibility};
 /// the order): quadratic for many sessions. The function cannot be interrupted.
 ///
 /// ```
-/// # use consistency_isolation as consistency;
+/// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
+/// use consistency::history::{Moment, ProcessId};
 /// use consistency::transactions::{Builder, Ending, MicroOperation, verify};
-/// use consistency::{Consistency, Error, Moment, ProcessId, Value};
+/// use consistency::verdict::Consistency;
+/// use consistency::{Error, Value};
 ///
 /// let (mut builder, at) = (Builder::new(), |position| Moment { position, time_ns: None });
 /// let writer = builder.invoke(ProcessId(0), at(0));

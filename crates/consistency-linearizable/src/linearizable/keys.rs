@@ -21,8 +21,9 @@ const GUESS_STEPS_PER_OPERATION: u64 = 1_000;
 /// The algorithm that decided a key.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Method, Shape};
+/// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
+/// use consistency::linearizable::Method;
+/// use consistency::model::Shape;
 ///
 /// assert_eq!(Method::Search.to_string(), "search");
 /// assert_eq!(Method::Fast(Shape::Register).to_string(), "fast check of a register");
@@ -55,9 +56,11 @@ impl fmt::Display for Method {
 /// A verdict, with the algorithm that decided each key.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Checked, Method, ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
-/// use consistency::{Limits, check_linearizable_by_search};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::linearizable::{Checked, Method, check_linearizable_by_search};
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
+/// use consistency::{Limits, Value};
 ///
 /// let mut recorder = Recorder::new();
 /// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;
@@ -87,8 +90,9 @@ impl<K> Checked<K> {
     /// subhistory is.
     ///
     /// ```
-    /// # use consistency_linearizable as consistency;
-    /// use consistency::{Checked, Verdict};
+    /// # mod consistency { pub use consistency_linearizable::{self as linearizable, *}; }
+    /// use consistency::Verdict;
+    /// use consistency::linearizable::Checked;
     ///
     /// assert!(Checked::<()>::combine([]).verdict.holds());
     /// ```
@@ -119,8 +123,11 @@ impl<K> Checked<K> {
 /// assignment of keys to threads.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Checked, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, split_by_key};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::linearizable::{Checked, split_by_key};
+/// use consistency::model::{KeyValue, KvInput, KvOutput};
+/// use consistency::{Limits, Value};
 ///
 /// let mut recorder = Recorder::new();
 /// for (process, key) in ["x", "y"].into_iter().enumerate() {
@@ -155,8 +162,11 @@ pub struct Keys<'a, M: Model> {
 /// Only linearizability may be checked key by key.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{KeyValue, KvInput, OperationId, ProcessId, Recorder, Value, split_by_key};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
+/// use consistency::Value;
+/// use consistency::history::{OperationId, ProcessId, Recorder};
+/// use consistency::linearizable::split_by_key;
+/// use consistency::model::{KeyValue, KvInput};
 ///
 /// let mut recorder = Recorder::<KvInput, _>::new();
 /// let y = recorder.invoke(ProcessId(0), KvInput::get("y"), 0)?;

@@ -15,9 +15,12 @@ use crate::{Completion, Error, Model, Moment, Operation, OperationId, ProcessId,
 /// The first `Witness..` error of [`Error`] that applies.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Error, Linearization, OperationId, ProcessId, Recorder, Register, RegisterInput};
-/// use consistency::{RegisterOutput, Value, replay};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, self as verdict, *}; }
+/// use consistency::history::{OperationId, ProcessId, Recorder};
+/// use consistency::linearizable::replay;
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
+/// use consistency::verdict::Linearization;
+/// use consistency::{Error, Value};
 ///
 /// let mut recorder = Recorder::new();
 /// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;

@@ -15,9 +15,11 @@ use crate::{Completion, Error, Model, Operation, OperationId, ProcessId};
 /// The first `Witness..` error of [`Error`] that applies.
 ///
 /// ```
-/// # use consistency_linearizable as consistency;
-/// use consistency::{Error, OperationId, ProcessId, Recorder, Register, RegisterInput};
-/// use consistency::{RegisterOutput, Value, replay_sequential};
+/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
+/// use consistency::history::{OperationId, ProcessId, Recorder};
+/// use consistency::linearizable::replay_sequential;
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
+/// use consistency::{Error, Value};
 ///
 /// let mut recorder = Recorder::new();
 /// for value in [1, 2] {

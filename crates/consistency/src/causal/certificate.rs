@@ -3,14 +3,16 @@
 use alloc::vec::Vec;
 
 use super::graph::Graph;
-use crate::{OperationId, ProcessId};
+use crate::history::{OperationId, ProcessId};
 
 /// A certificate that a history satisfies a causal model. [`verify`](crate::causal::verify) checks
 /// it independently.
 ///
 /// ```
+/// use consistency::Limits;
 /// use consistency::causal::{Certificate, check, verify};
-/// use consistency::{Consistency, Judgement, Limits, transactions::Builder};
+/// use consistency::transactions::Builder;
+/// use consistency::verdict::{Consistency, Judgement};
 ///
 /// let empty = Builder::new().finish();
 /// let judgement = check(&empty, Consistency::Causal, &Limits::default(), &mut || true);

@@ -15,11 +15,10 @@
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use super::order::{Chains, NONE};
-use crate::{
-    NotCheckable, OperationId,
-    intern::{Mixer, Slots},
-    transactions::{Ending, MicroKind, Transactions},
-};
+use crate::history::OperationId;
+use crate::intern::{Mixer, Slots};
+use crate::transactions::{Ending, MicroKind, Transactions};
+use crate::verdict::NotCheckable;
 
 /// [`Node::source`]: the read returned "never written".
 pub(super) const INITIAL: u32 = u32::MAX - 1;

@@ -1,14 +1,13 @@
 //! Dispatch from a causal model to its checker.
 
-use super::{
-    Certificate,
-    graph::Graph,
-    sessions::{self, Guarantee},
-    view::{self, Kind},
-    violation::{CheckResult, thin_air},
-    visibility, writes_follow_reads,
-};
-use crate::{Consistency, Limits, UnknownReason, transactions::Transactions};
+use super::graph::Graph;
+use super::sessions::{self, Guarantee};
+use super::view::{self, Kind};
+use super::violation::{CheckResult, thin_air};
+use super::{Certificate, visibility, writes_follow_reads};
+use crate::Limits;
+use crate::transactions::Transactions;
+use crate::verdict::{Consistency, UnknownReason};
 
 /// A model, with its parameters.
 #[derive(Clone, Copy, Debug)]

@@ -1,12 +1,14 @@
 //! Conversion of single operations to a *flat history*, the input of these checkers: one
-//! transaction for each operation, with the same [`OperationId`](crate::OperationId).
+//! transaction for each operation, with the same [`OperationId`](crate::history::OperationId).
 
+use crate::history::{Completion, Operation, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
-use crate::{
-    CasRegister, Completion, KeyValue, KvInput, KvOutput, Model, NotCheckable, Operation,
-    OperationId, ProcessId, Register, RegisterCall, RegisterInput, RegisterOutput, Value,
-    transactions::{Builder, Ending, MicroOperation, Transactions},
+use crate::model::{
+    CasRegister, KeyValue, KvInput, KvOutput, Register, RegisterCall, RegisterInput, RegisterOutput,
 };
+use crate::transactions::{Builder, Ending, MicroOperation, Transactions};
+use crate::verdict::NotCheckable;
+use crate::{Model, Value};
 
 /// The values that one operation read and wrote. A successful compare-and-set has both, in that
 /// order.
@@ -21,8 +23,9 @@ pub struct Access {
 /// A model whose operations read and write values of keys.
 ///
 /// ```
+/// use consistency::Value;
 /// use consistency::causal::{Access, ReadWrite};
-/// use consistency::{CasRegister, RegisterInput, RegisterOutput, Value};
+/// use consistency::model::{CasRegister, RegisterInput, RegisterOutput};
 ///
 /// let model = CasRegister::new(Value::Nil);
 /// let swap = RegisterInput::cas(1, 2);
@@ -149,9 +152,11 @@ impl ReadWrite for KeyValue {
 /// their calls.
 ///
 /// ```
+/// use consistency::Value;
 /// use consistency::causal::of_operations;
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
 /// use consistency::transactions::MicroOperation;
-/// use consistency::{ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
 ///
 /// let mut recorder = Recorder::new();
 /// let read = recorder.invoke(ProcessId(0), RegisterInput::read().at("x"), 0)?;
@@ -226,7 +231,7 @@ fn steps<M: ReadWrite>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Moment;
+    use crate::history::Moment;
 
     #[test]
     fn out_of_order_operations_are_rejected() {

@@ -23,7 +23,7 @@
 use alloc::{collections::BinaryHeap, rc::Rc, vec, vec::Vec};
 use core::{cell::Cell, cmp::Reverse, ops::ControlFlow};
 
-use crate::UnknownReason;
+use crate::verdict::UnknownReason;
 
 /// Marks the absence of a node.
 pub(crate) const NONE: u32 = u32::MAX;

@@ -1,7 +1,7 @@
 //! Names and descriptions of violations: the bad patterns of Bouajjani et al. 2017, two more
 //! for PRAM, and the session guarantees.
 
-use crate::Rule;
+use crate::verdict::Rule;
 
 pub(super) const THIN_AIR_READ: Rule = Rule {
     name: "thin-air-read",

@@ -14,15 +14,12 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{
-    Certificate,
-    graph::{Graph, INITIAL},
-    order::{Chains, NONE, Poller},
-    rules,
-    violation::{CheckResult, Link, LinkKind, Violation},
-};
-use crate::UnknownReason;
+use super::graph::{Graph, INITIAL};
+use super::order::{Chains, NONE, Poller};
+use super::violation::{CheckResult, Link, LinkKind, Violation};
+use super::{Certificate, rules};
 use crate::indexed::IndexedMap;
+use crate::verdict::UnknownReason;
 
 /// The guarantees that compare only writes of one session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -245,7 +242,7 @@ impl Sessions<'_> {
     /// shows why that version is required.
     fn violation(
         &self,
-        rule: crate::Rule,
+        rule: crate::verdict::Rule,
         source: u32,
         required: u32,
         path: &[Link],

@@ -7,15 +7,13 @@
 
 use alloc::{format, string::String, vec::Vec};
 
-use super::{
-    graph::Graph,
-    model::Model,
-    violation::{Link, LinkKind, Violation},
-};
-use crate::{
-    Anomaly, Edge, Limits, OperationId, Reason, Value,
-    transactions::{Ending, MicroKind, Transactions},
-};
+use super::graph::Graph;
+use super::model::Model;
+use super::violation::{Link, LinkKind, Violation};
+use crate::history::OperationId;
+use crate::transactions::{Ending, MicroKind, Transactions};
+use crate::verdict::{Anomaly, Edge, Reason};
+use crate::{Limits, Value};
 
 pub(super) struct Shrinker<'a> {
     history: &'a Transactions,

@@ -3,12 +3,10 @@
 use alloc::{collections::BinaryHeap, vec, vec::Vec};
 use core::cmp::Reverse;
 
-use super::{
-    conflict::Conflict,
-    graph::Graph,
-    order::{Chains, NONE, Poller},
-};
-use crate::UnknownReason;
+use super::conflict::Conflict;
+use super::graph::Graph;
+use super::order::{Chains, NONE, Poller};
+use crate::verdict::UnknownReason;
 
 /// Sorts all nodes topologically, in O(n log n). The order respects the chains, the reads-from
 /// edges into the nodes that `is_kept` accepts, and `edges` (sorted by the newer node). Ties go to

@@ -7,7 +7,9 @@ mod records;
 mod views;
 
 use super::Certificate;
-use crate::{Consistency, Error, transactions::Transactions};
+use crate::Error;
+use crate::transactions::Transactions;
+use crate::verdict::Consistency;
 use order::Overwrites;
 use records::Records;
 use views::Respects;
@@ -26,7 +28,10 @@ use views::Respects;
 ///
 /// ```
 /// use consistency::causal::{Certificate, check, of_operations, verify};
-/// use consistency::{Consistency, Error, Limits, ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
+/// use consistency::verdict::Consistency;
+/// use consistency::{Error, Limits, Value};
 ///
 /// let mut recorder = Recorder::new();
 /// let write = recorder.invoke(ProcessId(0), RegisterInput::write(1), 0)?;

@@ -31,18 +31,19 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{
-    Certificate,
-    conflict::{Conflict, compact},
-    graph::{Graph, INITIAL},
-    order::{Chains, NONE, Poller},
-    rules,
-    topological::topological_sort,
-    violation::{CheckResult, Link, LinkKind, Violation, causes, shortest_cycle, stuck_cycle},
-    visibility,
+use super::conflict::{Conflict, compact};
+use super::graph::{Graph, INITIAL};
+use super::order::{Chains, NONE, Poller};
+use super::topological::topological_sort;
+use super::violation::{
+    CheckResult, Link, LinkKind, Violation, causes, shortest_cycle, stuck_cycle,
 };
+use super::{Certificate, rules, visibility};
+use crate::Limits;
+use crate::history::{OperationId, ProcessId};
 use crate::order::Arrange;
-use crate::{Limits, OperationId, ProcessId, UnknownReason, transactions::Transactions};
+use crate::transactions::Transactions;
+use crate::verdict::UnknownReason;
 
 /// The model to check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -538,7 +539,7 @@ impl<'a> View<'a> {
     }
 
     /// Creates a violation whose support includes the nodes that justify its conflict edges.
-    fn violation(&self, rule: crate::Rule, links: Vec<Link>) -> Violation {
+    fn violation(&self, rule: crate::verdict::Rule, links: Vec<Link>) -> Violation {
         let mut violation = Violation::new(rule, links);
         let mut stack: Vec<u32> = Vec::new();
         let index_of = |reader: u32| self.reads.binary_search(&reader).map_or(NONE, |it| it as u32);

@@ -2,12 +2,10 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{
-    graph::{Graph, THIN_AIR},
-    order::{Chains, NONE},
-    rules,
-};
-use crate::Rule;
+use super::graph::{Graph, THIN_AIR};
+use super::order::{Chains, NONE};
+use super::rules;
+use crate::verdict::Rule;
 
 /// The result of a check.
 pub(super) type CheckResult<T> = Result<T, Violation>;

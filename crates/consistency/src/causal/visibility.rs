@@ -30,19 +30,17 @@
 use alloc::{vec, vec::Vec};
 use core::ops::ControlFlow;
 
-use super::{
-    Certificate,
-    conflict::{Conflict, compact},
-    graph::{Graph, INITIAL},
-    order::{Chains, NONE, Past, Stopped, walk},
-    rules,
-    topological::topological_sort,
-    violation::{
-        CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
-    },
-    watched::{Watch, Watched},
+use super::conflict::{Conflict, compact};
+use super::graph::{Graph, INITIAL};
+use super::order::{Chains, NONE, Past, Stopped, walk};
+use super::topological::topological_sort;
+use super::violation::{
+    CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
 };
-use crate::{Limits, UnknownReason};
+use super::watched::{Watch, Watched};
+use super::{Certificate, rules};
+use crate::Limits;
+use crate::verdict::UnknownReason;
 
 /// The initial margin is one write per this many nodes, up to a maximum.
 const NODES_PER_MARGIN: usize = 64;

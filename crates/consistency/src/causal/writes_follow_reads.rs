@@ -22,19 +22,17 @@
 use alloc::{vec, vec::Vec};
 use core::ops::ControlFlow;
 
-use super::{
-    Certificate,
-    graph::{Graph, INITIAL},
-    order::{Chains, Clock, NONE, Pages, Poller, Stopped, walk},
-    rules,
-    violation::{
-        CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
-    },
-    visibility::Covers,
+use super::graph::{Graph, INITIAL};
+use super::order::{Chains, Clock, NONE, Pages, Poller, Stopped, walk};
+use super::violation::{
+    CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
 };
+use super::visibility::Covers;
+use super::{Certificate, rules};
+use crate::Limits;
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
-use crate::{Limits, UnknownReason};
+use crate::verdict::UnknownReason;
 
 pub(super) fn check(
     graph: &Graph,

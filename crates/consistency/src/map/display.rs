@@ -9,7 +9,10 @@ use alloc::{
 use core::fmt;
 
 use super::{MapRow, ModelMap, Proof, Source};
-use crate::{Anomaly, Consistency, Judgement, OperationId, Staleness, causal::Certificate};
+use crate::causal::Certificate;
+use crate::history::OperationId;
+use crate::properties::Staleness;
+use crate::verdict::{Anomaly, Consistency, Judgement};
 
 /// The maximum number of operations listed for an anomaly. The rest are only counted.
 const NAMED_MAX: usize = 8;

@@ -7,7 +7,10 @@
 /// ```
 /// use std::time::{Duration, Instant};
 ///
-/// use consistency::{Consistency, Limits, Timeout, check_all_transactions_within, transactions::Builder};
+/// use consistency::Limits;
+/// use consistency::classification::{Timeout, check_all_transactions_within};
+/// use consistency::transactions::Builder;
+/// use consistency::verdict::Consistency;
 ///
 /// struct Deadlines {
 ///     all: Instant,

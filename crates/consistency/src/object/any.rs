@@ -3,11 +3,12 @@
 use alloc::string::String;
 use core::fmt;
 
-use crate::{
-    Bank, CasRegister, Counter, Event, EventKind, FifoQueue, Function, InUse, KeyValue, Model,
-    MultiRegister, Mutex, Notation, OwnedMutex, PriorityQueue, Register, Role, Set, Shape, Stack,
-    Tally, UniqueIds, UnorderedQueue, Value,
+use crate::history::{Event, EventKind, Function};
+use crate::model::{
+    Bank, CasRegister, Counter, FifoQueue, InUse, KeyValue, MultiRegister, Mutex, Notation,
+    OwnedMutex, PriorityQueue, Register, Role, Set, Shape, Stack, Tally, UniqueIds, UnorderedQueue,
 };
+use crate::{Model, Value};
 
 /// Converts a model's key to and from the key of an [`Object`], which is `None` for a model without
 /// keys.
@@ -49,7 +50,8 @@ macro_rules! objects {
         /// Any built-in model, selected at run time.
         ///
         /// ```
-        /// use consistency::{Format, Limits, Object, Value, parse};
+        /// use consistency::model::Object;
+        /// use consistency::{Format, Limits, Value, parse};
         ///
         /// let text = br#"
         /// {"process":0,"type":"invoke","f":"put","key":"x","value":3}

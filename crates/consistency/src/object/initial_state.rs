@@ -4,14 +4,14 @@
 use alloc::{vec, vec::Vec};
 
 use super::reads_and_writes::ReadsAndWrites;
+use crate::causal::{self, ReadWrite as _};
+use crate::history::{Completion, OperationId, Operations};
 use crate::indexed::{IndexedMap, IndexedSet};
-use crate::{
-    Completion, Consistency, Error, History, InUse, KvInput, Limits, Model as _, Object,
-    ObjectInput, OperationId, Operations, RegisterCall, RegisterInput, Value, Verdict,
-    causal::{self, ReadWrite as _},
-    order::Arrange,
-    value::without_end,
-};
+use crate::model::{InUse, KvInput, Object, ObjectInput, RegisterCall, RegisterInput};
+use crate::order::Arrange;
+use crate::value::without_end;
+use crate::verdict::Consistency;
+use crate::{Error, History, Limits, Model as _, Value, Verdict};
 
 /// The maximum number of combinations of initial values that are tried for one violation.
 const CANDIDATES_MAX: usize = 4_096;
@@ -54,7 +54,8 @@ impl Object {
     /// As [`History::operations`].
     ///
     /// ```
-    /// use consistency::{Format, Limits, Object, Value, parse};
+    /// use consistency::model::Object;
+    /// use consistency::{Format, Limits, Value, parse};
     ///
     /// let get = |key: &str, value: u8| format!(
     ///     "{{:process 0, :type :invoke, :f :get, :key :{key}}} {{:process 0, :type :ok, :f :get, :key :{key}, :value {value}}}"
@@ -93,7 +94,10 @@ impl Object {
     /// As [`History::operations`].
     ///
     /// ```
-    /// use consistency::{Consistency, Format, Model, Object, OperationId, parse};
+    /// use consistency::history::OperationId;
+    /// use consistency::model::Object;
+    /// use consistency::verdict::Consistency;
+    /// use consistency::{Format, Model, parse};
     ///
     /// // The read saw the 3 that is being written, or an earlier 3. The compare-and-set found a 1.
     /// let text = b"{:process 0, :type :invoke, :f :write, :value 3} {:process 1, :type :invoke, :f :cas, :value [1 2]}
@@ -180,7 +184,8 @@ impl Object {
     /// assumption.
     ///
     /// ```
-    /// use consistency::{Format, Limits, Object, Value, parse};
+    /// use consistency::model::Object;
+    /// use consistency::{Format, Limits, Value, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :dequeue} {:process 0, :type :ok, :f :dequeue, :value 5}";
     /// let queue = Object::named("queue", Value::Nil)?.in_use().ok_or("a queue")?;

@@ -9,22 +9,28 @@ use alloc::{boxed::Box, vec::Vec};
 
 use consistency_linearizable::{order_of_events, replay_source};
 
-use crate::{
-    Checked, Error, History, Limits, Linearization, Method, Model, Object, OperationId, Operations,
-    UnknownReason, Value, Verdict, Violation, intern::Interner, order::Arrange, report::Report,
-    source::Typed, split_by_key,
-};
+use crate::history::{OperationId, Operations};
+use crate::intern::Interner;
+use crate::linearizable::{Checked, Method, split_by_key};
+use crate::model::Object;
+use crate::order::Arrange;
+use crate::report::Report;
+use crate::source::Typed;
+use crate::verdict::{Linearization, UnknownReason, Violation};
+use crate::{Error, History, Limits, Model, Value, Verdict};
 
 /// Keys with more operations than this are first checked without converting them.
 const CONVERTED_MAX: usize = 1 << 17;
 
 /// The keys of a [`History`], as [`Object::split`] returns them. It is the counterpart of
-/// [`Keys`](crate::Keys) for untyped events, and takes four bytes per operation.
+/// [`Keys`](crate::linearizable::Keys) for untyped events, and takes four bytes per operation.
 ///
 /// Threads may share it and check different keys at the same time.
 ///
 /// ```
-/// use consistency::{Checked, Format, Limits, Object, Value, Verdict, parse};
+/// use consistency::linearizable::Checked;
+/// use consistency::model::Object;
+/// use consistency::{Format, Limits, Value, Verdict, parse};
 ///
 /// let text = br#"
 /// {"process":0,"type":"invoke","f":"put","key":"x","value":3}
@@ -111,7 +117,7 @@ impl HistoryKeys<'_> {
         self.keys.is_empty()
     }
 
-    /// Decides the key at this index, keys ascending, as [`Keys::check`](crate::Keys::check) does.
+    /// Decides the key at this index, keys ascending, as [`Keys::check`](crate::linearizable::Keys::check) does.
     pub fn check(
         &self,
         index: usize,
@@ -155,10 +161,10 @@ impl HistoryKeys<'_> {
         self.members.get(start..end(index)).unwrap_or_default()
     }
 
-    /// Verifies an order of all operations, as [`replay`](crate::replay) does.
+    /// Verifies an order of all operations, as [`replay`](crate::linearizable::replay) does.
     ///
     /// # Errors
-    /// As [`replay`](crate::replay).
+    /// As [`replay`](crate::linearizable::replay).
     pub fn replay(&self, witness: &Linearization<Option<Value>>) -> Result<(), Error> {
         let typed = Typed { model: self.object, history: self.history };
         replay_source(self.object, &typed, witness)

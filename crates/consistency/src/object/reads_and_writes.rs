@@ -1,12 +1,12 @@
 //! Conversion of the operations of an [`Object`] to the reads and writes that the causal checkers
 //! need.
 
-use crate::{
-    Model, NotCheckable, Object, ObjectInput, ObjectOutput, ObjectState, Operation, OperationId,
-    Value,
-    causal::{self, Access, ReadWrite},
-    transactions::Transactions,
-};
+use crate::causal::{self, Access, ReadWrite};
+use crate::history::{Operation, OperationId};
+use crate::model::{Object, ObjectInput, ObjectOutput, ObjectState};
+use crate::transactions::Transactions;
+use crate::verdict::NotCheckable;
+use crate::{Model, Value};
 
 impl Object {
     /// Whether the operations are reads and writes. The causal models are defined only for such
@@ -22,7 +22,8 @@ impl Object {
     /// As [`causal::of_operations`]; [`NotCheckable::NotReadOrWrite`] for a model without reads and writes.
     ///
     /// ```
-    /// use consistency::{Object, Value};
+    /// use consistency::Value;
+    /// use consistency::model::Object;
     ///
     /// assert!(Object::named("register", Value::Nil)?.reads_and_writes(&[]).is_ok());
     /// assert!(Object::named("mutex", Value::Nil)?.reads_and_writes(&[]).is_err());

@@ -6,11 +6,11 @@
 use alloc::{format, string::String, vec};
 
 use super::steps::{name, result};
+use crate::Value;
+use crate::history::OperationId;
 use crate::indexed::IndexedMap;
-use crate::{
-    Anomaly, Edge, OperationId, Reason, Value,
-    transactions::{Ending, INTERNAL, MicroOperation, NON_REPEATABLE, Transactions},
-};
+use crate::transactions::{Ending, INTERNAL, MicroOperation, NON_REPEATABLE, Transactions};
+use crate::verdict::{Anomaly, Edge, Reason};
 
 /// Rewrites the edges of an anomaly for display in a report.
 pub(super) fn for_display(history: &Transactions, anomaly: &Anomaly) -> Anomaly {

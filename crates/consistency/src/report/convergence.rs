@@ -7,20 +7,22 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{
-    EVIDENCE, Finding, Report,
-    diagram::Mark,
-    object::View,
-    text::{grouped, letter},
-};
-use crate::{Converged, FinalAnswer, Judgement, Notation, Operation, OperationId, value::in_words};
+use super::diagram::Mark;
+use super::object::View;
+use super::text::{grouped, letter};
+use super::{EVIDENCE, Finding, Report};
+use crate::history::{Operation, OperationId};
+use crate::model::Notation;
+use crate::properties::{Converged, FinalAnswer};
+use crate::value::in_words;
+use crate::verdict::Judgement;
 
 /// The maximum number of diverging keys that the text describes.
 const KEYS_MAX: usize = 8;
 
 impl Report {
     /// A report on the result of [`convergence`](crate::convergence), with the last reads of all
-    /// processes ([`final_answers`](crate::final_answers)). If these differ, it shows for which
+    /// processes ([`final_answers`](crate::properties::final_answers)). If these differ, it shows for which
     /// processes, and since which line. `lines` maps the position of an event to its line in the
     /// file.
     #[must_use]

@@ -8,8 +8,10 @@ use alloc::{format, string::String, vec, vec::Vec};
 use core::fmt::Write as _;
 
 use super::diagram::{Arrow, Bar, Mark};
-use crate::page::escaped;
-use crate::{Annotations, OperationId, Reason, Value};
+use crate::Value;
+use crate::history::{Annotations, OperationId};
+use crate::report::page::escaped;
+use crate::verdict::Reason;
 
 /// Longer cycles are described in sentences only.
 const NODES_MAX: usize = 40;

@@ -100,7 +100,7 @@ fn write_bar(out: &mut String, bar: &Bar, row: usize, layout: &Layout, keys: &[&
         Mark::Blocked => (2, ""),
     };
     let key = bar.key.as_ref().and_then(|key| keys.binary_search(&key).ok());
-    let time = |moment: Option<crate::Moment>| {
+    let time = |moment: Option<crate::history::Moment>| {
         let time_ns = moment.and_then(|moment| moment.time_ns);
         time_ns.map(|time_ns| time_ns.saturating_sub(layout.first_time_ns))
     };

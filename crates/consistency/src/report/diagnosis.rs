@@ -22,10 +22,13 @@ mod swap;
 use alloc::{format, string::String, vec::Vec};
 
 use super::object::View;
+use crate::Value;
+use crate::history::{Completion, EventKind, Function, OperationId};
 use crate::indexed::IndexedMap;
+use crate::model::{Notation, Shape};
 use crate::order::Arrange;
 use crate::value::in_words;
-use crate::{Completion, EventKind, Function, Notation, OperationId, Shape, Value, Violation};
+use crate::verdict::Violation;
 
 /// Evidence with more operations than this is replaced by the operations of the diagnosis.
 pub(super) const SHORT_MAX: usize = 10;

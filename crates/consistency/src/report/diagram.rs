@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
-use crate::{Annotations, Moment, OperationId, ProcessId};
+use crate::history::{Annotations, Moment, OperationId, ProcessId};
 
 /// The maximum number of operations drawn. A longer history is cut to those around the evidence.
 const BARS_MAX: usize = 50_000;

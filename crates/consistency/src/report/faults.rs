@@ -7,7 +7,7 @@
 
 use alloc::{format, string::String, vec::Vec};
 
-use crate::FaultEvent;
+use crate::history::FaultEvent;
 
 /// The number of events that the description of an interval lists.
 const EVENTS_MAX: usize = 6;

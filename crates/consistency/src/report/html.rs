@@ -4,8 +4,10 @@ use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
 use super::data::{self, Layout, Placed};
-use super::{Report, cycle, diagram::Mark, faults, text::grouped};
-use crate::page::{Page, escaped};
+use super::diagram::Mark;
+use super::text::grouped;
+use super::{Report, cycle, faults};
+use crate::report::page::{Page, escaped};
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str =

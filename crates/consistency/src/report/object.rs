@@ -8,22 +8,23 @@ use alloc::{
 };
 use core::fmt::Write as _;
 
-use super::{
-    EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis,
-    diagram::{Bar, Mark, Order, Outcome, shown},
-    text::{grouped, headline_subject, letter},
-};
+use super::diagram::{Bar, Mark, Order, Outcome, shown};
+use super::text::{grouped, headline_subject, letter};
+use super::{EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis};
+use crate::history::{Completion, Operation, OperationId};
+use crate::model::{Notation, Shape};
 use crate::order::set_of;
 use crate::source::Source;
-use crate::{
-    Completion, Consistency, Judgement, Notation, Operation, OperationId, Shape, Value, Verdict,
-    Violation, value::in_words,
-};
+use crate::value::in_words;
+use crate::verdict::{Consistency, Judgement, Violation};
+use crate::{Value, Verdict};
 
 /// Formats one operation: `process 1 read x -> ok 3`.
 ///
 /// ```
-/// use consistency::{ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value};
+/// use consistency::Value;
+/// use consistency::history::{ProcessId, Recorder};
+/// use consistency::model::{Register, RegisterInput, RegisterOutput};
 /// use consistency::report::describe;
 ///
 /// let mut recorder = Recorder::new();

@@ -2,10 +2,16 @@
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 
-use super::{Finding, Report, diagram::Mark, object::View, text::letter};
-use crate::{
-    Judgement, Notation, Operation, OperationId, StaleEvidence, Staleness, Value, value::in_words,
-};
+use super::diagram::Mark;
+use super::object::View;
+use super::text::letter;
+use super::{Finding, Report};
+use crate::Value;
+use crate::history::{Operation, OperationId};
+use crate::model::Notation;
+use crate::properties::{StaleEvidence, Staleness};
+use crate::value::in_words;
+use crate::verdict::Judgement;
 
 /// The maximum number of operations shown as evidence for a lower bound.
 const SHOWN_MAX: usize = 30;

@@ -7,11 +7,11 @@ use alloc::{
     vec::Vec,
 };
 
+use crate::Value;
+use crate::history::OperationId;
 use crate::indexed::IndexedSet;
-use crate::{
-    Edge, OperationId, Reason, Value,
-    transactions::{Ending, MicroOperation, Transaction, Transactions},
-};
+use crate::transactions::{Ending, MicroOperation, Transaction, Transactions};
+use crate::verdict::{Edge, Reason};
 
 /// The number of trailing list elements that are shown. The end of a list identifies its version.
 const TAIL_MAX: usize = 3;

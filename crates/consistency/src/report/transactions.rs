@@ -2,24 +2,23 @@
 
 use alloc::{collections::BTreeMap, format, vec::Vec};
 
-use super::{
-    Finding, Report,
-    argument::for_display,
-    diagram::{Bar, Mark, Outcome, shown},
-    steps::{ending, line, name, steps, used_steps},
-    text::headline_subject,
-};
+use super::argument::for_display;
+use super::diagram::{Bar, Mark, Outcome, shown};
+use super::steps::{ending, line, name, steps, used_steps};
+use super::text::headline_subject;
+use super::{Finding, Report};
+use crate::history::OperationId;
 use crate::order::set_of;
-use crate::{
-    Consistency, Judgement, OperationId,
-    transactions::{Ending, MicroOperation, Transactions},
-};
+use crate::transactions::{Ending, MicroOperation, Transactions};
+use crate::verdict::{Consistency, Judgement};
 
 impl Report {
     /// A report on a judgement of transactions, with the commit order as its witness.
     ///
     /// ```
-    /// use consistency::{Consistency, Judgement, report::Report, transactions::Builder};
+    /// use consistency::report::Report;
+    /// use consistency::transactions::Builder;
+    /// use consistency::verdict::{Consistency, Judgement};
     ///
     /// let history = Builder::new().finish();
     /// let judgement = Judgement::Holds(vec![]);

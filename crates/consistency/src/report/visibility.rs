@@ -7,14 +7,14 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{
-    EVIDENCE, Finding, Report, diagnosis,
-    diagram::Mark,
-    object::View,
-    text::{grouped, letter},
-};
+use super::diagram::Mark;
+use super::object::View;
+use super::text::{grouped, letter};
+use super::{EVIDENCE, Finding, Report, diagnosis};
+use crate::history::Operation;
+use crate::model::{Set, SetInput, SetOutput};
 use crate::order::set_of;
-use crate::{ElementFate, Operation, Set, SetInput, SetOutput, Visibility};
+use crate::properties::{ElementFate, Visibility};
 
 /// The maximum number of lost elements whose operations are shown.
 const SHOWN_MAX: usize = 8;

@@ -2,15 +2,14 @@
 
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 
-use super::{
-    EVIDENCE, Finding, Report,
-    diagram::Mark,
-    object::View,
-    text::{grouped, letter},
-};
+use super::diagram::Mark;
+use super::object::View;
+use super::text::{grouped, letter};
+use super::{EVIDENCE, Finding, Report};
+use crate::History;
+use crate::properties::{Faults, Workload};
 use crate::source::Typed;
 use crate::workload::Plain;
-use crate::{Faults, History, Workload};
 
 impl Report {
     /// A report on the result of [`Workload::check`].

@@ -8,11 +8,10 @@
 
 use alloc::{boxed::Box, vec, vec::Vec};
 
+use crate::history::OperationId;
 use crate::order::Arrange;
-use crate::{
-    Anomaly, Edge, NotCheckable, OperationId, Reason, Rule,
-    transactions::{Ending, Header, MicroKind, Transactions},
-};
+use crate::transactions::{Ending, Header, MicroKind, Transactions};
+use crate::verdict::{Anomaly, Edge, NotCheckable, Reason, Rule};
 
 /// The end of an operation without a return.
 const NEVER: u32 = u32::MAX;

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::OperationId;
+use crate::history::OperationId;
 
 /// The reason why a history is not k-atomic.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,10 +12,11 @@ use alloc::{boxed::Box, collections::BTreeSet, vec, vec::Vec};
 
 use super::clusters::{Clusters, FUTURE};
 use super::{StaleEvidence, Staleness};
+use crate::history::OperationId;
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::transactions::{Ending, Transactions};
-use crate::{Anomaly, OperationId};
+use crate::verdict::Anomaly;
 
 /// The search's step budget per operation, in addition to its share of the history's limit.
 const STEPS_PER_OPERATION: usize = 256;

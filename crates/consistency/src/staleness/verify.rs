@@ -4,11 +4,10 @@ use alloc::vec;
 
 use consistency_history::table::Table as _;
 
+use crate::history::OperationId;
 use crate::indexed::IndexedMap;
-use crate::{
-    Error, OperationId, Value,
-    transactions::{Ending, MicroOperation, Transaction, Transactions},
-};
+use crate::transactions::{Ending, MicroOperation, Transaction, Transactions};
+use crate::{Error, Value};
 
 /// Verifies against the definition that an order of the operations of `key` is k-atomic. No
 /// operation may appear twice, and none that failed or has another key. Every committed read and
@@ -19,7 +18,9 @@ use crate::{
 /// The first `Witness..` error of [`Error`] that applies; [`Error::WitnessIllegal`] for a read of an older version.
 ///
 /// ```
-/// use consistency::{OperationId, transactions::Builder, verify_staleness};
+/// use consistency::history::OperationId;
+/// use consistency::properties::verify_staleness;
+/// use consistency::transactions::Builder;
 ///
 /// let empty = Builder::new().finish();
 /// assert_eq!(verify_staleness(&empty, &"x".into(), 1, &[]), Ok(()));

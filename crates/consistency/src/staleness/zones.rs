@@ -259,7 +259,7 @@ pub(super) fn between(
     between.arrange_by_key(|it| it.call);
     Some(StaleEvidence::Between {
         write: stale.write_id(),
-        read: crate::OperationId(stale.last_called as usize),
+        read: crate::history::OperationId(stale.last_called as usize),
         between: between.into_iter().filter_map(Cluster::write_id).collect(),
     })
 }

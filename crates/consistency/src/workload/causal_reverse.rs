@@ -7,9 +7,10 @@
 use alloc::{format, vec::Vec};
 
 use super::{Faults, PlainOperation};
+use crate::Value;
+use crate::history::{Completion, Function, OperationId, ProcessId};
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::order::Arrange;
-use crate::{Completion, Function, OperationId, ProcessId, Value};
 
 /// The writes of one key.
 #[derive(Default)]

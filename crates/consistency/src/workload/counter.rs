@@ -11,9 +11,10 @@ use alloc::{
 };
 
 use super::{Faults, PlainOperation};
+use crate::Value;
+use crate::history::{Completion, Function, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
-use crate::{Completion, Function, OperationId, ProcessId, Value};
 
 /// The maximum number of disjoint ranges of sums. Beyond it, only the extremes are kept.
 const RANGES_MAX: usize = 1 << 12;

@@ -6,7 +6,7 @@
 use alloc::format;
 
 use super::{Faults, PlainOperation};
-use crate::OperationId;
+use crate::history::OperationId;
 
 pub(super) fn check(operations: &[PlainOperation], found: &mut Faults) {
     for (index, operation) in operations.iter().enumerate() {

@@ -25,8 +25,9 @@
 use alloc::{collections::BTreeMap, format, vec::Vec};
 
 use super::{Faults, PlainOperation};
+use crate::Value;
+use crate::history::{Completion, OperationId, ProcessId};
 use crate::indexed::{IndexedMap, IndexedSet};
-use crate::{Completion, OperationId, ProcessId, Value};
 
 const SEND: &str = "a list of steps [send key message]";
 const SENT: &str = "a list of steps [send key [offset message]]";

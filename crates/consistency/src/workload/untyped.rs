@@ -1,7 +1,9 @@
 //! Untyped operations of a workload, with the values of their events.
 
 use super::{Workload, kafka};
-use crate::{Event, EventKind, Function, Model, Notation, Operation, Value};
+use crate::history::{Event, EventKind, Function, Operation};
+use crate::model::Notation;
+use crate::{Model, Value};
 
 /// A model that accepts every operation. It only parses and formats the events of its workload.
 #[derive(Clone, Copy, Debug)]

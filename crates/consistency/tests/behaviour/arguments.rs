@@ -3,7 +3,8 @@
 mod campaign;
 mod proof;
 
-use consistency::{Limits, check_all_transactions};
+use consistency::Limits;
+use consistency::classification::check_all_transactions;
 
 use crate::isolation::histories::{Shape, history};
 use campaign::{LISTS, campaign};

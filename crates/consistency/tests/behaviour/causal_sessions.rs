@@ -4,12 +4,15 @@ use std::time::Duration;
 
 use consistency::crdt::LwwRegister;
 use consistency::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
-use consistency::{
-    Consistency, Judgement, Limits, Object, ObjectInput, ObjectOutput, ProcessId, Recorder,
-    Register, RegisterInput, RegisterOutput, Value, causal, eventual,
+use consistency::history::{ProcessId, Recorder};
+use consistency::model::{
+    Object, ObjectInput, ObjectOutput, Register, RegisterInput, RegisterOutput,
 };
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Limits, Value, causal, eventual};
 use transport::cluster::Cluster;
-use transport::{Choose, NodeId, RequestId, Seeded, Time};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, RequestId, Time};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const KEYS: [&str; 3] = ["a", "b", "c"];

@@ -1,14 +1,18 @@
 //! Tests of coarse timestamps in files with one record per operation. At equal timestamps,
 //! different clients are concurrent, and each client keeps its program order (Porcupine #40).
 
-use consistency::generate::{self, Settings};
-use consistency::properties::{convergence_of_last_reads, staleness, verify_staleness};
-use consistency::transactions::Transactions;
-use consistency::{
-    Completion, Consistency, Error, Event, Format, History, Judgement, Limits, Linearization,
-    Model, Notation, Object, ObjectState, OperationId, Operations, Recorded, RecordedReader, Set,
-    Value, Verdict, Workload, parse, parse_recorded, replay, transactions, visibility_in_history,
+use consistency::history::generate::{self, Settings};
+use consistency::history::{
+    Completion, Event, OperationId, Operations, Recorded, RecordedReader, parse_recorded,
 };
+use consistency::linearizable::replay;
+use consistency::model::{Notation, Object, ObjectState, Set};
+use consistency::properties::{
+    Workload, convergence_of_last_reads, staleness, verify_staleness, visibility_in_history,
+};
+use consistency::transactions::Transactions;
+use consistency::verdict::{Consistency, Judgement, Linearization};
+use consistency::{Error, Format, History, Limits, Model, Value, Verdict, parse, transactions};
 use testkit::Random;
 
 /// A client, a function, a value, a start and an end.
@@ -120,7 +124,8 @@ fn drain_keeps_value_order() {
     for (values, holds) in [("[1,2]", true), ("[2,1]", false)] {
         let lines =
             [(0, "enqueue", "1", 0, 1), (0, "enqueue", "2", 1, 2), (0, "drain", values, 2, 3)];
-        let history = read(&text(&lines)).with_drains_as(&consistency::Function::Dequeue).unwrap();
+        let history =
+            read(&text(&lines)).with_drains_as(&consistency::history::Function::Dequeue).unwrap();
         assert_eq!(is_linearizable("queue", &history), holds);
     }
 }
@@ -166,12 +171,12 @@ fn generated(settings: &Settings) -> [(&'static str, History); 6] {
         (model.name(), History::from_operations(model, operations).unwrap())
     }
     [
-        named(&consistency::Register::new(Value::Nil), &generate::register(settings)),
+        named(&consistency::model::Register::new(Value::Nil), &generate::register(settings)),
         named(&Set, &generate::set(settings)),
-        named(&consistency::FifoQueue, &generate::queue(settings)),
-        named(&consistency::Stack, &generate::stack(settings)),
-        named(&consistency::PriorityQueue, &generate::priority_queue(settings)),
-        named(&consistency::Counter::new(0), &generate::counter(settings)),
+        named(&consistency::model::FifoQueue, &generate::queue(settings)),
+        named(&consistency::model::Stack, &generate::stack(settings)),
+        named(&consistency::model::PriorityQueue, &generate::priority_queue(settings)),
+        named(&consistency::model::Counter::new(0), &generate::counter(settings)),
     ]
 }
 
@@ -297,7 +302,10 @@ fn concatenated_logs_have_no_ties() {
 }
 
 fn holds_with_drains(model: &str, text: &str) -> bool {
-    is_linearizable(model, &read(text).with_drains_as(&consistency::Function::Dequeue).unwrap())
+    is_linearizable(
+        model,
+        &read(text).with_drains_as(&consistency::history::Function::Dequeue).unwrap(),
+    )
 }
 
 fn put(client: u64, value: &str, start: u64) -> Line<'_> {

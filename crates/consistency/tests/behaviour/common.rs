@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{
-    CasRegister, Completion, KeyValue, KvInput, KvOutput, Model, Moment, Operation, OperationId,
-    ProcessId, RegisterInput, RegisterOutput, Value, Verdict,
-};
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId};
+use consistency::model::{CasRegister, KeyValue, KvInput, KvOutput, RegisterInput, RegisterOutput};
+use consistency::{Model, Value, Verdict};
 use objects::check_every_order;
 use quickcheck::Gen;
 
@@ -77,7 +76,7 @@ impl RandomModel for CasRegister {
 
     fn arbitrary_output(&self, g: &mut Gen, input: &RegisterInput) -> RegisterOutput {
         match input.call {
-            consistency::RegisterCall::Read => RegisterOutput::Value(value(g)),
+            consistency::model::RegisterCall::Read => RegisterOutput::Value(value(g)),
             _ if below(g, 2) == 0 => RegisterOutput::Done,
             _ => RegisterOutput::Mismatch,
         }

@@ -1,9 +1,9 @@
 //! Faults and nodes in the HTML report of a history.
 
+use consistency::Format;
+use consistency::history::{Annotations, ProcessId, Recorded, RecordedReader};
 use consistency::report::Report;
-use consistency::{
-    Annotations, Consistency, Format, Judgement, ProcessId, Recorded, RecordedReader,
-};
+use consistency::verdict::{Consistency, Judgement};
 use serde_json::{Value, json};
 
 fn read(text: &str, format: Format, chunk_bytes: usize) -> (Recorded, Annotations) {

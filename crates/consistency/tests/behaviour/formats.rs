@@ -8,7 +8,9 @@ mod streaming;
 mod transactions;
 mod weak;
 
-use consistency::{Error, Format, Recorded, parse_recorded, transactions::Transactions};
+use consistency::history::{Recorded, parse_recorded};
+use consistency::transactions::Transactions;
+use consistency::{Error, Format};
 
 use chunks::{FIXTURES, OPERATIONS_COUNT};
 

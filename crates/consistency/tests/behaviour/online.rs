@@ -1,12 +1,16 @@
 //! Tests of the online checker, which must agree with the offline checker on every prefix.
 
 use crate::common::{RandomModel, below, random_history};
-use consistency::{
-    CasRegister, Completion, Error, Event, EventKind, FifoQueue, Function, KeyValue, Limits, Model,
-    Nondeterministic, NondeterministicModel, Online, Operation, OperationId, PoolInput, PoolOutput,
-    ProcessId, Register, RegisterCall, RegisterInput, RegisterOutput, Standing, UnknownReason,
-    Value, Verdict, check_linearizable,
+use consistency::history::{
+    Completion, Event, EventKind, Function, Operation, OperationId, ProcessId,
 };
+use consistency::linearizable::{Online, Standing};
+use consistency::model::{
+    CasRegister, FifoQueue, KeyValue, Nondeterministic, NondeterministicModel, PoolInput,
+    PoolOutput, Register, RegisterCall, RegisterInput, RegisterOutput,
+};
+use consistency::verdict::UnknownReason;
+use consistency::{Error, Limits, Model, Value, Verdict, check_linearizable};
 use quickcheck::Gen;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

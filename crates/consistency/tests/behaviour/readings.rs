@@ -1,10 +1,10 @@
 //! Interpretation of ambiguous notation in histories. Users of history checkers have run into each
 //! of these cases.
 
-use consistency::{
-    Consistency, Error, Format, Function, History, KeyPlace, Limits, Object, Recorded, Value,
-    check_sequential, parse, parse_recorded, transactions,
-};
+use consistency::history::{Function, KeyPlace, Recorded, parse_recorded};
+use consistency::model::Object;
+use consistency::verdict::Consistency;
+use consistency::{Error, Format, History, Limits, Value, check_sequential, parse, transactions};
 
 fn read(text: &str, format: Format) -> History {
     parse(text.as_bytes(), format).expect("well formed")
@@ -167,9 +167,14 @@ fn transactions_are_sorted_by_time() {
         panic!("transactions");
     };
     assert!(history.is_sorted_by_time());
-    let map = consistency::check_all_transactions(&history, &Limits::default(), &mut || true);
+    let map = consistency::classification::check_all_transactions(
+        &history,
+        &Limits::default(),
+        &mut || true,
+    );
     assert_eq!(map.strongest(), [Consistency::StrictSerializable]);
-    let lines: Vec<_> = (0..2).map(|id| history.line(consistency::OperationId(id))).collect();
+    let lines: Vec<_> =
+        (0..2).map(|id| history.line(consistency::history::OperationId(id))).collect();
     assert_eq!(lines, [Some(3), Some(1)]);
 }
 

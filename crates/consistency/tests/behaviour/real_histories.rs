@@ -2,10 +2,12 @@
 
 use std::{env, fs, path::Path, time::Instant};
 
-use consistency::{
-    CasRegister, Completion, Error, Format, KeyValue, Limits, Notation, Operation, OperationId,
-    Recorded, Value, Verdict, check_linearizable, parse, parse_recorded, replay, write_json_lines,
+use consistency::history::{
+    Completion, Operation, OperationId, Recorded, parse_recorded, write_json_lines,
 };
+use consistency::linearizable::replay;
+use consistency::model::{CasRegister, KeyValue, Notation};
+use consistency::{Error, Format, Limits, Value, Verdict, check_linearizable, parse};
 
 /// The environment variable that names the directory of the histories. They are not in the repository.
 const DIRECTORY: &str = "CONCORD_HISTORIES";

@@ -1,12 +1,13 @@
 //! Tests of the text and HTML reports: content, escaping, self-containment and determinism.
 
+use consistency::history::{
+    Moment, OperationId, Operations, ProcessId, Recorded, Recorder, parse_recorded,
+};
+use consistency::model::{CasRegister, Register, RegisterInput, RegisterOutput};
 use consistency::report::{Finding, Report};
 use consistency::transactions::{Builder, Ending, MicroOperation};
-use consistency::{
-    Anomaly, CasRegister, Consistency, Edge, Format, Judgement, Limits, Moment, OperationId,
-    Operations, ProcessId, Reason, Recorded, Recorder, Register, RegisterInput, RegisterOutput,
-    Rule, Value, check_linearizable, parse_recorded,
-};
+use consistency::verdict::{Anomaly, Consistency, Edge, Judgement, Reason, Rule};
+use consistency::{Format, Limits, Value, check_linearizable};
 
 fn at(position: u64) -> Moment {
     Moment { position, time_ns: None }
@@ -140,7 +141,7 @@ fn large_positions_are_drawn_by_rank() {
     for (index, operation) in history.iter_mut().enumerate() {
         operation.call.position += u64::MAX - 20;
         operation.call.time_ns = Some(u64::MAX - index as u64);
-        if let consistency::Completion::Ok { at, .. } = &mut operation.completion {
+        if let consistency::history::Completion::Ok { at, .. } = &mut operation.completion {
             at.position += u64::MAX - 20;
         }
     }
@@ -243,7 +244,7 @@ fn acyclic_edges_are_not_drawn_as_cycle() {
 fn not_checkable_is_unknown_with_reason() {
     let model = CasRegister::new(Value::Nil);
     let history = history(&1.into(), &1.into());
-    let reason = consistency::NotCheckable::NotReadOrWrite { operation: OperationId(3) };
+    let reason = consistency::verdict::NotCheckable::NotReadOrWrite { operation: OperationId(3) };
     let judgement: Judgement<Vec<OperationId>> = Judgement::NotCheckable(reason);
     let level = Consistency::Causal;
     let report = Report::judged("a run", &model, &history, level, &judgement, &|_| None);

@@ -1,9 +1,11 @@
 //! Tests of unrecorded results, reads marked `final?`, and timeout sharing.
 
-use consistency::{
-    Consistency, EventKind, Format, History, Judgement, Limits, Object, OperationId, Set, Timeout,
-    Value, Workload, parse, visibility_with_final_reads,
-};
+use consistency::classification::Timeout;
+use consistency::history::{EventKind, OperationId};
+use consistency::model::{Object, Set};
+use consistency::properties::{Workload, visibility_with_final_reads};
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Format, History, Limits, Value, parse};
 
 /// A call and its `ok`, each with these further fields.
 fn operation(process: u8, function: &str, call: &str, ok: &str) -> String {

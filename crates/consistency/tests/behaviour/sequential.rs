@@ -3,12 +3,12 @@
 mod definition;
 mod distinct;
 
-use consistency::generate::{self, Settings};
-use consistency::{
-    Completion, Error, Judgement, KeyValue, KvInput, KvOutput, Limits, Moment, NotCheckable,
-    Operation, OperationId, ProcessId, Reason, Recorder, Register, RegisterInput, RegisterOutput,
-    UnknownReason, Value, check_linearizable, check_sequential, replay_sequential,
-};
+use consistency::history::generate::{self, Settings};
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId, Recorder};
+use consistency::linearizable::replay_sequential;
+use consistency::model::{KeyValue, KvInput, KvOutput, Register, RegisterInput, RegisterOutput};
+use consistency::verdict::{Judgement, NotCheckable, Reason, UnknownReason};
+use consistency::{Error, Limits, Value, check_linearizable, check_sequential};
 
 use crate::common::is_linearizable;
 use definition::{check, compare_with_oracle};

@@ -2,11 +2,12 @@
 
 mod campaign;
 
-use consistency::generate::{self, Settings};
-use consistency::{
-    Completion, Counter, CounterInput, CounterOutput, Limits, Model, Moment, Operation, ProcessId,
-    UnknownReason, Verdict, check_linearizable, replay,
-};
+use consistency::history::generate::{self, Settings};
+use consistency::history::{Completion, Moment, Operation, ProcessId};
+use consistency::linearizable::replay;
+use consistency::model::{Counter, CounterInput, CounterOutput};
+use consistency::verdict::UnknownReason;
+use consistency::{Limits, Model, Verdict, check_linearizable};
 
 fn many_clients(faults: usize) -> Settings {
     Settings {

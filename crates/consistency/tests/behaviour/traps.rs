@@ -3,11 +3,16 @@
 //! Another pitfall, a verdict that changes when a history is split by key, is tested in
 //! `long/agreement.rs`.
 
+use consistency::history::{
+    Completion, Event, EventKind, Function, Moment, Operation, OperationId, ProcessId, Recorder,
+};
+use consistency::linearizable::{check_linearizable_by_search, replay};
+use consistency::model::{
+    CasRegister, KeyValue, KvInput, KvOutput, Register, RegisterInput, RegisterOutput,
+};
+use consistency::verdict::{Linearization, UnknownReason};
 use consistency::{
-    CasRegister, Completion, Error, Event, EventKind, Format, Function, History, KeyValue, KvInput,
-    KvOutput, Limits, Linearization, Model, Moment, Operation, OperationId, ProcessId, Recorder,
-    Register, RegisterInput, RegisterOutput, UnknownReason, Value, Verdict, check_linearizable,
-    check_linearizable_by_search, parse, replay,
+    Error, Format, History, Limits, Model, Value, Verdict, check_linearizable, parse,
 };
 
 type RegisterOperation = Operation<RegisterInput, RegisterOutput>;

@@ -2,11 +2,13 @@
 //! histories.
 
 use crate::common::{RandomModel, below, is_linearizable, keep_only, random_history};
-use consistency::{
-    CasRegister, Completion, KeyValue, KvInput, KvOutput, Limits, Model, Moment, Operation,
-    OperationId, ProcessId, Recorder, RegisterInput, RegisterOutput, Value, Verdict, Violation,
-    Whole, check_linearizable, check_linearizable_by_search, replay,
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId, Recorder};
+use consistency::linearizable::{check_linearizable_by_search, replay};
+use consistency::model::{
+    CasRegister, KeyValue, KvInput, KvOutput, RegisterInput, RegisterOutput, Whole,
 };
+use consistency::verdict::Violation;
+use consistency::{Limits, Model, Value, Verdict, check_linearizable};
 use quickcheck::Gen;
 use transport::testing::times;
 

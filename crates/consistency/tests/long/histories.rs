@@ -1,11 +1,12 @@
 //! Tests of `History` and `HistoryKeys`: untyped events give the same results as typed operations.
 
-use consistency::generate::{self, Settings};
-use consistency::{
-    Checked, Error, Event, EventKind, Format, Function, History, KeyValue, KvInput, KvOutput,
-    Limits, Method, Notation, Object, Operation, OperationId, ProcessId, Recorder, Shape, Value,
-    Verdict, check_linearizable_in_full, parse, replay,
+use consistency::history::generate::{self, Settings};
+use consistency::history::{
+    Event, EventKind, Function, Operation, OperationId, ProcessId, Recorder,
 };
+use consistency::linearizable::{Checked, Method, check_linearizable_in_full, replay};
+use consistency::model::{KeyValue, KvInput, KvOutput, Notation, Object, Shape};
+use consistency::{Error, Format, History, Limits, Value, Verdict, parse};
 use testkit::Random;
 
 /// Checks the history as events and as typed operations, and returns the common result.
@@ -92,7 +93,8 @@ fn large_object_is_checked_without_conversion() {
 
     let settings = Settings { operations: 140_000, ..Settings::default() };
     let nil = || Value::Nil;
-    let (register, queue) = (consistency::Register::new(nil()), consistency::FifoQueue);
+    let (register, queue) =
+        (consistency::model::Register::new(nil()), consistency::model::FifoQueue);
     for (faults, holds) in [(0, true), (20, false)] {
         let settings = Settings { faults, ..settings };
         let histories = [

@@ -7,11 +7,12 @@ mod distinct;
 
 use std::collections::BTreeMap;
 
-use consistency::generate::{self, Settings};
-use consistency::{
-    CasRegister, Completion, Judgement, KeyValue, Limits, Operation, ProcessId, Value,
-    check_sequential, replay_sequential,
-};
+use consistency::history::generate::{self, Settings};
+use consistency::history::{Completion, Operation, ProcessId};
+use consistency::linearizable::replay_sequential;
+use consistency::model::{CasRegister, KeyValue};
+use consistency::verdict::Judgement;
+use consistency::{Limits, Value, check_sequential};
 use quickcheck::Gen;
 
 use crate::common::{RandomModel, below, is_linearizable, random_history};

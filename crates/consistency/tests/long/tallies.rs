@@ -3,8 +3,11 @@
 #[path = "../behaviour/tallies/campaign.rs"]
 mod campaign;
 
-use consistency::generate::{self, Settings};
-use consistency::{Counter, Limits, Model, Operation, Verdict, check_linearizable, replay};
+use consistency::history::Operation;
+use consistency::history::generate::{self, Settings};
+use consistency::linearizable::replay;
+use consistency::model::Counter;
+use consistency::{Limits, Model, Verdict, check_linearizable};
 
 use transport::testing::times;
 

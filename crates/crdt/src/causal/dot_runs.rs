@@ -1,6 +1,6 @@
 //! Sets of dots as runs of consecutive sequence numbers.
 //!
-//! `clocks::DotContext` limits its runs, and so its union can fail. Here a merge must not fail, and
+//! `clocks::dots::DotContext` limits its runs, and so its union can fail. Here a merge must not fail, and
 //! the cancelled dots of a large set have as many runs as it has elements.
 //!
 //! Invariants: the actors are sorted, and each has at least one run. An actor's runs are sorted,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crdt::clocks::DotSet;
+use crdt::clocks::dots::DotSet;
 use crdt::{Counter, DeltaSet, Diff, Merge, MvRegister, OrMap, OrSet};
 use quickcheck::{Arbitrary, Gen};
 

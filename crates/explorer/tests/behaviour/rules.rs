@@ -3,7 +3,8 @@
 use core::convert::Infallible;
 
 use explorer::{Clients, Ended, ExploreError, Explorer, Network, Requests};
-use transport::{Context, Effect, GateError, Input, NodeId, Process, Recover, Stored, Time, Token};
+use transport::environment::GateError;
+use transport::{Context, Effect, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 /// Broadcasts the highest value that it has received.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

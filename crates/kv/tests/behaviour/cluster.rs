@@ -166,7 +166,8 @@ fn paused_leader_serves_no_stale_read() {
 // Persist before send: the store forwards Raft's messages with their durability barriers.
 #[test]
 fn vote_is_sent_after_it_is_durable() {
-    use transport::{Context, Effect, Effects, Recover as _, Scripted, Time};
+    use transport::environment::Scripted;
+    use transport::{Context, Effect, Effects, Recover as _, Time};
     let mut kv = kv::Kv::recover(&config(1, 3), vec![]).unwrap();
     let (mut effects, mut choices) = (Effects::new(), Scripted::default());
     let message =
@@ -352,7 +353,7 @@ fn duplicate_request_id_is_rejected() {
 
     let mut kv = harness.kv(NodeId(1)).clone();
     let mut effects = transport::Effects::new();
-    let mut choices = transport::Scripted::default();
+    let mut choices = transport::environment::Scripted::default();
     let request = kv::Request { id: first, ask: get("x") };
     let mut cx = transport::Context::new(harness.now(), harness.now(), &mut choices, &mut effects);
     kv.step(Input::Request(request.clone()), &mut cx);

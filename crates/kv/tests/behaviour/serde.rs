@@ -4,8 +4,10 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use kv::{Ask, Command, Event, Operation, Refusal, Rejection, Reply, Request, SessionId};
-use raft_core::{Batch, Entries, Index, Message, Position, Record, Term};
-use transport::{Bincode, Bytes, Codec, NodeId, RequestId, Stored};
+use raft_core::parts::Entries;
+use raft_core::{Batch, Index, Message, Position, Record, Term};
+use transport::codec::{Bincode, Codec};
+use transport::{Bytes, NodeId, RequestId, Stored};
 
 use crate::harness::{Harness, append, execute, get, put};
 

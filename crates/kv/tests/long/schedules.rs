@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use kv::{Ask, Command, Event, Operation, Reply, SessionId};
 use quickcheck::{Arbitrary, Gen, QuickCheck};
-use raft_core::{Batch, Entries, Index, Message, Position, Term, Verdict};
-use transport::{Bytes, Choose, Input, NodeId, RequestId};
+use raft_core::parts::{Entries, Verdict};
+use raft_core::{Batch, Index, Message, Position, Term};
+use transport::environment::Choose;
+use transport::{Bytes, Input, NodeId, RequestId};
 
 use crate::harness::{Harness, append, get};
 use transport::testing::times;

@@ -5,8 +5,9 @@ use std::collections::VecDeque;
 use allocation_counter::measure;
 use paxos_core::{Config, Message, Paxos, Request};
 use quorum::QuorumSystem;
+use transport::environment::Scripted;
 use transport::{
-    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time,
 };
 
 type Node = Paxos<Bytes>;

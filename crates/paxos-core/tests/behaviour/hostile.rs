@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use crate::common::{ballot, majority};
 use paxos_core::{Ballot, Config, Message, Paxos, Phase, Proposal, Record, Request};
+use transport::environment::{Choose, Seeded};
 use transport::{
-    Choose, Context, Effect, Effects, Ends, Input, NodeId, Process, Recover, RequestId, Seeded,
-    Stored, Time, Token,
+    Context, Effect, Effects, Ends, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 const STEPS_PER_RUN: usize = 100;

@@ -6,7 +6,9 @@ use crate::common::clients::Outcome;
 use crate::common::{Net, majority};
 use paxos_core::{Config, Event, Message, Paxos, Phase, Refusal, Request};
 use transport::cluster::Cluster;
-use transport::{Choose, Envelope, Input, NodeId, Process, RequestId, Seeded, Time};
+use transport::environment::{Choose, Seeded};
+use transport::network::Envelope;
+use transport::{Input, NodeId, Process, RequestId, Time};
 
 /// A test network whose one-way message delay is within 25% of `delay_ns`.
 struct TimedNet {

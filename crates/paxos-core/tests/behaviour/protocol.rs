@@ -8,9 +8,8 @@ use paxos_core::{
     Acceptor, Ballot, Change, Config, Denial, Event, Learner, Mandate, Message, Outbid, Paxos,
     Phase, Proposer, Request,
 };
-use transport::{
-    Choose, Context, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token,
-};
+use transport::environment::Choose;
+use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token};
 
 fn promise(round: u64, node: u32) -> Message<u64> {
     let ballot = ballot(round, node);

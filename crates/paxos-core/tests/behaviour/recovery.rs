@@ -2,7 +2,8 @@
 
 use crate::common::{Net, ballot, majority, proposal};
 use paxos_core::{Ballot, Config, Paxos, Phase, Record, RecoverError};
-use transport::{Choose, NodeId, Process, Recover, Seeded, Stored, Token};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, Process, Recover, Stored, Token};
 
 fn recover(records: &[Record<u64>]) -> Result<Paxos<u64>, RecoverError> {
     let config = Config::new(NodeId(0), majority(3)).unwrap();

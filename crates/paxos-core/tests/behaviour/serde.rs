@@ -5,7 +5,8 @@ use crate::common::{ballot, majority, proposal};
 use paxos_core::{Config, Event, Message, Proposal, Record, Refusal, Request};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bincode, Bytes, Codec, Framing, NodeId, RequestId};
+use transport::codec::{Bincode, Codec, Framing};
+use transport::{Bytes, NodeId, RequestId};
 
 fn round_trips<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
     let mut bytes = Vec::new();

@@ -1,7 +1,8 @@
 //! The interface for checking the partition matrix against runs of real state machines.
 
+use cap_model::measure::{Availability, Cell, Consistency};
 use cap_model::partition::{Protocol, Row};
-use cap_model::{Availability, Cell, Consistency, Shape, Side};
+use cap_model::{Shape, Side};
 use objects::Consistency as Model;
 use transport::NodeId;
 

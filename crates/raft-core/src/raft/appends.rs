@@ -4,9 +4,9 @@ use alloc::boxed::Box;
 
 use super::membership::Membership;
 use super::sizing::Sizer;
-use crate::{
-    Batch, Command, Config, Entries, Index, Log, Message, Position, Snapshot, SnapshotHead, Term,
-};
+use crate::compaction::Snapshot;
+use crate::parts::{Entries, SnapshotHead};
+use crate::{Batch, Command, Config, Index, Log, Message, Position, Term};
 
 /// The sender's log, and the fields that all its requests share.
 pub(super) struct Sender<'a, T> {

@@ -49,7 +49,8 @@ use super::follower::{Payload, is_well_formed};
 use super::snapshots::{Chunk, Received};
 use super::{Raft, RoleState};
 use crate::message::CATCH_UP;
-use crate::{Command, Index, Message, Position, Term, Verdict};
+use crate::parts::Verdict;
+use crate::{Command, Index, Message, Position, Term};
 
 /// The catch-up state of the requester.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]

@@ -22,11 +22,9 @@ use transport::{Context, Time, Token, Warning};
 use super::Raft;
 use super::staging::Incoming;
 use super::views::View;
+use crate::compaction::{Snapshot, SnapshotReport, SnapshotTask, ViewId};
 use crate::record::Durable;
-use crate::{
-    Command, Config, Index, Log, Position, RecoverError, Snapshot, SnapshotReport, SnapshotTask,
-    Term, ViewId,
-};
+use crate::{Command, Config, Index, Log, Position, RecoverError, Term};
 
 /// The maximum number of unacknowledged parts of a transfer.
 pub(super) const WINDOW_PARTS: u64 = 4;

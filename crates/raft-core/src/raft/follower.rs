@@ -16,7 +16,8 @@ use transport::{Context, NodeId, weakness};
 use super::catch_up::CatchUp;
 use super::{Raft, RoleState};
 use crate::message::CATCH_UP;
-use crate::{Batch, Command, Entries, Index, Members, Message, Position, Record, Term, Verdict};
+use crate::parts::{Entries, Verdict};
+use crate::{Batch, Command, Index, Members, Message, Position, Record, Term};
 
 /// The payload of an AppendEntries request.
 pub(super) enum Payload<T> {

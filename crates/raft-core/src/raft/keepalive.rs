@@ -24,7 +24,8 @@ use transport::{Context, NodeId, Time, Token};
 
 use super::progress::Progress;
 use super::{Raft, RoleState};
-use crate::{Command, Entries, Index, Message, Position, Term, Verdict};
+use crate::parts::{Entries, Verdict};
+use crate::{Command, Index, Message, Position, Term};
 
 const START: Position = Position { term: Term(0), index: Index(0) };
 const NO_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START };

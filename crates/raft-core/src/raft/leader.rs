@@ -20,7 +20,8 @@ use super::progress::{Mode, Progress};
 use super::rounds::RoundStarts;
 use super::transfer::Transfer;
 use super::{Raft, RoleState};
-use crate::{Batch, Command, Entries, Index, Message, Term, Verdict};
+use crate::parts::{Entries, Verdict};
+use crate::{Batch, Command, Index, Message, Term};
 
 /// The maximum size of the entries in a probe, which may be rejected or sent twice. A larger probe
 /// is sent empty.

@@ -33,11 +33,12 @@ use super::appends::{Outgoing, empty_part, next_part};
 use super::progress::Mode;
 use super::{Raft, RoleState};
 use crate::batch::count_within;
+use crate::compaction::Snapshot;
 use crate::message::CATCH_UP;
+use crate::parts::{Checkpoint, Entries, SnapshotHead, Verdict};
 use crate::record::EXTERNAL;
 use crate::{
-    Batch, Checkpoint, Command, Entries, Event, Index, Log, Members, Message, Position, Record,
-    Refusal, Request, Snapshot, SnapshotHead, Term, Verdict,
+    Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
 };
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

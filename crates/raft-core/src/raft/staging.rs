@@ -25,7 +25,9 @@ use transport::{Context, Time};
 use super::external::{Offset, WINDOW_PARTS};
 use super::snapshots::{Chunk, Source};
 use super::{Raft, RoleState};
-use crate::{Command, Message, Position, SnapshotHead, SnapshotTask, Verdict};
+use crate::compaction::SnapshotTask;
+use crate::parts::{SnapshotHead, Verdict};
+use crate::{Command, Message, Position};
 
 /// The transfer that fills the staging area.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
-use crate::{Peer, PeerState, Status};
+use crate::status::{Peer, PeerState, Status};
 
 impl<T> Raft<T> {
     /// Returns the node's state and its peers' replication progress, for monitoring. O(members).
@@ -44,7 +44,7 @@ impl<T> Raft<T> {
             applied: self.applied,
             first: self.log.base().index.next(),
             last: self.log.last(),
-            snapshot: self.snapshot().map(crate::Snapshot::position),
+            snapshot: self.snapshot().map(crate::compaction::Snapshot::position),
             unwritten_bytes: self.durability.unwritten_bytes(),
             peers,
         }

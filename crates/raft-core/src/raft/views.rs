@@ -29,10 +29,10 @@ use super::external::{Offset, WINDOW_PARTS};
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::batch::count_within;
+use crate::compaction::{SnapshotTask, ViewId};
 use crate::message::CATCH_UP;
-use crate::{
-    Batch, Command, Entries, Index, Message, Position, SnapshotHead, SnapshotTask, Term, ViewId,
-};
+use crate::parts::{Entries, SnapshotHead};
+use crate::{Batch, Command, Index, Message, Position, Term};
 
 /// A view, and its transfer to one peer.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use allocation_counter::measure;
 use raft_core::{Config, Event, Message, Raft, Record, Request, Role};
+use transport::environment::Seeded;
 use transport::{
-    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Seeded, Time,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time,
 };
 
 type Node = Raft<Bytes>;

@@ -2,9 +2,8 @@
 //! bound.
 
 use raft_core::{Config, Event, Message, Raft, Request, Role};
-use transport::{
-    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time,
-};
+use transport::environment::Scripted;
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time};
 
 type Node = Raft<u64>;
 

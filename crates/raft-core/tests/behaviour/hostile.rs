@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use raft_core::parts::{Entries, SnapshotHead, Verdict};
 use raft_core::{
-    Batch, Config, Entries, Event, Index, Members, Message, Position, Raft, Record, Request, Role,
-    SnapshotHead, Term, Verdict,
+    Batch, Config, Event, Index, Members, Message, Position, Raft, Record, Request, Role, Term,
 };
+use transport::environment::{Choose, Seeded};
 use transport::{
-    Choose, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Seeded, Stored,
-    Time, Token,
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 use crate::common::messages::{matched, reply};

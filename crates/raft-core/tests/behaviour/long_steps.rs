@@ -2,13 +2,10 @@
 
 use std::time::Duration;
 
-use raft_core::{
-    Batch, Config, Entries, Event, Index, Message, Position, Raft, Request, Role, Term, Verdict,
-};
-use transport::{
-    Context, Effect, Effects, Input, Keepalives, NodeId, Process, Recover, RequestId, Scripted,
-    StepMonitor, Time,
-};
+use raft_core::parts::{Entries, Verdict};
+use raft_core::{Batch, Config, Event, Index, Message, Position, Raft, Request, Role, Term};
+use transport::environment::{Keepalives, Scripted, StepMonitor};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time};
 
 const STEP: Duration = Duration::from_secs(9);
 const TWO: NodeId = NodeId(2);

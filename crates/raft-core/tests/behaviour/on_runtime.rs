@@ -167,7 +167,7 @@ fn undecodable_command_is_rejected() {
     leader.request(Request::Propose { id: RequestId(1), command: Json(7.into()) }).unwrap();
     cluster.wait(|_, event| {
         assert!(!matches!(event, Event::Proposed { .. }), "{event:?}");
-        let cause = Refusal::Undecodable(transport::EncodingError::NotSelfDescribing);
+        let cause = Refusal::Undecodable(transport::environment::EncodingError::NotSelfDescribing);
         matches!(event, Event::Refused { refusal, .. } if *refusal == cause)
     });
     assert_eq!(leader.inspect(|raft| raft.log().last().index.0), Some(1));

@@ -7,8 +7,10 @@ use std::collections::BTreeSet;
 use crate::common::clients::Completion;
 use crate::common::messages::{append, matched, pre_vote_granted, verdict, vote, vote_reply};
 use crate::common::{Net, at, entry, records};
-use raft_core::{Event, Index, Message, Refusal, Role, Term, Verdict};
-use transport::{Envelope, NodeId, Process};
+use raft_core::parts::Verdict;
+use raft_core::{Event, Index, Message, Refusal, Role, Term};
+use transport::network::Envelope;
+use transport::{NodeId, Process};
 
 mod section_5_1_basics {
     use super::*;

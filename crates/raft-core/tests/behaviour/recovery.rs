@@ -3,7 +3,8 @@
 use crate::common::{Net, entry, records};
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 use raft_core::{Batch, Config, ConfigError, Index, Log, Raft, Record, RecoverError, Role, Term};
-use transport::{Choose, NodeId, Process, Recover, Seeded, Stored, Token};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, Process, Recover, Stored, Token};
 
 fn recover(records: Vec<Record<u64>>) -> Result<Raft<u64>, RecoverError> {
     let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
@@ -190,7 +191,7 @@ fn no_timer_runs_before_start() {
 fn only_streaming_recovery_rejects_late_checkpoint() {
     let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
     let position = raft_core::Position { term: Term(1), index: Index(5) };
-    let checkpoint = raft_core::Checkpoint {
+    let checkpoint = raft_core::parts::Checkpoint {
         position,
         members: raft_core::Members::new(config.quorum_system().clone()).unwrap(),
         commands: Index(1),

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use crate::common::Net;
 use crate::common::clients::Completion;
-use raft_core::{Config, Event, Index, Message, Outcome, Refusal, Role, Term, Verdict};
-use transport::{Choose, NodeId, Process, Seeded, Time};
+use raft_core::parts::Verdict;
+use raft_core::{Config, Event, Index, Message, Outcome, Refusal, Role, Term};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, Process, Time};
 
 /// Elects node 1, and isolates it with an uncommitted proposal in its log.
 fn isolate_with_proposal(net: &mut Net) -> transport::RequestId {

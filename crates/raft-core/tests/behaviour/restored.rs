@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use raft_core::{Config, Event, Index, Raft, Refusal, Request, Role};
 use transport::cluster::Cluster;
-use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Scripted};
+use transport::environment::Scripted;
+use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId};
 
 const APPLIED: Index = Index(20);
 

@@ -3,13 +3,14 @@
 
 use crate::common::Net;
 use quickcheck::{Arbitrary, Gen, quickcheck};
+use raft_core::parts::{Checkpoint, Entries, SnapshotHead, Verdict};
 use raft_core::{
-    Batch, Checkpoint, Entries, Event, Index, Members, Message, Outcome, Position, Record, Refusal,
-    Request, SnapshotHead, Term, Verdict,
+    Batch, Event, Index, Members, Message, Outcome, Position, Record, Refusal, Request, Term,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bincode, Codec, NodeId, RequestId, Token};
+use transport::codec::{Bincode, Codec};
+use transport::{NodeId, RequestId, Token};
 
 fn round_trips<V: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(value: &V) -> bool {
     let mut bytes = Vec::new();

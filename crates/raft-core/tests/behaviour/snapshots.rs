@@ -5,10 +5,9 @@ use std::time::Duration;
 use crate::common::clients::Completion;
 use crate::common::messages::matched;
 use crate::common::{Net, at, entry};
-use raft_core::{
-    Batch, Config, Entries, Event, Index, Message, PeerState, Record, Refusal, Role, SnapshotHead,
-    Term, Verdict,
-};
+use raft_core::parts::{Entries, SnapshotHead, Verdict};
+use raft_core::status::PeerState;
+use raft_core::{Batch, Config, Event, Index, Message, Record, Refusal, Role, Term};
 use transport::NodeId;
 
 fn no_retention(config: Config) -> Config {

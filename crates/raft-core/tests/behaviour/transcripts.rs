@@ -31,7 +31,8 @@ use std::path::Path;
 
 use crate::common::{Net, records};
 use raft_core::{Event, Message, Raft, Role};
-use transport::{Describe, Envelope, NodeId};
+use transport::network::Envelope;
+use transport::{Describe, NodeId};
 
 /// A cluster that records a transcript.
 struct Recorder {

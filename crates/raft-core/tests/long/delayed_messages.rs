@@ -4,8 +4,9 @@
 
 use crate::common::{Net, records};
 use raft_core::{Message, Role};
+use transport::environment::{Choose, Seeded};
+use transport::network::Envelope;
 use transport::testing::times;
-use transport::{Choose, Envelope, Seeded};
 
 /// Undelivered messages with entries: appends and catch-up responses.
 type Delayed = Vec<Envelope<Message<u64>>>;

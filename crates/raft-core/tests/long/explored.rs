@@ -4,7 +4,8 @@
 use explorer::{Explored, Explorer, Network, Requests};
 use raft_core::invariants::agreement;
 use raft_core::{Config, Index, Message, Raft, Request, Role};
-use transport::{Envelope, NodeId, RequestId};
+use transport::network::Envelope;
+use transport::{NodeId, RequestId};
 
 type Cluster = Explorer<Raft<u64>, Requests<Request<u64>>>;
 

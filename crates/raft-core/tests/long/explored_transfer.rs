@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use explorer::{Explorer, Network, View};
 use raft_core::invariants::agreement;
-use raft_core::{Checkpoint, Config, Index, Members, Position, Record, Role, Term};
+use raft_core::parts::Checkpoint;
+use raft_core::{Config, Index, Members, Position, Record, Role, Term};
 use transport::{NodeId, Token};
 
 use crate::common::database::{Node, State};

@@ -11,8 +11,10 @@ use crate::common::Net;
 use quickcheck::{Arbitrary, Gen, QuickCheck, TestResult};
 use quorum::QuorumSystem;
 use raft_core::{Config, Index, Message, Role};
+use transport::NodeId;
+use transport::environment::{Choose, Seeded};
+use transport::network::Envelope;
 use transport::testing::times;
-use transport::{Choose, Envelope, NodeId, Seeded};
 
 /// One step of a schedule. Node and message numbers are taken modulo the current counts.
 #[derive(Clone, Copy, Debug)]

@@ -177,7 +177,8 @@ impl LongReply {
 
 #[cfg(all(test, feature = "server"))]
 mod tests {
-    use transport::{Context, Effects, Input, NodeId, Process, Recover, Seeded};
+    use transport::environment::Seeded;
+    use transport::{Context, Effects, Input, NodeId, Process, Recover};
 
     use super::*;
     use crate::{Node, NodeConfig};

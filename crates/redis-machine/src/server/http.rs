@@ -117,7 +117,7 @@ fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
 
 /// The node state that `/metrics` reports.
 struct View {
-    raft: raft_core::Status,
+    raft: raft_core::status::Status,
     progress: Progress,
     own: NodeId,
     open: usize,
@@ -195,7 +195,7 @@ fn metrics(view: &View, counts: &Counts, tls: Option<&Tls>) -> String {
     page.into_text()
 }
 
-fn node(page: &mut Page, raft: &raft_core::Status, own: NodeId) {
+fn node(page: &mut Page, raft: &raft_core::status::Status, own: NodeId) {
     let help = "Whether a leader is known.";
     page.add_flag("etcd_server_has_leader", help, raft.leader.is_some());
     let help = "Whether this node leads.";

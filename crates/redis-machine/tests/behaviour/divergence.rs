@@ -390,7 +390,7 @@ fn forced_recovery_lifts_the_fence() {
     let config = harness.node(THREE).raft().config().clone();
     let mut records = harness.cluster.nodes()[&THREE].disk().durable().to_vec();
     let alone = raft_core::Members::majority([THREE]).unwrap();
-    let rescue = raft_core::Rescue::plan(&config, records.clone(), alone).unwrap();
+    let rescue = raft_core::forced_recovery::Rescue::plan(&config, records.clone(), alone).unwrap();
     records.extend(rescue.accept_loss(records.last().unwrap().token));
 
     harness.cluster.partition(&[THREE]);

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use redis_machine::{Calls, Event, Member, Message, Node, NodeConfig, Refusal, Request};
 use transport::cluster::Cluster;
-use transport::{Ends, Envelope, Input, NodeId, RequestId};
+use transport::network::Envelope;
+use transport::{Ends, Input, NodeId, RequestId};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 

@@ -9,7 +9,8 @@ use redis_machine::{
 };
 use simulator::{Fault, FaultPlan, FaultSet, Settings, Tape, Workload, WorkloadContext, run};
 use transport::cluster::Cluster;
-use transport::{Bytes, Ends, Envelope, NodeId, RequestId};
+use transport::network::Envelope;
+use transport::{Bytes, Ends, NodeId, RequestId};
 
 const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const A: NodeId = IDS[0];

@@ -13,7 +13,8 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use raft_core::{Message as Raft, Peer};
+use raft_core::Message as Raft;
+use raft_core::status::Peer;
 use transport::{Context, NodeId, Process, Time, Warning};
 
 use super::{Comparisons, Verdict, peers};

@@ -14,7 +14,8 @@
 
 use core::mem;
 
-use raft_core::{Batch, Entries, Event, Index, Outcome, Position, Refusal, Request};
+use raft_core::parts::Entries;
+use raft_core::{Batch, Event, Index, Outcome, Position, Refusal, Request};
 use transport::{Context, Time, Token};
 
 use super::{LogGuard, ROUND, Replica, ReplicaProcess};

@@ -8,7 +8,7 @@
 use alloc::vec::Vec;
 
 use raft_core::{Index, Members, Raft};
-use transport::{Founding, Standing};
+use transport::environment::{Founding, Standing};
 
 use super::Replica;
 use crate::Machine;

@@ -86,7 +86,7 @@ impl<M: Machine, W> Replica<M, W> {
     pub fn progress(&self) -> Progress {
         let log = self.raft.log();
         let last = log.last().index;
-        let follower = |peer: &raft_core::Peer| Follower {
+        let follower = |peer: &raft_core::status::Peer| Follower {
             id: peer.id,
             lag: last.0.saturating_sub(peer.matched.0),
             last_contact: self.stepped_at.0.since(peer.heard),

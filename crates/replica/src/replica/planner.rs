@@ -25,7 +25,8 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::time::Duration;
 
-use raft_core::{Index, Members, Peer, PeerState, Raft, Term};
+use raft_core::status::{Peer, PeerState};
+use raft_core::{Index, Members, Raft, Term};
 use transport::{Context, NodeId, Process, Time};
 
 use super::{Replica, Timer};

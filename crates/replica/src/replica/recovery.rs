@@ -13,7 +13,8 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
-use raft_core::{Index, Raft, Record, RecoverError, SnapshotSchedule, Term};
+use raft_core::compaction::SnapshotSchedule;
+use raft_core::{Index, Raft, Record, RecoverError, Term};
 use transport::sorted::SortedSet;
 use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
 

@@ -6,7 +6,8 @@
 
 use alloc::vec::Vec;
 
-use raft_core::{Members, Turn};
+use raft_core::Members;
+use raft_core::compaction::Turn;
 
 use super::Replica;
 use crate::Machine;

@@ -19,7 +19,8 @@
 use alloc::vec::Vec;
 use core::mem;
 
-use raft_core::{Index, Position, SnapshotReport, SnapshotTask, Turn, ViewId};
+use raft_core::compaction::{SnapshotReport, SnapshotTask, Turn, ViewId};
+use raft_core::{Index, Position};
 use transport::{Context, Input};
 
 use super::{Replica, ReplicaProcess};

@@ -11,7 +11,8 @@
 //! Only committed entries count. The node can apply those without any further message, so the
 //! throttle always ends.
 
-use raft_core::{Entries, Index, Message, Position};
+use raft_core::parts::Entries;
+use raft_core::{Index, Message, Position};
 
 use super::Replica;
 use crate::Machine;

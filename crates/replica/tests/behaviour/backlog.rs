@@ -4,15 +4,18 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use raft_core::{Batch, Entries, Index, Position, Raft, RecoverError, ViewId};
+use raft_core::compaction::ViewId;
+use raft_core::parts::Entries;
+use raft_core::{Batch, Index, Position, Raft, RecoverError};
 use replica::{
     ChangeReply, ClusterChange, Config, Database, DatabaseFailed, Event, Machine, Plan, Replica,
     Request,
 };
 use transport::cluster::Cluster;
+use transport::environment::{Seeded, StepMonitor};
 use transport::{
-    Context, Effect, Effects, Ended, Input, NodeId, Process, Recover, RequestId, Seeded,
-    StepMonitor, Stored, Time, Token,
+    Context, Effect, Effects, Ended, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
 use crate::queue::IDS;

@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use simulator::{
     Campaign, Environment, SimulationReport, SlowSteps, Specification, Trial, Violation,
 };
-use transport::{Choose, NodeId, RequestId, Time};
+use transport::environment::Choose;
+use transport::{NodeId, RequestId, Time};
 
 use crate::queue::IDS;
 

@@ -1,7 +1,9 @@
 //! Tests of the calls that a replica makes to its `Database`. Cluster-level tests are in the
 //! `service` crate.
 
-use raft_core::{Batch, Entries, Index, Message, Position, Raft, Term, ViewId};
+use raft_core::compaction::ViewId;
+use raft_core::parts::Entries;
+use raft_core::{Batch, Index, Message, Position, Raft, Term};
 use replica::{Config, Database, DatabaseFailed, Event, Machine, Plan, Replica, Request};
 use transport::cluster::Cluster;
 use transport::{Input, RequestId, Time};

@@ -11,8 +11,9 @@ use runtime::Runtime;
 use simulator::{Specification, Trial};
 use testkit::sockets::{PATIENCE, listen, wait};
 use transport::cluster::Cluster;
+use transport::environment::Choose;
 use transport::groups::{self, GroupId, Groups};
-use transport::{Choose, Describe, Ends, RequestId};
+use transport::{Describe, Ends, RequestId};
 
 use crate::queue::{Entry, IDS, Op, Queue, config};
 use crate::requests::request;

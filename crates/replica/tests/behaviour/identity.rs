@@ -7,7 +7,8 @@ use std::path::Path;
 use raft_core::{Index, Members, Raft};
 use replica::{Config, Machine, Plan};
 use runtime::Error;
-use transport::{Bincode, Framing, NodeId, Time};
+use transport::codec::{Bincode, Framing};
+use transport::{NodeId, Time};
 
 use crate::served::{Harness, Node, raft, wait};
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 use raft_core::{Command, Index, Raft};
 use replica::{Config, Event, Machine, Plan, Request, Routed, Rule};
 use transport::cluster::Cluster;
-use transport::{Choose, NodeId, RequestId, Seeded, Time};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, RequestId, Time};
 
 const LEASE: Duration = Duration::from_secs(30);
 const TICK: Duration = Duration::from_secs(10);

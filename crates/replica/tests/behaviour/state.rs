@@ -174,7 +174,7 @@ fn new_node_applies_nothing_before_first_fsync() {
     for batch in leader.log().batches().to_vec() {
         let index = Index(batch.first().0 - 1);
         let previous = Position { term: if index.0 == 0 { Term(0) } else { term }, index };
-        let entries = raft_core::Entries::new([batch]).unwrap();
+        let entries = raft_core::parts::Entries::new([batch]).unwrap();
         let message = Message::Append { term, round: 1, previous, entries, commit };
         cluster.step(IDS[2], Input::Message { from: IDS[0], message }).unwrap();
     }

@@ -22,8 +22,9 @@
 //! its ID or never will.
 
 use serde::{Deserialize, Serialize};
+use transport::NodeId;
+use transport::environment::Standing;
 use transport::sorted::SortedMap;
-use transport::{NodeId, Standing};
 
 /// The initial state of a cluster. It is the same on all members.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq, Serialize)]
@@ -170,7 +171,7 @@ impl Agreement {
 mod tests {
     use std::collections::BTreeSet;
 
-    use transport::{Choose, Seeded};
+    use transport::environment::{Choose, Seeded};
 
     use super::*;
 

@@ -14,7 +14,8 @@
 
 use std::time::Duration;
 
-use transport::{FrameError, NodeId, Time};
+use transport::codec::FrameError;
+use transport::{NodeId, Time};
 
 use super::dialling::Retry;
 use super::discovery::Exchange;

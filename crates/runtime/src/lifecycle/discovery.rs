@@ -16,8 +16,9 @@ use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
+use transport::codec::FrameError;
 use transport::environment::{Change, Standing};
-use transport::{FrameError, NodeId, Time, Warning};
+use transport::{NodeId, Time, Warning};
 
 use super::conflicts;
 use super::connections::{QUERY_DIAL_TIMEOUT, State as ConnectionState};

@@ -12,7 +12,8 @@
 //! two nodes have never connected. Any other node rejects it without changing its state. A conflict
 //! with the intended node closes the connection, but neither node exits.
 
-use transport::{FrameError, NodeId, Time};
+use transport::codec::FrameError;
+use transport::{NodeId, Time};
 
 use super::connections::{Session, State, unsupported};
 use super::dialling::Retry;

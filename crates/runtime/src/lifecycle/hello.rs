@@ -22,7 +22,8 @@ use std::fmt;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, FrameError, Framing, NodeId};
+use transport::NodeId;
+use transport::codec::{Bincode, FrameError, Framing};
 
 use super::Settings;
 use super::cluster_id::Reported;

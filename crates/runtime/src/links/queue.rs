@@ -6,7 +6,7 @@
 
 use std::io::{self, ErrorKind, Write};
 
-use transport::{Bincode, Framing};
+use transport::codec::{Bincode, Framing};
 
 use crate::Stream;
 

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use transport::FrameError;
+use transport::codec::FrameError;
 
 use crate::Stream;
 

@@ -21,7 +21,9 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::Arc;
 
-use transport::{Bincode, Bytes, Choose, Codec, Disk, NodeId, Seeded, Stored, Token};
+use transport::codec::{Bincode, Codec};
+use transport::environment::{Choose, Disk, Seeded};
+use transport::{Bytes, NodeId, Stored, Token};
 
 use super::{Frames, Log, Owner, Writer};
 use crate::Error;

@@ -17,7 +17,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use transport::{Bincode, Codec, Stored, Token};
+use transport::codec::{Bincode, Codec};
+use transport::{Stored, Token};
 
 use super::format::SEGMENT_HEADER_BYTES;
 use super::recovery::{Record, ReplayStart, Segment};

@@ -17,7 +17,7 @@ use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, mem};
 
-use transport::Choose;
+use transport::environment::Choose;
 
 use super::inodes::{Change, Directory, File, Inode, Rename, Survivors};
 use crate::log::{Dir, Storage};
@@ -389,7 +389,7 @@ impl SimulatedDisk {
 
 #[cfg(test)]
 mod tests {
-    use transport::Seeded;
+    use transport::environment::Seeded;
 
     use super::*;
 
@@ -450,7 +450,7 @@ mod tests {
         disk.cut_after(Some(1));
         file.write_at(0, b"xy").unwrap();
         assert!(file.sync().is_err() && disk.is_cut() && disk.read("a").is_err());
-        disk.restart(&mut transport::Scripted::new([0]));
+        disk.restart(&mut transport::environment::Scripted::new([0]));
         assert_eq!(content(&disk), "xy..");
     }
 }

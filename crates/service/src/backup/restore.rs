@@ -22,7 +22,8 @@ use std::io::BufReader;
 use std::iter::Peekable;
 use std::path::PathBuf;
 
-use raft_core::{Batch, Checkpoint, Index, Members, Position, Record, Term};
+use raft_core::parts::Checkpoint;
+use raft_core::{Batch, Index, Members, Position, Record, Term};
 use transport::{Context, Process, Stored, Token};
 
 use super::format::{self, Reader, invalid};

@@ -19,7 +19,9 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
-use raft_core::{Batch, Entries, Index, Position, Term, ViewId};
+use raft_core::compaction::ViewId;
+use raft_core::parts::Entries;
+use raft_core::{Batch, Index, Position, Term};
 use replica::DatabaseFailed;
 
 use super::export::Exports;

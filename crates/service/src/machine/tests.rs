@@ -4,7 +4,8 @@ mod export;
 mod release;
 
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Codec, NodeId};
+use transport::NodeId;
+use transport::codec::{Bincode, Codec};
 
 use super::*;
 use crate::entry::{Key, Open, Write};

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::de::IgnoredAny;
-use transport::{Bytes, Choose, Ended, RequestId};
+use transport::environment::Choose;
+use transport::{Bytes, Ended, RequestId};
 
 use super::variants::Variants;
 use super::view::Candidate;

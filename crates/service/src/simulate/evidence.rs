@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use raft_core::{Peer, PeerState};
+use raft_core::status::{Peer, PeerState};
 use simulator::{Timeline, TimelineEntry};
 use transport::NodeId;
 

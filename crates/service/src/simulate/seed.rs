@@ -87,7 +87,7 @@ impl<S: Simulated> Simulation<S> {
             *count
         });
         let counter = counter.reads(|access| *access == Access::Read);
-        let next_request = |id, choices: &mut dyn transport::Choose| {
+        let next_request = |id, choices: &mut dyn transport::environment::Choose| {
             clients.borrow_mut().next_request(id, choices)
         };
         let on_event = |event| clients.borrow_mut().on_event(event);

@@ -1,7 +1,8 @@
 //! Fault triggers: the events after which the simulator may isolate, pause or crash a node.
 
 use raft_core::{Index, Position, Term};
-use transport::{Effect, EffectOf};
+use transport::Effect;
+use transport::environment::EffectOf;
 
 use crate::server::Server;
 

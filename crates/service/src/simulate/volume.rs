@@ -25,7 +25,9 @@ use std::{fs, mem};
 
 use runtime::simulated::SimulatedDisk;
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Bytes, Choose, Codec, Seeded};
+use transport::Bytes;
+use transport::codec::{Bincode, Codec};
+use transport::environment::{Choose, Seeded};
 
 use super::empty_directory;
 use crate::machine::{FileSystem, Location};

@@ -6,7 +6,8 @@ use std::ops::Range;
 use consistency_linearizable::Model;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
+use transport::environment::Choose;
+use transport::{Ended, Ends, NodeId, Process, RequestId};
 
 use super::clients::{Clients, Reopen};
 use super::operator::{Operator, WithOperator};

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
+use transport::environment::Choose;
 use transport::sorted::SortedMap;
-use transport::{Choose, Ended, Ends, NodeId, Process, RequestId};
+use transport::{Ended, Ends, NodeId, Process, RequestId};
 
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 

@@ -6,7 +6,8 @@ use std::convert::Infallible;
 use std::fmt::Debug;
 
 use simulator::{Campaign, SimulationReport, Specification, Trial};
-use transport::{Choose, Context, Ended, Ends, Input, Process, Recover, RequestId, Stored, Time};
+use transport::environment::Choose;
+use transport::{Context, Ended, Ends, Input, Process, Recover, RequestId, Stored, Time};
 
 /// The behaviour of the single-node counter under test.
 #[derive(Clone, Copy, Debug, PartialEq)]

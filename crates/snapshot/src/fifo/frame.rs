@@ -66,7 +66,7 @@ pub enum FifoEvent<E> {
         end: SessionEnd,
         /// The number of unacknowledged messages, some of which may have arrived. Acknowledged
         /// messages have arrived, and are durable if the peer has
-        /// [`FifoConfig::acknowledges_durable`](crate::FifoConfig::acknowledges_durable) set.
+        /// [`FifoConfig::acknowledges_durable`](crate::fifo::FifoConfig::acknowledges_durable) set.
         messages_dropped: usize,
     },
     /// The peer has acknowledged nothing for a while. Retransmission continues with backoff.
@@ -103,7 +103,7 @@ pub enum SessionEnd {
     /// message that exceeded the limit is the first of a new session.
     Full,
     /// The process sent a message above
-    /// [`FifoConfig::message_bytes_max`](crate::FifoConfig::message_bytes_max). It alone is
+    /// [`FifoConfig::message_bytes_max`](crate::fifo::FifoConfig::message_bytes_max). It alone is
     /// dropped.
     TooLarge,
     /// The peer is responsive but never acknowledged the oldest message, probably because it is too

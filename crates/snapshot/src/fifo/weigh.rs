@@ -1,6 +1,6 @@
 //! Message size estimates for the byte limits of FIFO channels.
 
-/// Estimates the size of a message for the byte limits of [`FifoConfig`](crate::FifoConfig). Like
+/// Estimates the size of a message for the byte limits of [`FifoConfig`](crate::fifo::FifoConfig). Like
 /// [`Recorder`](crate::Recorder), it is implemented on a separate type.
 ///
 /// ```

@@ -9,8 +9,8 @@ use core::mem;
 
 use transport::NodeId;
 
-use crate::restore::{CheckedConfig, RestoreId};
-use crate::{GlobalSnapshot, RestoreError, RestoredConfig};
+use crate::GlobalSnapshot;
+use crate::restore::{CheckedConfig, RestoreError, RestoreId, RestoredConfig};
 
 impl<S, M> GlobalSnapshot<S, M> {
     /// Returns the configuration of a [`CheckedRestore`](crate::restore::CheckedRestore) process
@@ -38,7 +38,7 @@ impl<S, M> GlobalSnapshot<S, M> {
         Ok(parts.map(|(node, part)| (node, CheckedConfig { id, part })).collect())
     }
 
-    /// Returns the configuration of a [`Restored`](crate::Restored) process for each of `members`.
+    /// Returns the configuration of a [`Restored`](crate::restore::Restored) process for each of `members`.
     /// Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used disk.
     ///
     /// `convert` turns the recorded state of a node into the configuration and records from which

@@ -4,13 +4,12 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use snapshot::trace::{Stamped, TracedConfig};
 use snapshot::{
     SnapshotConfig, SnapshotEvent, SnapshotId, SnapshotMessage, SnapshotRequest, Snapshotting,
-    Stamped, TracedConfig,
 };
-use transport::{
-    Choose, Context, Input, NodeId, Process, Recover, RequestId, Seeded, Stored, Time, Token,
-};
+use transport::environment::{Choose, Seeded};
+use transport::{Context, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token};
 
 use crate::sim::{
     Config, Instrumented, Node, Route, Sim, in_order, mesh, money, node_ids, out_of_order, ring,

@@ -2,12 +2,13 @@
 //! allocates too.
 
 use allocation_counter::measure;
-use snapshot::{
-    Fifo, FifoConfig, SnapshotConfig, SnapshotRequest, Snapshotting, Traced, TracedConfig,
-};
+use snapshot::fifo::{Fifo, FifoConfig};
+use snapshot::trace::{Traced, TracedConfig};
+use snapshot::{SnapshotConfig, SnapshotRequest, Snapshotting};
 use std::collections::VecDeque;
 
-use transport::{Context, Effect, Effects, Input, NodeId, Process, Scripted, Time};
+use transport::environment::Scripted;
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Time};
 
 /// Echoes each number `number / 2` times, and persists it if it is odd.
 #[derive(Clone)]

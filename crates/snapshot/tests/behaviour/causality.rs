@@ -4,11 +4,9 @@ use std::collections::BTreeMap;
 
 use clocks::{Causality, VectorClock};
 use quickcheck::{QuickCheck, quickcheck};
-use snapshot::{Stamped, StampedRecord, Traced, TracedConfig};
-use transport::{
-    Choose, Context, Disk, Effect, Effects, Input, NodeId, Process, Recover, Scripted, Seeded,
-    Stored, Time, Token,
-};
+use snapshot::trace::{Stamped, StampedRecord, Traced, TracedConfig};
+use transport::environment::{Choose, Disk, Scripted, Seeded};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 use crate::gossip::{Gossip, NODES};
 

@@ -166,7 +166,8 @@ fn incarnation_is_durable_before_marker_is_sent() {
 #[test]
 fn invalid_or_decreasing_incarnations_fail_recovery() {
     use snapshot::bank::Bank;
-    use snapshot::{Fifo, FifoConfig, FifoRecord, SnapshotConfig, SnapshotRecord, Snapshotting};
+    use snapshot::fifo::{Fifo, FifoConfig, FifoRecord};
+    use snapshot::{SnapshotConfig, SnapshotRecord, Snapshotting};
     use transport::{Recover, Stored, Token};
 
     for incarnations in [&[0][..], &[2, 1], &[u64::MAX], &[NUMBER_MAX]] {

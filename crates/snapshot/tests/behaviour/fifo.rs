@@ -4,14 +4,12 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use snapshot::bank::{Bank, BankEvent};
-use snapshot::{
-    Fifo, FifoConfig, FifoEvent, Frame, FrameBody, Journaled, NUMBER_MAX, SessionEnd,
-    SnapshotEvent, Snapshotting, Traced,
-};
-use transport::{
-    Choose, Context, Effect, Effects, Input, NodeId, Process, Recover, Scripted, Seeded, Stored,
-    Time, Token,
-};
+use snapshot::fifo::{Fifo, FifoConfig, FifoEvent, Frame, FrameBody, SessionEnd};
+use snapshot::trace::Traced;
+use snapshot::verify::Journaled;
+use snapshot::{NUMBER_MAX, SnapshotEvent, Snapshotting};
+use transport::environment::{Choose, Scripted, Seeded};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 use crate::sim::{Node, Route, Sim, Snapshot, mesh, money, node_ids, send, take, verify};
 
@@ -83,7 +81,7 @@ fn lossy<M>(seed: u64) -> Route<M> {
 
 #[test]
 fn every_message_arrives_once_and_in_order() {
-    let mut totals = snapshot::FifoCounts::default();
+    let mut totals = snapshot::fifo::FifoCounts::default();
     for seed in 0..200 {
         let configs = fifo_configs(3, |config| config.window = 1 + (seed % 9) as usize);
         let mut sim = Sim::<Fifo<Messenger>>::new(&configs, lossy(seed));

@@ -215,9 +215,9 @@ fn lost_marker_aborts_snapshot() {
 fn invalid_configuration_is_rejected() {
     let [first, ..] = &mesh(2)[..] else { unreachable!() };
     let rejected = |config: Config| {
-        let traced = snapshot::Traced::new(snapshot::bank::Bank::new(1), &config.process);
-        let process = snapshot::Journaled::new(traced.expect("a member"));
-        Snapshotting::<_, snapshot::Paged<snapshot::Clocked<snapshot::Cloned>>>::new(
+        let traced = snapshot::trace::Traced::new(snapshot::bank::Bank::new(1), &config.process);
+        let process = snapshot::verify::Journaled::new(traced.expect("a member"));
+        Snapshotting::<_, snapshot::verify::Paged<snapshot::trace::Clocked<snapshot::Cloned>>>::new(
             process, &config,
         )
         .is_err()

@@ -3,8 +3,10 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 
-use snapshot::{Fifo, FifoConfig, FifoEvent, Frame, FrameBody, SessionEnd, SnapshotError, Weigh};
-use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Seeded, Stored, Time};
+use snapshot::SnapshotError;
+use snapshot::fifo::{Fifo, FifoConfig, FifoEvent, Frame, FrameBody, SessionEnd, Weigh};
+use transport::environment::Seeded;
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time};
 
 use crate::sim::{Route, Sim, node_ids};
 

@@ -5,9 +5,8 @@ use snapshot::{
     ChannelState, Cloned, LocalState, Report, SnapshotConfig, SnapshotEvent, SnapshotId,
     SnapshotMessage, SnapshotRequest, Snapshotting,
 };
-use transport::{
-    Context, Effect, Effects, Input, NodeId, Process, RequestId, Scripted, Time, Token,
-};
+use transport::environment::Scripted;
+use transport::{Context, Effect, Effects, Input, NodeId, Process, RequestId, Time, Token};
 
 /// Persists a record, and then sends one message with `send` and one with `send_early`.
 #[derive(Clone, Debug)]

@@ -3,15 +3,14 @@
 use std::convert::Infallible;
 
 use snapshot::fifo::{Fifo, FifoConfig};
-use snapshot::restore::{CheckedError, CheckedRestore, RestoredRecord};
+use snapshot::restore::{CheckedError, CheckedRestore, Restored, RestoredConfig, RestoredRecord};
 use snapshot::{
-    GlobalSnapshot, Restored, RestoredConfig, SnapshotConfig, SnapshotEvent, SnapshotId,
-    SnapshotRequest, Snapshotting,
+    GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotId, SnapshotRequest, Snapshotting,
 };
 use transport::cluster::Cluster;
+use transport::environment::{Choose, Seeded};
 use transport::{
-    Choose, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Seeded, Stored,
-    Time, Token,
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 use crate::sim::{Sim, in_order, node_ids};

@@ -6,13 +6,17 @@ use std::mem;
 use std::time::Duration;
 
 use snapshot::bank::{Bank, Transfer, total};
+use snapshot::trace::{Clocked, Stamped, Timed, Traced, TracedConfig};
+use snapshot::verify::{
+    InvariantViolation, Journaled, NodeCut, Page, Paged, verify_channels, verify_cut,
+};
 use snapshot::{
-    Clocked, Cloned, GlobalSnapshot, InvariantViolation, Journaled, NodeCut, Page, Paged,
-    SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting, Stamped, Timed, Traced,
-    TracedConfig, verify_channels, verify_cut,
+    Cloned, GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting,
 };
 use transport::cluster::{self, Cluster, ClusterError};
-use transport::{Choose, Envelope, Input, NodeId, Process, Recover, RequestId, Seeded};
+use transport::environment::{Choose, Seeded};
+use transport::network::Envelope;
+use transport::{Input, NodeId, Process, Recover, RequestId};
 
 /// A snapshotting process with the vector clocks and journals that the verifier needs.
 pub(crate) type Instrumented<P> = Snapshotting<Journaled<Traced<P>>, Paged<Clocked<Cloned>>>;

@@ -1,7 +1,8 @@
 //! Snapshot serialization formats, and restores with a different membership.
 
 use snapshot::bank::Bank;
-use snapshot::{GlobalSnapshot, RestoreError, Restored, SnapshotId};
+use snapshot::restore::{RestoreError, Restored};
+use snapshot::{GlobalSnapshot, SnapshotId};
 use transport::NodeId;
 use transport::cluster::Cluster;
 
@@ -80,7 +81,7 @@ fn rename_rejects_existing_or_unknown_node() {
 
 #[cfg(feature = "serde")]
 mod formats {
-    use transport::{Bincode, Framing};
+    use transport::codec::{Bincode, Framing};
 
     use super::*;
 

@@ -2,11 +2,10 @@
 
 use clocks::{ClockError, VectorClock};
 use quickcheck::quickcheck;
-use snapshot::{NUMBER_MAX, Stamped, StampedRecord, TraceError, TraceKind, Traced, TracedConfig};
-use transport::{
-    Context, Effect, EffectOf, Effects, Input, NodeId, Process, Recover, Scripted, Stored, Time,
-    Token,
-};
+use snapshot::NUMBER_MAX;
+use snapshot::trace::{Stamped, StampedRecord, TraceError, TraceKind, Traced, TracedConfig};
+use transport::environment::{EffectOf, Scripted};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 use crate::gossip::{Gossip, NODES};
 

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 
 use clocks::VectorClock;
-use snapshot::{
-    Direction, InvariantViolation, JournalEntry, NodeCut, Snapshotting, verify_channels, verify_cut,
+use snapshot::Snapshotting;
+use snapshot::verify::{
+    Direction, InvariantViolation, JournalEntry, NodeCut, verify_channels, verify_cut,
 };
-use transport::{Choose, NodeId, Seeded};
+use transport::NodeId;
+use transport::environment::{Choose, Seeded};
 
 use crate::sim::{Node, Sim, Snapshot, in_order, mesh, send, take, taken, verify};
 

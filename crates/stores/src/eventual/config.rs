@@ -273,7 +273,7 @@ impl Config {
         self
     }
 
-    /// The maximum size of a message in bytes of `transport::Bincode`. The codec's frame limit must
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`. The codec's frame limit must
     /// be at least this. A key is sent with all its siblings, which may be `value_bytes_max` bytes
     /// per member.
     ///
@@ -304,7 +304,7 @@ impl Config {
         item.max(self.page_bytes_max.saturating_mul(2)).saturating_add(OVERHEAD_BYTES)
     }
 
-    /// The maximum size of a record in bytes of `transport::Bincode`.
+    /// The maximum size of a record in bytes of `transport::codec::Bincode`.
     ///
     /// ```
     /// use stores::eventual::Config;

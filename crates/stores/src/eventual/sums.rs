@@ -256,7 +256,7 @@ fn split(level: &mut BTreeMap<Bytes, Block>, first: &Bytes, below: &impl Level) 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use transport::{Choose, Seeded};
+    use transport::environment::{Choose, Seeded};
 
     impl Level for BTreeMap<Bytes, u64> {
         fn parts(&self, from: &[u8]) -> impl Iterator<Item = (&Bytes, Sum)> {

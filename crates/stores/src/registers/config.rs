@@ -211,7 +211,7 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The maximum size of a message in bytes of `transport::Bincode`. The codec's frame limit must
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`. The codec's frame limit must
     /// be at least this.
     ///
     /// ```
@@ -228,7 +228,7 @@ impl<Q> Config<Q> {
         if bytes < self.bytes_max { bytes } else { self.bytes_max }
     }
 
-    /// The maximum size of a record in bytes of `transport::Bincode`.
+    /// The maximum size of a record in bytes of `transport::codec::Bincode`.
     ///
     /// ```
     /// use stores::partial::Config;

@@ -9,9 +9,10 @@ use serde::Serialize;
 use stores::eventual::{self, EventualStore};
 use stores::{QuorumSystem, partial, registers, strong};
 use transport::cluster::{Cluster, Monitor, Nodes};
+use transport::codec::{Bincode, Codec};
+use transport::network::Envelope;
 use transport::{
-    Bincode, Codec, Context, Effects, Envelope, Input, Limits, NodeId, Process, Recover, RequestId,
-    Stored, Time, Token,
+    Context, Effects, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 pub(crate) const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];

@@ -11,7 +11,9 @@ use std::time::Duration;
 use consistency_linearizable::{KvInput, KvOutput, OperationId, ProcessId, Recorder, Value};
 use stores::registers::{Event, OperationName, Record, Request, Timestamp, Version};
 use transport::cluster::{Cluster, Monitor, Nodes};
-use transport::{Bytes, Choose, Ends, Envelope, Input, NodeId, Recover, RequestId, Seeded, Stored};
+use transport::environment::{Choose, Seeded};
+use transport::network::Envelope;
+use transport::{Bytes, Ends, Input, NodeId, Recover, RequestId, Stored};
 
 /// Generators of random test input.
 pub(crate) trait Generate: Choose {

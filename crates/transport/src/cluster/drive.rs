@@ -4,7 +4,9 @@ use alloc::vec::Vec;
 use core::mem;
 
 use super::{Cluster, ClusterError, Monitor, Node};
-use crate::{Context, Effect, EffectOf, Envelope, INPUTS_PER_WAKE, Input, NodeId, Recover, Time};
+use crate::environment::{EffectOf, INPUTS_PER_WAKE};
+use crate::network::Envelope;
+use crate::{Context, Effect, Input, NodeId, Recover, Time};
 
 impl<P: Recover, M> Cluster<P, M> {
     /// Resets the step budget at the start of a public method.

@@ -4,7 +4,8 @@ use alloc::string::String;
 
 use thiserror::Error;
 
-use crate::{GateError, NodeId};
+use crate::NodeId;
+use crate::environment::GateError;
 
 /// An error from a [`Cluster`](super::Cluster) method.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]

@@ -1,7 +1,8 @@
 //! Monitors: invariants checked while a cluster runs.
 
 use super::Nodes;
-use crate::{Envelope, NodeId, Recover, Stored};
+use crate::network::Envelope;
+use crate::{NodeId, Recover, Stored};
 
 /// Callbacks that observe a running [`Cluster`](super::Cluster), typically to assert invariants
 /// after every step.

@@ -4,7 +4,8 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 
-use crate::{Disk, Effects, Gate, NodeId, Recover, Seeded, Time, Token};
+use crate::environment::{Disk, Gate, Seeded};
+use crate::{Effects, NodeId, Recover, Time, Token};
 
 /// The nodes of a [`Cluster`](super::Cluster), by ID.
 pub type Nodes<P> = BTreeMap<NodeId, Node<P>>;

@@ -23,7 +23,8 @@ use serde::de::{
     SeqAccess, VariantAccess, Visitor,
 };
 
-use crate::{EncodingError, FrameError};
+use crate::codec::FrameError;
+use crate::environment::EncodingError;
 
 /// The maximum nesting depth. A struct in a list in an option has depth 3.
 const DEPTH_MAX: u32 = 128;

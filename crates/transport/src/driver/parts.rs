@@ -4,7 +4,9 @@ use alloc::vec::Vec;
 
 use thiserror::Error;
 
-use crate::{GateError, LimitError, NodeId, Process, ReceiveError, Time, Token, Warning};
+use crate::environment::GateError;
+use crate::network::ReceiveError;
+use crate::{LimitError, NodeId, Process, Time, Token, Warning};
 
 /// A reading of both clocks of a node. With the feature `std`, `SystemClock::now` returns one.
 ///
@@ -28,7 +30,7 @@ impl From<Time> for Now {
 /// A task for the caller of [`Driver::next_output`](super::Driver::next_output).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Output<E, R> {
-    /// Append a record to the write-ahead log. [`Disk::append`](crate::Disk::append) takes the same
+    /// Append a record to the write-ahead log. [`Disk::append`](crate::environment::Disk::append) takes the same
     /// three values.
     Write {
         /// The token of the record, to be stored with it.

@@ -3,10 +3,9 @@
 use core::time::Duration;
 
 use super::{Driver, DriverError, Now, Output, OutputOf, READY_MAX};
-use crate::{
-    Effect, Envelope, INPUTS_PER_WAKE, Limits, NodeId, Process, ReceiveError, SendError, Time,
-    Transport, Warning,
-};
+use crate::environment::INPUTS_PER_WAKE;
+use crate::network::{Envelope, ReceiveError, SendError};
+use crate::{Effect, Limits, NodeId, Process, Time, Transport, Warning};
 
 /// The maximum timeout, which prevents overflow when a transport computes its deadline.
 const WAIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);

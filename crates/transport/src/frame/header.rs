@@ -1,6 +1,6 @@
 //! Frame headers: encoding and validation.
 
-use crate::FrameError;
+use crate::codec::FrameError;
 
 /// Length, version and checksum.
 pub(super) const HEADER_BYTES: usize = 9;

@@ -9,7 +9,7 @@
 use alloc::vec::Vec;
 
 use super::header::{HEADER_BYTES, split};
-use crate::FrameError;
+use crate::codec::FrameError;
 
 /// Splits a byte stream into frames, regardless of chunk boundaries.
 ///

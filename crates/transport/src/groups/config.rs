@@ -4,8 +4,9 @@ use alloc::collections::BTreeMap;
 use core::fmt;
 
 use super::GroupId;
+use crate::Recover;
+use crate::environment::EncodingError;
 use crate::limits::Verify;
-use crate::{EncodingError, Recover};
 
 /// The groups of a node, and the settings for compacting their shared log.
 ///

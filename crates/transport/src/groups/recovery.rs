@@ -6,8 +6,9 @@ use core::error::Error;
 
 use super::log::{Compactor, Kind, Slot};
 use super::{Config, GroupId, Groups, Member, Record};
+use crate::environment::{Disk, Rules};
 use crate::wrapper::Verifier;
-use crate::{Disk, Effects, Recover, Rules, Stored, Token};
+use crate::{Effects, Recover, Stored, Token};
 
 /// An error in recovering the groups of a node. `E` is the recovery error of the inner processes.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]

@@ -1,7 +1,8 @@
 //! Leader election on five nodes, in the shapes of Omni-Paxos 2023 and of Howard and Abraham 2020.
 
+use cap_model::measure::Availability;
 use cap_model::partition::{Election, Protocol, Reason, Row, rows};
-use cap_model::{Availability, Operation, Shape, Side};
+use cap_model::{Operation, Shape, Side};
 use transport::NodeId;
 
 use super::{raft, side};

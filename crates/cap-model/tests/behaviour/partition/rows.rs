@@ -1,9 +1,10 @@
 //! Rows of the partition matrix: definitions, properties and invalid inputs.
 
+use cap_model::measure::Availability;
 use cap_model::partition::{
     Election, PartitionError, Protocol, Reason, Row, Word, named_shapes, rows,
 };
-use cap_model::{Availability, CapError, Operation, Shape, Side, link_states};
+use cap_model::{CapError, Operation, Shape, Side, link_states};
 use consistency_linearizable::Consistency;
 use quorum::QuorumSystem;
 use transport::NodeId;

@@ -1,9 +1,10 @@
 //! The failover time distribution, checked against a discrete-event simulation of the model.
 
+use cap_model::Shape;
+use cap_model::measure::Availability;
 use cap_model::partition::{
     Election, LeaderChange, LeaderTiming, PartitionError, Protocol, Row, Succession, rows,
 };
-use cap_model::{Availability, Shape};
 use testkit::Random;
 use transport::NodeId;
 

@@ -36,7 +36,7 @@ impl<M> CausalMessage<M> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Receipt<M> {
     /// The message is deliverable, and may have unblocked others. Call
-    /// [`pop`](crate::CausalBuffer::pop) until it returns `None`.
+    /// [`pop`](crate::broadcast::CausalBuffer::pop) until it returns `None`.
     Ready,
     /// The message is held until its dependencies arrive.
     Held,

@@ -8,7 +8,8 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::iter::Peekable;
 
-use crate::{Causality, ClockError, Dot, Span};
+use crate::delta::Span;
+use crate::{Causality, ClockError, Dot};
 
 /// The maximum number of runs.
 pub(super) const RUNS_MAX: usize = 1 << 16;

@@ -10,7 +10,7 @@ use crate::{ClockError, Dot, VersionVector};
 
 /// The causal context of a read: the writes to a key that a client has seen.
 ///
-/// [`DvvSet::context`](crate::DvvSet::context) creates it, and the client returns it with its next
+/// [`DvvSet::context`](crate::dots::DvvSet::context) creates it, and the client returns it with its next
 /// write to overwrite those values. It has no `tick`, so it cannot contain an event that no server
 /// knows.
 ///

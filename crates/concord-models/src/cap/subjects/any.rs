@@ -4,7 +4,8 @@ use std::any::Any;
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
-use cap_model::{Ask, Heard, Operation, Side, Subject};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Operation, Side, Subject};
 use transport::{Context, Effects, Input, NodeId, Process, RequestId, Time};
 
 use super::object::{AnyInput, AnyObject, AnyOutput, AsAnyObject};

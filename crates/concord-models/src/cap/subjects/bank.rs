@@ -3,7 +3,8 @@
 //!
 //! All nodes take part in a snapshot, so it is guaranteed only without a partition.
 
-use cap_model::{Ask, Heard, Operation, Side, Subject};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Operation, Side, Subject};
 use consistency::Model;
 use snapshot::bank::{Bank, BankEvent, Transfer};
 use snapshot::{

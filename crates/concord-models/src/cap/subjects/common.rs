@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cap_model::{Operation, Side};
-use consistency::RegisterInput;
+use consistency::model::RegisterInput;
 use quorum::QuorumSystem;
 use transport::NodeId;
 

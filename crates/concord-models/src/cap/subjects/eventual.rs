@@ -1,11 +1,13 @@
 //! Adapter for the eventually consistent store: a write and a read of one key, checked as a
 //! register.
 
-use cap_model::{Ask, Heard, Operation, Side, Subject};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Operation, Side, Subject};
+use consistency::Value;
 use consistency::eventual::{
     CausalContext, Config, Event, EventualStore, Reply, Request, Versions,
 };
-use consistency::{Register, RegisterInput, RegisterOutput, Value};
+use consistency::model::{Register, RegisterInput, RegisterOutput};
 use transport::{Ends, NodeId, Recover, RequestId};
 
 use super::common::{KEY, build_nodes, members, register_input};

@@ -2,10 +2,12 @@
 
 use std::fmt::{self, Debug};
 
-use consistency::{
-    EventKind, Model, Notation, Object, ObjectInput, ObjectOutput, ObjectState, Register,
-    RegisterInput, RegisterOutput, Value,
+use consistency::history::EventKind;
+use consistency::model::{
+    Notation, Object, ObjectInput, ObjectOutput, ObjectState, Register, RegisterInput,
+    RegisterOutput,
 };
+use consistency::{Model, Value};
 
 use super::bank::{self, Coins};
 use super::paxos::{self, FirstProposal};

@@ -1,7 +1,8 @@
 //! Adapter for single-decree Paxos: propose and learn, checked as an object that keeps the first
 //! proposal.
 
-use cap_model::{Ask, Heard, Operation, Subject};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Operation, Subject};
 use consistency::Model;
 use paxos_core::{Config, Event, Paxos, Request};
 use transport::{Ends, NodeId, Recover, RequestId};

@@ -2,8 +2,10 @@
 //!
 //! Only the leader responds. Clients open a session before the partition.
 
-use cap_model::{Ask, Heard, Operation, Side, Subject};
-use consistency::{Register, RegisterInput, RegisterOutput, Value};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Operation, Side, Subject};
+use consistency::Value;
+use consistency::model::{Register, RegisterInput, RegisterOutput};
 use kv::{Event, Kv, Reply, Request};
 use quorum::QuorumSystem;
 use raft_core::Role;

@@ -2,10 +2,11 @@
 
 use std::fmt::Debug;
 
-use cap_model::{Ask, Heard, Operation, Side, Subject};
+use cap_model::subject::{Ask, Heard};
+use cap_model::{Operation, Side, Subject};
+use consistency::model::{Register, RegisterInput, RegisterOutput};
 use consistency::registers::{ConfigError, Event, Request};
-use consistency::{Register, RegisterInput, RegisterOutput, Value};
-use consistency::{partial, strong};
+use consistency::{Value, partial, strong};
 use quorum::QuorumSystem;
 use transport::{Ends, NodeId, Process, Recover, RequestId};
 

@@ -1,7 +1,9 @@
 //! Descriptions of witnesses, with the plan's node names.
 
+use cap_model::evidence::Answered;
+use cap_model::measure::{Availability, Cell, Measurement};
 use cap_model::pacelc::{Claim, Early, InvariantViolation};
-use cap_model::{Answered, Availability, Cell, Measurement, Operation, Subject};
+use cap_model::{Operation, Subject};
 use planner::Names;
 
 use crate::cap::subjects::{AnyObject, AnyOutput, AnySubject};
@@ -103,7 +105,7 @@ impl Describer<'_> {
             parts.push(format_operation(subject, failure.operation, failure));
         }
 
-        let at = |pair: &cap_model::Pair<AnyObject>| match cell.operation {
+        let at = |pair: &cap_model::measure::Pair<AnyObject>| match cell.operation {
             Operation::Update => pair.update_at,
             Operation::Prepare | Operation::Observe => pair.observe_at,
         };
@@ -150,7 +152,8 @@ fn format_response(subject: &AnySubject, response: &Answered<AnyOutput>) -> Stri
 #[cfg(test)]
 mod tests {
     use cap_model::sample::SampleStore;
-    use consistency::{ObjectOutput, RegisterOutput, Value};
+    use consistency::Value;
+    use consistency::model::{ObjectOutput, RegisterOutput};
     use transport::{NodeId, Time};
 
     use super::*;

@@ -1,8 +1,9 @@
 //! Tests that each state machine has its published PACELC class, and matches the partition matrix.
 
+use cap_model::measure::Availability;
 use cap_model::partition::{Leadership, Row, rows};
-use cap_model::{Availability, Operation, Side, link_states};
-use consistency::Consistency as Model;
+use cap_model::{Operation, Side, link_states};
+use consistency::verdict::Consistency as Model;
 use planner::outcome::PartitionRow;
 use planner::{Attested, Names, Outcome, Plan};
 use quorum::QuorumSystem;

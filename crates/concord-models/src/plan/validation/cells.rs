@@ -9,10 +9,14 @@
 
 use std::collections::BTreeSet;
 
+use cap_model::measure::Availability;
 use cap_model::partition::{Leadership, Protocol, Row, rows};
-use cap_model::{Availability, Operation, Shape, Side, link_states};
+use cap_model::{Operation, Shape, Side, link_states};
 use consistency::causal::check;
-use consistency::{Consistency, KeyValue, Limits, Object, Operations, Value, Verdict};
+use consistency::history::Operations;
+use consistency::model::{KeyValue, Object};
+use consistency::verdict::Consistency;
+use consistency::{Limits, Value, Verdict};
 use quorum::QuorumSystem;
 use serde::Serialize;
 use simulator::{Settings, Tape};

@@ -17,10 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cap_model::Shape;
-use consistency::{
-    KvInput, KvOutput, Object, ObjectInput, ObjectOutput, OperationId, Operations, ProcessId,
-    Recorder,
-};
+use consistency::history::{OperationId, Operations, ProcessId, Recorder};
+use consistency::model::{KvInput, KvOutput, Object, ObjectInput, ObjectOutput};
 use simulator::{Violation, Workload, WorkloadContext};
 use transport::{NodeId, Process, RequestId};
 

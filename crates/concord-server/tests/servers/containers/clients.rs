@@ -6,9 +6,9 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-use consistency::{
-    KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, Verdict, check_linearizable,
-};
+use consistency::history::{ProcessId, Recorder};
+use consistency::model::{KeyValue, KvInput, KvOutput};
+use consistency::{Limits, Value, Verdict, check_linearizable};
 use runtime::{Stream, TlsClient};
 
 use crate::harness::{Client, Reply, TIMEOUT, wait_for};

@@ -20,7 +20,8 @@ use concord_harness::limits::pick;
 use concord_harness::system::{About, SeedRun, System};
 use serde::{Deserialize, Serialize};
 use simulator::Outcome;
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::clients::Clients;
 use self::member::{Config, Member};

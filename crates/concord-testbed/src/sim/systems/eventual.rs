@@ -16,13 +16,14 @@ use concord_harness::clients::{Clients, Expectations, Load, LoadedClients};
 use concord_harness::disks::LogBound;
 use concord_harness::limits::{VALUE_BYTES_MAX, pick};
 use concord_harness::system::{About, SeedRun, System};
-use consistency::Consistency;
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{Config, EventualStore};
-use consistency::space_time::{Row, SpaceTime};
+use consistency::report::space_time::{Row, SpaceTime};
+use consistency::verdict::Consistency;
 use serde::{Deserialize, Serialize};
 use simulator::{Fault, Outcome};
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::clients::{SIBLINGS, SURVIVOR, StoreClients};
 use self::history::CheckResult;

@@ -20,8 +20,9 @@ use concord_harness::system::{About, SeedRun, System};
 use concord_harness::tally::Tally;
 use serde::{Deserialize, Serialize};
 use simulator::{Cluster, Observer, Outcome, Violation, Workload, WorkloadContext};
+use transport::environment::Choose;
 use transport::groups::{Config, Event, GroupId, Request};
-use transport::{Choose, NodeId, Process};
+use transport::{NodeId, Process};
 
 use self::journal::{Journal, JournalConfig, Node, Report};
 use crate::error::TestbedError;

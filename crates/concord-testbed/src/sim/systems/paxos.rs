@@ -15,12 +15,13 @@ use concord_harness::limits::pick;
 use concord_harness::quorums::Quorums;
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
-use consistency::space_time::Row;
+use consistency::report::space_time::Row;
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Paxos as Node, Phase};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, FaultSet, Outcome, Settings};
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::clients::Proposals;
 use self::invariants::Invariants;

@@ -24,11 +24,12 @@ use concord_harness::quorums::Quorums;
 use concord_harness::raft_checks::membership;
 use concord_harness::raft_events::{RaftEvents, sent};
 use concord_harness::system::{About, SeedRun, System};
-use consistency::space_time::Row;
+use consistency::report::space_time::Row;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, OperatorPlan, Outcome, Settings};
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::clients::Sessions;
 use self::contacts::Contacts;

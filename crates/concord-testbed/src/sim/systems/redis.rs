@@ -49,7 +49,8 @@ use concord_harness::case::Case;
 use concord_harness::system::{About, SeedRun, System};
 use redis_machine::{Node, NodeConfig};
 use simulator::{Environment, Outcome, Settings};
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::clients::Clients;
 use self::features::Features;
@@ -101,7 +102,7 @@ impl System for Redis {
         (Clients::new(case, features, Rc::clone(&model)), Replicas::new(features, model))
     }
 
-    fn rows(node: &Node) -> Vec<consistency::space_time::Row> {
+    fn rows(node: &Node) -> Vec<consistency::report::space_time::Row> {
         crate::sim::rows::raft(node.raft(), |_| String::new())
     }
 

@@ -13,8 +13,11 @@ use concord_harness::situations::Situations;
 use concord_harness::system::{About, Entry, SeedRun, System};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, Fault, FaultSet, Outcome, Settings, Tape, Violation};
-use snapshot::{FifoConfig, SnapshotConfig, TracedConfig};
-use transport::{Choose, NodeId, Recover};
+use snapshot::SnapshotConfig;
+use snapshot::fifo::FifoConfig;
+use snapshot::trace::TracedConfig;
+use transport::environment::Choose;
+use transport::{NodeId, Recover};
 
 use self::clients::Clients;
 use self::invariants::Invariants;

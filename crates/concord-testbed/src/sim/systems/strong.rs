@@ -18,7 +18,8 @@ use consistency::strong::invariants::InvariantChecker;
 use consistency::strong::{Config, Store};
 use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Outcome};
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use self::clients::{Registers, TIE};
 use self::invariants::Invariants;

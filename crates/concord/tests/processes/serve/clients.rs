@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::Scope;
 use std::time::{Duration, Instant};
 
-use consistency::{
-    History, KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, Verdict,
-    check_linearizable, replay, write_json_lines,
-};
+use consistency::history::{ProcessId, Recorder, write_json_lines};
+use consistency::linearizable::replay;
+use consistency::model::{KeyValue, KvInput, KvOutput};
+use consistency::{History, Limits, Value, Verdict, check_linearizable};
 use testkit::Random;
 
 use super::Client;

@@ -87,8 +87,9 @@ impl Transactions {
     /// evidence of a violation, the verdict is [unknown](crate::UnknownReason::BeginningOpen).
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, Recorded, parse_recorded};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::{Recorded, parse_recorded};
     ///
     /// let text = b"{:type :ok, :value [[:r 1 41] [:r 2 42] [:r 3 [7]]]}";
     /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };

@@ -39,8 +39,9 @@ impl Transactions {
     /// The committed transactions with a read whose result was not recorded, ascending. Such a read constrains nothing. O(steps).
     ///
     /// ```
-    /// # use consistency_history as consistency;
-    /// use consistency::{Format, OperationId, Recorded, parse_recorded};
+    /// # mod consistency { pub use consistency_history::{self as history, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::{OperationId, Recorded, parse_recorded};
     ///
     /// let text = b"{:type :invoke, :f :txn, :value [[:r 1 nil]]} {:type :ok, :f :txn, :value [[:r 1]]}";
     /// let Recorded::Transactions(history) = parse_recorded(text, Format::JepsenEdn)? else { panic!() };

@@ -8,9 +8,9 @@ use crate::{Consistency, Moment, ProcessId, Value};
 /// An anomaly to insert into a generated history. It uses separate keys and sessions.
 ///
 /// ```
-/// # use consistency_isolation as consistency;
-/// use consistency::Consistency;
+/// # mod consistency { pub use consistency_isolation::{self as verdict, *}; }
 /// use consistency::transactions::Planted;
+/// use consistency::verdict::Consistency;
 ///
 /// assert_eq!(Planted::WriteSkew.violates(), Consistency::StrongSessionSerializable);
 /// assert!(Planted::ALL.len() > 10);

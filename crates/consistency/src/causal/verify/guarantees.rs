@@ -8,7 +8,9 @@ use alloc::{
 use consistency_history::table::Table as _;
 
 use super::records::{Record, Records};
-use crate::{Consistency, Error, OperationId};
+use crate::Error;
+use crate::history::OperationId;
+use crate::verdict::Consistency;
 
 pub(super) fn apply(records: &Records, level: Consistency) -> Result<(), Error> {
     for (index, record) in records.all.iter().enumerate() {

@@ -13,7 +13,9 @@ use alloc::{collections::BTreeMap, rc::Rc, vec, vec::Vec};
 use consistency_history::table::Table as _;
 
 use super::records::{Placed, Record, Records};
-use crate::{Error, OperationId, transactions::Ending};
+use crate::Error;
+use crate::history::OperationId;
+use crate::transactions::Ending;
 
 /// The order in which one write of a key replaces another.
 #[derive(Clone, Copy, PartialEq, Eq)]

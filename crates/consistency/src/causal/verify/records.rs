@@ -4,10 +4,9 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 use consistency_history::{table::Table as _, transactions::Micro};
 
-use crate::{
-    Error, OperationId,
-    transactions::{Ending, Header, MicroKind, Transactions},
-};
+use crate::Error;
+use crate::history::OperationId;
+use crate::transactions::{Ending, Header, MicroKind, Transactions};
 
 /// A value of a key.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]

@@ -5,10 +5,9 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 use consistency_history::table::Table as _;
 
 use super::records::{Placed, Record, Records};
-use crate::{
-    Error, OperationId, ProcessId,
-    transactions::{Ending, Transactions},
-};
+use crate::Error;
+use crate::history::{OperationId, ProcessId};
+use crate::transactions::{Ending, Transactions};
 
 /// The relation that a view must respect.
 #[derive(Clone, Copy, PartialEq, Eq)]

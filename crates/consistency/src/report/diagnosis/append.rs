@@ -8,11 +8,13 @@
 use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
 use super::{Diagnosis, SHORT_MAX, capitalized, failed_write_sentence};
-use crate::order::Arrange;
+use crate::Value;
+use crate::history::{Completion, Function, OperationId};
+use crate::model::Notation;
+use crate::order::{Arrange, set_of};
 use crate::report::object::{View, shortened};
-use crate::{
-    Completion, Function, Notation, OperationId, Value, Violation, order::set_of, value::in_words,
-};
+use crate::value::in_words;
+use crate::verdict::Violation;
 
 /// The maximum number of (offset, piece length) pairs that are tried for one string.
 const WORK_MAX: usize = 1 << 20;

@@ -8,9 +8,12 @@
 use alloc::{format, vec::Vec};
 
 use super::{Diagnosis, SHORT_MAX, STEPS_MAX, capitalized, returns_value};
+use crate::Value;
+use crate::history::{Completion, Function, OperationId};
+use crate::model::{Notation, Shape};
 use crate::report::object::View;
 use crate::value::in_words;
-use crate::{Completion, Function, Notation, OperationId, Shape, Value, Violation};
+use crate::verdict::Violation;
 
 /// An operation that may have happened.
 struct Step {

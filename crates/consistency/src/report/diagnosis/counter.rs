@@ -4,9 +4,12 @@
 use alloc::{format, vec::Vec};
 
 use super::{Diagnosis, capitalized};
+use crate::Value;
+use crate::history::{Completion, Function, OperationId};
+use crate::model::Notation;
 use crate::order::Arrange;
 use crate::report::object::View;
-use crate::{Completion, Function, Notation, OperationId, Value, Violation};
+use crate::verdict::Violation;
 
 /// A completed read: its call position, return position, value and ID.
 type Read = (u64, u64, i128, OperationId);

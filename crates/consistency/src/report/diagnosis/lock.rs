@@ -7,9 +7,10 @@
 use alloc::{format, vec::Vec};
 
 use super::{Diagnosis, capitalized};
+use crate::history::{Completion, Function, OperationId};
+use crate::model::Notation;
 use crate::order::Arrange;
 use crate::report::object::View;
-use crate::{Completion, Function, Notation, OperationId};
 
 /// The call position, end position and index of an operation. The end is `u64::MAX` if the
 /// operation may take effect at any later time.

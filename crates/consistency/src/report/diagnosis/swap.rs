@@ -3,8 +3,10 @@
 use alloc::{format, vec::Vec};
 
 use super::{Diagnosis, Step, capitalized};
+use crate::history::OperationId;
+use crate::model::Notation;
 use crate::report::object::View;
-use crate::{Notation, OperationId, value::in_words};
+use crate::value::in_words;
 
 /// `steps` are all operations of the key, and `is_initial` tests whether a step saw the initial value.
 pub(super) fn diagnose<M: Notation>(

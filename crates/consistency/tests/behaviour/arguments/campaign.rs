@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{
-    Consistency, Judgement, Limits, OperationId,
-    transactions::{self, Transactions},
-};
+use consistency::Limits;
+use consistency::history::OperationId;
+use consistency::transactions::{self, Transactions};
+use consistency::verdict::{Consistency, Judgement};
 use testkit::Random;
 
 use super::proof;

@@ -13,10 +13,10 @@
 
 use std::collections::BTreeSet;
 
-use consistency::{
-    Anomaly, Consistency, Edge, OperationId, Reason, Value,
-    transactions::{Ending, MicroOperation, Transaction, Transactions},
-};
+use consistency::Value;
+use consistency::history::OperationId;
+use consistency::transactions::{Ending, MicroOperation, Transaction, Transactions};
+use consistency::verdict::{Anomaly, Consistency, Edge, Reason};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Point {

@@ -2,8 +2,10 @@
 //! `/usr/bin/time -f "%U s %M KB" <test binary> --ignored --exact causal::measure::causal`
 
 use consistency::causal::{check, verify};
+use consistency::history::{Moment, ProcessId};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
-use consistency::{Consistency, Judgement, Limits, Moment, ProcessId, Value};
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Limits, Value};
 use testkit::Random;
 
 /// A history of a linearizable store, with half reads and half writes.

@@ -2,12 +2,11 @@
 //! guarantee, figure 3 of Bouajjani et al. 2017, and edge cases of conversion and verification.
 
 use consistency::causal::{Certificate, check, of_operations, verify};
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId};
+use consistency::model::{CasRegister, KeyValue, KvInput, KvOutput, RegisterInput, RegisterOutput};
 use consistency::transactions::{Builder, MicroOperation};
-use consistency::{
-    CasRegister, Completion, Consistency, Error, Judgement, KeyValue, KvInput, KvOutput, Limits,
-    Moment, NotCheckable, Operation, OperationId, ProcessId, RegisterInput, RegisterOutput,
-    UnknownReason, Value,
-};
+use consistency::verdict::{Consistency, Judgement, NotCheckable, UnknownReason};
+use consistency::{Error, Limits, Value};
 
 use super::notation::{LEVELS, Op, anomaly, cas, check_ops, failed, history, r, timed_out, w};
 

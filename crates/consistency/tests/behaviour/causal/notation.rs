@@ -4,8 +4,10 @@
 use consistency::causal::{Certificate, check};
 use std::fmt;
 
+use consistency::history::{Moment, OperationId, ProcessId};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
-use consistency::{Anomaly, Consistency, Judgement, Limits, Moment, OperationId, ProcessId, Value};
+use consistency::verdict::{Anomaly, Consistency, Judgement};
+use consistency::{Limits, Value};
 
 /// The models that `causal::check` supports.
 pub(crate) const LEVELS: [Consistency; 8] = [

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use consistency::{
-    Completion, History, PoolCall, PriorityQueue, ProcessId, Register, RegisterCall, Stack, Value,
-    check_linearizable_by_search, generate,
-};
-use consistency::{Limits, Set};
+use consistency::history::{Completion, ProcessId, generate};
+use consistency::linearizable::check_linearizable_by_search;
+use consistency::model::{PoolCall, PriorityQueue, Register, RegisterCall, Set, Stack};
+use consistency::{History, Limits, Value};
 
 #[test]
 fn generator_is_deterministic_per_seed() {
@@ -102,8 +101,8 @@ fn faults_start_at_faults_from() {
     let changed = right.iter().zip(&wrong).filter(|(one, other)| one != other).count();
     assert!((15..=40).contains(&changed), "{changed}");
 
-    let puts = |it: &[consistency::Operation<_, _>]| {
-        let is_put = |it: &&consistency::Operation<consistency::PoolInput, _>| {
+    let puts = |it: &[consistency::history::Operation<_, _>]| {
+        let is_put = |it: &&consistency::history::Operation<consistency::model::PoolInput, _>| {
             matches!(it.input.call, PoolCall::Put(_))
         };
         it.iter().filter(is_put).count()

@@ -1,10 +1,10 @@
 //! The transitions of the models, and their notation in files.
 
-use consistency::{
-    Event, EventKind, FifoQueue, Format, Function, History, Limits, Model, Notation, PoolInput,
-    PoolOutput, PriorityQueue, ProcessId, Recorder, Set, SetInput, SetOutput, Stack, Value,
-    check_linearizable, parse, write_json_lines,
+use consistency::history::{Event, EventKind, Function, ProcessId, Recorder, write_json_lines};
+use consistency::model::{
+    FifoQueue, Notation, PoolInput, PoolOutput, PriorityQueue, Set, SetInput, SetOutput, Stack,
 };
+use consistency::{Format, History, Limits, Model, Value, check_linearizable, parse};
 
 /// Inserts 2, 3 and 1, and returns the order in which the model removes them.
 fn removal_order<M: Model<Input = PoolInput, Output = PoolOutput, Key = Option<Value>>>(

@@ -1,11 +1,12 @@
 //! The smallest history for each rule of the log-linear checkers.
 
-use consistency::{
-    CasRegister, Checked, Completion, FifoQueue, KeyValue, KvInput, KvOutput, Limits, Method,
-    Model, Moment, Operation, OperationId, PoolInput, PoolOutput, PriorityQueue, ProcessId,
-    Register, RegisterInput, RegisterOutput, Set, SetInput, SetOutput, Shape, Stack, Value,
-    Verdict, check_linearizable_in_full, replay,
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId};
+use consistency::linearizable::{Checked, Method, check_linearizable_in_full, replay};
+use consistency::model::{
+    CasRegister, FifoQueue, KeyValue, KvInput, KvOutput, PoolInput, PoolOutput, PriorityQueue,
+    Register, RegisterInput, RegisterOutput, Set, SetInput, SetOutput, Shape, Stack,
 };
+use consistency::{Limits, Model, Value, Verdict};
 
 fn operation<I, O>(call: u64, input: I, end: u64, output: O) -> Operation<I, O> {
     let at = |position| Moment { position, time_ns: None };

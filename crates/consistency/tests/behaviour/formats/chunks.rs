@@ -1,7 +1,8 @@
 //! Fixtures of all formats, and helpers that parse them in chunks.
 #![allow(dead_code, reason = "each test binary uses a different subset")]
 
-use consistency::{Error, Format, Recorded, RecordedReader};
+use consistency::history::{Recorded, RecordedReader};
+use consistency::{Error, Format};
 
 pub(crate) const FIXTURES: [(&[u8], Format); 10] = [
     (include_bytes!("../../data/stale-read.jsonl"), Format::JsonLines),

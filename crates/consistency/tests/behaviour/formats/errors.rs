@@ -1,6 +1,7 @@
 //! The location and the message of each parse error.
 
-use consistency::{Error, Format, parse, parse_recorded};
+use consistency::history::parse_recorded;
+use consistency::{Error, Format, parse};
 
 /// The input, its format, and the error as `line:column expected; found`.
 const CASES: [(&str, Format, &str); 45] = [

@@ -1,9 +1,8 @@
 //! Detection and parsing of the history formats for single operations.
 
-use consistency::{
-    CasRegister, Completion, Format, History, KeyValue, KvInput, Limits, OperationId, RegisterCall,
-    Value, Verdict, check_linearizable, parse, write_json_lines,
-};
+use consistency::history::{Completion, OperationId, write_json_lines};
+use consistency::model::{CasRegister, KeyValue, KvInput, RegisterCall};
+use consistency::{Format, History, Limits, Value, Verdict, check_linearizable, parse};
 
 use super::{FIXTURES, OPERATIONS_COUNT};
 

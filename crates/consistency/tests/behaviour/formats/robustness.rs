@@ -1,9 +1,11 @@
 //! Parser robustness tests: no input causes a panic, and written histories parse back.
 
-use consistency::{
-    CasRegister, Event, EventKind, Format, Function, History, KeyValue, ProcessId, Recorded, Value,
-    parse, parse_recorded, write_json_lines, write_transactions,
+use consistency::history::{
+    Event, EventKind, Function, ProcessId, Recorded, parse_recorded, write_json_lines,
+    write_transactions,
 };
+use consistency::model::{CasRegister, KeyValue};
+use consistency::{Format, History, Value, parse};
 use quickcheck::{Arbitrary, Gen, QuickCheck};
 
 use super::{

@@ -1,9 +1,10 @@
 //! Tests of the streaming parser: results do not depend on chunk boundaries.
 
-use consistency::{
-    CasRegister, Error, Event, Format, KeyValue, Notation, Operations, OperationsBuilder, Reader,
-    Recorded, Value, parse, parse_recorded, write_transactions,
+use consistency::history::{
+    Event, Operations, OperationsBuilder, Reader, Recorded, parse_recorded, write_transactions,
 };
+use consistency::model::{CasRegister, KeyValue, Notation};
+use consistency::{Error, Format, Value, parse};
 
 use super::chunks::{FIXTURES, OPERATIONS_COUNT, parse_in_chunks, render};
 

@@ -1,10 +1,8 @@
 //! Transactions with separate invocation and completion events.
 
-use consistency::{
-    Error, Format, OperationId, parse, parse_recorded,
-    transactions::{Ending, Transactions},
-    write_transactions,
-};
+use consistency::history::{OperationId, parse_recorded, write_transactions};
+use consistency::transactions::{Ending, Transactions};
+use consistency::{Error, Format, parse};
 
 use super::transactions;
 

@@ -1,9 +1,8 @@
 //! The formats of weak-isolation tools, compared with the behaviour of their own parsers.
 
-use consistency::{
-    Format, OperationId,
-    transactions::{Ending, MicroOperation, Transactions},
-};
+use consistency::Format;
+use consistency::history::OperationId;
+use consistency::transactions::{Ending, MicroOperation, Transactions};
 
 use super::transactions;
 

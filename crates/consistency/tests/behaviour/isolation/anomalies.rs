@@ -4,14 +4,12 @@
 //! Several names also appear in Hermitage, Martin Kleppmann's collection of isolation tests. Its
 //! SQL tests, some of which use predicate reads, are not reproduced here.
 
-use consistency::{
-    Consistency::{
-        self, CausalTransactions, MonotonicAtomicView, ParallelSnapshotIsolation, Prefix,
-        ReadAtomic, ReadCommitted, ReadUncommitted, Serializable, StrictSerializable,
-        StrongSessionReadAtomic,
-    },
-    Limits, OperationId,
-    transactions::{self, Found},
+use consistency::Limits;
+use consistency::history::OperationId;
+use consistency::transactions::{self, Found};
+use consistency::verdict::Consistency::{
+    self, CausalTransactions, MonotonicAtomicView, ParallelSnapshotIsolation, Prefix, ReadAtomic,
+    ReadCommitted, ReadUncommitted, Serializable, StrictSerializable, StrongSessionReadAtomic,
 };
 
 use super::histories::history;

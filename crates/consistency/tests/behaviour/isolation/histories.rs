@@ -3,10 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{
-    Moment, ProcessId, Value,
-    transactions::{Builder, Ending, MicroOperation, Transactions},
-};
+use consistency::Value;
+use consistency::history::{Moment, ProcessId};
+use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
 use testkit::Random;
 
 /// One transaction before it is given to a builder.

@@ -1,10 +1,11 @@
 //! List-append anomalies: a minimal history for each, with its name and the levels that it
 //! violates.
 
-use consistency::{
-    Consistency::{self, Prefix, Serializable, SnapshotIsolation, StrictSerializable},
-    Judgement, Limits, transactions,
+use consistency::verdict::Consistency::{
+    self, Prefix, Serializable, SnapshotIsolation, StrictSerializable,
 };
+use consistency::verdict::Judgement;
+use consistency::{Limits, transactions};
 
 use super::histories::history;
 

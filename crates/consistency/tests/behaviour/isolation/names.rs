@@ -1,11 +1,10 @@
 //! Regression tests for the names and explanations of anomalies.
 
-use consistency::{
-    Anomaly,
-    Consistency::{self, ReadCommitted, Serializable, StrictSerializable},
-    Edge, Limits, OperationId, UnknownReason,
-    transactions::{self, Found},
-};
+use consistency::Limits;
+use consistency::history::OperationId;
+use consistency::transactions::{self, Found};
+use consistency::verdict::Consistency::{self, ReadCommitted, Serializable, StrictSerializable};
+use consistency::verdict::{Anomaly, Edge, UnknownReason};
 
 use super::histories::history;
 

@@ -1,9 +1,9 @@
 //! Brute-force tests of strong snapshot isolation and strong read committed over all commit orders.
 
-use consistency::{
-    Consistency, Judgement, Limits, OperationId,
-    transactions::{self, Ending, Transactions},
-};
+use consistency::Limits;
+use consistency::history::OperationId;
+use consistency::transactions::{self, Ending, Transactions};
+use consistency::verdict::{Consistency, Judgement};
 use testkit::Random;
 
 use super::histories::{Shape, build, random};

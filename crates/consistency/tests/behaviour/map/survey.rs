@@ -1,11 +1,13 @@
 //! The rows of a `ModelMap`, including those of undecided checks.
 
-use consistency::transactions::{Builder, Ending, MicroOperation};
-use consistency::{
-    CasRegister, Completion, Consistency, Judgement, Limits, ModelMap, Moment, Mutex, MutexInput,
-    Operation, ProcessId, Proof, Register, RegisterInput, RegisterOutput, Source, UnknownReason,
-    Value, check_all, check_all_of_object, check_all_transactions,
+use consistency::classification::{
+    ModelMap, Proof, Source, check_all_of_object, check_all_transactions,
 };
+use consistency::history::{Completion, Moment, Operation, ProcessId};
+use consistency::model::{CasRegister, Mutex, MutexInput, Register, RegisterInput, RegisterOutput};
+use consistency::transactions::{Builder, Ending, MicroOperation};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
+use consistency::{Limits, Value, check_all};
 
 type History = Vec<Operation<RegisterInput, RegisterOutput>>;
 
@@ -140,7 +142,7 @@ fn undecided_check_is_retried_without_probe_limit() {
         polls += 1;
         true
     });
-    assert!(polls > consistency::PROBE_QUESTIONS, "{polls}");
+    assert!(polls > consistency::classification::PROBE_QUESTIONS, "{polls}");
     let row = map.row(Consistency::Linearizable).expect("a row");
     assert!(row.judgement.anomaly().is_some(), "{map}");
 }

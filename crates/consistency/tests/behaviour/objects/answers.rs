@@ -1,10 +1,9 @@
 //! Client responses: rejections, missing results, and impossible values.
 
+use consistency::linearizable::{Method, check_linearizable_in_full};
+use consistency::model::{KeyValue, Object, Shape};
 use consistency::report::Report;
-use consistency::{
-    Error, Format, History, KeyValue, Limits, Method, Object, Shape, Value,
-    check_linearizable_in_full, parse,
-};
+use consistency::{Error, Format, History, Limits, Value, parse};
 
 /// A serial history in which each operation has its own process.
 fn history(operations: &[Call<'_>]) -> Result<History, Error> {

@@ -1,10 +1,16 @@
 //! `Object` gives the same verdicts as the models that it wraps.
 
 use consistency::causal::ReadWrite;
+use consistency::history::OperationId;
+use consistency::linearizable::replay;
+use consistency::model::{
+    CasRegister, KeyValue, KvInput, KvOutput, Notation, Object, ObjectInput, ObjectOutput,
+    RegisterInput,
+};
+use consistency::verdict::Judgement;
 use consistency::{
-    CasRegister, Error, Format, History, Judgement, KeyValue, KvInput, KvOutput, Limits, Model,
-    Notation, Object, ObjectInput, ObjectOutput, OperationId, RegisterInput, Value, Verdict,
-    check_all, check_linearizable, check_sequential, parse, replay,
+    Error, Format, History, Limits, Model, Value, Verdict, check_all, check_linearizable,
+    check_sequential, parse,
 };
 use quickcheck::Gen;
 

@@ -1,10 +1,10 @@
 //! Tests of each convergence rule, and a randomized comparison with the definition.
 
+use consistency::history::{Moment, OperationId, ProcessId};
+use consistency::properties::{Converged, convergence};
 use consistency::transactions::{Builder, Ending, MicroOperation};
-use consistency::{
-    Converged, Judgement, Limits, Moment, NotCheckable, OperationId, ProcessId, UnknownReason,
-    Value, convergence,
-};
+use consistency::verdict::{Judgement, NotCheckable, UnknownReason};
+use consistency::{Limits, Value};
 use quickcheck::Gen;
 
 use super::flat::{Step, flat, random};

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use consistency::transactions::{self, Builder, Ending, MicroOperation, Transaction, Transactions};
-use consistency::{
-    CasRegister, Consistency, Format, History, Judgement, KeyValue, KvInput, KvOutput, Limits,
-    Model, Moment, Notation, Object, Operation, OperationId, ProcessId, Recorded, Set, SetCall,
-    SetInput, SetOutput, Value, Verdict, parse, parse_recorded,
+use consistency::history::{Moment, Operation, OperationId, ProcessId, Recorded, parse_recorded};
+use consistency::model::{
+    CasRegister, KeyValue, KvInput, KvOutput, Notation, Object, Set, SetCall, SetInput, SetOutput,
 };
+use consistency::transactions::{self, Builder, Ending, MicroOperation, Transaction, Transactions};
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Format, History, Limits, Model, Value, Verdict, parse};
 use quickcheck::Gen;
 
 use crate::common::{RandomModel, below, is_linearizable, random_history};
@@ -141,7 +142,9 @@ fn prepopulated_set_has_no_false_violation() {
         if round % 2 == 0 {
             let index = below(&mut g, history.len() as u64) as usize;
             let wrong = Set.arbitrary_output(&mut g, &history[index].input);
-            if let consistency::Completion::Ok { output, .. } = &mut history[index].completion {
+            if let consistency::history::Completion::Ok { output, .. } =
+                &mut history[index].completion
+            {
                 *output = wrong;
             }
         }

@@ -1,7 +1,8 @@
 //! Random and exhaustive small histories of reads and writes, as flat transactions of one step.
 
+use consistency::Value;
+use consistency::history::{Moment, OperationId, ProcessId};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
-use consistency::{Moment, OperationId, ProcessId, Value};
 
 use crate::common::below;
 use quickcheck::Gen;

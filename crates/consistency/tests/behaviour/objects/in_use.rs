@@ -1,9 +1,10 @@
 //! Tests of queues and stacks with unknown initial contents.
 
-use consistency::{
-    Completion, FifoQueue, Format, InUse, Limits, Model, PoolCall, PoolInput, PoolOutput,
-    PriorityQueue, Stack, UnorderedQueue, Value, Verdict, check_linearizable, parse,
+use consistency::history::Completion;
+use consistency::model::{
+    FifoQueue, InUse, PoolCall, PoolInput, PoolOutput, PriorityQueue, Stack, UnorderedQueue,
 };
+use consistency::{Format, Limits, Model, Value, Verdict, check_linearizable, parse};
 use quickcheck::Gen;
 
 use crate::common::{RandomModel, below, is_linearizable, random_history};

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use consistency::history::{Event, EventKind, Function, ProcessId};
+use consistency::linearizable::replay;
+use consistency::model::{
+    Bank, BankInput, BankOutput, Counter, CounterInput, CounterOutput, MultiInput, MultiOutput,
+    MultiRegister, MultiStep, Mutex, MutexCall, MutexInput, Nondeterministic,
+    NondeterministicModel, Notation, OwnedMutex, RegisterCall, RegisterInput, RegisterOutput,
+};
 use consistency::{
-    Bank, BankInput, BankOutput, Counter, CounterInput, CounterOutput, Error, Event, EventKind,
-    Format, Function, History, Limits, Model, MultiInput, MultiOutput, MultiRegister, MultiStep,
-    Mutex, MutexCall, MutexInput, Nondeterministic, NondeterministicModel, Notation, OwnedMutex,
-    ProcessId, RegisterCall, RegisterInput, RegisterOutput, Value, Verdict, check_linearizable,
-    parse, replay,
+    Error, Format, History, Limits, Model, Value, Verdict, check_linearizable, parse,
 };
 use quickcheck::Gen;
 
@@ -305,7 +308,7 @@ fn round_trips<M: Notation>(
 where
     M::Output: PartialEq,
 {
-    let mut recorder = consistency::Recorder::new();
+    let mut recorder = consistency::history::Recorder::new();
     for (index, (input, output)) in calls.into_iter().enumerate() {
         let process = ProcessId(index as u64 % 3);
         let id = recorder.invoke(process, input.clone(), 0).expect("process is idle");

@@ -1,10 +1,10 @@
 //! Tests of the k-atomicity checker, including comparisons with brute force.
 
+use consistency::history::OperationId;
+use consistency::properties::{StaleEvidence, Staleness, staleness, verify_staleness};
 use consistency::transactions::Ending;
-use consistency::{
-    Error, Judgement, Limits, NotCheckable, OperationId, StaleEvidence, Staleness, UnknownReason,
-    Value, staleness, verify_staleness,
-};
+use consistency::verdict::{Judgement, NotCheckable, UnknownReason};
+use consistency::{Error, Limits, Value};
 use quickcheck::Gen;
 
 use super::flat::{Step, flat, only, random};

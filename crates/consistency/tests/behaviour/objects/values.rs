@@ -1,8 +1,7 @@
 //! Serialization and parsing of map values.
 
-use consistency::{
-    Error, Event, EventKind, Format, Function, History, ProcessId, Value, parse, write_json_lines,
-};
+use consistency::history::{Event, EventKind, Function, ProcessId, write_json_lines};
+use consistency::{Error, Format, History, Value, parse};
 use quickcheck::{Arbitrary, Gen};
 
 fn read_back(value: &Value) -> Value {

@@ -1,9 +1,9 @@
 //! Eventually consistent sets: each element status, and a comparison with the definition.
 
-use consistency::{
-    ElementFate, OperationId, Operations, ProcessId, Recorder, Set, SetInput, SetOutput, Value,
-    Visibility, visibility,
-};
+use consistency::Value;
+use consistency::history::{OperationId, Operations, ProcessId, Recorder};
+use consistency::model::{Set, SetInput, SetOutput};
+use consistency::properties::{ElementFate, Visibility, visibility};
 use quickcheck::Gen;
 
 use crate::common::below;
@@ -82,7 +82,7 @@ fn indeterminate_add_may_be_missing_until_read() {
 /// The status of an element, computed directly from the definition.
 fn by_definition(history: &Operations<Set>, add: usize, element: &Value) -> ElementFate {
     let end = |index: usize| match &history[index].completion {
-        consistency::Completion::Ok { at, .. } => Some(*at),
+        consistency::history::Completion::Ok { at, .. } => Some(*at),
         _ => None,
     };
     let reads = (0..history.len()).filter_map(|index| match history[index].completion.output() {

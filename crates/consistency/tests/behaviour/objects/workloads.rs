@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use consistency::properties::{Faults, Workload};
 use consistency::report::{Finding, Report};
-use consistency::{Error, Faults, Format, History, Workload, parse};
+use consistency::{Error, Format, History, parse};
 
 /// A line of `history.edn`.
 fn event(process: u64, kind: &str, function: &str, value: &str) -> String {

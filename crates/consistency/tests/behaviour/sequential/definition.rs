@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{
-    Completion, Judgement, Limits, Model, Operation, OperationId, check_sequential,
-    replay_sequential,
-};
+use consistency::history::{Completion, Operation, OperationId};
+use consistency::linearizable::replay_sequential;
+use consistency::verdict::Judgement;
+use consistency::{Limits, Model, check_sequential};
 
 use crate::common::keep_only;
 

@@ -1,9 +1,10 @@
 //! Randomized tests of the sequential consistency checker that specializes in distinct values.
 
-use consistency::{
-    Completion, Judgement, KeyValue, KvInput, KvOutput, Model, Moment, Operation, Operations,
-    ProcessId, Value, replay_sequential,
-};
+use consistency::history::{Completion, Moment, Operation, Operations, ProcessId};
+use consistency::linearizable::replay_sequential;
+use consistency::model::{KeyValue, KvInput, KvOutput};
+use consistency::verdict::Judgement;
+use consistency::{Model, Value};
 use quickcheck::Gen;
 
 use super::definition::{check, compare_with_oracle};

@@ -1,10 +1,10 @@
 //! Randomized comparison of the specialized counter and bank checkers with the general search.
 
-use consistency::generate::{self, Settings};
-use consistency::{
-    Bank, BankOutput, Completion, Counter, CounterCall, CounterOutput, Limits, Model, Operation,
-    Value, Verdict, check_linearizable, check_linearizable_by_search, replay,
-};
+use consistency::history::generate::{self, Settings};
+use consistency::history::{Completion, Operation};
+use consistency::linearizable::{check_linearizable_by_search, replay};
+use consistency::model::{Bank, BankOutput, Counter, CounterCall, CounterOutput};
+use consistency::{Limits, Model, Value, Verdict, check_linearizable};
 use quickcheck::Gen;
 
 use crate::common::{below, keep_only};

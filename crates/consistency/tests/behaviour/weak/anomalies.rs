@@ -1,7 +1,9 @@
 //! Anomalies of the weak isolation levels, each with a minimal history.
 
+use consistency::Limits;
+use consistency::history::OperationId;
 use consistency::transactions::{check, verify};
-use consistency::{Consistency, Judgement, Limits, OperationId};
+use consistency::verdict::{Consistency, Judgement};
 
 use super::definition::{WEAK, history, holds, txns};
 

@@ -3,8 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use consistency::Value;
+use consistency::history::{Moment, ProcessId};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
-use consistency::{Consistency, Moment, ProcessId, Value};
+use consistency::verdict::Consistency;
 
 pub(crate) const WEAK: [Consistency; 3] = [
     Consistency::StrongSessionMonotonicAtomicView,

@@ -1,7 +1,8 @@
 //! Generated histories satisfy their level, and planted anomalies are found at the right level.
 
+use consistency::Limits;
 use consistency::transactions::{Plan, Planted, check, generate, verify};
-use consistency::{Consistency, Judgement, Limits};
+use consistency::verdict::{Consistency, Judgement};
 
 use super::definition::WEAK;
 
@@ -106,7 +107,7 @@ fn generator_is_deterministic_per_plan() {
     let plan = plan(5, Consistency::StrongSessionCausalTransactions, false);
     let (one, other) = (generate(&plan), generate(&plan));
     let all = |history: &consistency::transactions::Transactions| -> Vec<_> {
-        (0..history.len()).map(|at| history.get(consistency::OperationId(at))).collect()
+        (0..history.len()).map(|at| history.get(consistency::history::OperationId(at))).collect()
     };
     assert_eq!(all(&one), all(&other));
 

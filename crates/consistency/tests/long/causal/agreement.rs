@@ -2,7 +2,7 @@
 
 use consistency::causal::verify;
 use consistency::transactions::Ending;
-use consistency::{Consistency, Judgement};
+use consistency::verdict::{Consistency, Judgement};
 use quickcheck::Gen;
 
 use super::definition::Facts;

@@ -1,7 +1,7 @@
 //! Brute-force oracles for the causal models.
 
-use consistency::Consistency;
 use consistency::transactions::Ending;
+use consistency::verdict::Consistency;
 
 use super::notation::Op;
 

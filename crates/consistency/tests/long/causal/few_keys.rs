@@ -1,7 +1,8 @@
 //! Long histories on few keys, which exercise the pruning of conflicts and of unread versions.
 
 use consistency::causal::{Certificate, verify};
-use consistency::{Consistency, Judgement, OperationId};
+use consistency::history::OperationId;
+use consistency::verdict::{Consistency, Judgement};
 use quickcheck::Gen;
 
 use super::definition::Facts;

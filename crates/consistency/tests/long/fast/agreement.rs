@@ -6,12 +6,15 @@
 
 use std::fmt::Debug;
 
-use consistency::{
-    Completion, FifoQueue, Limits, Method, Model, Moment, Operation, OperationId, PoolInput,
-    PoolOutput, PriorityQueue, ProcessId, Register, RegisterInput, RegisterOutput, Set, SetInput,
-    SetOutput, Shape, Stack, Value, Verdict, check_linearizable_by_search,
-    check_linearizable_in_full, generate, replay,
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId, generate};
+use consistency::linearizable::{
+    Method, check_linearizable_by_search, check_linearizable_in_full, replay,
 };
+use consistency::model::{
+    FifoQueue, PoolInput, PoolOutput, PriorityQueue, Register, RegisterInput, RegisterOutput, Set,
+    SetInput, SetOutput, Shape, Stack,
+};
+use consistency::{Limits, Model, Value, Verdict};
 
 use testkit::Random;
 use transport::testing::times;

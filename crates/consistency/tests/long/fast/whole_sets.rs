@@ -1,8 +1,8 @@
 //! The log-linear checker for grow-only sets whose reads return all elements.
 
-use consistency::{
-    Limits, ProcessId, Recorder, Set, SetInput, SetOutput, Value, Verdict, check_linearizable,
-};
+use consistency::history::{ProcessId, Recorder};
+use consistency::model::{Set, SetInput, SetOutput};
+use consistency::{Limits, Value, Verdict, check_linearizable};
 
 use super::agreement::{History, Tally, arbitrary, compare_with_search, shuffle};
 use testkit::Random;

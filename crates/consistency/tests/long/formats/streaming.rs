@@ -1,7 +1,8 @@
 //! Parsing does not depend on chunk boundaries: every fixture split at every byte, and long
 //! elements.
 
-use consistency::{Error, Format, Recorded, RecordedReader, parse_recorded};
+use consistency::history::{Recorded, RecordedReader, parse_recorded};
+use consistency::{Error, Format};
 
 use super::chunks::{FIXTURES, parse_in_chunks, render};
 

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{
-    Anomaly, Consistency, Judgement, Limits,
-    transactions::{self, Transactions},
-};
+use consistency::Limits;
+use consistency::transactions::{self, Transactions};
+use consistency::verdict::{Anomaly, Consistency, Judgement};
 
 use super::{
     definition::{is_witness, keep_only, satisfies},

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use consistency::{
-    Consistency, OperationId, Value,
-    transactions::{Builder, Ending, MicroOperation, Transaction, Transactions},
-};
+use consistency::Value;
+use consistency::history::OperationId;
+use consistency::transactions::{Builder, Ending, MicroOperation, Transaction, Transactions};
+use consistency::verdict::Consistency;
 
 type State = BTreeMap<Value, Vec<Value>>;
 

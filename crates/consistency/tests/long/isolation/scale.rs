@@ -2,10 +2,10 @@
 
 use std::fs;
 
-use consistency::{
-    Consistency, Judgement, Limits, Moment, ProcessId, UnknownReason, Value,
-    transactions::{self, Builder, Ending, MicroOperation, Transactions},
-};
+use consistency::history::{Moment, ProcessId};
+use consistency::transactions::{self, Builder, Ending, MicroOperation, Transactions};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
+use consistency::{Limits, Value};
 use testkit::Random;
 
 /// A strictly serializable history of lists: `count` transactions of four steps in 20 sessions, keys of 100 appends.

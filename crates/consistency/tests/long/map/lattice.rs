@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use consistency::{Consistency, Judgement, ModelMap, Source, UnknownReason};
+use consistency::classification::{ModelMap, Source};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
 
 /// The result of one check: holds, violated, or undecided.
 pub(crate) type Outcome = Option<bool>;

@@ -1,10 +1,10 @@
 //! Implications between the single-operation models, on all small and many random histories.
 
-use consistency::{
-    Completion, Consistency, Judgement, Limits, Moment, Operation, ProcessId, Register,
-    RegisterInput, RegisterOutput, StaleEvidence, Value, causal, check_all, check_linearizable,
-    check_sequential,
-};
+use consistency::history::{Completion, Moment, Operation, ProcessId};
+use consistency::model::{Register, RegisterInput, RegisterOutput};
+use consistency::properties::StaleEvidence;
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Limits, Value, causal, check_all, check_linearizable, check_sequential};
 use quickcheck::Gen;
 
 use super::lattice::{Counts, Outcome, check_lattice, check_map, outcome};

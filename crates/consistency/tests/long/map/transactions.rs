@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use consistency::classification::check_all_transactions;
+use consistency::history::{Moment, ProcessId};
 use consistency::transactions::{self, Builder, Ending, MicroOperation, Transactions};
-use consistency::{Consistency, Limits, Moment, ProcessId, Value, check_all_transactions};
+use consistency::verdict::Consistency;
+use consistency::{Limits, Value};
 use quickcheck::Gen;
 
 use super::lattice::{Counts, Outcome, check_lattice, check_map, outcome};
@@ -102,8 +105,9 @@ fn campaign(seed: u64, rounds: u64) -> Counts {
         };
 
         let outcomes = check_individually(&history, &limits);
-        let text: Vec<_> =
-            (0..history.len()).filter_map(|it| history.get(consistency::OperationId(it))).collect();
+        let text: Vec<_> = (0..history.len())
+            .filter_map(|it| history.get(consistency::history::OperationId(it)))
+            .collect();
         check_lattice(&outcomes, &text);
         let map = check_all_transactions(&history, &limits, &mut || true);
         check_map(&map, &outcomes, &text);

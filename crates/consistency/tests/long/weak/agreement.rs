@@ -1,8 +1,9 @@
 //! Comparison of the weak isolation checkers with brute force, on all tiny and many random
 //! histories.
 
+use consistency::Limits;
 use consistency::transactions::{Ending, check, verify};
-use consistency::{Consistency, Judgement, Limits, UnknownReason};
+use consistency::verdict::{Consistency, Judgement, UnknownReason};
 
 use super::definition::{Op, Txn, WEAK, history, holds};
 use testkit::Random;

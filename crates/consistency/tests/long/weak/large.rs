@@ -1,8 +1,10 @@
 //! Scalability tests with one wide transaction, one long cycle or one long list. A quadratic
 //! algorithm would take minutes on them.
 
+use consistency::history::{Moment, ProcessId};
 use consistency::transactions::{Builder, Ending, MicroOperation, Transactions, check, verify};
-use consistency::{Consistency, Judgement, Limits, Moment, ProcessId, Value};
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Limits, Value};
 
 use super::definition::WEAK;
 

@@ -1,7 +1,9 @@
 //! Comparison of the commit order verifier with the definitions of seven isolation levels.
 
+use consistency::history::OperationId;
 use consistency::transactions::{Ending, check, verify};
-use consistency::{Consistency, Error, Judgement, Limits, OperationId};
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Error, Limits};
 
 use super::agreement::random;
 use super::definition::{WEAK, explains, history, txns};

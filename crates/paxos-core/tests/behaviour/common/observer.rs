@@ -6,7 +6,8 @@ use paxos_core::invariants::{InvariantChecker, agreement, one_value_a_ballot};
 use paxos_core::{Ballot, Event, Message, Proposal, Record};
 use quorum::QuorumSystem;
 use transport::cluster::{self, Monitor, Nodes};
-use transport::{Envelope, NodeId, Stored};
+use transport::network::Envelope;
+use transport::{NodeId, Stored};
 
 use super::Node;
 use super::clients::Clients;

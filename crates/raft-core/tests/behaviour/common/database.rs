@@ -6,12 +6,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use raft_core::{
-    Config, Event, Message, Position, Record, RecoverError, Request, SnapshotReport, SnapshotTask,
-    ViewId,
-};
+use raft_core::compaction::{SnapshotReport, SnapshotTask, ViewId};
+use raft_core::{Config, Event, Message, Position, Record, RecoverError, Request};
+use transport::environment::Choose;
 use transport::{
-    Choose, Context, Effect, Effects, Input, Process, Recover, RequestId, Stored, Time, Token,
+    Context, Effect, Effects, Input, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 use super::Raft;

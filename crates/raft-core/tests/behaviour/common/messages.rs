@@ -1,6 +1,7 @@
 //! Message constructors, for tests that impersonate a peer.
 
-use raft_core::{Batch, Entries, Index, Message, Position, Term, Verdict};
+use raft_core::parts::{Entries, Verdict};
+use raft_core::{Batch, Index, Message, Position, Term};
 
 pub(crate) fn append(
     term: u64,

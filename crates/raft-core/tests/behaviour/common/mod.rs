@@ -15,7 +15,8 @@ use raft_core::{
     Batch, Config, Event, Index, Members, Message, Position, Record, Request, Role, Term,
 };
 use transport::cluster::{Cluster, Node};
-use transport::{Disk, Input, NodeId, RequestId, Time};
+use transport::environment::Disk;
+use transport::{Input, NodeId, RequestId, Time};
 
 use clients::Completion;
 use monitor::{Durable, SafetyMonitor};

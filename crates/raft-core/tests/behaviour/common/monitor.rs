@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use raft_core::invariants::{InvariantChecker, election_safety};
-use raft_core::{Event, Index, Members, Message, Position, Record, Term, Verdict};
+use raft_core::parts::Verdict;
+use raft_core::{Event, Index, Members, Message, Position, Record, Term};
 use transport::cluster::{Monitor, Node, Nodes};
-use transport::{Envelope, NodeId, Stored};
+use transport::network::Envelope;
+use transport::{NodeId, Stored};
 
 use super::Raft;
 use super::clients::Clients;

@@ -1,8 +1,8 @@
 //! Installation of external snapshots: atomicity, and the receiver's behaviour while it installs.
 
-use raft_core::{
-    Batch, Entries, Index, Members, Position, SnapshotHead, SnapshotReport, SnapshotTask, Term,
-};
+use raft_core::compaction::{SnapshotReport, SnapshotTask};
+use raft_core::parts::{Entries, SnapshotHead};
+use raft_core::{Batch, Index, Members, Position, Term};
 
 use super::*;
 use crate::common::database::State;

@@ -1,7 +1,8 @@
 //! External snapshots: validation of compaction requests, and startup with a mismatched database,
 //! an ordinary snapshot or an imported database.
 
-use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Rescue, Term};
+use raft_core::forced_recovery::Rescue;
+use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Term};
 use transport::{Recover, Stored};
 
 use super::*;

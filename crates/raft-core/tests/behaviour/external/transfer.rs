@@ -1,6 +1,8 @@
 //! Sending external snapshots: views, flow control, retransmission and log retention.
 
-use raft_core::{Index, PeerState, Position, Record, SnapshotReport, SnapshotTask, Term};
+use raft_core::compaction::{SnapshotReport, SnapshotTask};
+use raft_core::status::PeerState;
+use raft_core::{Index, Position, Record, Term};
 use transport::Input;
 
 use super::*;

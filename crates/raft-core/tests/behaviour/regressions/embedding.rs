@@ -5,9 +5,10 @@ use crate::common::{Net, at};
 use raft_core::{Config, Event, Index, Message, Raft, Record, Refusal, Request, Role, Term};
 use std::time::Duration;
 use transport::cluster::Cluster;
+use transport::environment::Scripted;
 use transport::{
-    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Stored,
-    Time, Token,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
 // etcd#9982, camunda#8283: after a restart everything committed was applied in a single step.
@@ -216,7 +217,7 @@ fn record_size_is_bounded() {
 #[cfg(feature = "serde")]
 #[test]
 fn encoded_append_respects_size_limit() {
-    use transport::{Bincode, Framing};
+    use transport::codec::{Bincode, Framing};
 
     let sizes = [(1_024, 1 << 20), (1, 4_096), (100, 1_000), (70_000, 700_070)];
     for (bytes, bytes_max) in sizes {

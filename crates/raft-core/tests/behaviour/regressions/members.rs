@@ -487,7 +487,8 @@ fn configuration_entries_are_sent_in_order() {
 // etcd#11486, camunda#30290: a quorum is lost permanently.
 #[test]
 fn forced_recovery_restores_quorum() {
-    use raft_core::{Rescue, Term};
+    use raft_core::Term;
+    use raft_core::forced_recovery::Rescue;
     let mut net = Net::with_joiners(5, 5, |config| config);
     net.elect(1);
     for _ in 0..3 {

@@ -4,7 +4,8 @@ use crate::common::clients::Completion;
 use crate::common::messages::{append, conflict, matched, reply, vote};
 use crate::common::{Net, at, entry};
 use raft_core::{Index, Message, Role};
-use transport::{Choose, NodeId, Seeded};
+use transport::NodeId;
+use transport::environment::{Choose, Seeded};
 
 // RedLabs/raft#49, willemt/raft#118: a duplicate append with `prevLogIndex` 0.
 #[test]
@@ -393,10 +394,10 @@ fn reordering_does_not_amplify_traffic() {
 // A match index beyond the leader's log must not count for entries that are appended later.
 #[test]
 fn ack_beyond_log_is_ignored() {
-    use raft_core::{Config, Index, Message, Raft, Request, Term, Verdict};
-    use transport::{
-        Context, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time, Token,
-    };
+    use raft_core::parts::Verdict;
+    use raft_core::{Config, Index, Message, Raft, Request, Term};
+    use transport::environment::Scripted;
+    use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token};
 
     let voters = [1, 2, 3].map(NodeId);
     let config = Config::new(voters[0], voters).expect("a configuration");

@@ -121,7 +121,7 @@ fn recovered_and_removed_fixtures_still_decode() {
     let serving = open(1, include_bytes!("../../../tests/data/identity-went-on.bin")).unwrap();
     for Identity { ids, .. } in [&recovered, &serving] {
         assert!(others.iter().all(|&peer| ids.is_excluded(peer)));
-        assert_eq!(ids.rules, transport::Rules { stated: 3, begun: 3 });
+        assert_eq!(ids.rules, transport::environment::Rules { stated: 3, begun: 3 });
     }
     assert!(recovered.ids.newly_excluded().eq(others), "excluded peers must be awaited");
     assert!(serving.ids.newly_excluded().eq([]));

@@ -1,4 +1,4 @@
-//! Encoding of the `identity` file: one `transport::Framing` frame in `Bincode`, replaced
+//! Encoding of the `identity` file: one `transport::codec::Framing` frame in `Bincode`, replaced
 //! atomically.
 //!
 //! | format | content |
@@ -17,8 +17,9 @@
 //! those.
 
 use serde::{Deserialize, Serialize};
+use transport::NodeId;
+use transport::codec::{Bincode, Framing};
 use transport::environment::Rules;
-use transport::{Bincode, Framing, NodeId};
 
 use super::{ClusterId, Epochs, Exclusion, File, Mark, Peer, StorageIds};
 use crate::Error;

@@ -1,6 +1,7 @@
 //! Tests of the record stream: ordering, lazy reading, and corruption before and during a read.
 
-use transport::{Bincode, Codec, Stored};
+use transport::Stored;
+use transport::codec::{Bincode, Codec};
 
 use super::*;
 use crate::log::Stream;

@@ -84,7 +84,7 @@ impl Config {
         self
     }
 
-    /// The maximum size of a message in bytes of `transport::Bincode`, if every member has written
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`, if every member has written
     /// an [oversized value](super#size-limits). It matters for an event loop that does not call
     /// [`Process::fit`](transport::Process::fit).
     #[must_use]

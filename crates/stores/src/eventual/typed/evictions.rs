@@ -17,7 +17,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Codec};
+use transport::codec::{Bincode, Codec};
 
 use crate::eventual::fingerprint;
 

@@ -11,7 +11,8 @@ use alloc::vec::Vec;
 
 use clocks::{Dot, HlcStamp, VersionVector};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
-use transport::{Bincode, Bytes, Codec, FrameError, NodeId};
+use transport::codec::{Bincode, Codec, FrameError};
+use transport::{Bytes, NodeId};
 
 use super::contexts::{Contexts, Entry};
 use super::evictions::{Eviction, Evictions};

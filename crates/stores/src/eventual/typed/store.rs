@@ -31,7 +31,8 @@ use core::time::Duration;
 use clocks::Dot;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Rules, Stored, Time};
+use transport::environment::Rules;
+use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Stored, Time};
 
 use super::outcome::Outcome;
 use super::stability::{self, Stability, Write};

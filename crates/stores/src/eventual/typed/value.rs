@@ -26,7 +26,8 @@ use alloc::vec::Vec;
 use clocks::{Dot, HlcStamp, VersionVector};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use transport::{Bincode, Bytes, Codec, FrameError, NodeId};
+use transport::codec::{Bincode, Codec, FrameError};
+use transport::{Bytes, NodeId};
 
 use super::{Refusal, Session};
 use crate::crdt::{ActorId, Crdt, Merge, ReadContext, Writer, covers};

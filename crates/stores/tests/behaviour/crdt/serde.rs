@@ -3,7 +3,8 @@
 use stores::crdt::{
     ActorId, Counter, Crdt, HlcStamp, LwwRegister, Merge, MvRegister, OrSet, SetUpdate, Writer,
 };
-use transport::{Bincode, Codec, NodeId};
+use transport::NodeId;
+use transport::codec::{Bincode, Codec};
 
 #[test]
 fn json_and_bincode_round_trip() {

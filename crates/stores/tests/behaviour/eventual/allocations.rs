@@ -4,9 +4,10 @@ use allocation_counter::measure;
 use stores::eventual::{
     CausalContext, Config, EventualStore, KeyVersions, Message, Record, Request, Versions,
 };
+use transport::environment::Scripted;
 use transport::{
-    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Stored,
-    Time, Token,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
 use super::harness::{checkpoint, config, context_for, empty};

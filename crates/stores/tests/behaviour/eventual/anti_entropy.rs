@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use stores::eventual::{Config, EventualStore, KeyVersions, Message, Versions};
-use transport::{
-    Context, Effect, Effects, Input, NodeId, Process, Recover, Scripted, Stored, Time, Token,
-};
+use transport::environment::Scripted;
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 use super::harness::{TestCluster, checkpoint, config, empty};
 

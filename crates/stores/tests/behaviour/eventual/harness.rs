@@ -17,7 +17,8 @@ use stores::eventual::{
 };
 use testkit::network::Network;
 use transport::cluster::{Cluster, Monitor, Node, Nodes};
-use transport::{Ends, Envelope, Input, NodeId, Recover, RequestId};
+use transport::network::Envelope;
+use transport::{Ends, Input, NodeId, Recover, RequestId};
 
 /// Tracks client requests, checks the invariants, and counts messages.
 #[derive(Default)]

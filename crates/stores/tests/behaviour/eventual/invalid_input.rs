@@ -8,9 +8,8 @@ use stores::eventual::{
     CausalContext, Config, Content, EventualStore, KeyVersions, Message, Part, Record, Request,
     Sibling, Span, Versions,
 };
-use transport::{
-    Choose, Context, Effect, Effects, Input, NodeId, Process, Recover, Seeded, Stored, Time, Token,
-};
+use transport::environment::{Choose, Seeded};
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 use super::harness::{TestCluster, context, empty, put, values};
 

@@ -5,7 +5,7 @@ use clocks::Dot;
 use stores::eventual::Versions;
 
 use clocks::VectorClock;
-use transport::{Choose, Seeded};
+use transport::environment::{Choose, Seeded};
 
 const SLOTS: usize = 3;
 

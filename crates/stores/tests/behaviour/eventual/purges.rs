@@ -4,7 +4,8 @@ use std::mem;
 use std::time::Duration;
 
 use stores::eventual::{Config, Event, EventualStore, Message, Refusal, Request};
-use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time};
+use transport::environment::Scripted;
+use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Time};
 
 use super::harness::{TestCluster, config, empty, put};
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 use stores::eventual::{
     Config, Event, EventualStore, KeyVersions, Message, Record, RecoverError, Request, Versions,
 };
+use transport::environment::Scripted;
 use transport::{
-    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Stored, Time,
-    Token,
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
 };
 
 use super::harness::{TestCluster, checkpoint, config, context, empty, put};
@@ -281,8 +281,10 @@ fn paged_checkpoint_recovers_full_state() {
     assert!(closed >= 2 && disk.len() < 700, "{closed} checkpoints, {} records", disk.len());
     #[cfg(feature = "serde")]
     for stored in &disk {
-        use transport::Codec;
+        use transport::codec::Codec;
         let mut bytes = vec![];
-        transport::Bincode.encode(&stored.record, &mut bytes, config.record_bytes_max()).unwrap();
+        transport::codec::Bincode
+            .encode(&stored.record, &mut bytes, config.record_bytes_max())
+            .unwrap();
     }
 }

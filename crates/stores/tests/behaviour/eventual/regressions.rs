@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use stores::eventual::Versions;
-use transport::{Choose, NodeId};
+use transport::NodeId;
+use transport::environment::Choose;
 
 use super::harness::{TestCluster, empty, put, values};
 

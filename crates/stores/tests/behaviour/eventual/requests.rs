@@ -250,7 +250,8 @@ fn duplicate_id_rejects_only_second_request() {
     let first = cluster.submit(NodeId(0), put("fruit", "apple", &empty()));
 
     let mut store = cluster.store(0).clone();
-    let (mut effects, mut choices) = (transport::Effects::new(), transport::Scripted::default());
+    let (mut effects, mut choices) =
+        (transport::Effects::new(), transport::environment::Scripted::default());
     let mut cx = transport::Context::new(cluster.now(), cluster.now(), &mut choices, &mut effects);
     let again = put("fruit", "pear", &empty())(first);
     transport::Process::step(&mut store, Input::Request(again.clone()), &mut cx);

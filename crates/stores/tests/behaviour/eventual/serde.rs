@@ -7,7 +7,8 @@ use stores::eventual::{
     CausalContext, Content, Event, KeyVersions, Message, Part, Purges, Record, Refusal, Reply,
     Request, Span, Versions,
 };
-use transport::{Bincode, Codec, RequestId};
+use transport::RequestId;
+use transport::codec::{Bincode, Codec};
 
 use super::harness::{checkpoint, context, context_for, empty};
 

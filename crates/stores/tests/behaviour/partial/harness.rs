@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use stores::partial::{Config, Event, Message, Record, Store, Timestamp, Version};
 use transport::cluster::{Monitor, Nodes};
-use transport::{Bytes, Envelope, NodeId, Stored};
+use transport::network::Envelope;
+use transport::{Bytes, NodeId, Stored};
 
 use crate::registers;
 pub(crate) use crate::registers::{Generate, value};

@@ -1,7 +1,8 @@
 //! Invalid messages cause no panic, and no request is lost or completes twice.
 
 use stores::partial::{Answer, Event, Message, OperationName, Refusal, Timestamp};
-use transport::{Process, Seeded};
+use transport::Process;
+use transport::environment::Seeded;
 
 use super::harness::{Generate, TestCluster, value};
 use crate::registers::version;

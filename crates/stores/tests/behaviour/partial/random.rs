@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use quorum::{Expression, QuorumSystem};
 use stores::partial::{Asks, Config, Event};
-use transport::{Bytes, NodeId, RequestId, Seeded};
+use transport::environment::Seeded;
+use transport::{Bytes, NodeId, RequestId};
 
 use super::harness::{Generate, TestCluster};
 

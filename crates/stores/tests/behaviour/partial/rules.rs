@@ -335,7 +335,8 @@ fn duplicate_id_and_oversized_requests_are_rejected() {
 
     // The test cluster would mistake the rejection for the end of the first request.
     let mut store = cluster.store(0).clone();
-    let (mut effects, mut choices) = (transport::Effects::new(), transport::Scripted::default());
+    let (mut effects, mut choices) =
+        (transport::Effects::new(), transport::environment::Scripted::default());
     let mut cx = transport::Context::new(cluster.now(), cluster.now(), &mut choices, &mut effects);
     transport::Process::step(&mut store, Input::Request(request), &mut cx);
     let emitted: Vec<_> = effects.drain().collect();

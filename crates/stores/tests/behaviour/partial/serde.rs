@@ -1,7 +1,8 @@
 //! Codec round trips of messages. Records and events are tested with the strong store.
 
 use stores::partial::{Answer, Message, OperationName, Timestamp, Version};
-use transport::{Bincode, Codec, NodeId};
+use transport::NodeId;
+use transport::codec::{Bincode, Codec};
 
 use super::harness::value;
 

@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use allocation_counter::measure;
 use stores::strong::{Config, Event, Message, Request, Store};
+use transport::environment::Scripted;
 use transport::{
-    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Scripted, Time,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time,
 };
 
 use super::harness::majority;

@@ -9,7 +9,8 @@ use quorum::QuorumSystem;
 use stores::strong::invariants::{InvariantChecker, InvariantViolation, one_value_per_timestamp};
 use stores::strong::{Answer, Config, Event, Message, Record, Store};
 use transport::cluster::{Monitor, Node, Nodes};
-use transport::{Envelope, NodeId, Recover};
+use transport::network::Envelope;
+use transport::{NodeId, Recover};
 
 use crate::registers;
 pub(crate) use crate::registers::{Generate, value};

@@ -91,7 +91,8 @@ fn duplicate_id_rejects_only_second_request() {
 
     // Call the store directly: the test cluster would mistake the rejection for the response.
     let mut store = cluster.store(0).clone();
-    let (mut effects, mut choices) = (transport::Effects::new(), transport::Scripted::default());
+    let (mut effects, mut choices) =
+        (transport::Effects::new(), transport::environment::Scripted::default());
     let mut cx = transport::Context::new(cluster.now(), cluster.now(), &mut choices, &mut effects);
     transport::Process::step(&mut store, Input::Request(read.clone()), &mut cx);
 

@@ -3,9 +3,10 @@
 use stores::strong::{
     Config, OperationName, Record, RecoverError, Request, Store, Timestamp, Version,
 };
+use transport::environment::Seeded;
 use transport::{
-    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Seeded, Stored,
-    Time, Token,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
 use super::harness::{Generate, TestCluster, majority, value};

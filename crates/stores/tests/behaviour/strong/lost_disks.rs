@@ -5,7 +5,8 @@ use std::time::Duration;
 use quorum::QuorumSystem;
 use stores::strong::{Config, Event, Message, Purges, Record, Request, Standing, Store, Timestamp};
 use transport::cluster::Cluster;
-use transport::{Envelope, NodeId, Process, RequestId};
+use transport::network::Envelope;
+use transport::{NodeId, Process, RequestId};
 
 use super::harness::{Packet, TestCluster, majority, value};
 

@@ -6,7 +6,8 @@
 
 use quorum::QuorumSystem;
 use stores::strong::{Answer, Event, Message, Refusal, Timestamp, Version};
-use transport::{Envelope, NodeId};
+use transport::NodeId;
+use transport::network::Envelope;
 
 use super::harness::{Packet, TestCluster, value};
 

@@ -69,7 +69,7 @@ fn purge_waits_for_crashed_member() {
 fn delayed_update_after_purge_is_ignored() {
     let mut cluster = new_cluster();
     cluster.write(0, "x", "a");
-    let to_2 = |packet: &transport::Envelope<Message>| packet.target == NodeId(2);
+    let to_2 = |packet: &transport::network::Envelope<Message>| packet.target == NodeId(2);
     cluster.deliver_where(|packet| !packet.is_update() || !to_2(packet));
     let late = cluster.hold_where(|packet| packet.is_update());
     assert_eq!(late.len(), 1);

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use quorum::QuorumSystem;
 use stores::strong::invariants::InvariantChecker;
 use stores::strong::{Config, Event, Message, Record, RecoverError, Refusal, Standing, Store};
-use transport::{Envelope, NodeId, Recover, RequestId};
+use transport::network::Envelope;
+use transport::{NodeId, Recover, RequestId};
 
 use super::harness::{Packet, TestCluster, majority, value};
 

@@ -7,9 +7,11 @@ use stores::strong::{
     Answer, Config, Event, Message, OperationName, Purges, Record, Refusal, Request, Store,
     Timestamp, Version, Wanted,
 };
+use transport::codec::{Bincode, Codec, Framing};
+use transport::environment::Scripted;
 use transport::{
-    Bincode, Bytes, Codec, Context, Effect, Effects, Framing, Input, NodeId, Process, Recover,
-    RequestId, Scripted, Stored, Time, Token,
+    Bytes, Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
 use super::harness::{majority, value};

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use clocks::Dot;
 use stores::crdt::{Merge, OrSet, SetUpdate};
 use stores::eventual::typed::{Config, Event, Message, Refusal, Request, Session};
-use transport::{Choose, Input, NodeId, Seeded};
+use transport::environment::{Choose, Seeded};
+use transport::{Input, NodeId};
 
 use super::contexts::upgraded;
 use super::harness::{ID, TestCluster};

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use stores::crdt::Counter;
 use stores::eventual::typed::{Config, Refusal, Request, Session};
-use transport::{Choose, NodeId, Seeded, Time};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, Time};
 
 use super::harness::{ID, Outcome, Storable, TestCluster};
 

@@ -5,7 +5,9 @@ use std::time::Duration;
 use stores::crdt::{OrSet, SetUpdate};
 use stores::eventual::typed::{Config, CrdtStore, Message, Refusal, Request, Session};
 use stores::eventual::{self, Record};
-use transport::{Bincode, Choose, Codec, NodeId, Process, Recover, Seeded, Stored};
+use transport::codec::{Bincode, Codec};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, Process, Recover, Stored};
 
 use super::contexts::{reader, upgraded};
 use super::harness::{ID, NODES, TestCluster};

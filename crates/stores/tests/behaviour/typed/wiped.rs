@@ -6,7 +6,8 @@
 use stores::crdt::Counter;
 use stores::eventual;
 use stores::eventual::typed::{Event, Request};
-use transport::{Context, Effects, Input, NodeId, Process, Seeded, Time};
+use transport::environment::Seeded;
+use transport::{Context, Effects, Input, NodeId, Process, Time};
 
 use super::contexts::upgraded;
 use super::harness::{ID, TestCluster};

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use stores::eventual::{Config, Event, EventualStore, KeyVersions, Message, Versions};
-use transport::{
-    Context, Effect, Effects, Input, NodeId, Process, Recover, Seeded, Stored, Time, Token,
-};
+use transport::environment::Seeded;
+use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 use super::harness::{TestCluster, checkpoint, empty};
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use stores::eventual::{CausalContext, Event, Refusal, Request};
-use transport::{Choose, NodeId, RequestId};
+use transport::environment::Choose;
+use transport::{NodeId, RequestId};
 
 use super::harness::TestCluster;
 use transport::testing::times;

@@ -1,7 +1,8 @@
 //! Fuzzing of the strong store with random, possibly invalid messages.
 
 use stores::strong::{Answer, Message, Wanted};
-use transport::{Process, Seeded};
+use transport::Process;
+use transport::environment::Seeded;
 
 use super::harness::{Generate, TestCluster};
 use transport::testing::times;

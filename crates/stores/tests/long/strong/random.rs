@@ -5,7 +5,8 @@
 use quorum::QuorumSystem;
 use std::time::Duration;
 use stores::strong::{Config, Event};
-use transport::{NodeId, Seeded};
+use transport::NodeId;
+use transport::environment::Seeded;
 
 use transport::testing::times;
 

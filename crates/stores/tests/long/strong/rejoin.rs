@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use stores::strong::{Event, Standing, Store};
-use transport::{Recover, Seeded};
+use transport::Recover;
+use transport::environment::Seeded;
 
 use super::harness::{Generate, TestCluster, majority};
 use transport::testing::times;

@@ -16,13 +16,14 @@
 //! after a put has returned, at a node that has not received that put.
 
 use clocks::Dot;
-use consistency::causal;
 use consistency::eventual::{Reply, Request, Versions};
-use consistency::report::describe;
-use consistency::{
-    Completion, Consistency, Judgement, Limits, Moment, Object, ObjectInput, ObjectOutput,
-    Operation, OperationId, ProcessId, Register, RegisterInput, RegisterOutput, Value, Verdict,
+use consistency::history::{Completion, Moment, Operation, OperationId, ProcessId};
+use consistency::model::{
+    Object, ObjectInput, ObjectOutput, Register, RegisterInput, RegisterOutput,
 };
+use consistency::report::describe;
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{Limits, Value, Verdict, causal};
 use simulator::Violation;
 use transport::NodeId;
 

@@ -14,9 +14,8 @@ use std::mem;
 use std::rc::Rc;
 
 use kv::{Applied, Ask, Command, Event, Machine, Refusal, Reply, Request};
-use raft_core::{
-    Index, Outcome, Position, Raft, Record, RecoverError, SnapshotReport, SnapshotTask, ViewId,
-};
+use raft_core::compaction::{SnapshotReport, SnapshotTask, ViewId};
+use raft_core::{Index, Outcome, Position, Raft, Record, RecoverError};
 use transport::{Context, Effect, Effects, Input, Process, Recover, RequestId, Stored, Time};
 
 use super::node::KvNode;

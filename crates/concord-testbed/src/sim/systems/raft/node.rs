@@ -8,9 +8,9 @@ use std::rc::Rc;
 use concord_harness::nested;
 use kv::{Command, Event, Kv, Machine, Request};
 use raft_core::{Message, Raft, Record, RecoverError};
+use transport::environment::Rules;
 use transport::{
-    Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Rules, Stored,
-    Summary, Time,
+    Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Stored, Summary, Time,
 };
 
 use super::database::{Database, Disk, State};

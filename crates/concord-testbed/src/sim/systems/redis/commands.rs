@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use raft_core::Index;
 use redis_machine::{Access, Calls, Command, CommandSpec, Machine, commands};
 use simulator::Mix;
-use transport::Choose;
+use transport::environment::Choose;
 
 use super::features::{COMMAND_BYTES_MAX, Features};
 use super::keys::Key;
@@ -403,7 +403,7 @@ pub(super) fn any<'a, T>(options: &'a [T], choices: &mut impl Choose) -> &'a T {
 mod tests {
     use std::collections::BTreeSet;
 
-    use transport::Seeded;
+    use transport::environment::Seeded;
 
     use super::*;
 

@@ -12,7 +12,8 @@ use redis_commands::internal::Layout;
 use redis_machine::{Command, Eviction, Message, Node, NodeConfig};
 use serde::{Deserialize, Serialize};
 use simulator::{Environment, OperatorPlan, Settings, SlowSteps};
-use transport::{Choose, NodeId, Process};
+use transport::environment::Choose;
+use transport::{NodeId, Process};
 
 use super::Redis;
 use super::operator::Action;

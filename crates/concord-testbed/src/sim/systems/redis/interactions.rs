@@ -4,7 +4,8 @@
 //! drawn independently, a campaign reaches some of these pairs only a few times.
 
 use concord_harness::situations::Situations;
-use transport::{Choose, Time};
+use transport::Time;
+use transport::environment::Choose;
 
 use super::commands::any;
 use super::entry::Entry;

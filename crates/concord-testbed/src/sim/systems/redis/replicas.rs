@@ -196,7 +196,7 @@ impl Replicas {
     fn check_node(&mut self, id: NodeId, node: &Node, is_thorough: bool) -> Result<(), Violation> {
         let (raft, old) = (node.raft(), self.nodes.get(&id).copied().unwrap_or_default());
         let applied = node.machine().applied();
-        let snapshot = raft.snapshot().map(raft_core::Snapshot::position);
+        let snapshot = raft.snapshot().map(raft_core::compaction::Snapshot::position);
         let loaded = node.snapshots().1;
         let has_load = loaded > old.loaded || old.is_loading;
         let new = Seen {

@@ -4,7 +4,7 @@
 use std::io::Write;
 use std::time::Duration;
 
-use transport::Choose;
+use transport::environment::Choose;
 
 use super::commands::{Call, Generator, any, call};
 use super::session::{Blocking, Input};

@@ -20,7 +20,9 @@ use concord_harness::commands::{Commands, Drawn};
 use concord_harness::tally::Tally;
 use simulator::{Violation, Workload, WorkloadContext};
 use snapshot::bank::{BankEvent, Transfer, total};
-use snapshot::{FifoEvent, GlobalSnapshot, SessionEnd, SnapshotEvent, SnapshotRequest, verify_cut};
+use snapshot::fifo::{FifoEvent, SessionEnd};
+use snapshot::verify::verify_cut;
+use snapshot::{GlobalSnapshot, SnapshotEvent, SnapshotRequest};
 use transport::{Ends, NodeId, Process, RequestId, Time};
 
 use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe};

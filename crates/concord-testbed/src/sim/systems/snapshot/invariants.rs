@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use simulator::{Cluster, Observer, Violation};
-use snapshot::{InvariantViolation, JournalEntry, NodeCut, SnapshotCounts, verify_channels};
+use snapshot::SnapshotCounts;
+use snapshot::verify::{InvariantViolation, JournalEntry, NodeCut, verify_channels};
 use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 

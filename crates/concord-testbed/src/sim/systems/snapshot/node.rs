@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use snapshot::bank::Bank;
-use snapshot::{
-    Clocked, Cloned, Fifo, GlobalSnapshot, Journaled, Page, Paged, Snapshotting, Stamped, Timed,
-    Traced,
-};
+use snapshot::fifo::Fifo;
+use snapshot::trace::{Clocked, Stamped, Timed, Traced};
+use snapshot::verify::{Journaled, Page, Paged};
+use snapshot::{Cloned, GlobalSnapshot, Snapshotting};
 
 /// A bank on FIFO channels, instrumented with vector clocks and a message journal.
 pub(crate) type Node = Fifo<Snapshotting<Journaled<Traced<Bank>>, Paged<Clocked<Cloned>>>>;

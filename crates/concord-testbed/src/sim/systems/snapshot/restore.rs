@@ -18,7 +18,8 @@ use concord_harness::system::{About, SeedRun, System};
 use serde::{Deserialize, Serialize};
 use simulator::Outcome;
 use snapshot::restore::CheckedRestore;
-use transport::{Choose, NodeId, Recover};
+use transport::environment::Choose;
+use transport::{NodeId, Recover};
 
 use self::backup::Backup;
 use self::clients::Clients;

@@ -14,9 +14,11 @@ use concord_harness::commands::{Commands, Drawn};
 use concord_harness::disks::LostDisks;
 use concord_harness::limits::lengthen;
 use concord_harness::linearizable::KvHistory;
+use consistency::Value;
+use consistency::history::OperationId;
+use consistency::model::{KvInput, KvOutput};
 use consistency::strong::invariants::InvariantChecker;
 use consistency::strong::{Config, Event, Refusal, Request, Standing, Store};
-use consistency::{KvInput, KvOutput, OperationId, Value};
 use simulator::{Cluster, Violation, WorkloadContext};
 use transport::{Bytes, NodeId, RequestId, Time};
 

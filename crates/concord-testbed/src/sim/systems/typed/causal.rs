@@ -17,14 +17,17 @@ use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System};
 use consistency::crdt::{LwwRegister, Merge};
 use consistency::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
-use consistency::report::describe;
-use consistency::{
-    Consistency, History, Judgement, Object, ObjectInput, ObjectOutput, Operation, OperationId,
-    ProcessId, Recorder, Register, RegisterInput, RegisterOutput, Value, causal,
+use consistency::history::{Operation, OperationId, ProcessId, Recorder};
+use consistency::model::{
+    Object, ObjectInput, ObjectOutput, Register, RegisterInput, RegisterOutput,
 };
+use consistency::report::describe;
+use consistency::verdict::{Consistency, Judgement};
+use consistency::{History, Value, causal};
 use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
-use transport::{Choose, NodeId, RequestId, Time};
+use transport::environment::Choose;
+use transport::{NodeId, RequestId, Time};
 
 use super::{Convergence, Eventual, KEYS, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;

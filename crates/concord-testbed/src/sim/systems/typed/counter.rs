@@ -17,7 +17,8 @@ use concord_harness::system::{About, SeedRun, System};
 use consistency::crdt::{Counter, Merge};
 use consistency::eventual::typed::{Config, CrdtStore, Event, Request};
 use simulator::{Outcome, Violation, WorkloadContext};
-use transport::{Choose, NodeId, RequestId, Time};
+use transport::environment::Choose;
+use transport::{NodeId, RequestId, Time};
 
 use super::{Convergence, Eventual, KEYS, Limits, SEEDS, SETTLING, check_refusal, merges, store};
 use crate::error::TestbedError;

@@ -18,7 +18,8 @@ use concord_harness::system::{About, SeedRun, System};
 use consistency::eventual::typed::{Action, Config, CrdtStore, Event, Refusal, Request, Session};
 use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
-use transport::{Choose, NodeId, RequestId, Time};
+use transport::environment::Choose;
+use transport::{NodeId, RequestId, Time};
 
 use super::document::{Document, Part, Update, operand};
 use super::ledger::{Effect, End, Ledger, Numbers, View};

@@ -7,8 +7,8 @@ use snapshot::{
     GlobalSnapshot, SnapshotConfig, SnapshotEvent, SnapshotId, SnapshotRequest, Snapshotting,
 };
 use transport::cluster::Cluster;
-use transport::environment::Seeded;
-use transport::{Choose, NodeId, RequestId};
+use transport::environment::{Choose, Seeded};
+use transport::{NodeId, RequestId};
 
 use super::relay::{Entry, Ping, Relay};
 use super::{Config, Plan};

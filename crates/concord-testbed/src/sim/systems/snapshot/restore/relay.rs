@@ -8,9 +8,8 @@ use std::convert::Infallible;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use transport::{
-    Choose, Context, Describe, Input, NodeId, Process, Recover, Stored, Summary, Time, Token,
-};
+use transport::environment::Choose;
+use transport::{Context, Describe, Input, NodeId, Process, Recover, Stored, Summary, Time, Token};
 
 #[derive(Clone)]
 pub(crate) struct Relay {
