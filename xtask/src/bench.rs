@@ -20,7 +20,8 @@ const MADSIM_PROGRAM: &str = "CONCORD_BENCH_MADSIM";
 /// The environment variable with the path of the server, for the benchmarks `serve` and `state`.
 const SERVER_PROGRAM: &str = "CONCORD_BENCH_SERVER";
 
-/// The examples that the benchmark `state` measures, and the environment variables with their paths.
+/// The examples that the benchmark `state` measures, and the environment variables with their
+/// paths.
 const STATE_EXAMPLES: [(&str, &str); 2] =
     [("store", "CONCORD_BENCH_STORE"), ("queue", "CONCORD_BENCH_QUEUE")];
 

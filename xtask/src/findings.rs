@@ -54,7 +54,8 @@ pub(crate) struct TestCounts {
 impl TestCounts {
     /// Reads the output of nextest or of `cargo test`.
     pub(crate) fn parse(output: &str) -> Self {
-        // Nextest also quotes the result line of each test's process, so its summary takes precedence.
+        // Nextest also quotes the result line of each test's process, so its summary takes
+        // precedence.
         match output.lines().find(|line| line.trim_start().starts_with("Summary [")) {
             Some(summary) => Self::of_line(summary),
             None => {

@@ -9,8 +9,8 @@ use clap::Parser;
 /// Benchmarks Raft against other libraries: commits per CPU-second, allocations, messages
 ///
 /// Every library runs the same driver loop: all nodes in one thread, in-memory storage, no message
-/// loss. The other libraries are built only with `--features consensus`, which `cargo xtask bench raft`
-/// enables.
+/// loss. The other libraries are built only with `--features consensus`, which
+/// `cargo xtask bench raft` enables.
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench raft --quick")]
 struct Command {

@@ -1,4 +1,5 @@
-//! The `VersionVector` rows of the merge table. Here every contender is a map from actor to counter.
+//! The `VersionVector` rows of the merge table. Here every contender is a map from actor to
+//! counter.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::{self, Debug, Write as _};

@@ -21,7 +21,8 @@ const SETTLING: Duration = Duration::from_secs(5);
 /// The target for the pause, in seconds per megabyte: 0.7 s at 230 MB.
 const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
 
-/// Fills the queue, and replaces its jobs until every node has taken two snapshots of the whole state.
+/// Fills the queue, and replaces its jobs until every node has taken two snapshots of the whole
+/// state.
 ///
 /// # Errors
 ///

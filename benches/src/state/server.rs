@@ -26,7 +26,8 @@ pub struct Limited {
 }
 
 /// Writes `keys` keys with values of 16 bytes to one node, and measures the CPU time from its start
-/// after `kill -9` until it reports all keys. Redis does the same from an RDB file, if it is installed.
+/// after `kill -9` until it reports all keys. Redis does the same from an RDB file, if it is
+/// installed.
 ///
 /// # Errors
 ///

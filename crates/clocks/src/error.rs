@@ -47,8 +47,9 @@ pub enum ClockError {
         /// The requested width.
         slots: usize,
         /// The maximum width: [`VectorClock::SLOTS_MAX`](crate::VectorClock::SLOTS_MAX), or
-        /// [`MatrixClock::SLOTS_MAX`](crate::specialized::MatrixClock::SLOTS_MAX) where each member has a row,
-        /// or the limit that a [`DeltaReceiver`](crate::wire::DeltaReceiver) was made with.
+        /// [`MatrixClock::SLOTS_MAX`](crate::specialized::MatrixClock::SLOTS_MAX) where each member
+        /// has a row, or the limit that a [`DeltaReceiver`](crate::wire::DeltaReceiver) was made
+        /// with.
         slots_max: usize,
     },
     /// A clock would have more actors than allowed.

@@ -40,9 +40,9 @@ pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 ///
 /// A counter `n` means that the events 1 to `n` of the actor are known; an actor without an entry
 /// has no known event. Actors need no slots and no registration: the first event creates the entry.
-/// For events that arrive with gaps, see [`DotContext`](crate::dots::DotContext); for a fixed set of
-/// actors, a [`VectorClock`](crate::VectorClock) over a [`Roster`](crate::Roster) is several times
-/// faster.
+/// For events that arrive with gaps, see [`DotContext`](crate::dots::DotContext); for a fixed set
+/// of actors, a [`VectorClock`](crate::VectorClock) over a [`Roster`](crate::Roster) is several
+/// times faster.
 ///
 /// The order is partial. `a < b` means that `a` happened before `b`, and `a.partial_cmp(&b)` is
 /// `None` for concurrent vectors. So `!(a < b)` does not imply `a >= b`. Use

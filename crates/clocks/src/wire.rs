@@ -6,8 +6,8 @@
 //! Decoding rejects any bytes that encoding would not produce, so a decoded value re-encodes to the
 //! same bytes. Equal bytes imply equal values. The converse fails where equality ignores part of
 //! the encoding: the width of a [`VectorClock`](crate::VectorClock), and the past of a
-//! [`DottedVersionVector`](crate::dots::DottedVersionVector). To sign or deduplicate encoded clocks, use
-//! a single width, as the clocks of one [`Roster`](crate::Roster) do.
+//! [`DottedVersionVector`](crate::dots::DottedVersionVector). To sign or deduplicate encoded
+//! clocks, use a single width, as the clocks of one [`Roster`](crate::Roster) do.
 //!
 //! ```
 //! use clocks::{VectorClock, wire::Wire};

@@ -141,8 +141,8 @@ pub struct Serve {
     /// Maximum number of client connections.
     #[arg(long, value_name = "CLIENTS", default_value_t = 10_000)]
     clients_max: usize,
-    /// Memory limit for the keys, such as 2G or 512Mi. Above it, writes are rejected; reads and DEL still
-    /// work. Use the same value on every node. [default: no limit]
+    /// Memory limit for the keys, such as 2G or 512Mi. Above it, writes are rejected; reads and DEL
+    /// still work. Use the same value on every node. [default: no limit]
     #[arg(long, value_name = "BYTES", value_parser = units::bytes)]
     memory_max: Option<usize>,
     /// Eviction policy at the memory limit, for caches.

@@ -123,9 +123,9 @@ pub(crate) struct Sim {
     /// Inject the bug with this name, and stop once it is found. Without a name, list the bugs.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "list"])]
     weaken: Option<Option<String>>,
-    /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong with
-    /// `--model kv`, paxos with `--model cas-register`, causal with `--model register --consistency
-    /// causal-convergence`. The other protocols have none.
+    /// Write the clients' history of the seed as JSON lines, for `concord check`: raft and strong
+    /// with `--model kv`, paxos with `--model cas-register`, causal with
+    /// `--model register --consistency causal-convergence`. The other protocols have none.
     #[arg(long, value_name = "FILE", requires = "seed")]
     history: Option<PathBuf>,
     /// Replay file for the first failing run. Default: concord-PROTOCOL-SEED.json in the current

@@ -6,8 +6,8 @@ use crate::{Consistency, OperationId, ProcessId};
 
 /// The reason why an input, a recorded event or a witness was rejected.
 ///
-/// Lines and columns count from 1. A column counts characters. In a history that was not read from a file, an event's
-/// number serves as its line.
+/// Lines and columns count from 1. A column counts characters. In a history that was not read from
+/// a file, an event's number serves as its line.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -244,7 +244,8 @@ pub enum Error {
         /// The operation.
         operation: OperationId,
     },
-    /// `transactions::verify`: the witness places a transaction before an earlier one of its session.
+    /// `transactions::verify`: the witness places a transaction before an earlier one of its
+    /// session.
     #[error("the witness places transaction {operation} before an earlier one of its session")]
     WitnessSession {
         /// The transaction placed too early.

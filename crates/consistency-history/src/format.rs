@@ -61,11 +61,11 @@ pub enum Format {
     /// after the recovery from all faults.
     JsonLines,
     /// Jepsen's EDN: one vector of maps, or a sequence of maps, with `:process :type :f :value` and
-    /// optionally `:key :error :time :index`; an `:ok` without a `:value` may have a `:result` or an
-    /// `:output`. Other fields are ignored. Events of non-numeric
-    /// processes (the nemesis) are skipped. A transaction has the `:f` `:txn` (or none) and steps
-    /// `[:append k v]`, `[:r k v]`, `[:w k v]`, whose reads are `nil` until the `:ok`. An event
-    /// without a `:process` completes the operation that the previous such event invoked.
+    /// optionally `:key :error :time :index`; an `:ok` without a `:value` may have a `:result` or
+    /// an `:output`. Other fields are ignored. Events of non-numeric processes (the nemesis) are
+    /// skipped. A transaction has the `:f` `:txn` (or none) and steps `[:append k v]`, `[:r k v]`,
+    /// `[:w k v]`, whose reads are `nil` until the `:ok`. An event without a `:process` completes
+    /// the operation that the previous such event invoked.
     JepsenEdn,
     /// Jepsen's log: `INFO jepsen.util - 0<tab>:invoke<tab>:cas<tab>[2 4]`, with an optional fifth
     /// field for the error. Lines of other loggers are skipped.

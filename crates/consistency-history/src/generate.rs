@@ -47,8 +47,8 @@ pub fn register(settings: &Settings) -> Operations<Register> {
     generate(RegisterObject::default(), settings)
 }
 
-/// A history of one set: a quarter each of adds and removes, half `contains`, all of recently added values. Removes of
-/// even values report whether they found the value. O(n log n).
+/// A history of one set: a quarter each of adds and removes, half `contains`, all of recently added
+/// values. Removes of even values report whether they found the value. O(n log n).
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as history, *}; }
@@ -84,7 +84,8 @@ pub fn stack(settings: &Settings) -> Operations<Stack> {
     generate(PoolObject::stack(), settings)
 }
 
-/// A history of one priority queue: half inserts of -1, 2, -3, 4 …, half takes of the greatest. O(n log n).
+/// A history of one priority queue: half inserts of -1, 2, -3, 4 …, half takes of the greatest. O(n
+/// log n).
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as history, *}; }
@@ -128,9 +129,10 @@ pub fn bank(settings: &Settings, accounts: usize) -> (Bank, Operations<Bank>) {
     (model, generate(BankObject(balances), settings))
 }
 
-/// A history of a store with the keys 0, 1, 2 … (at least one), which begin as [`Value::Nil`]: half puts of distinct values,
-/// half gets. A get misses at most the last `lag` puts, and none that its client has made or seen. So the history is
-/// sequentially consistent, and with a `lag` of 0 linearizable. A wrong get is far staler. O(n log n).
+/// A history of a store with the keys 0, 1, 2 … (at least one), which begin as [`Value::Nil`]: half
+/// puts of distinct values, half gets. A get misses at most the last `lag` puts, and none that its
+/// client has made or seen. So the history is sequentially consistent, and with a `lag` of 0
+/// linearizable. A wrong get is far staler. O(n log n).
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as history, *}; }

@@ -1,12 +1,13 @@
 //! Ordered maps and sets with a small code size.
 //!
-//! The standard library instantiates its B-tree for each pair of key and value type, and the checkers
-//! use about a hundred such pairs. Here the B-tree maps keys to slot numbers and a vector holds the
-//! values, so all maps and sets with one key type share one instance, that of `BTreeMap<K, u32>`.
-//! A lookup costs one more indirection. The methods behave as those of `BTreeMap` and `BTreeSet`.
+//! The standard library instantiates its B-tree for each pair of key and value type, and the
+//! checkers use about a hundred such pairs. Here the B-tree maps keys to slot numbers and a vector
+//! holds the values, so all maps and sets with one key type share one instance, that of
+//! `BTreeMap<K, u32>`. A lookup costs one more indirection. The methods behave as those of
+//! `BTreeMap` and `BTreeSet`.
 //!
-//! Invariant: every slot either belongs to exactly one key and holds a value, or is on the free list
-//! and holds `None`. Slot numbers fit in 32 bits, because the event count of a history does.
+//! Invariant: every slot either belongs to exactly one key and holds a value, or is on the free
+//! list and holds `None`. Slot numbers fit in 32 bits, because the event count of a history does.
 
 use alloc::{
     collections::{BTreeMap, btree_map},

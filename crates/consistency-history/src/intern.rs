@@ -4,8 +4,9 @@
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::hash::{Hash, Hasher};
 
-/// Multiply-and-rotate hash, 64 bits. An attacker who knows it can construct values with colliding hashes. So tables of
-/// external values have a bound: the budget of the search, or [`Interner::intern_bounded`].
+/// Multiply-and-rotate hash, 64 bits. An attacker who knows it can construct values with colliding
+/// hashes. So tables of external values have a bound: the budget of the search, or
+/// [`Interner::intern_bounded`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Mixer(u64);
 
@@ -138,7 +139,8 @@ impl Slots {
         }
     }
 
-    /// Adds a number that [`Slots::find`] did not find. `hash_of` gives the hash of a number in the table.
+    /// Adds a number that [`Slots::find`] did not find. `hash_of` gives the hash of a number in the
+    /// table.
     pub fn insert(&mut self, hash: u64, number: u32, hash_of: impl Fn(u32) -> u64) {
         if self.used.saturating_mul(2) >= self.slots.len() {
             let wider = vec![0; self.slots.len().saturating_mul(2)];
@@ -202,8 +204,9 @@ impl<T: Eq + Hash> Interner<T> {
         }
     }
 
-    /// As [`Interner::intern`], for external values: each costs O(log n), however the values were chosen. Those with
-    /// colliding hashes are stored in an ordered map. Use either this method or `intern` on one interner, never both.
+    /// As [`Interner::intern`], for external values: each costs O(log n), however the values were
+    /// chosen. Those with colliding hashes are stored in an ordered map. Use either this method or
+    /// `intern` on one interner, never both.
     ///
     /// Invariant: every value is in a slot near its hash, or in the map.
     pub fn intern_bounded(&mut self, value: T) -> u32

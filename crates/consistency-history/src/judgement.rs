@@ -62,8 +62,8 @@ impl<W> Judgement<W> {
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum NotCheckable {
-    /// Two writes wrote one value to one key, so a read of it does not identify its writer. (Causal consistency with
-    /// repeated values is NP-complete: Bouajjani and others 2017.)
+    /// Two writes wrote one value to one key, so a read of it does not identify its writer. (Causal
+    /// consistency with repeated values is NP-complete: Bouajjani and others 2017.)
     #[error(
         "the value {value} is written to {key} more than once{}, so a read of it has no unique writer",
         about_nil(.value)
@@ -115,8 +115,8 @@ pub enum NotCheckable {
         /// The operation.
         operation: OperationId,
     },
-    /// A transaction of several steps, but the model covers single operations: at most one read, then at most one
-    /// write.
+    /// A transaction of several steps, but the model covers single operations: at most one read,
+    /// then at most one write.
     #[error(
         "operation {operation} has several steps, and this model applies only to single operations"
     )]
@@ -165,7 +165,8 @@ pub struct Rule {
 pub struct Anomaly {
     /// The violated rule.
     pub rule: Rule,
-    /// The operations of the evidence, ascending. (In a history of transactions, an operation is a transaction.)
+    /// The operations of the evidence, ascending. (In a history of transactions, an operation is a
+    /// transaction.)
     pub operations: Vec<OperationId>,
     /// The dependency edges. The final ones may form a [cycle](Self::cycle); earlier ones are then
     /// its premises. Without a cycle, the edges are facts that contradict each other or the model.
@@ -306,7 +307,8 @@ pub enum Reason {
         /// The last element that the source appended.
         value: Value,
     },
-    /// The target appended after the source's elements, as the list that `reader` read shows (*ww*).
+    /// The target appended after the source's elements, as the list that `reader` read shows
+    /// (*ww*).
     AppendsBehind {
         /// The list.
         key: Value,
@@ -317,8 +319,8 @@ pub enum Reason {
         /// The reader of the list.
         reader: OperationId,
     },
-    /// The list that `reader` read ends with the source's append and does not contain the target's. A list
-    /// never loses an element, so the later append follows all of it (*ww*).
+    /// The list that `reader` read ends with the source's append and does not contain the target's.
+    /// A list never loses an element, so the later append follows all of it (*ww*).
     AppendsBeyond {
         /// The list.
         key: Value,
@@ -377,8 +379,8 @@ pub enum Reason {
         /// The path from the start of the source to the commit of the target, in order.
         through: Vec<OperationId>,
     },
-    /// A transaction that had seen the source read the target's write. So the source's write had already
-    /// been replaced.
+    /// A transaction that had seen the source read the target's write. So the source's write had
+    /// already been replaced.
     Outdated {
         /// The reader.
         reader: OperationId,

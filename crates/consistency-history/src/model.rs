@@ -53,7 +53,8 @@ pub trait Notation: Model {
     /// The model's name on a command line and in errors.
     const NAME: &'static str;
 
-    /// The name of this particular model: [`Notation::NAME`], unless one type represents several models.
+    /// The name of this particular model: [`Notation::NAME`], unless one type represents several
+    /// models.
     fn name(&self) -> &'static str {
         Self::NAME
     }

@@ -50,8 +50,9 @@ impl<K> Standing<K> {
 
 /// An online linearizability checker, which processes one event at a time.
 ///
-/// A violation is reported at the first event with which the history so far, with its open operations indeterminate, is
-/// not linearizable. [`check_linearizable`](crate::check_linearizable) gives the same verdict for that prefix.
+/// A violation is reported at the first event with which the history so far, with its open
+/// operations indeterminate, is not linearizable. [`check_linearizable`](crate::check_linearizable)
+/// gives the same verdict for that prefix.
 ///
 /// For each object, the checker keeps the configurations that the events allow (just-in-time
 /// linearization, Lowe 2017). Memory is therefore O(configurations × open operations), independent
@@ -61,9 +62,9 @@ impl<K> Standing<K> {
 /// and the verdict is `Unknown`. Blind register writes do not multiply configurations, whether they
 /// are open or indeterminate.
 ///
-/// An operation takes effect before its output is known. So [`Model::step`] without an output must lead to the same
-/// state as with any possible output. For a model without this property (such as some
-/// [`Nondeterministic`](crate::Nondeterministic) objects) the verdict may be `Unknown` with
+/// An operation takes effect before its output is known. So [`Model::step`] without an output must
+/// lead to the same state as with any possible output. For a model without this property (such as
+/// some [`Nondeterministic`](crate::Nondeterministic) objects) the verdict may be `Unknown` with
 /// [`UnknownReason::OutputDecides`], but it is never wrong.
 ///
 /// ```
@@ -180,8 +181,8 @@ impl<M: Model> Online<M> {
         Ok(id)
     }
 
-    /// Records that the operation happened and returned `output`. This includes a compare-and-set that found a
-    /// different value.
+    /// Records that the operation happened and returned `output`. This includes a compare-and-set
+    /// that found a different value.
     ///
     /// # Errors
     /// [`Error::NotOpen`] when the operation is complete or unknown. The error returns the output.
@@ -205,7 +206,8 @@ impl<M: Model> Online<M> {
         Ok(self.end(open, End::Fail))
     }
 
-    /// Records that the outcome of the operation is unknown: it may have happened, or may happen later.
+    /// Records that the outcome of the operation is unknown: it may have happened, or may happen
+    /// later.
     ///
     /// # Errors
     /// [`Error::NotOpen`] when the operation is complete or unknown.
@@ -280,11 +282,12 @@ impl<M: Model> Online<M> {
 }
 
 impl<M: Notation> Online<M> {
-    /// Processes an event of a history. Events are paired by process, as [`History`](crate::History) pairs them.
+    /// Processes an event of a history. Events are paired by process, as
+    /// [`History`](crate::History) pairs them.
     ///
     /// # Errors
-    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`], [`Error::PairDiffers`] or [`Error::Notation`], with the event's
-    /// number as its line. The checker is then unchanged.
+    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`], [`Error::PairDiffers`] or
+    /// [`Error::Notation`], with the event's number as its line. The checker is then unchanged.
     ///
     /// ```
     /// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }

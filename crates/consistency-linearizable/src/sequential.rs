@@ -1,10 +1,10 @@
 //! Sequential consistency checker: looks for a total order of all operations that respects program
 //! order.
 //!
-//! Lamport 1979: "the result of any execution is the same as if the operations of all the processors were executed in
-//! some sequential order, and the operations of each individual processor appear in this sequence in the order
-//! specified by its program." Real time does not count: a read may be stale, as long as its process never returns to an
-//! older state.
+//! Lamport 1979: "the result of any execution is the same as if the operations of all the
+//! processors were executed in some sequential order, and the operations of each individual
+//! processor appear in this sequence in the order specified by its program." Real time does not
+//! count: a read may be stale, as long as its process never returns to an older state.
 //!
 //! Sequential consistency is **not compositional** (not *local*, in Herlihy and Wing 1990, section
 //! 3.3): two objects may each be sequentially consistent although their combination is not. So the
@@ -52,9 +52,9 @@ const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 /// verifies independently. A violation names a 1-minimal core, in the sense of
 /// [`Violation`](crate::Violation).
 ///
-/// NP-complete (Gibbons and Korach 1997): O(n^processes) configurations in the worst case, each O(log(keys ×
-/// processes)) bytes. Two cases are decided key by key, without that search: a linearizable history, and one with an
-/// object that is not sequentially consistent alone.
+/// NP-complete (Gibbons and Korach 1997): O(n^processes) configurations in the worst case, each
+/// O(log(keys × processes)) bytes. Two cases are decided key by key, without that search: a
+/// linearizable history, and one with an object that is not sequentially consistent alone.
 ///
 /// Registers and stores use a specialized search if each value that was read was written only once.
 /// It derives the write order that the reads force, tries the real-time order of the writes first,
@@ -63,7 +63,8 @@ const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 ///
 /// With deletes or repeated values, a read may have several possible writes. Real time then guides
 /// their choice, which can prove that the history holds, and the other reads can prove a violation.
-/// If neither does, the general search is bounded, and may end in [`UnknownReason::AmbiguousReads`].
+/// If neither does, the general search is bounded, and may end in
+/// [`UnknownReason::AmbiguousReads`].
 ///
 /// The result is [`Judgement::NotCheckable`] if a process has two operations open at once, because
 /// it then has no program order.

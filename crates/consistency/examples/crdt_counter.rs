@@ -1,4 +1,5 @@
-//! A CRDT counter across a partition: both sides accept updates, and all replicas converge to the exact sum.
+//! A CRDT counter across a partition: both sides accept updates, and all replicas converge to the
+//! exact sum.
 
 use std::error::Error;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! An eventually consistent store: stale reads during a partition, siblings after it, and their resolution.
+//! An eventually consistent store: stale reads during a partition, siblings after it, and their
+//! resolution.
 
 use std::error::Error;
 use std::time::Duration;

@@ -8,8 +8,8 @@
 //! relate operations on different keys, so a history is not partitioned by key.
 //!
 //! # The models
-//! *Causality* (CO) is the transitive closure of the sessions' orders and reads-from. It must have no cycle. A *version*
-//! of a key is a write of it, or "never written".
+//! *Causality* (CO) is the transitive closure of the sessions' orders and reads-from. It must have
+//! no cycle. A *version* of a key is a write of it, or "never written".
 //!
 //! | model | holds when | algorithm |
 //! |---|---|---|
@@ -19,11 +19,11 @@
 //! | PRAM | each process has one order of all writes that respects program order and explains all its reads | the same per process, without the reads of other processes |
 //!
 //! # The session guarantees
-//! Terry et al. 1994 define the guarantees by versions and by which version is newer. A history shows that order
-//! only in part. Here a version is *certainly newer* than "never written", and than a version of the same key that its
-//! session wrote earlier. For writes follow reads it is also certainly newer than a version that its session read
-//! before writing it. The relation is transitive. For a read of key x by a session s, each guarantee *requires* certain
-//! versions:
+//! Terry et al. 1994 define the guarantees by versions and by which version is newer. A history
+//! shows that order only in part. Here a version is *certainly newer* than "never written", and
+//! than a version of the same key that its session wrote earlier. For writes follow reads it is
+//! also certainly newer than a version that its session read before writing it. The relation is
+//! transitive. For a read of key x by a session s, each guarantee *requires* certain versions:
 //!
 //! | guarantee | required |
 //! |---|---|
@@ -36,24 +36,28 @@
 //! one. No other violation is observable in a history.
 //!
 //! # Implications between the models
-//! - CM and CCv imply CC: an order of all writes that explains several reads explains each. CM implies PRAM: causality
-//!   contains the orders of the processes.
-//! - CC implies all four guarantees. A required version is causally before the read (a session's order, or reads-from and
-//!   the orders of two sessions), and *certainly newer* is contained in causality. So the read sees a version that is
-//!   causally before another that is causally before the read: WriteCORead, or WriteCOInitRead.
-//! - PRAM implies the first three. The order of p = s contains its own operations before the read, each version that it
-//!   read before (after the write of it), and the earlier operations of every session from which p has read a write. A
-//!   version that one session wrote before another precedes it there. So the required version lies between the older
-//!   one and the read.
-//! - Sequential consistency implies CM and CCv: its one order serves for every process and every read.
+//! - CM and CCv imply CC: an order of all writes that explains several reads explains each. CM
+//!   implies PRAM: causality contains the orders of the processes.
+//! - CC implies all four guarantees. A required version is causally before the read (a session's
+//!   order, or reads-from and the orders of two sessions), and *certainly newer* is contained in
+//!   causality. So the read sees a version that is causally before another that is causally before
+//!   the read: WriteCORead, or WriteCOInitRead.
+//! - PRAM implies the first three. The order of p = s contains its own operations before the read,
+//!   each version that it read before (after the write of it), and the earlier operations of every
+//!   session from which p has read a write. A version that one session wrote before another
+//!   precedes it there. So the required version lies between the older one and the read.
+//! - Sequential consistency implies CM and CCv: its one order serves for every process and every
+//!   read.
 //!
 //! # Indeterminate operations
-//! An indeterminate write counts when a read returned its value. It follows the earlier operations of its session and
-//! precedes none of the later ones. Indeterminate reads constrain nothing. A failed write never happened.
+//! An indeterminate write counts when a read returned its value. It follows the earlier operations
+//! of its session and precedes none of the later ones. Indeterminate reads constrain nothing. A
+//! failed write never happened.
 //!
-//! An indeterminate compare-and-set that counts has read its expected value, so the write of that value counts too. It
-//! is a *branch* of its session: its read must agree with the earlier operations of the session, but not with the later
-//! ones. For CM and PRAM, each branch has an order of its own.
+//! An indeterminate compare-and-set that counts has read its expected value, so the write of that
+//! value counts too. It is a *branch* of its session: its read must agree with the earlier
+//! operations of the session, but not with the later ones. For CM and PRAM, each branch has an
+//! order of its own.
 
 mod certificate;
 mod conflict;
@@ -94,9 +98,9 @@ use model::Model;
 /// CC, CCv: O(n · k) for n operations and k sessions. CM, PRAM: typically O(n · p) for p processes,
 /// polynomial in the worst case. Session guarantees: O(n log n); writes follow reads: O(n · k).
 ///
-/// The function calls `keep_going` before any work and then every few thousand cheap steps. [`Limits::bytes_max`]
-/// bounds the memory. Its default is enough for a million operations of 1,000 sessions. With 20,000 sessions and 100,000 keys
-/// they take 2.5 GB.
+/// The function calls `keep_going` before any work and then every few thousand cheap steps.
+/// [`Limits::bytes_max`] bounds the memory. Its default is enough for a million operations of 1,000
+/// sessions. With 20,000 sessions and 100,000 keys they take 2.5 GB.
 ///
 /// ```
 /// use consistency::causal::{check, of_operations};

@@ -5,11 +5,13 @@
 //! considers the reads called from that position on. For each key
 //!
 //! - they must all return one value (eventual consistency: Terry et al. 1995; Vogels 2009);
-//! - an operation must have written that value, or it must be the initial one. A list whose elements were all written
-//!   counts as siblings: the concurrent writes that a store keeps side by side;
-//! - the value must not be certainly overwritten. A later write of the session that wrote it overwrites it, and so does
-//!   a later write of a session that had read it. Any write overwrites the initial value. (This rule does not apply to
-//!   siblings: a put that does not name the versions it has seen leaves them in place.)
+//! - an operation must have written that value, or it must be the initial one. A list whose
+//!   elements were all written counts as siblings: the concurrent writes that a store keeps side by
+//!   side;
+//! - the value must not be certainly overwritten. A later write of the session that wrote it
+//!   overwrites it, and so does a later write of a session that had read it. Any write overwrites
+//!   the initial value. (This rule does not apply to siblings: a put that does not name the
+//!   versions it has seen leaves them in place.)
 //!
 //! Real-time order alone does not imply overwriting, because stores that are not linearizable may
 //! order writes differently. A history does not show how long replicas need to exchange their
@@ -68,8 +70,8 @@ pub struct ConvergedKey {
 /// called at that position or later, and ignores keys that are still being written. Without it, it
 /// checks the reads called after every write had returned.
 ///
-/// *Not checkable* ([`NotCheckable::NeverQuiet`]): there are no such reads. Only registers are supported: an append or
-/// a read of a list is not checkable either. O(n log n).
+/// *Not checkable* ([`NotCheckable::NeverQuiet`]): there are no such reads. Only registers are
+/// supported: an append or a read of a list is not checkable either. O(n log n).
 ///
 /// ```
 /// use consistency::Limits;

@@ -2,10 +2,11 @@
 //! satisfies.
 //!
 //! # Algorithm
-//! The models imply one another ([`Consistency::weaker`]). So a model that holds settles all weaker ones, and a
-//! violated one settles all stronger ones. The strongest is checked first, so a correct system takes one check. The
-//! remaining models are checked in an order that places expensive searches after the polynomial checks that could
-//! refute them. Staleness and convergence, which are cheap, precede them all.
+//! The models imply one another ([`Consistency::weaker`]). So a model that holds settles all weaker
+//! ones, and a violated one settles all stronger ones. The strongest is checked first, so a correct
+//! system takes one check. The remaining models are checked in an order that places expensive
+//! searches after the polynomial checks that could refute them. Staleness and convergence, which
+//! are cheap, precede them all.
 //!
 //! The checks run in rounds. In the first, each gets [`PROBE_QUESTIONS`] calls of `keep_going` and
 //! a small share of the time, so cheap checks finish first. In the second, the undecided ones share
@@ -129,8 +130,8 @@ impl ModelMap {
 
 /// Checks a history of reads and writes against all non-transactional models.
 ///
-/// The cost is that of the necessary checks: one when the history is linearizable. Staleness and convergence at the end
-/// of the history are always checked.
+/// The cost is that of the necessary checks: one when the history is linearizable. Staleness and
+/// convergence at the end of the history are always checked.
 ///
 /// ```
 /// use consistency::history::{ProcessId, Recorder};
@@ -206,8 +207,8 @@ pub fn check_all_transactions(
     check_all_transactions_within(history, &[], limits, &mut Undivided::new(keep_going))
 }
 
-/// [`check_all_transactions`] with a share of the timeout for each level, and with rows for the levels in `more`, such as the
-/// [`Consistency::REAL_TIME_FORMS`]. [`Timeout`] has an example.
+/// [`check_all_transactions`] with a share of the timeout for each level, and with rows for the
+/// levels in `more`, such as the [`Consistency::REAL_TIME_FORMS`]. [`Timeout`] has an example.
 pub fn check_all_transactions_within(
     history: &Transactions,
     more: &[Consistency],
@@ -242,8 +243,8 @@ pub fn check_all_transactions_within(
     }
 }
 
-/// The models of single operations, in the order of their checks. The search for sequential consistency follows the
-/// checks that could refute it.
+/// The models of single operations, in the order of their checks. The search for sequential
+/// consistency follows the checks that could refute it.
 const CHECK_ORDER: [Consistency; 10] = [
     Consistency::Linearizable,
     Consistency::CausalMemory,

@@ -26,8 +26,8 @@ use crate::{Error, Limits, Value, Verdict, check_linearizable, check_sequential}
 impl Object {
     /// The model with this name ([`Object::NAMES`]), in its initial state.
     ///
-    /// `initial` is the value of a register or key before its first write, a counter's number (nil: 0), or a map of a
-    /// bank's balances. The other models begin empty and ignore it.
+    /// `initial` is the value of a register or key before its first write, a counter's number (nil:
+    /// 0), or a map of a bank's balances. The other models begin empty and ignore it.
     ///
     /// # Errors
     /// [`Error::UnknownModel`], or [`Error::InitialValue`] for an invalid initial value of a
@@ -87,7 +87,8 @@ impl Object {
         check_linearizable(self, history, limits, keep_going)
     }
 
-    /// [`Keys::check`] for this type: decides one key, so that threads can share the keys of a history.
+    /// [`Keys::check`] for this type: decides one key, so that threads can share the keys of a
+    /// history.
     ///
     /// ```
     /// use consistency::linearizable::{Checked, split_by_key};
@@ -120,7 +121,8 @@ impl Object {
     }
 
     /// Checks the history against all models: as [`check_all`](crate::check_all) for an object with
-    /// reads and writes, and as [`check_all_of_object`](crate::classification::check_all_of_object) for any other.
+    /// reads and writes, and as [`check_all_of_object`](crate::classification::check_all_of_object)
+    /// for any other.
     pub fn check_all(
         &self,
         history: &[Operation<ObjectInput, ObjectOutput>],
@@ -131,7 +133,8 @@ impl Object {
         check_all_beside(self, history, flat, limits, keep_going)
     }
 
-    /// [`Object::check_all`] with a share of the timeout for each model. [`Timeout`] has an example.
+    /// [`Object::check_all`] with a share of the timeout for each model. [`Timeout`] has an
+    /// example.
     pub fn check_all_within(
         &self,
         history: &[Operation<ObjectInput, ObjectOutput>],

@@ -4,9 +4,9 @@
 //! text and the HTML agree. The HTML report is one deterministic file with its styles, script and
 //! data. Its Content Security Policy forbids network requests.
 //!
-//! In the diagram time runs to the right. Each process has a lane, and an operation is a bar from its call to its
-//! return. The bar of an operation that may take effect later, or never, fades out. The operations of the evidence are
-//! marked with letters.
+//! In the diagram time runs to the right. Each process has a lane, and an operation is a bar from
+//! its call to its return. The bar of an operation that may take effect later, or never, fades out.
+//! The operations of the evidence are marked with letters.
 
 mod argument;
 mod convergence;
@@ -127,7 +127,8 @@ impl Report {
         text
     }
 
-    /// Adds a section at the end, for example on the method of the check. Sentences precede the preformatted lines.
+    /// Adds a section at the end, for example on the method of the check. Sentences precede the
+    /// preformatted lines.
     pub fn add(&mut self, heading: &str, sentences: &[String], lines: &[String]) {
         self.sections.push(Section {
             heading: heading.into(),

@@ -1,26 +1,28 @@
 //! k-atomicity checker: measures the staleness of reads in versions, as the smallest k for which a
 //! history is k-atomic.
 //!
-//! *k-atomic* (Aiyer, Alvisi, Bazzi 2005): there is one order of the operations of a key, within real time, in which
-//! each read returns one of the k latest writes before it. 1-atomic is linearizable. The initial value counts as a
-//! write before all others.
+//! *k-atomic* (Aiyer, Alvisi, Bazzi 2005): there is one order of the operations of a key, within
+//! real time, in which each read returns one of the k latest writes before it. 1-atomic is
+//! linearizable. The initial value counts as a write before all others.
 //!
 //! # From operations to clusters
-//! Values are distinct, so a write and the reads of its value form a *cluster* (Gibbons and Korach 1997). Three events
-//! of it matter: `call`, the call of its write; `first_end`, the first return of any of its operations; `last_call`,
-//! the last call of any of them. An order of the writes determines the whole order. Each read is placed as early as
-//! possible: after its write, and after every operation that returned before it was called. A later position never helps.
-//! An operation that returned before a moment t belongs to a cluster with `first_end < t`, and the writes of all these
-//! clusters precede every operation called at t. So an order of the writes gives staleness k exactly when for all
-//! clusters v and w
+//! Values are distinct, so a write and the reads of its value form a *cluster* (Gibbons and Korach
+//! 1997). Three events of it matter: `call`, the call of its write; `first_end`, the first return
+//! of any of its operations; `last_call`, the last call of any of them. An order of the writes
+//! determines the whole order. Each read is placed as early as possible: after its write, and after
+//! every operation that returned before it was called. A later position never helps. An operation
+//! that returned before a moment t belongs to a cluster with `first_end < t`, and the writes of all
+//! these clusters precede every operation called at t. So an order of the writes gives staleness k
+//! exactly when for all clusters v and w
 //!
 //! - `first_end(v) < call(w)` implies that v precedes w,
 //! - `first_end(v) < last_call(w)` implies that v is at most k - 1 positions after w.
 //!
-//! (Of the reads of a cluster, only the one called last matters, because its conditions include those of the others.)
-//! `clusters.rs` builds the clusters. `zones.rs` decides k = 1 and k = 2, and cuts a history into independent pieces.
-//! `search.rs` tries orders of one piece. `tied.rs` adds the order of a process at equal timestamps.
-//! [`verify_staleness`] uses none of this and replays an order.
+//! (Of the reads of a cluster, only the one called last matters, because its conditions include
+//! those of the others.) `clusters.rs` builds the clusters. `zones.rs` decides k = 1 and k = 2, and
+//! cuts a history into independent pieces. `search.rs` tries orders of one piece. `tied.rs` adds
+//! the order of a process at equal timestamps. [`verify_staleness`] uses none of this and replays
+//! an order.
 
 mod clusters;
 mod evidence;
@@ -53,25 +55,28 @@ pub struct Staleness {
     pub lower: usize,
     /// An upper bound on k.
     pub upper: usize,
-    /// An order in which each read returns one of the `upper` latest writes; [`verify_staleness`] checks it.
+    /// An order in which each read returns one of the `upper` latest writes; [`verify_staleness`]
+    /// checks it.
     pub order: Vec<OperationId>,
     /// The reason why no k below `lower` suffices; `None` if `lower` is 1.
     pub evidence: Option<StaleEvidence>,
 }
 
-/// The smallest k for which each key of a history is k-atomic, or bounds of it. Keys are in the order of their first
-/// occurrence. Keys that are neither written nor read are left out.
+/// The smallest k for which each key of a history is k-atomic, or bounds of it. Keys are in the
+/// order of their first occurrence. Keys that are neither written nor read are left out.
 ///
-/// The history must consist of single operations, as [`of_operations`](crate::causal::of_operations) produces them: at
-/// most one step in each transaction, a read or a write. *Violated* means that no k suffices: a read returned a value
-/// that no operation wrote, or returned before its write was called. *Not checkable*: a value that was read was written
-/// twice to its key, or a step is neither a read nor a write, or a compare-and-set took effect.
+/// The history must consist of single operations, as
+/// [`of_operations`](crate::causal::of_operations) produces them: at most one step in each
+/// transaction, a read or a write. *Violated* means that no k suffices: a read returned a value
+/// that no operation wrote, or returned before its write was called. *Not checkable*: a value that
+/// was read was written twice to its key, or a step is neither a read nor a write, or a
+/// compare-and-set took effect.
 ///
-/// Exact for k = 1 (Gibbons and Korach 1997) and k = 2 (Golab, Hurwitz and Li 2013), in O(n log n) with O(n) memory.
-/// For k >= 3 no fast algorithm is known (the weighted problem is NP-complete). In that case
-/// `lower` is derived from the writes that must lie between a read and its write, and `upper` is
-/// the best of a few orders. A search of at most [`STALENESS_STEPS_MAX`] steps tries to make the
-/// two equal. If operations of a process are ordered only by program order, because their
+/// Exact for k = 1 (Gibbons and Korach 1997) and k = 2 (Golab, Hurwitz and Li 2013), in O(n log n)
+/// with O(n) memory. For k >= 3 no fast algorithm is known (the weighted problem is NP-complete).
+/// In that case `lower` is derived from the writes that must lie between a read and its write, and
+/// `upper` is the best of a few orders. A search of at most [`STALENESS_STEPS_MAX`] steps tries to
+/// make the two equal. If operations of a process are ordered only by program order, because their
 /// timestamps are equal, a bounded search is used for every k.
 ///
 /// ```

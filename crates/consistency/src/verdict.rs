@@ -1,7 +1,7 @@
 //! The evidence in the result of a check.
 //!
-//! A [`Verdict`](crate::Verdict) on linearizability holds a [`Linearization`] or a [`Violation`]. The
-//! checkers of the weaker models return a [`Judgement`], which names an [`Anomaly`].
+//! A [`Verdict`](crate::Verdict) on linearizability holds a [`Linearization`] or a [`Violation`].
+//! The checkers of the weaker models return a [`Judgement`], which names an [`Anomaly`].
 
 #[doc(inline)]
 pub use consistency_history::{

@@ -15,8 +15,9 @@
 //! contains it. A read follows the earlier operations of its process, even if their positions
 //! overlap.
 //!
-//! A *final* read is taken after the replicas had time to converge. An element is also lost if a final read lacks it although
-//! its add had returned before that read was called, whatever later reads of other replicas contain.
+//! A *final* read is taken after the replicas had time to converge. An element is also lost if a
+//! final read lacks it although its add had returned before that read was called, whatever later
+//! reads of other replicas contain.
 //!
 //! A read is also a violation if it contains an element that no operation tried to add, or contains
 //! an element twice.
@@ -149,8 +150,9 @@ pub fn visibility(history: &[Operation<SetInput, SetOutput>]) -> Result<Visibili
     visibility_with_final_reads(history, &[])
 }
 
-/// [`visibility`] of a history with final reads, such as its [`final_operations`](crate::History::final_operations). Each of
-/// them must contain every element that was acknowledged before its call.
+/// [`visibility`] of a history with final reads, such as its
+/// [`final_operations`](crate::History::final_operations). Each of them must contain every element
+/// that was acknowledged before its call.
 ///
 /// # Errors
 /// As [`visibility`].
@@ -404,8 +406,8 @@ impl<'a> Timelines<'a> {
         never_added
     }
 
-    /// Finds the acknowledged elements that the last visited read lacks. An element that was acknowledged too late for this
-    /// read is too late for the remaining ones.
+    /// Finds the acknowledged elements that the last visited read lacks. An element that was
+    /// acknowledged too late for this read is too late for the remaining ones.
     fn check_final_read(&mut self, read: &Read<'a>) {
         let all = 0..self.elements.len() as u32;
         let mut required = self.required.take().unwrap_or_else(|| all.collect());

@@ -49,7 +49,8 @@ pub enum Workload {
     /// A read that contains a write also contains every write that returned before that one was
     /// called (Jepsen's `causal-reverse`).
     CausalReverse,
-    /// Logs of messages with offsets: nothing lost, reordered or skipped (Jepsen's and Maelstrom's `kafka`).
+    /// Logs of messages with offsets: nothing lost, reordered or skipped (Jepsen's and Maelstrom's
+    /// `kafka`).
     Kafka,
 }
 

@@ -10,8 +10,8 @@ use crate::{ActorReused, Diff, Merge, TryMerge};
 /// received.
 ///
 /// It cannot enforce a bound such as "never below zero": two replicas may each subtract the last
-/// unit. Nor can it be reset: two replicas that each subtract the value do so twice. A counter in an
-/// [`OrMap`](crate::OrMap) is reset by removing its key.
+/// unit. Nor can it be reset: two replicas that each subtract the value do so twice. A counter in
+/// an [`OrMap`](crate::OrMap) is reset by removing its key.
 ///
 /// ```
 /// use crdt::{Counter, Merge};

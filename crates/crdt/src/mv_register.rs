@@ -69,8 +69,8 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
         Ok(())
     }
 
-    /// Like [`set`](Self::set), and returns the delta. That is a copy of the register, which now has
-    /// one value and one integer per actor.
+    /// Like [`set`](Self::set), and returns the delta. That is a copy of the register, which now
+    /// has one value and one integer per actor.
     ///
     /// # Errors
     ///

@@ -62,8 +62,8 @@ impl<K, V: MapValue> OrMap<K, V> {
 }
 
 impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
-    /// Updates the value of a key, which starts empty if it is absent, and returns the delta. `edit`
-    /// calls one method of [`Edit`], and returns its result. O(log keys).
+    /// Updates the value of a key, which starts empty if it is absent, and returns the delta.
+    /// `edit` calls one method of [`Edit`], and returns its result. O(log keys).
     ///
     /// # Errors
     ///
@@ -79,8 +79,8 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         self.edit(actor, None, |map| map.update(key, edit))
     }
 
-    /// Like [`update`](Self::update), but a remove, a clear or a multi-value write in `edit` cancels
-    /// only what a client has read.
+    /// Like [`update`](Self::update), but a remove, a clear or a multi-value write in `edit`
+    /// cancels only what a client has read.
     ///
     /// # Errors
     ///

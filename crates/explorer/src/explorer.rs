@@ -244,8 +244,8 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
         self.run_while(|_| true)
     }
 
-    /// Like [`run`](Self::run), but calls `should_continue` every few thousand states and stops if it
-    /// returns `false`. Use it for progress reports or a time limit.
+    /// Like [`run`](Self::run), but calls `should_continue` every few thousand states and stops if
+    /// it returns `false`. Use it for progress reports or a time limit.
     ///
     /// # Errors
     ///

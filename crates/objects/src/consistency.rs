@@ -65,7 +65,8 @@ pub enum Consistency {
     MonotonicReads,
     /// A process that sees a write also sees the earlier writes of the writer's process.
     MonotonicWrites,
-    /// A process that sees a write also sees the versions that the writer's process had read before.
+    /// A process that sees a write also sees the versions that the writer's process had read
+    /// before.
     WritesFollowReads,
     /// Serializable in an order that respects real-time order (Papadimitriou 1979; Herlihy and Wing
     /// 1990).
@@ -79,10 +80,11 @@ pub enum Consistency {
     /// only in predicate reads. No supported history has them, so the two always get the same
     /// verdict.
     RepeatableRead,
-    /// Snapshot isolation, and a snapshot contains the earlier transactions of its session (Daudjee and Salem 2006).
+    /// Snapshot isolation, and a snapshot contains the earlier transactions of its session (Daudjee
+    /// and Salem 2006).
     StrongSessionSnapshotIsolation,
-    /// Each transaction reads a snapshot, and no two concurrent ones write the same key (Berenson and others 1995;
-    /// Cerone and Gotsman 2018).
+    /// Each transaction reads a snapshot, and no two concurrent ones write the same key (Berenson
+    /// and others 1995; Cerone and Gotsman 2018).
     SnapshotIsolation,
     /// Prefix consistency that respects session order.
     StrongSessionPrefix,
@@ -90,8 +92,8 @@ pub enum Consistency {
     Prefix,
     /// Parallel snapshot isolation that respects session order.
     StrongSessionParallelSnapshotIsolation,
-    /// Snapshot isolation whose snapshots may order independent transactions differently: it allows long forks (Sovran
-    /// and others 2011; Cerone and Gotsman 2018).
+    /// Snapshot isolation whose snapshots may order independent transactions differently: it allows
+    /// long forks (Sovran and others 2011; Cerone and Gotsman 2018).
     ParallelSnapshotIsolation,
     /// No transaction misses a write that it depends on (Adya 1999: PL-2+). Without predicate reads
     /// it is equivalent to parallel snapshot isolation.
@@ -99,7 +101,8 @@ pub enum Consistency {
     /// Causal transactions that respect session order (Lloyd and others 2011; Biswas and Enea
     /// 2019).
     StrongSessionCausalTransactions,
-    /// A transaction that sees another also sees what that one had seen (Cerone, Bernardi and Gotsman 2015).
+    /// A transaction that sees another also sees what that one had seen (Cerone, Bernardi and
+    /// Gotsman 2015).
     CausalTransactions,
     /// Read atomic that respects session order (Biswas and Enea 2019).
     StrongSessionReadAtomic,
@@ -108,7 +111,8 @@ pub enum Consistency {
     /// Monotonic atomic view that respects session order. Biswas and Enea (2019), DBCop and AWDIT
     /// call it read committed.
     StrongSessionMonotonicAtomicView,
-    /// A transaction that has seen one write of another never misses a write of it later (Bailis and others 2013).
+    /// A transaction that has seen one write of another never misses a write of it later (Bailis
+    /// and others 2013).
     MonotonicAtomicView,
     /// Read committed that respects session order.
     StrongSessionReadCommitted,
@@ -117,7 +121,8 @@ pub enum Consistency {
     ReadCommitted,
     /// No cycle of write-write dependencies (Adya 1999: PL-1, which forbids G0).
     ReadUncommitted,
-    /// Snapshot isolation, and a snapshot contains every transaction that had returned before (Daudjee and Salem 2006).
+    /// Snapshot isolation, and a snapshot contains every transaction that had returned before
+    /// (Daudjee and Salem 2006).
     StrongSnapshotIsolation,
     /// Read committed whose dependencies respect real-time order (Elle: no G1c-realtime). Reads may
     /// be stale.
@@ -206,7 +211,8 @@ impl Consistency {
         }
     }
 
-    /// Every model in the order of its declaration: [`Self::ALL`], then the [`Self::REAL_TIME_FORMS`].
+    /// Every model in the order of its declaration: [`Self::ALL`], then the
+    /// [`Self::REAL_TIME_FORMS`].
     pub fn every() -> impl Iterator<Item = Self> {
         Self::ALL.into_iter().chain(Self::REAL_TIME_FORMS)
     }

@@ -149,7 +149,8 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Whether some order that begins with `self.order` explains the results. If so, `self.order` is that order.
+    /// Whether some order that begins with `self.order` explains the results. If so, `self.order`
+    /// is that order.
     fn find(&mut self) -> bool {
         let is_required = |it: &&Candidate<'a, M>| it.output.is_some();
         let required = self.candidates.iter().filter(is_required);

@@ -50,11 +50,12 @@ pub trait Model {
     /// The object that this input affects.
     fn key(&self, input: &Self::Input) -> Self::Key;
 
-    /// The state before the first operation. It comes from the caller and is never inferred from the history.
+    /// The state before the first operation. It comes from the caller and is never inferred from
+    /// the history.
     fn initial(&self, key: &Self::Key) -> Self::State;
 
-    /// The state after `input` returned `output` in `state`; `None` when that is impossible. An absent output is
-    /// unknown, and any output is allowed.
+    /// The state after `input` returned `output` in `state`; `None` when that is impossible. An
+    /// absent output is unknown, and any output is allowed.
     fn step(
         &self,
         state: &Self::State,
@@ -62,8 +63,9 @@ pub trait Model {
         output: Option<&Self::Output>,
     ) -> Option<Self::State>;
 
-    /// Whether this input with this output leaves **every** state unchanged (a read; a compare-and-set that found a
-    /// different value). The search relies on `true`. `false` is always safe, but slower.
+    /// Whether this input with this output leaves **every** state unchanged (a read; a
+    /// compare-and-set that found a different value). The search relies on `true`. `false` is
+    /// always safe, but slower.
     fn is_pure(&self, input: &Self::Input, output: Option<&Self::Output>) -> bool {
         let _ = (input, output);
         false
@@ -83,15 +85,16 @@ pub trait Model {
         None
     }
 
-    /// Whether inputs that extend the state ([`Model::grows`]) can lead from `state` to `later`. `true` is always safe.
+    /// Whether inputs that extend the state ([`Model::grows`]) can lead from `state` to `later`.
+    /// `true` is always safe.
     fn is_beginning(&self, state: &Self::State, later: &Self::State) -> bool {
         let _ = (state, later);
         true
     }
 
     /// Identifies the part of the state that this input affects, if the state consists of
-    /// independent objects, as in `consistency::model::Whole`. It helps to shrink a violation. Returning
-    /// the same number for all inputs is always safe.
+    /// independent objects, as in `consistency::model::Whole`. It helps to shrink a violation.
+    /// Returning the same number for all inputs is always safe.
     fn part(&self, input: &Self::Input) -> u64 {
         let _ = input;
         0
@@ -113,9 +116,9 @@ pub trait Model {
         None
     }
 
-    /// The role of this operation on an object of [`Model::shape`]. `output` is absent for an indeterminate operation.
-    /// `None` marks an operation outside the shape (a compare-and-set of a register). Such a history is left to the
-    /// search.
+    /// The role of this operation on an object of [`Model::shape`]. `output` is absent for an
+    /// indeterminate operation. `None` marks an operation outside the shape (a compare-and-set of a
+    /// register). Such a history is left to the search.
     fn role<'a>(
         &self,
         input: &'a Self::Input,
@@ -125,8 +128,9 @@ pub trait Model {
         None
     }
 
-    /// The expected and the new value, if this is a compare-and-set of a [`Shape::Register`] that succeeded or is
-    /// indeterminate. The check of sequential consistency uses it. `None` is always safe, but slower.
+    /// The expected and the new value, if this is a compare-and-set of a [`Shape::Register`] that
+    /// succeeded or is indeterminate. The check of sequential consistency uses it. `None` is always
+    /// safe, but slower.
     fn swap<'a>(
         &self,
         input: &'a Self::Input,
@@ -182,8 +186,8 @@ pub enum Shape {
     Stack,
     /// Returns the greatest value first.
     PriorityQueue,
-    /// Returns each value at most once, as `consistency::model::UniqueIds` does. Each operation inserts
-    /// the value that it returns.
+    /// Returns each value at most once, as `consistency::model::UniqueIds` does. Each operation
+    /// inserts the value that it returns.
     Distinct,
 }
 

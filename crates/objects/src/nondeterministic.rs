@@ -77,8 +77,8 @@ pub trait NondeterministicModel {
     /// Adds the possible initial states of the object, at least one.
     fn initial(&self, key: &Self::Key, states: &mut Vec<Self::State>);
 
-    /// Adds every possible state of the object after `input` returned `output` in `state`, and none when that is
-    /// impossible. An absent output is unknown, and any output is allowed.
+    /// Adds every possible state of the object after `input` returned `output` in `state`, and none
+    /// when that is impossible. An absent output is unknown, and any output is allowed.
     fn steps(
         &self,
         state: &Self::State,

@@ -23,7 +23,8 @@ impl fmt::Display for ProcessId {
     }
 }
 
-/// An operation's index in its history. Operations are counted from zero, in the order of their calls.
+/// An operation's index in its history. Operations are counted from zero, in the order of their
+/// calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct OperationId(pub usize);

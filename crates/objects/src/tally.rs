@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 /// The preconditions and increments of one operation on a vector of integers. See
 /// [`Model::tally`](crate::Model::tally).
 ///
-/// An entry is the sum of all changes so far, so every entry is 0 before the first operation. Entries are numbered from 0,
-/// without large gaps.
+/// An entry is the sum of all changes so far, so every entry is 0 before the first operation.
+/// Entries are numbered from 0, without large gaps.
 ///
 /// ```
 /// use objects::Tally;

@@ -33,12 +33,13 @@ pub enum Value {
     Int(i64),
     /// A string.
     Text(Arc<str>),
-    /// Bytes that are not UTF-8. Create them with [`Value::from_bytes`], so that equal bytes are equal values.
+    /// Bytes that are not UTF-8. Create them with [`Value::from_bytes`], so that equal bytes are
+    /// equal values.
     Bytes(Arc<[u8]>),
     /// A list, such as the `[expected new]` of a compare-and-set.
     List(Arc<[Self]>),
-    /// A map, such as the balances of a bank, with ascending keys and without duplicates. Create it with
-    /// [`Value::map`], so that equal maps are equal values.
+    /// A map, such as the balances of a bank, with ascending keys and without duplicates. Create it
+    /// with [`Value::map`], so that equal maps are equal values.
     #[cfg_attr(feature = "serde", serde(deserialize_with = "entries_in_order"))]
     Map(Arc<[(Self, Self)]>),
 }
@@ -124,8 +125,8 @@ impl Value {
         }
     }
 
-    /// This value with `tail` appended. `Nil` is the neutral element. Text and bytes are joined. Any other combination
-    /// gives `None`. O(length of both).
+    /// This value with `tail` appended. `Nil` is the neutral element. Text and bytes are joined.
+    /// Any other combination gives `None`. O(length of both).
     ///
     /// ```
     /// # use objects::Value;

@@ -15,8 +15,8 @@ use crate::OperationId;
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 #[must_use]
 pub enum Verdict<K> {
-    /// Linearizable, with a linearization as the witness. `consistency::linearizable::replay` verifies it
-    /// independently.
+    /// Linearizable, with a linearization as the witness. `consistency::linearizable::replay`
+    /// verifies it independently.
     Holds(Linearization<K>),
     /// Not linearizable, with the evidence.
     Violated(Box<Violation<K>>),
@@ -37,8 +37,9 @@ impl<K> Verdict<K> {
     }
 }
 
-/// A witness: for each key an order of its operations that respects real time and that the model allows. It contains
-/// every operation that returned ok, no failed one, and those indeterminate ones whose effect was observed.
+/// A witness: for each key an order of its operations that respects real time and that the model
+/// allows. It contains every operation that returned ok, no failed one, and those indeterminate
+/// ones whose effect was observed.
 ///
 /// ```
 /// use objects::{Completion, Linearization, Moment, Operation, OperationId, ProcessId, Register};
@@ -63,15 +64,16 @@ pub struct Linearization<K> {
 
 /// The evidence that a history is not linearizable.
 ///
-/// `operations` is a small core. To *forget* an operation is to discard its result. A pure operation (a read, a
-/// compare-and-set that found a different value) is dropped. An update becomes indeterminate: it may have happened at
-/// any time after its call, or never. Forgetting only removes constraints. So when the history is violated with everything but
-/// the core forgotten, the whole history is violated. (Deleting a write instead would make a correct read of its value
-/// look wrong.)
+/// `operations` is a small core. To *forget* an operation is to discard its result. A pure
+/// operation (a read, a compare-and-set that found a different value) is dropped. An update becomes
+/// indeterminate: it may have happened at any time after its call, or never. Forgetting only
+/// removes constraints. So when the history is violated with everything but the core forgotten, the
+/// whole history is violated. (Deleting a write instead would make a correct read of its value look
+/// wrong.)
 ///
-/// The log-linear checkers (`consistency::linearizable::Method::Fast`) also omit all operations on values that
-/// neither `operations` nor `forgotten` touch. A legal order of a set, a queue, a stack or a
-/// priority queue stays legal without all operations on any one value. So a violation in the
+/// The log-linear checkers (`consistency::linearizable::Method::Fast`) also omit all operations on
+/// values that neither `operations` nor `forgotten` touch. A legal order of a set, a queue, a stack
+/// or a priority queue stays legal without all operations on any one value. So a violation in the
 /// remainder is a violation of the whole history.
 ///
 /// ```
@@ -100,13 +102,13 @@ pub struct Linearization<K> {
 pub struct Violation<K> {
     /// The key of the object whose history is not linearizable.
     pub key: K,
-    /// The core, in the order of calls. The history is still violated when the results of all other operations are
-    /// forgotten.
+    /// The core, in the order of calls. The history is still violated when the results of all other
+    /// operations are forgotten.
     pub operations: Vec<OperationId>,
     /// Updates of this object outside the core that were called early enough to matter.
     pub forgotten: Vec<OperationId>,
-    /// Whether the core is 1-minimal: forgetting any one of its operations makes the history hold. `false` when the
-    /// steps for shrinking ran out.
+    /// Whether the core is 1-minimal: forgetting any one of its operations makes the history hold.
+    /// `false` when the steps for shrinking ran out.
     pub is_minimal: bool,
     /// The longest legal order found in the whole history of this object. This and `blocked` are
     /// empty if a log-linear checker decided an object with more than 100,000 operations.
@@ -127,12 +129,13 @@ pub struct Violation<K> {
 pub enum UnknownReason {
     /// `keep_going` returned `false`, usually because of a deadline.
     Interrupted,
-    /// [`Limits::entries_max`](crate::Limits::entries_max) or [`Limits::bytes_max`](crate::Limits::bytes_max) was reached.
+    /// [`Limits::entries_max`](crate::Limits::entries_max) or
+    /// [`Limits::bytes_max`](crate::Limits::bytes_max) was reached.
     MemoryBound,
     /// A shrinking attempt exhausted its step budget. A complete check never returns this reason.
     StepBound,
-    /// `consistency::linearizable::Online` only: the next state of the model depends on an output that arrived
-    /// after other operations had observed the effect.
+    /// `consistency::linearizable::Online` only: the next state of the model depends on an output
+    /// that arrived after other operations had observed the effect.
     OutputDecides,
     /// Parallel snapshot isolation only: none of the version orders that were tried explains all
     /// reads, but another may.

@@ -4,7 +4,8 @@
 //! 1. The matrix is computed from the quorums. The caller can confirm it by running a real state
 //!    machine on the same quorums ([`Run`]).
 //! 2. Every claim names its evidence, or the reason why there is none. A row is measured in its own
-//!    partition, or in one that differs only in node names ([`SelectedShapes`]), which the row then names.
+//!    partition, or in one that differs only in node names ([`SelectedShapes`]), which the row then
+//!    names.
 //! 3. A row and a measurement agree if they guarantee the same responses; see `is_same`.
 //! 4. Nodes are numbered by their index in the candidate.
 

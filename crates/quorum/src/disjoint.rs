@@ -10,8 +10,8 @@ use alloc::vec::Vec;
 
 const WORD_BITS: usize = 64;
 
-/// Partitions the members into sets with weights of at least `first_min` and `second_min`, and marks the
-/// members of the first. Returns `None` if no such partition exists.
+/// Partitions the members into sets with weights of at least `first_min` and `second_min`, and
+/// marks the members of the first. Returns `None` if no such partition exists.
 ///
 /// O(members × total / 64 + total) time and O(total) space, or O(1) if `first_min + second_min`
 /// exceeds `total`.

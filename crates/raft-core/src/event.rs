@@ -45,7 +45,8 @@ pub enum Request<T> {
     /// After the last chunk the log is compacted, on disk and in memory. Each node takes its
     /// snapshots independently.
     ///
-    /// If one of several chunks is rejected, the snapshot is abandoned. Start over at a later index.
+    /// If one of several chunks is rejected, the snapshot is abandoned. Start over at a later
+    /// index.
     ///
     /// With [external snapshots](crate::docs::external_snapshots) there is one chunk, without
     /// commands. It states that the application's database is durable up to `index`.

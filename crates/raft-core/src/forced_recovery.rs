@@ -126,8 +126,8 @@ impl<T: Command> Rescue<T> {
 
     /// Checks that the log has the exact entry that the application's database applied last.
     ///
-    /// [`Config::last_applied`] has no term. If a crash has lost the applied entry, a deposed leader
-    /// may have put another one at its index since. External snapshots need no such check.
+    /// [`Config::last_applied`] has no term. If a crash has lost the applied entry, a deposed
+    /// leader may have put another one at its index since. External snapshots need no such check.
     ///
     /// # Errors
     ///

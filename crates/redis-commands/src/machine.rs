@@ -111,7 +111,8 @@ pub(crate) const V3: u32 = 3;
 /// Cluster version 4: streams, geospatial commands, HyperLogLog, and further corrected results.
 pub const V4: u32 = 4;
 
-/// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked clients are replicated.
+/// Cluster version 5: commands report their work, transactions are atomic, and settings and blocked
+/// clients are replicated.
 pub const V5: u32 = 5;
 
 /// Cluster version 6: Lua has the global `server`, as in Valkey.

@@ -66,7 +66,8 @@ pub(super) struct Function {
     /// The number of parameters, which are the first locals.
     pub(super) parameters: usize,
     pub(super) is_vararg: bool,
-    /// Whether the local after the parameters is `arg`. It holds the values of `...`, or nil if the body uses `...` itself.
+    /// Whether the local after the parameters is `arg`. It holds the values of `...`, or nil if the
+    /// body uses `...` itself.
     pub(super) has_arg: bool,
     pub(super) uses_dots: bool,
     pub(super) body: Block,

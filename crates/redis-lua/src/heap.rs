@@ -1,6 +1,7 @@
 //! The heap of one run. There is no garbage collector, and the meter counts every allocation.
 //!
-//! A heap can be *sealed*, and later reset to that state: sealed tables and cells are saved before they change.
+//! A heap can be *sealed*, and later reset to that state: sealed tables and cells are saved before
+//! they change.
 
 use std::rc::Rc;
 use std::sync::Arc;

@@ -6,7 +6,8 @@
 //!
 //! # Invariants
 //!
-//! - A run on a cached image and a run on a new one have the same result, steps and memory: both pay for building it.
+//! - A run on a cached image and a run on a new one have the same result, steps and memory: both
+//!   pay for building it.
 //! - Nothing that a run changes reaches the next one. An image that cannot be reset is dropped.
 
 use std::cell::RefCell;
@@ -23,7 +24,8 @@ use super::{Chunk, Host, Library, Registry, setup};
 const IMAGES_MAX: usize = 256;
 const BYTES_MAX: u64 = 32 << 20;
 
-/// A heap that has grown by more than this is dropped, so that the cache does not keep its capacity.
+/// A heap that has grown by more than this is dropped, so that the cache does not keep its
+/// capacity.
 const GROWTH_MAX: u64 = 256 << 10;
 
 /// The cost of the globals, and of each constant and function of a chunk.

@@ -13,10 +13,12 @@
 //!
 //! # Limits
 //!
-//! A run has an [`Allowance`] of steps and memory. An instruction takes one step, and other work takes steps in proportion to its time.
-//! Nothing is freed during a run. Exceeding either limit ends the run, and `pcall` does not catch that.
+//! A run has an [`Allowance`] of steps and memory. An instruction takes one step, and other work
+//! takes steps in proportion to its time. Nothing is freed during a run. Exceeding either limit
+//! ends the run, and `pcall` does not catch that.
 //!
-//! The steps and the memory of a script are replicated results: changing them needs a new cluster version, and a new [`Dialect`].
+//! The steps and the memory of a script are replicated results: changing them needs a new cluster
+//! version, and a new [`Dialect`].
 #![cfg_attr(not(test), deny(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 

@@ -94,7 +94,8 @@ fn count_constants(code: &Code) -> usize {
         + code.functions.iter().map(|inner| count_constants(inner)).sum::<usize>()
 }
 
-/// Fills an empty heap with the libraries. Returns the table of globals, and the metatable of strings.
+/// Fills an empty heap with the libraries. Returns the table of globals, and the metatable of
+/// strings.
 pub(super) fn install(heap: &mut Heap, extra: &'static Library, alias: Option<&str>) -> (Id, Id) {
     let globals = heap.table(Table::default());
     let mut strings = globals;

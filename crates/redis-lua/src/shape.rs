@@ -1,7 +1,8 @@
 //! The sizes that a table's array part and hash part would have in Lua 5.1.
 //!
-//! For a table with holes, `#` may return any border, and Lua's choice follows from these sizes. Scripts rely on it, for example when they
-//! `unpack` a decoded array that contains nil. The shape only selects the border: it does not decide where values are stored.
+//! For a table with holes, `#` may return any border, and Lua's choice follows from these sizes.
+//! Scripts rely on it, for example when they `unpack` a decoded array that contains nil. The shape
+//! only selects the border: it does not decide where values are stored.
 
 /// The base-2 logarithm of the maximum size of Lua's array part.
 const ARRAY_BITS_MAX: usize = 26;

@@ -51,7 +51,8 @@ const LINEAR_SEARCH_MAX: usize = 8;
 /// Above this many entries, lookups miss the CPU cache.
 const LARGE: usize = 1 << 14;
 
-/// The memory of an empty table, of a value in its array, and of an entry with its share of the index.
+/// The memory of an empty table, of a value in its array, and of an entry with its share of the
+/// index.
 const TABLE_BYTES: usize = 160;
 const VALUE_BYTES: usize = 16;
 const ENTRY_BYTES: usize = 80;

@@ -130,7 +130,8 @@ pub enum Event {
     /// The addresses with a host name that the log records. It is followed by [`Event::Members`],
     /// which lists the numeric addresses.
     LoggedNames(Vec<Endpoint>),
-    /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long arguments are truncated.
+    /// Commands that scripts have called, while a client of this node runs `MONITOR`. Long
+    /// arguments are truncated.
     ScriptCalls(Calls),
     /// A peer has relayed a command to this server, or has replied to a relayed command
     /// (`CLUSTER RELAY`).

@@ -1,6 +1,8 @@
-//! Restore planner: turns the requests of a backup, of this or an earlier release, into the requests to send.
+//! Restore planner: turns the requests of a backup, of this or an earlier release, into the
+//! requests to send.
 //!
-//! A backup lists all requests of one key together. It is read twice: by [`RestoreScan`], then by [`Restore`].
+//! A backup lists all requests of one key together. It is read twice: by [`RestoreScan`], then by
+//! [`Restore`].
 //!
 //! | in the backup | sent | reason |
 //! |---|---|---|
@@ -59,7 +61,8 @@ impl RestoreScan {
     }
 }
 
-/// The second pass over a backup: produces requests that restore it completely, also after an interrupted attempt.
+/// The second pass over a backup: produces requests that restore it completely, also after an
+/// interrupted attempt.
 ///
 /// ```
 /// use redis_machine::RestoreScan;
@@ -99,7 +102,8 @@ struct Current {
 type Sink<'a, E> = &'a mut dyn FnMut(&[&[u8]]) -> Result<(), E>;
 
 impl Restore {
-    /// The key with which the caller marks an unfinished restore. [`read`](Self::read) skips it: if the backup has one, the caller sets it last.
+    /// The key with which the caller marks an unfinished restore. [`read`](Self::read) skips it: if
+    /// the backup has one, the caller sets it last.
     pub const MARKER: &str = "concord:restore";
 
     /// Reads the next request of the backup, and passes the requests to send to `send`.

@@ -205,8 +205,8 @@ impl Server {
         self.mailbox.ring();
     }
 
-    /// Returns this server's side of a [bootstrap by name](runtime::bootstrap), whose addresses have
-    /// the form of [`Endpoint::parse`].
+    /// Returns this server's side of a [bootstrap by name](runtime::bootstrap), whose addresses
+    /// have the form of [`Endpoint::parse`].
     #[must_use]
     pub fn cluster(&self) -> Arc<dyn Cluster> {
         self.runtime.clone()

@@ -1,6 +1,7 @@
 //! One state machine in three environments: the simulator, the model checker and the runtime.
 //!
-//! The machine is a replicated register. A variant with stale reads shows how the simulator reports a bug.
+//! The machine is a replicated register. A variant with stale reads shows how the simulator reports
+//! a bug.
 //!
 //! Run it with `cargo run -p replica --example register`.
 
@@ -73,7 +74,8 @@ fn config(node: NodeId, voters: &[NodeId], register: Register) -> Config<Registe
     Config::new(raft.expect("the node is a voter"), register).wait_for_initial_members()
 }
 
-/// 100 runs with lost messages, crashes, partitions, slow disks, bad clocks, and a snapshot every 10 commands.
+/// 100 runs with lost messages, crashes, partitions, slow disks, bad clocks, and a snapshot every
+/// 10 commands.
 fn simulate(register: &Register) -> Result<SimulationReport, SimulatorError> {
     let configs = NODES.map(|node| config(node, &NODES, register.clone()).snapshots(10, 1 << 20));
     let generate = |id: RequestId, choices: &mut dyn Choose| {

@@ -25,7 +25,8 @@
 //! # Invariants
 //!
 //! - *No false alarm*: only digests of one entry are compared. The process must drop the notes of
-//!   builds that define the digest differently, or [distinguish](Comparisons::with_definition) them.
+//!   builds that define the digest differently, or [distinguish](Comparisons::with_definition)
+//!   them.
 //! - *Backward compatibility*: earlier releases receive no tables, because a table is empty until
 //!   the first comparison entry, and an empty table is not sent.
 
@@ -309,7 +310,8 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.deadline
     }
 
-    /// The latest digest and verdict of each member that has reported one, in the order of their IDs.
+    /// The latest digest and verdict of each member that has reported one, in the order of their
+    /// IDs.
     #[must_use]
     pub fn rows(&self) -> &[Comparison<D>] {
         self.table.rows()

@@ -23,12 +23,14 @@ use raft_core::parts::Entries;
 /// message: see [`Replica::has_failed`](crate::Replica::has_failed). To report an error of `apply`,
 /// fail the next `commit`.
 pub trait Database<C> {
-    /// The position of the last commit, or the default for an empty state. It is called at the start.
+    /// The position of the last commit, or the default for an empty state. It is called at the
+    /// start.
     fn position(&self) -> Position;
 
     /// Commits the open transaction together with `position`, atomically. It is called once for all
     /// commands of a step. With `is_durable`, this commit must survive a power failure, because the
-    /// log is compacted next. Otherwise a crash may return to any commit since the last durable one.
+    /// log is compacted next. Otherwise a crash may return to any commit since the last durable
+    /// one.
     fn commit(&mut self, position: Position, is_durable: bool) -> Result<(), DatabaseFailed>;
 
     /// Opens a view of the last commit. Later commits must not change it.

@@ -149,19 +149,24 @@ pub trait Machine: Sized {
     /// time since, so a wrong or stepped wall clock neither shortens nor extends a lease. The value
     /// is part of the state and its snapshots.
     ///
-    /// Return `Some` from the empty state on, or from the start of a cluster version on, and put `now` into every command.
+    /// Return `Some` from the empty state on, or from the start of a cluster version on, and put
+    /// `now` into every command.
     ///
-    /// A lease never expires early, as long as monotonic clocks run at the right rate. It expires late by at most:
+    /// A lease never expires early, as long as monotonic clocks run at the right rate. It expires
+    /// late by at most:
     ///
     /// - the time without a leader,
     /// - the time for which log time has paused, and
-    /// - for each new leader, the delay with which it applied the last command: a heartbeat interval for a follower that kept
-    ///   up, and the age of that command for a node that has restarted or caught up since.
+    /// - for each new leader, the delay with which it applied the last command: a heartbeat
+    ///   interval for a follower that kept up, and the age of that command for a node that has
+    ///   restarted or caught up since.
     ///
-    /// Log time pauses while requests wait behind long steps, so that the wait does not use up the leases that they take: see
-    /// the [guide](crate::docs::guide#timers-and-leases). Paused time is never added back.
+    /// Log time pauses while requests wait behind long steps, so that the wait does not use up the
+    /// leases that they take: see the [guide](crate::docs::guide#timers-and-leases). Paused time is
+    /// never added back.
     ///
-    /// To bound the age of the last command, let [`due`](Self::due) schedule a command every few seconds while leases run.
+    /// To bound the age of the last command, let [`due`](Self::due) schedule a command every few
+    /// seconds while leases run.
     fn time(&self) -> Option<Time> {
         None
     }

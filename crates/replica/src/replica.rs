@@ -252,9 +252,9 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// Replaces [`Config::patience`](crate::Config::patience) and
-    /// [`Config::resend_interval`](crate::Config::resend_interval) for the requests that this node's
-    /// clients submit from now on. A wrapping process can thus give each request its own deadline.
-    /// Requests that other nodes forward keep the configured timeout.
+    /// [`Config::resend_interval`](crate::Config::resend_interval) for the requests that this
+    /// node's clients submit from now on. A wrapping process can thus give each request its own
+    /// deadline. Requests that other nodes forward keep the configured timeout.
     pub const fn set_timeouts(&mut self, patience: Duration, resend_interval: Option<Duration>) {
         self.routes.client_timeouts = Timeouts { patience, resend_interval };
     }

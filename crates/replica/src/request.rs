@@ -24,7 +24,8 @@ pub struct Request<Q> {
     pub ask: Q,
 }
 
-/// An event for a client. The first four are final: each request gets exactly one of them, unless its node crashes first.
+/// An event for a client. The first four are final: each request gets exactly one of them, unless
+/// its node crashes first.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Event<Q, R> {

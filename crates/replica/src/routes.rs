@@ -267,7 +267,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
         let event = match (origin, resolution) {
             (Origin::Peer(node, attempt), resolution) => {
-                // Only a command can begin a lease. The machine's time may be old for other replies.
+                // Only a command can begin a lease. The machine's time may be old for other
+                // replies.
                 if was_write && matches!(resolution, Resolution::Done(_)) {
                     self.note_reply(node, cx.now());
                 }

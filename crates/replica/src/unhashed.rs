@@ -1,4 +1,5 @@
-//! Fields that concern only the environment, and are left out when a model checker compares two states.
+//! Fields that concern only the environment, and are left out when a model checker compares two
+//! states.
 
 use core::hash::{Hash, Hasher};
 

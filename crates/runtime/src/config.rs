@@ -109,8 +109,8 @@ impl Config {
         self.peer_by_name(peer, address.to_string())
     }
 
-    /// Like [`peer`](Self::peer), for a `host:port`. A host name is resolved at each dial, on another
-    /// thread, and the peer's TLS certificate must be valid for the name.
+    /// Like [`peer`](Self::peer), for a `host:port`. A host name is resolved at each dial, on
+    /// another thread, and the peer's TLS certificate must be valid for the name.
     #[must_use]
     pub fn peer_by_name(mut self, peer: NodeId, address: impl Into<String>) -> Self {
         if peer != self.node {
@@ -151,8 +151,8 @@ impl Config {
         self
     }
 
-    /// Overrides [`Process::RULES`](transport::Process::RULES), the newest cluster version that this
-    /// build supports, for a process that learns it from its configuration.
+    /// Overrides [`Process::RULES`](transport::Process::RULES), the newest cluster version that
+    /// this build supports, for a process that learns it from its configuration.
     #[must_use]
     pub const fn supported_version(mut self, version: u32) -> Self {
         self.supported_version = Some(version);
@@ -233,10 +233,11 @@ impl Config {
         self
     }
 
-    /// Sets the function that receives each [`Notice`]: warnings of the process, messages that cannot be encoded or decoded, and
-    /// the exit of the node.
+    /// Sets the function that receives each [`Notice`]: warnings of the process, messages that
+    /// cannot be encoded or decoded, and the exit of the node.
     ///
-    /// It runs on a thread of the node, so it must not block, and must not stop or drop the [`Runtime`](crate::Runtime).
+    /// It runs on a thread of the node, so it must not block, and must not stop or drop the
+    /// [`Runtime`](crate::Runtime).
     ///
     /// ```
     /// use runtime::{Config, Notice};

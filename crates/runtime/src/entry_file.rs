@@ -6,8 +6,8 @@
 //! therefore writes the index of each *recovered* entry to this file before applying it, and
 //! reports that index at the next start. New entries are not recorded.
 //!
-//! The file holds one line: the index in decimal, or blanks between entries. It is never synced, since it need only outlive the
-//! process. It is a diagnostic aid, so errors are ignored.
+//! The file holds one line: the index in decimal, or blanks between entries. It is never synced,
+//! since it need only outlive the process. It is a diagnostic aid, so errors are ignored.
 
 use std::cell::{Cell, RefCell};
 use std::fs::{self, File};

@@ -133,9 +133,10 @@ pub enum Error {
         /// The peer.
         peer: NodeId,
     },
-    /// A peer was rolled back to an old copy of its data directory, and has since formed a majority with nodes that did not
-    /// notice. Writes that only this node and the peer had stored are missing there. This node exits so that its copy of them is
-    /// not overwritten, and does not start again until the file `verdict` in its data directory is deleted.
+    /// A peer was rolled back to an old copy of its data directory, and has since formed a majority
+    /// with nodes that did not notice. Writes that only this node and the peer had stored are
+    /// missing there. This node exits so that its copy of them is not overwritten, and does not
+    /// start again until the file `verdict` in its data directory is deleted.
     #[error(
         "node {} was rolled back: it has lost its record {}, which node {} has seen, and continues with a majority that did not notice. Writes that only these two nodes had acknowledged are missing there, and remain in the data directory of node {}",
         .peer.0, .lost.0, .node.0, .node.0
@@ -145,7 +146,8 @@ pub enum Error {
         node: NodeId,
         /// The node that was rolled back.
         peer: NodeId,
-        /// The newest record of the peer that this node has seen. It is lost, with all others since the copy was made.
+        /// The newest record of the peer that this node has seen. It is lost, with all others since
+        /// the copy was made.
         lost: Token,
     },
     /// The peer went through forced recovery after quorum loss, which excluded this node. The node

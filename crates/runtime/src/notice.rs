@@ -7,7 +7,8 @@ use transport::{NodeId, Warning};
 
 use crate::Error;
 
-/// A problem of a running node, or its exit. [`Config::on_notice`](crate::Config::on_notice) receives them.
+/// A problem of a running node, or its exit. [`Config::on_notice`](crate::Config::on_notice)
+/// receives them.
 ///
 /// ```
 /// let notice = runtime::Notice::Exited(Err(runtime::Error::Panicked { reason: "overflow".into() }));
@@ -29,9 +30,11 @@ pub enum Notice {
     /// | `cluster-id-unstated` | a sole initial member has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
     /// | `waiting`, `waiting-for-quorum`, `waiting-for-caller` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///
-    /// Each of the first four names the entry that the process has announced with [`Context::applying`](transport::Context::applying).
+    /// Each of the first four names the entry that the process has announced with
+    /// [`Context::applying`](transport::Context::applying).
     Warning(Warning),
-    /// A link was closed because the peer sent a message that this node cannot decode. The peer dials again.
+    /// A link was closed because the peer sent a message that this node cannot decode. The peer
+    /// dials again.
     UndecodableMessage {
         /// The sender.
         peer: NodeId,
@@ -45,8 +48,8 @@ pub enum Notice {
         /// The error of the encoder.
         reason: String,
     },
-    /// The node has exited, with the result that [`Runtime::stop`](crate::Runtime::stop) returns. This is the last notice: no event
-    /// follows, and the data directory is unlocked.
+    /// The node has exited, with the result that [`Runtime::stop`](crate::Runtime::stop) returns.
+    /// This is the last notice: no event follows, and the data directory is unlocked.
     Exited(Result<(), Error>),
 }
 

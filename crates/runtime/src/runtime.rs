@@ -249,7 +249,8 @@ impl<P: Process> Runtime<P> {
         self.inspect_within(Duration::MAX, look).ok()
     }
 
-    /// Like [`inspect`](Self::inspect), for callers that must not wait for a long step, such as a liveness probe.
+    /// Like [`inspect`](Self::inspect), for callers that must not wait for a long step, such as a
+    /// liveness probe.
     ///
     /// # Errors
     ///
@@ -260,8 +261,8 @@ impl<P: Process> Runtime<P> {
         timeout: Duration,
         look: impl FnOnce(&P) -> R + Send + 'static,
     ) -> Result<R, Unavailable> {
-        // A channel type for each `R` would cost thousands of lines of generated code, so the result
-        // is stored here, and the channel only signals that.
+        // A channel type for each `R` would cost thousands of lines of generated code, so the
+        // result is stored here, and the channel only signals that.
         let result = Arc::new(Mutex::new(None));
         let (signal, signalled) = bounded::<()>(1);
         let slot = Arc::clone(&result);
@@ -302,7 +303,8 @@ impl<P: Process> Runtime<P> {
         self.steps.limit
     }
 
-    /// The log entry that the process is [applying](transport::Context::applying). After [`Error::Panicked`], the entry that failed.
+    /// The log entry that the process is [applying](transport::Context::applying). After
+    /// [`Error::Panicked`], the entry that failed.
     #[must_use]
     pub fn applying(&self) -> Option<u64> {
         self.steps.entry()
@@ -315,8 +317,8 @@ impl<P: Process> Runtime<P> {
         self.published.has_begun.load(Ordering::Acquire)
     }
 
-    /// The random ID of the cluster. A cluster whose process reports members gets one some seconds after all of them have first
-    /// followed one leader. The call is cheap.
+    /// The random ID of the cluster. A cluster whose process reports members gets one some seconds
+    /// after all of them have first followed one leader. The call is cheap.
     #[must_use]
     pub fn cluster_id(&self) -> Option<std::num::NonZeroU64> {
         std::num::NonZeroU64::new(self.published.cluster_id.load(Ordering::Relaxed))
@@ -358,8 +360,8 @@ impl<P: Process> Runtime<P> {
         std::mem::take(&mut refusals.unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Adds a peer, or changes its address. A process that [reports its peers](Process::peers) needs
-    /// this only to override the address in its log.
+    /// Adds a peer, or changes its address. A process that [reports its peers](Process::peers)
+    /// needs this only to override the address in its log.
     pub fn connect(&self, peer: NodeId, address: SocketAddr) {
         self.connect_by_name(peer, address.to_string());
     }

@@ -273,7 +273,8 @@ impl Sockets {
         }
     }
 
-    /// Queues a message. Drops it when there is no connection or its buffer is full, as a network may.
+    /// Queues a message. Drops it when there is no connection or its buffer is full, as a network
+    /// may.
     ///
     /// # Errors
     ///

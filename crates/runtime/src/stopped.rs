@@ -125,8 +125,9 @@ impl StoppedLog {
         lifecycle::give_up_peers(&mut self.files, self.owner.node, others, seed())
     }
 
-    /// Gives a copied data directory another cluster ID. Copies with the same new ID form a cluster of their own, and neither they
-    /// nor the original nodes accept a link from the other side. A directory that has this ID already stays as it is.
+    /// Gives a copied data directory another cluster ID. Copies with the same new ID form a cluster
+    /// of their own, and neither they nor the original nodes accept a link from the other side. A
+    /// directory that has this ID already stays as it is.
     ///
     /// # Errors
     ///
@@ -135,7 +136,8 @@ impl StoppedLog {
         lifecycle::fork(&mut self.files, self.owner.node, cluster_id, seed())
     }
 
-    /// The [cluster ID](crate::Runtime::cluster_id) in a data directory, if it has one. The directory may be in use.
+    /// The [cluster ID](crate::Runtime::cluster_id) in a data directory, if it has one. The
+    /// directory may be in use.
     ///
     /// # Errors
     ///

@@ -71,7 +71,8 @@ pub enum BackupError {
     /// The state cannot be encoded, decoded or read. A running node continues.
     #[error("the state cannot be copied: {0}")]
     State(String),
-    /// The data directory of a forced recovery is in use or damaged, or this build cannot apply its log.
+    /// The data directory of a forced recovery is in use or damaged, or this build cannot apply its
+    /// log.
     #[error(transparent)]
     Directory(#[from] Failure),
     /// The backup is damaged or truncated, or belongs to another service.

@@ -76,8 +76,8 @@ pub trait DiskService: Sized + Send + 'static {
     /// [diverged replicas](crate::docs::divergence) are detected. With `None` nothing is compared.
     ///
     /// Like [`apply`](Self::apply), it must see the writes of the open transaction. It must change
-    /// nothing, and be equal for equal data in all builds of one `VERSION`. All nodes call it at the
-    /// same entry and wait for it, so keep a running sum if reading all data takes long.
+    /// nothing, and be equal for equal data in all builds of one `VERSION`. All nodes call it at
+    /// the same entry and wait for it, so keep a running sum if reading all data takes long.
     fn digest(&mut self) -> Result<Option<u64>, DiskError> {
         Ok(None)
     }
@@ -102,7 +102,8 @@ pub trait DiskService: Sized + Send + 'static {
 /// A key and its value, for [`DiskService::metadata`].
 pub type MetadataRow = (Vec<u8>, Vec<u8>);
 
-/// The data that [`DiskService::commit`] stores in the same transaction as the effects of the commands.
+/// The data that [`DiskService::commit`] stores in the same transaction as the effects of the
+/// commands.
 ///
 /// For a unit test, change the fields of `Commit::default()`.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]

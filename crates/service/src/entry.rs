@@ -55,8 +55,8 @@ pub(crate) enum Entry {
     State(Bytes),
     /// In a snapshot of a state on disk: the last bytes of one of the user's parts.
     PartEnd(Bytes),
-    /// Placeholder for a snapshot that must not replace the log. It cannot be encoded, so Raft rejects
-    /// the snapshot. It has no number in the format, and must remain the last variant.
+    /// Placeholder for a snapshot that must not replace the log. It cannot be encoded, so Raft
+    /// rejects the snapshot. It has no number in the format, and must remain the last variant.
     #[serde(skip)]
     NoSnapshot,
 }

@@ -77,7 +77,8 @@ pub enum Reason {
         node: u32,
     },
     /// The state of this node differs from that of a majority, and
-    /// [`Config::fence_diverged`](crate::Config::fence_diverged) is set. Another node can serve the request.
+    /// [`Config::fence_diverged`](crate::Config::fence_diverged) is set. Another node can serve the
+    /// request.
     #[error("this node has diverged from the majority")]
     Diverged,
     /// An argument is unusable, or a membership change is unsafe.

@@ -61,8 +61,8 @@ impl<S: Replicated> Node<S> {
     /// # Errors
     ///
     /// The configuration is invalid, the address or data directory is in use, the data is damaged
-    /// or belongs to another node, the node was removed, this build is too old, or a backup cannot be
-    /// restored.
+    /// or belongs to another node, the node was removed, this build is too old, or a backup cannot
+    /// be restored.
     pub fn start(config: Config) -> Result<Self, Failure> {
         Ok(Self {
             cluster: config.cluster().into(),
@@ -172,7 +172,8 @@ impl<S: Replicated> Node<S> {
     }
 
     /// Adds a node that runs at `address`, and returns when it votes. It joins as a learner, and is
-    /// promoted once it has caught up, unless it is [configured](Config::learner) to stay one. Never reuse the ID of a removed node.
+    /// promoted once it has caught up, unless it is [configured](Config::learner) to stay one.
+    /// Never reuse the ID of a removed node.
     ///
     /// # Errors
     ///

@@ -6,8 +6,8 @@ use serde::de::DeserializeOwned;
 use crate::application::Build;
 use crate::{DiskService, OnDisk, Service};
 
-/// A service that a [`Node`](crate::Node) can run: any [`Service`], and [`OnDisk`] of any [`DiskService`].
-/// Use it as a bound in generic code. It cannot be implemented outside this crate.
+/// A service that a [`Node`](crate::Node) can run: any [`Service`], and [`OnDisk`] of any
+/// [`DiskService`]. Use it as a bound in generic code. It cannot be implemented outside this crate.
 pub trait Replicated: 'static {
     /// The argument of a query: the service itself.
     type State: 'static;

@@ -52,8 +52,8 @@ const RERUN_DELAY: Duration = Duration::from_millis(1_050);
 type Generator<'a, S> = &'a dyn Fn(&mut Random<'_>, &[Completed<S>]) -> <S as Replicated>::Command;
 type Completed<S> = (<S as Replicated>::Command, <S as Replicated>::Reply);
 
-/// A service that can be simulated: a [`Service`] with `Clone`, `Debug` and `PartialEq`, and [`OnDisk`] of a
-/// service with [`Inspect`]. Replies need `Debug` and `PartialEq`.
+/// A service that can be simulated: a [`Service`] with `Clone`, `Debug` and `PartialEq`, and
+/// [`OnDisk`] of a service with [`Inspect`]. Replies need `Debug` and `PartialEq`.
 pub trait Simulated: Replicated<Reply: Debug + PartialEq> {
     /// The value that is compared between nodes.
     type Contents: Debug + PartialEq;
@@ -81,10 +81,10 @@ impl<D: Inspect<Reply: Debug + PartialEq>> Simulated for OnDisk<D> {
 /// Runs a service in a simulated cluster, once for each of `seeds` seeds. `command` draws the
 /// commands of the clients.
 ///
-/// The runs have crashes, partitions, lost and repeated messages, slow disks, clock faults, retries,
-/// snapshots, leadership transfers, membership changes, lost disks and sustained load. It checks
-/// linearizability, and for most seeds it compares the replicas and restores a snapshot after every
-/// entry. [`Simulation`] adds upgrades and commands that quote a reply, and the
+/// The runs have crashes, partitions, lost and repeated messages, slow disks, clock faults,
+/// retries, snapshots, leadership transfers, membership changes, lost disks and sustained load. It
+/// checks linearizability, and for most seeds it compares the replicas and restores a snapshot
+/// after every entry. [`Simulation`] adds upgrades and commands that quote a reply, and the
 /// [guide](crate::docs::testing) has an example.
 ///
 /// A state on disk runs on real files in a temporary directory. Its commits fail at random, and a

@@ -30,8 +30,8 @@ pub struct Enumeration {
 pub struct BadSelection(String);
 
 impl Enumeration {
-    /// Runs the sequences of a selection, which the README describes. `command` is the shell command
-    /// that takes a selection, and `install` prepares the hosts of one run.
+    /// Runs the sequences of a selection, which the README describes. `command` is the shell
+    /// command that takes a selection, and `install` prepares the hosts of one run.
     ///
     /// # Errors
     ///

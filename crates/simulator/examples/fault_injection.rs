@@ -1,7 +1,9 @@
-//! A fault-injection test: Paxos under message loss, partitions, crashes, slow disks and clock faults.
+//! A fault-injection test: Paxos under message loss, partitions, crashes, slow disks and clock
+//! faults.
 //!
-//! Each seed is one reproducible run, whose client history is checked for linearizability. The second
-//! campaign has a misconfigured node, to show a failure. In your project, this is the body of a test.
+//! Each seed is one reproducible run, whose client history is checked for linearizability. The
+//! second campaign has a misconfigured node, to show a failure. In your project, this is the body
+//! of a test.
 //!
 //! Run it with `cargo run -p simulator --example fault_injection`.
 

@@ -1,4 +1,5 @@
-//! Measures the messages that the simulator delivers per second of CPU time, with and without faults.
+//! Measures the messages that the simulator delivers per second of CPU time, with and without
+//! faults.
 //!
 //! `cargo run --release -p simulator --example ping`
 

@@ -85,7 +85,8 @@ pub struct OperatorPlan {
 }
 
 impl OperatorPlan {
-    /// Draws a pace of 5 to 200 actions in the chaos phase, and a [`Mix::swarm`] of `actions` kinds.
+    /// Draws a pace of 5 to 200 actions in the chaos phase, and a [`Mix::swarm`] of `actions`
+    /// kinds.
     pub fn swarm(choices: &mut impl Choose, actions: usize, chaos_ns: u64) -> Self {
         let count = [5, 15, 50, 200][choices.choose(4) as usize];
         Self { pause_ns: chaos_ns / count, mix: Mix::swarm(choices, actions) }

@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn bounded_draws_are_unbiased() {
-        // With n just above half the range, a biased multiply would give low numbers twice as often.
+        // With n just above half the range, a biased multiply would give low numbers twice as
+        // often.
         let n = (u64::MAX / 3) * 2;
         let mut rng = Rng::new(7, 0);
         let draws = 30_000_u32;

@@ -49,8 +49,8 @@ const POLLS_MAX: u64 = 50_000;
 /// - `model` is the sequential specification: a model of the crate `consistency`, or a
 ///   [`Specification`].
 /// - `generate` draws an operation. It returns the model's input, and a request with the given ID.
-/// - `outcome_of` returns the outcome of the request that an event completes, or `None` for any other
-///   event.
+/// - `outcome_of` returns the outcome of the request that an event completes, or `None` for any
+///   other event.
 ///
 /// [`Trial`] changes the settings, and [`Campaign`] also compares replicas and retries requests.
 /// The [crate documentation](crate) has an example.

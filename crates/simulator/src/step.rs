@@ -279,7 +279,8 @@ fn execute_effects<P: Simulated>(
     node: u32,
     emitted: &mut Vec<P::Event>,
 ) {
-    // Only effects that wait are moved into the gate. Moving each one through it costs 5 % of a run.
+    // Only effects that wait are moved into the gate. Moving each one through it costs 5 % of a
+    // run.
     let durable_to = state.gate.durable_to();
     for effect in state.effects.drain() {
         let written = match effect {

@@ -1,7 +1,7 @@
 //! Stored logs: a real write-ahead log that runs beside the simulator's model of one.
 //!
-//! The model still decides when an fsync ends, and supplies the records of a restart. The stored log
-//! decides what a crash loses, and verifies that it recovers the same records.
+//! The model still decides when an fsync ends, and supplies the records of a restart. The stored
+//! log decides what a crash loses, and verifies that it recovers the same records.
 
 use std::sync::{Mutex, PoisonError};
 

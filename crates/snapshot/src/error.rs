@@ -41,8 +41,8 @@ pub enum TraceError<E = Infallible> {
 }
 
 /// An error in creating or recovering a [`Snapshotting`](crate::Snapshotting),
-/// [`Fifo`](crate::fifo::Fifo) or [`Journaled`](crate::verify::Journaled) process. `E` is the inner process's
-/// error.
+/// [`Fifo`](crate::fifo::Fifo) or [`Journaled`](crate::verify::Journaled) process. `E` is the inner
+/// process's error.
 ///
 /// ```
 /// use snapshot::SnapshotError;

@@ -8,8 +8,8 @@ use transport::Token;
 ///
 /// These numbers only increase, so a single corrupted huge value would make all later ones look
 /// stale. Messages with a larger number are therefore rejected and counted. A correct node would
-/// need nearly nine years at a million per second to reach the limit. This does not protect against a
-/// malicious peer.
+/// need nearly nine years at a million per second to reach the limit. This does not protect against
+/// a malicious peer.
 pub const NUMBER_MAX: u64 = 1 << 48;
 
 /// The maximum overhead that a wrapper adds to a message or record: six integers.

@@ -58,8 +58,8 @@ const RETRY_DELAY_DIVISOR: u64 = 16;
 /// A wrapper that takes Chandy-Lamport snapshots of a running system.
 ///
 /// It requires FIFO channels without loss or duplication while both ends are up. On other networks,
-/// wrap it in [`Fifo`](crate::fifo::Fifo). `R` selects the state to record, by default a clone of the
-/// process.
+/// wrap it in [`Fifo`](crate::fifo::Fifo). `R` selects the state to record, by default a clone of
+/// the process.
 ///
 /// A snapshot costs one marker per channel, and one report from each member other than the
 /// initiator. Between snapshots the wrapper adds no allocation. During them, each message on a

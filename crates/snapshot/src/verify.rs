@@ -143,8 +143,8 @@ impl InvariantViolation {
 /// O(n²).
 ///
 /// `cut` holds the clock of each of the `members`. Their order defines the slots of the clocks, as
-/// in [`Traced`](crate::trace::Traced). The members are an argument because a cut without one of them may
-/// look consistent.
+/// in [`Traced`](crate::trace::Traced). The members are an argument because a cut without one of
+/// them may look consistent.
 ///
 /// ```
 /// use clocks::VectorClock;

@@ -1,7 +1,7 @@
 //! The production latency distributions of the PBS paper (LinkedIn and Yammer).
 //!
-//! Source: Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded Staleness
-//! for Practical Partial Quorums", VLDB 2012, table 3 and section 5.5.
+//! Source: Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded
+//! Staleness for Practical Partial Quorums", VLDB 2012, table 3 and section 5.5.
 //!
 //! One parameter differs from the paper, whose table gives the exponent 3.35 for Yammer's writes.
 //! The authors' simulator used 3.5, and only 3.5 reproduces the paper's own results (10.83 ms for

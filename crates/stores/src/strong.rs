@@ -50,8 +50,8 @@
 //! participates, so all of them must be up. Without the setting, it rejects requests as soon as it
 //! receives a version of its own that it lacks.
 //!
-//! Nodes may lose their disks repeatedly, but one at a time. A rejoining node whose limits exclude a
-//! version of a peer warns (`rejoin-blocked`), and waits to be restarted with the peer's limits.
+//! Nodes may lose their disks repeatedly, but one at a time. A rejoining node whose limits exclude
+//! a version of a peer warns (`rejoin-blocked`), and waits to be restarted with the peer's limits.
 //!
 //! # Full replicas
 //!

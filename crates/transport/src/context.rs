@@ -322,8 +322,8 @@ impl<'a, P: Process> Context<'a, P> {
     }
 }
 
-/// Long steps. Wrappers need not forward these calls. See [`Keepalives`](crate::environment::Keepalives) for an
-/// example.
+/// Long steps. Wrappers need not forward these calls. See
+/// [`Keepalives`](crate::environment::Keepalives) for an example.
 impl<P: Process> Context<'_, P> {
     /// How long the environment retransmits keepalives during a step. Zero if it does not, or if
     /// its steps take no time.

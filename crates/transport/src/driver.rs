@@ -88,8 +88,8 @@
 //! after a crash.
 //!
 //! A loop whose network is not a [`Transport`] calls [`fit`](Driver::fit) once, and then
-//! [`receive`](Driver::receive), [`wake`](Driver::wake) and [`next_effect`](Driver::next_effect). It
-//! sleeps until [`deadline`](Driver::deadline).
+//! [`receive`](Driver::receive), [`wake`](Driver::wake) and [`next_effect`](Driver::next_effect).
+//! It sleeps until [`deadline`](Driver::deadline).
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -285,7 +285,8 @@ impl<P: Process> Driver<P> {
     ///
     /// # Errors
     ///
-    /// [`DriverError::Contract`] or [`DriverError::Limit`], on this and every later call. Stop the node.
+    /// [`DriverError::Contract`] or [`DriverError::Limit`], on this and every later call. Stop the
+    /// node.
     pub fn next_effect(&mut self) -> Result<Option<EffectOf<P>>, DriverError> {
         self.check()?;
         let effect = self.ready.pop_front();
@@ -346,8 +347,8 @@ impl<P: Process> Driver<P> {
         &self.process
     }
 
-    /// The number of dropped messages: incoming ones that arrived while it was full or were addressed to
-    /// another node, and outgoing ones that the transport rejected.
+    /// The number of dropped messages: incoming ones that arrived while it was full or were
+    /// addressed to another node, and outgoing ones that the transport rejected.
     #[must_use]
     pub const fn dropped(&self) -> u64 {
         self.dropped

@@ -74,8 +74,8 @@ impl Marks {
 
 /// The keepalive messages of one node, each stored as a `T`.
 ///
-/// An environment with a [`StepMonitor`](crate::environment::StepMonitor) has one for each node. It holds at
-/// most one message per peer and group.
+/// An environment with a [`StepMonitor`](crate::environment::StepMonitor) has one for each node. It
+/// holds at most one message per peer and group.
 ///
 /// ```
 /// # use transport::environment::StepMonitor;

@@ -63,11 +63,12 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    environment drops messages to that node, as a network may, and delays its requests. The
 ///    process does not need to count them.
 /// 8. **Long steps.** A step may take a long time. During such a step, an environment with a
-///    [`StepMonitor`](crate::environment::StepMonitor) retransmits the messages that the process has marked with
-///    [`Context::keep_alive`], so that peers can distinguish a busy node from a failed one.
+///    [`StepMonitor`](crate::environment::StepMonitor) retransmits the messages that the process
+///    has marked with [`Context::keep_alive`], so that peers can distinguish a busy node from a
+///    failed one.
 ///
-/// [`Gate`](crate::environment::Gate) implements rules 2 and 7 for one node. A process that contains another
-/// [forwards](crate::wrapper) all provided items to it.
+/// [`Gate`](crate::environment::Gate) implements rules 2 and 7 for one node. A process that
+/// contains another [forwards](crate::wrapper) all provided items to it.
 ///
 /// # Example
 ///
@@ -313,8 +314,8 @@ pub trait Recover: Process {
     /// Like [`recover`](Self::recover), for an environment that reads the log as a stream. The
     /// latest checkpoint must come first: log order is not accepted here.
     ///
-    /// The default collects the records. Override it if the process can discard records as it reads them,
-    /// so that it never holds the whole log. A wrapper forwards the call.
+    /// The default collects the records. Override it if the process can discard records as it reads
+    /// them, so that it never holds the whole log. A wrapper forwards the call.
     ///
     /// If a record cannot be read, the stream ends early, and the environment discards the result.
     /// So recovery must not change anything outside the process.

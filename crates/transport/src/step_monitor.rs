@@ -8,8 +8,9 @@ use crate::Time;
 ///
 /// An environment with a non-zero step limit follows three rules:
 ///
-/// 1. While a node is busy, it retransmits the node's [`Keepalives`](crate::environment::Keepalives), for at
-///    most the step limit since it last executed effects.
+/// 1. While a node is busy, it retransmits the node's
+///    [`Keepalives`](crate::environment::Keepalives), for at most the step limit since it last
+///    executed effects.
 /// 2. It queues the inputs that arrive in the meantime, up to a bound.
 /// 3. It executes the effects of a long step before it steps another input.
 ///

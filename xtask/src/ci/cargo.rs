@@ -20,8 +20,8 @@ use crate::workspace::{BENCHES, Package, Workspace, read};
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
 
-/// Naming an example makes Cargo resolve the features of dev-dependencies too. All features are then
-/// on, and the command shares its build with those that select tests.
+/// Naming an example makes Cargo resolve the features of dev-dependencies too. All features are
+/// then on, and the command shares its build with those that select tests.
 const WITH_DEV_FEATURES: &str = "--example=vector_clock";
 
 pub(super) fn format(workspace: &Workspace) -> Findings {

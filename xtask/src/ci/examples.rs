@@ -1,7 +1,7 @@
 //! The CI step `examples`: builds and runs every example that terminates.
 //!
-//! The build has the profile and features of the ordinary tests, so it reuses their libraries. Cargo puts all examples of a
-//! workspace into one directory, so their names must differ.
+//! The build has the profile and features of the ordinary tests, so it reuses their libraries.
+//! Cargo puts all examples of a workspace into one directory, so their names must differ.
 //!
 //! The step also runs the tests that start examples as real processes, which share this build.
 

@@ -53,7 +53,8 @@ impl Tree {
         command
     }
 
-    /// Compiles the tests and examples of `member`, then runs the tests and the examples of its README.
+    /// Compiles the tests and examples of `member`, then runs the tests and the examples of its
+    /// README.
     pub(super) fn run(&self, member: &Member, dir: &Path) -> Result<Outcome, String> {
         let (mut outcome, tests) = self.compile("build", member)?;
         for (name, path) in tests {

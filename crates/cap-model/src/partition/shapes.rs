@@ -2,8 +2,9 @@
 //!
 //! 1. *Symmetry.* If a kind is listed completely, permuting the nodes only changes the order. So
 //!    protocols that differ only in node IDs get the same results.
-//! 2. A kind is listed completely if it has at most [`EXHAUSTIVE_MAX`] shapes. That covers all splits and
-//!    bridges of up to nine nodes. Chains and rings are complete up to [`PERMUTED_NODES_MAX`] nodes.
+//! 2. A kind is listed completely if it has at most [`EXHAUSTIVE_MAX`] shapes. That covers all
+//!    splits and bridges of up to nine nodes. Chains and rings are complete up to
+//!    [`PERMUTED_NODES_MAX`] nodes.
 //! 3. Otherwise there is one shape per node, one per zone, and one in node order. [`shape_count`]
 //!    returns the total number.
 //! 4. Splits along *zones* are the most likely, and come first, because only the first of several

@@ -306,8 +306,8 @@ impl<A: Ord + Clone> DotContext<A> {
 
     /// The events of this context that are not in `base`.
     ///
-    /// Unlike a [`Delta`](crate::delta::Delta), the result implies no earlier events, so any context can
-    /// [`apply`](Self::apply) it.
+    /// Unlike a [`Delta`](crate::delta::Delta), the result implies no earlier events, so any
+    /// context can [`apply`](Self::apply) it.
     ///
     /// # Errors
     ///

@@ -20,8 +20,9 @@ use crate::{ClockError, Defect, Dot, Roster, VectorClock};
 ///
 /// The local row is an ordinary vector clock. The other rows show whether a given actor has seen an
 /// event ([`knows`](Self::knows)), and whether all actors have ([`cut`](Self::cut)), even from
-/// indirect reports. If members report to each other directly, [`Stability`](crate::broadcast::Stability)
-/// computes the same from vector clocks, with smaller messages.
+/// indirect reports. If members report to each other directly,
+/// [`Stability`](crate::broadcast::Stability) computes the same from vector clocks, with smaller
+/// messages.
 ///
 /// Space: 8 bytes per pair of slots, in memory and at worst on the wire. A row that is close to the
 /// local row encodes in one byte per slot. The width is limited to [`SLOTS_MAX`](Self::SLOTS_MAX).

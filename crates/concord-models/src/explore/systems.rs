@@ -72,7 +72,8 @@ impl System {
         }
     }
 
-    /// Model-checks one configuration, until it has `states_max` states or `keep_going` returns false.
+    /// Model-checks one configuration, until it has `states_max` states or `keep_going` returns
+    /// false.
     pub fn explore(
         self,
         run: &Run,

@@ -1,4 +1,5 @@
-//! Workload of the Raft scenarios: executes a script of proposals, partitions and membership changes.
+//! Workload of the Raft scenarios: executes a script of proposals, partitions and membership
+//! changes.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -56,7 +56,8 @@ fn compare(found: Option<NonZeroU64>, expected: NonZeroU64) -> Result<(), String
     Err(format!("{found}, and the command is for cluster {expected:016x}: nothing was changed"))
 }
 
-/// Gives copied data directories one new cluster ID. All are locked and checked before the first one changes.
+/// Gives copied data directories one new cluster ID. All are locked and checked before the first
+/// one changes.
 pub(super) fn fork(directories: &[PathBuf], id: Option<NonZeroU64>) -> Result<Ending, BadInput> {
     // The hasher's keys are random.
     let random = || NonZeroU64::MIN | RandomState::new().build_hasher().finish();

@@ -22,7 +22,8 @@
 //! - The source receives only reads.
 //! - A key appears in the cluster complete and with its deadline, or not at all. So a batch of keys
 //!   can be repeated after a leader change, and the whole import after an interruption.
-//! - Every key of the source is verified, or reported as failed, or expires within [`EXPIRY_MARGIN_MS`].
+//! - Every key of the source is verified, or reported as failed, or expires within
+//!   [`EXPIRY_MARGIN_MS`].
 
 mod functions;
 mod memory;
@@ -124,11 +125,13 @@ impl Import {
         Ok(Source::new(Server::new(client, Some(name))?, url.database)?)
     }
 
-    /// Decides whether the import may start, without writing. Returns whether an earlier import was interrupted.
+    /// Decides whether the import may start, without writing. Returns whether an earlier import was
+    /// interrupted.
     fn admit(&self, run: &mut Run, name: &str) -> io::Result<bool> {
         let reject = |text: String| Err(io::Error::other(text));
 
-        // With a forgotten `--server`, the cluster is the source, and the advice below would empty it.
+        // With a forgotten `--server`, the cluster is the source, and the advice below would empty
+        // it.
         let target = &mut run.target.server;
         if !is_concord(&target.request(&[b"INFO"])?.lossy()) {
             return reject("the server is not a Concord node: --server names the cluster".into());

@@ -1,4 +1,5 @@
-//! `concord ctl rescue`: forced recovery on one node, after quorum loss or when no node can apply an entry.
+//! `concord ctl rescue`: forced recovery on one node, after quorum loss or when no node can apply
+//! an entry.
 //!
 //! It edits the data directory of a stopped node, because there is no leader to execute a command.
 //! `raft_core::forced_recovery::Rescue` documents the rules.
@@ -98,7 +99,8 @@ fn node_of_local(data: &Path) -> Option<PathBuf> {
     (!data.join("identity").exists() && node.join("identity").exists()).then_some(node)
 }
 
-/// Prints what is lost. The log ends at `last`; `dropped` describes the entries that `--before` removes.
+/// Prints what is lost. The log ends at `last`; `dropped` describes the entries that `--before`
+/// removes.
 fn explain(
     log: &StoppedLog,
     last: Position,

@@ -1,6 +1,7 @@
 //! `concord ctl restore`: writes a backup into an empty cluster.
 //!
-//! The key [`Restore::MARKER`] exists until the restore is complete, and holds the text of the backup's last command.
+//! The key [`Restore::MARKER`] exists until the restore is complete, and holds the text of the
+//! backup's last command.
 //!
 //! | marker | other keys | action |
 //! |---|---|---|
@@ -9,8 +10,8 @@
 //! | of this backup | any | the same as the first row, and each key is deleted before it is written |
 //! | of another backup | any | reject |
 //!
-//! Under a memory limit, a [dry run](RestoreDryRun) precedes the first write. A backup that contains a marker is itself
-//! incomplete, so that marker replaces ours at the end.
+//! Under a memory limit, a [dry run](RestoreDryRun) precedes the first write. A backup that
+//! contains a marker is itself incomplete, so that marker replaces ours at the end.
 
 use std::fs::File;
 use std::io::{self, BufReader, Error, Seek};

@@ -244,7 +244,8 @@ fn find_differences(rows: &mut [Row], requested: Option<u64>) {
     }
 }
 
-/// The clock with which the others are compared, and whose it is: the leader's, unless a majority agrees on another one.
+/// The clock with which the others are compared, and whose it is: the leader's, unless a majority
+/// agrees on another one.
 fn reference_clock(rows: &[Row], leader: Option<f64>) -> Option<(f64, &'static str)> {
     let clocks: Vec<f64> =
         rows.iter().filter_map(|row| row.response.as_ref().ok()?.clock).collect();

@@ -17,7 +17,8 @@ type Record = <Node as Process>::Record;
 /// How many command names describe an entry.
 const NAMES_MAX: usize = 5;
 
-/// Writes the state after all log entries, or after those below `before`. A single node cannot determine which of them are committed.
+/// Writes the state after all log entries, or after those below `before`. A single node cannot
+/// determine which of them are committed.
 pub(super) fn backup(data: &Path, before: Option<Index>, file: &Path) -> Result<Ending, BadInput> {
     let dir_error = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
     let (stopped, records) = StoppedLog::open::<Record>(data).map_err(|error| dir_error(&error))?;

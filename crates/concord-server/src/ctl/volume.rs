@@ -1,7 +1,7 @@
 //! Location of a companion directory, such as a copy of a data directory.
 //!
-//! It is next to the data directory, unless that is a volume: the file system around a container's volume is read-only, or
-//! disappears with the container.
+//! It is next to the data directory, unless that is a volume: the file system around a container's
+//! volume is read-only, or disappears with the container.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -184,7 +184,8 @@ impl Serve {
         BadInput::new(format_args!("{error}.\n{advice}"))
     }
 
-    /// The cluster ID of the data directory, unless the advice is to join a cluster that may have another one.
+    /// The cluster ID of the data directory, unless the advice is to join a cluster that may have
+    /// another one.
     fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
         let is_leaving = [OTHER_HISTORY, SURVIVOR, ABANDONED].contains(&advice);
         // A node that has founded a second cluster has the ID of that one.

@@ -167,7 +167,8 @@ impl Serve {
         let mut naming = Naming::default();
         naming.endpoints.clone_from(&topology.members);
         naming.ignores_log = !self.initial_members.is_empty();
-        // Clients of a cluster that has only `--member` may be unable to resolve or verify its names.
+        // Clients of a cluster that has only `--member` may be unable to resolve or verify its
+        // names.
         naming.shows_names = naming.ignores_log || self.advertise.is_some() || local.needs_name;
         let resolve = |it: &Endpoint| match it.id() == topology.own.id() {
             true => Member { id: it.id(), ..local.resolved },

@@ -37,7 +37,8 @@ fn stale_address_harms_neither_cluster() {
 
     let _two = own.member(2, stale, &[]);
     wait_for_reply(own.ports[0], "GET site", "own");
-    // A slow node counts as unreachable at first. The attempts are few, so that a mutant fails soon.
+    // A slow node counts as unreachable at first. The attempts are few, so that a mutant fails
+    // soon.
     let mut attempts = (0..20).map(|_| ctl(own.ports[0], &["status"]));
     let Outcome(code, text) =
         attempts.find(|it| it.1.contains("another cluster")).expect("a cause");

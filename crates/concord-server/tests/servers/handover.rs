@@ -43,7 +43,8 @@ fn stopped_leader_hands_over_after_slow_command() {
 
     std::thread::scope(|scope| {
         let stopper = scope.spawn(|| {
-            // The followers apply an entry after the leader, so they are busy when its reply arrives.
+            // The followers apply an entry after the leader, so they are busy when its reply
+            // arrives.
             run_slow_script(&mut Client::connect(site.ports[leader]).expect("a node"));
             let signal = Command::new("sh").args(["-c", &format!("kill -TERM {pid}")]).status();
             assert!(signal.expect("a shell").success());

@@ -148,7 +148,8 @@ pub(crate) struct Check {
     /// values.
     #[arg(long, value_enum)]
     model: Option<ModelName>,
-    /// The consistency model to check; `all` finds the strongest that holds. Default: the strongest.
+    /// The consistency model to check; `all` finds the strongest that holds. Default: the
+    /// strongest.
     #[arg(long, alias = "consistency-models", value_name = "LEVEL", value_parser = parse_property)]
     consistency: Option<Property>,
     /// Format of the files. Default: detected from their content.

@@ -29,7 +29,8 @@ const LISTED_MAX: usize = 10;
 /// The history files of a Jepsen run, in order of preference.
 const HISTORIES: [&str; 3] = ["history.edn", "history.edn.gz", LOG];
 
-/// The history as a log. It has no times and no `final?`, but Maelstrom writes the results of its last polls only there.
+/// The history as a log. It has no times and no `final?`, but Maelstrom writes the results of its
+/// last polls only there.
 const LOG: &str = "history.txt";
 
 /// The other entries of a run. Most of them repeat its history, or parts of it.

@@ -1,7 +1,7 @@
 //! Streaming conversion of UTF-16 text and of bare carriage returns.
 //!
-//! Windows PowerShell and some editors save text as UTF-16. A file whose lines end in a carriage return alone comes from old
-//! spreadsheets and terminals.
+//! Windows PowerShell and some editors save text as UTF-16. A file whose lines end in a carriage
+//! return alone comes from old spreadsheets and terminals.
 
 use std::io::{Cursor, Error, ErrorKind, Read};
 

@@ -39,7 +39,8 @@ pub(super) struct Finding {
     pub(super) notes: Vec<String>,
     /// The operations or transactions of the evidence.
     pub(super) core: Vec<OperationId>,
-    /// For a history that holds, the lines of its operations in an order that explains it, key by key.
+    /// For a history that holds, the lines of its operations in an order that explains it, key by
+    /// key.
     pub(super) order: Vec<Vec<Option<u64>>>,
     /// The flag under which the history would hold.
     pub(super) hint: Option<String>,

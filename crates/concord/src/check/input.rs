@@ -64,7 +64,8 @@ pub(super) fn prefer_log(input: &mut Input, log: &Path, options: &Options, bytes
     }
 }
 
-/// Whether the log has nil for a result that the history lacks. A log prints every missing value as nil.
+/// Whether the log has nil for a result that the history lacks. A log prints every missing value as
+/// nil.
 fn has_nil_for_missing(history: &Recorded, log: &Recorded) -> bool {
     let (Recorded::Operations(history), Recorded::Operations(log)) = (history, log) else {
         return false;
@@ -258,7 +259,8 @@ fn clients(names: &[String]) -> Vec<String> {
     vec![format!("{}{more}", numbered.join(", "))]
 }
 
-/// The content of a file, or of standard input for `-`, and its length if that is known. Compressed content is unpacked.
+/// The content of a file, or of standard input for `-`, and its length if that is known. Compressed
+/// content is unpacked.
 fn open(path: &Path) -> std::io::Result<(Source, u64)> {
     let (mut raw, bytes): (Box<dyn Read>, u64) = if path.as_os_str() == "-" {
         if std::io::stdin().is_terminal() {
@@ -297,7 +299,8 @@ fn fill(source: &mut impl Read, chunk: &mut [u8]) -> std::io::Result<usize> {
     Ok(filled)
 }
 
-/// The error for a history that follows a Markdown fence, or a comment that its format does not have.
+/// The error for a history that follows a Markdown fence, or a comment that its format does not
+/// have.
 fn preamble(head: &[u8], named: Option<Format>) -> Option<String> {
     const FENCES: [&str; 2] = ["```", "~~~"];
     const COMMENTS: [&str; 6] = ["#", "//", "/*", "--", ";", "<!--"];
@@ -312,7 +315,8 @@ fn preamble(head: &[u8], named: Option<Format>) -> Option<String> {
     let (first, number) = skipped.clone().zip(1_usize..).find(|(line, _)| !is_blank(line))?;
     let actual = Format::detect(head.get(skipped.map(<[u8]>::len).sum()..)?)?;
 
-    // EDN has comments and tags, a log may have any line, and dashes are part of the format `sessions`.
+    // EDN has comments and tags, a log may have any line, and dashes are part of the format
+    // `sessions`.
     let read_as = named.or_else(|| Format::detect(head));
     if actual != Format::JsonLines && read_as.is_some() || named.is_some_and(|it| it != actual) {
         return None;

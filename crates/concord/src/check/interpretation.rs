@@ -11,8 +11,8 @@ use super::models::ModelName;
 use super::options::Options;
 use crate::exit::BadInput;
 
-/// Normalizes the history for its model, and returns the assumptions made. For a shard, `position` is
-/// the key position in the whole history.
+/// Normalizes the history for its model, and returns the assumptions made. For a shard, `position`
+/// is the key position in the whole history.
 pub(super) fn normalize(
     options: &Options,
     model: ModelName,
@@ -284,8 +284,8 @@ fn seen_by(call: &Event, end: &Event) -> Option<Value> {
     (*value != Value::Nil).then(|| value.clone())
 }
 
-/// The value that an operation wrote. A write counts even if it failed: its `fail` may be a timeout,
-/// which has a hint of its own.
+/// The value that an operation wrote. A write counts even if it failed: its `fail` may be a
+/// timeout, which has a hint of its own.
 fn written_by(call: &Event, end: &Event) -> Option<Value> {
     match (&call.function, &call.value) {
         (Function::Cas, Value::List(pair)) => {

@@ -223,7 +223,8 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
         fitting.retain(|model| model.can_parse(history));
     }
 
-    // Maelstrom's counters and sets are eventually consistent, and their runs end with marked reads.
+    // Maelstrom's counters and sets are eventually consistent, and their runs end with marked
+    // reads.
     let eventual =
         [ModelName::PnCounter, ModelName::SetFull].into_iter().find(|it| fitting.contains(it));
     if let Some(model) =

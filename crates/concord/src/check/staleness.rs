@@ -1,6 +1,7 @@
 //! Staleness check (k-atomicity): by how many versions reads lag.
 //!
-//! The verdict is *holds* with the smallest k for which the history is k-atomic, and *violated* if no k suffices.
+//! The verdict is *holds* with the smallest k for which the history is k-atomic, and *violated* if
+//! no k suffices.
 
 use std::time::Instant;
 

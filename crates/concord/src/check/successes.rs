@@ -47,7 +47,8 @@ impl Functions {
         self
     }
 
-    /// Whether writes were attempted, and each of them failed. A `txn` that may have taken effect may have written.
+    /// Whether writes were attempted, and each of them failed. A `txn` that may have taken effect
+    /// may have written.
     pub(super) fn have_all_writes_failed(&self) -> bool {
         let is_write = |name: &String| WRITES.contains(&name.as_str());
         let mut writes = self.0.iter().filter(|(name, _)| is_write(name) || *name == "txn");

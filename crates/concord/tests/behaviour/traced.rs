@@ -1,5 +1,5 @@
-//! Simulation of the tracing wrapper around the replicated store, with all faults: vector timestamps
-//! stay correct across crashes, and the store makes progress.
+//! Simulation of the tracing wrapper around the replicated store, with all faults: vector
+//! timestamps stay correct across crashes, and the store makes progress.
 
 use std::time::Duration;
 

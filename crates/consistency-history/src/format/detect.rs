@@ -64,8 +64,8 @@ fn object_format(head: &[u8]) -> Format {
     }
 }
 
-/// Whether the map consists of process, type, function, key and value, in this order and without other fields, with a
-/// text key and one of three functions.
+/// Whether the map consists of process, type, function, key and value, in this order and without
+/// other fields, with a text key and one of three functions.
 fn is_key_value_log(head: &[u8]) -> bool {
     let mut words = head
         .split(|byte| byte.is_ascii_whitespace() || matches!(byte, b',' | b'{'))

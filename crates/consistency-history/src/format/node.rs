@@ -286,8 +286,8 @@ fn escape_unit(cursor: &mut Cursor<'_>) -> Result<u32, Error> {
     Ok(unit)
 }
 
-/// Reads a string after its opening quote, including the closing one. `is_strict` selects JSON's rule: no unescaped
-/// control characters, and surrogates only in pairs.
+/// Reads a string after its opening quote, including the closing one. `is_strict` selects JSON's
+/// rule: no unescaped control characters, and surrogates only in pairs.
 #[inline]
 pub(super) fn string<'a>(cursor: &mut Cursor<'a>, is_strict: bool) -> Result<Cow<'a, str>, Error> {
     let first_plain = if is_strict { b' ' } else { 0 };

@@ -28,8 +28,8 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// The retry budget: the number of bytes that may be parsed again for each byte fed.
 const RETRY_FACTOR: usize = 8;
 
-/// An unfinished element of at most this many bytes is parsed again at every feed, so that events are delivered as soon
-/// as possible.
+/// An unfinished element of at most this many bytes is parsed again at every feed, so that events
+/// are delivered as soon as possible.
 const EAGER_BYTES: usize = 4096;
 
 /// A streaming parser that passes each event of a history of single operations to a callback.
@@ -71,8 +71,8 @@ impl Reader {
     /// `take` stops the parser and is returned.
     ///
     /// # Errors
-    /// [`Error::Parse`], [`Error::ElementTooLong`], or [`Error::Transaction`] for a file of transactions, which
-    /// [`RecordedReader`] supports. After an error every call returns it again.
+    /// [`Error::Parse`], [`Error::ElementTooLong`], or [`Error::Transaction`] for a file of
+    /// transactions, which [`RecordedReader`] supports. After an error every call returns it again.
     pub fn feed(
         &mut self,
         bytes: &[u8],
@@ -131,8 +131,8 @@ impl RecordedReader {
     /// Parses the next chunk.
     ///
     /// # Errors
-    /// As [`parse_recorded`](crate::parse_recorded), and [`Error::ElementTooLong`]. After an error every call returns
-    /// it again.
+    /// As [`parse_recorded`](crate::parse_recorded), and [`Error::ElementTooLong`]. After an error
+    /// every call returns it again.
     pub fn feed(&mut self, bytes: &[u8]) -> Result<(), Error> {
         self.chunks.feed(bytes, &mut self.collector)
     }
@@ -188,7 +188,8 @@ impl RecordedReader {
         self.collector.finish(self.chunks.state.summary())
     }
 
-    /// The approximate memory of the history so far, in bytes. A caller with little memory can stop here.
+    /// The approximate memory of the history so far, in bytes. A caller with little memory can stop
+    /// here.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.collector.bytes()
@@ -594,8 +595,8 @@ impl State {
     }
 }
 
-/// The valid text at the start of these bytes, and the first invalid byte after it. A character that may only be
-/// incomplete is left for later.
+/// The valid text at the start of these bytes, and the first invalid byte after it. A character
+/// that may only be incomplete is left for later.
 fn valid(bytes: &[u8], is_last: bool) -> (&str, Option<String>) {
     let error = match core::str::from_utf8(bytes) {
         Ok(text) => return (text, None),

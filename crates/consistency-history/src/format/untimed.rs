@@ -145,7 +145,8 @@ struct Header {
 impl Interleaved {
     fn take(&mut self, step: NumberedStep) -> Result<(), Error> {
         let next_number = self.transactions.len() as u32;
-        // The transaction -1 stands for any aborted one, so each of its steps is an aborted transaction of its own.
+        // The transaction -1 stands for any aborted one, so each of its steps is an aborted
+        // transaction of its own.
         let is_aborted = step.transaction == -1;
         let number = match self.last {
             _ if is_aborted => next_number,

@@ -4,8 +4,8 @@
 //!
 //! The first event determines whether a file is of this kind. A line becomes an invocation at
 //! `start` and a completion at `end`. `value` is the argument if the function has one, and
-//! otherwise the result; `result`, or else `output`, is the result. Without a `type`, the operation is `ok`, or
-//! `info` if it has an error or no end.
+//! otherwise the result; `result`, or else `output`, is the result. Without a `type`, the operation
+//! is `ok`, or `info` if it has an error or no end.
 
 use alloc::boxed::Box;
 

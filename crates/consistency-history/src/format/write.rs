@@ -65,9 +65,10 @@ fn write_event(out: &mut String, event: &Event, index: Option<usize>) -> fmt::Re
     out.write_str("}\n")
 }
 
-/// Transactions as JSON lines. [`parse_recorded`](crate::parse_recorded) gives the same transactions in the same order,
-/// with the same order in time among calls and commits. The history does not record the moment of a `fail` or an
-/// `info`, so it is written directly before the next call of its process. O(n log n).
+/// Transactions as JSON lines. [`parse_recorded`](crate::parse_recorded) gives the same
+/// transactions in the same order, with the same order in time among calls and commits. The history
+/// does not record the moment of a `fail` or an `info`, so it is written directly before the next
+/// call of its process. O(n log n).
 ///
 /// # Errors
 /// [`Error::ProcessBusy`] if two transactions of one process overlap in time, which this format

@@ -28,8 +28,8 @@ pub(super) trait Object {
         self.execute(input)
     }
 
-    /// A wrong output in place of `output`; `other` is the output of a later operation. `None` if every output is
-    /// correct.
+    /// A wrong output in place of `output`; `other` is the output of a later operation. `None` if
+    /// every output is correct.
     fn corrupt(
         &self,
         rng: &mut Rng,

@@ -20,10 +20,11 @@ pub struct Settings {
     pub clients: usize,
     /// The number of indeterminate operations in 1,000. Half of these take effect. Default: 0.
     pub unknown_per_mille: u32,
-    /// The number of repeated values among 1,000 inserted ones. Default: 0, so that all values are distinct.
+    /// The number of repeated values among 1,000 inserted ones. Default: 0, so that all values are
+    /// distinct.
     pub repeated_per_mille: u32,
-    /// The number of outputs replaced by wrong ones: a stale read, a lost value, two exchanged takes. A wrong output is
-    /// not always a violation. Default: 0.
+    /// The number of outputs replaced by wrong ones: a stale read, a lost value, two exchanged
+    /// takes. A wrong output is not always a violation. Default: 0.
     pub faults: usize,
     /// The number of operations at the beginning whose outputs stay correct. Default: 0.
     pub faults_from: usize,

@@ -1,7 +1,8 @@
 //! Streaming conversion of events to typed operations, without storing the events.
 //!
-//! The rules of pairing are those of [`History`](crate::History). For each process the builder keeps the function and
-//! the key of its last call. For each event it keeps the line, in about one byte.
+//! The rules of pairing are those of [`History`](crate::History). For each process the builder
+//! keeps the function and the key of its last call. For each event it keeps the line, in about one
+//! byte.
 
 use alloc::{
     string::{String, ToString},
@@ -19,8 +20,8 @@ use crate::{
 };
 
 /// Collects the operations of a model event by event. The result equals that of
-/// [`History::operations`](crate::History::operations), and only the operations take memory. Every event costs O(log
-/// processes), plus the cost of the model's notation.
+/// [`History::operations`](crate::History::operations), and only the operations take memory. Every
+/// event costs O(log processes), plus the cost of the model's notation.
 ///
 /// Errors are reported in event order, by the first invalid event.
 ///
@@ -82,8 +83,8 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
     /// Adds the next event, with its line.
     ///
     /// # Errors
-    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`], [`Error::PairDiffers`] or [`Error::Notation`]. The builder is
-    /// then unchanged.
+    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`], [`Error::PairDiffers`] or
+    /// [`Error::Notation`]. The builder is then unchanged.
     pub fn push(&mut self, line: u64, event: Event) -> Result<(), Error> {
         let at = Moment { position: self.position, time_ns: event.time_ns };
         if event.kind == EventKind::Invoke {
@@ -102,7 +103,8 @@ impl<'m, M: Notation> OperationsBuilder<'m, M> {
         &self.operations
     }
 
-    /// The operations, and the line of each event by its position. Open operations have the completion `Info`.
+    /// The operations, and the line of each event by its position. Open operations have the
+    /// completion `Info`.
     #[must_use]
     pub fn finish(self) -> (Operations<M>, Lines) {
         (self.operations, self.lines)

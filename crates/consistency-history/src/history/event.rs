@@ -201,7 +201,8 @@ pub struct Event {
     pub function: Function,
     /// The key, for histories over several objects.
     pub key: Option<Value>,
-    /// The argument (invoke) or the result (ok). Other completions repeat the argument or hold [`Value::Nil`].
+    /// The argument (invoke) or the result (ok). Other completions repeat the argument or hold
+    /// [`Value::Nil`].
     pub value: Value,
     /// The reason why it failed or is unknown. Some models read an observation from it
     /// ([`Notation::read_fail`](crate::Notation::read_fail)).

@@ -71,8 +71,8 @@ impl Function {
 }
 
 impl History {
-    /// The operations whose call or completion has the field `final?`, ascending. Maelstrom marks the reads that follow the
-    /// recovery from all faults in this way. O(n).
+    /// The operations whose call or completion has the field `final?`, ascending. Maelstrom marks
+    /// the reads that follow the recovery from all faults in this way. O(n).
     ///
     /// ```
     /// # mod consistency { pub use consistency_history::{self as history, *}; }
@@ -90,8 +90,8 @@ impl History {
         pairs.filter(|(_, pair)| pair.iter().any(is_final)).map(|(id, _)| OperationId(id)).collect()
     }
 
-    /// The operations that returned `ok` without a recorded result, ascending: a read without a value, or a step `[poll]`
-    /// without its messages. Their results constrain nothing. O(n).
+    /// The operations that returned `ok` without a recorded result, ascending: a read without a
+    /// value, or a step `[poll]` without its messages. Their results constrain nothing. O(n).
     ///
     /// ```
     /// # mod consistency { pub use consistency_history::{self as history, *}; }

@@ -55,7 +55,8 @@ pub struct History {
     pub(super) lines: Lines,
     /// The call of each operation, and its completion or [`NO_END`].
     pub(super) pairs: Vec<[u32; 2]>,
-    /// The positions of events that were sorted by time. Without it, the position of an event is its index.
+    /// The positions of events that were sorted by time. Without it, the position of an event is
+    /// its index.
     pub(super) sorted: Option<Positions>,
     skipped: u64,
     /// The cached result of [`History::events`].
@@ -84,7 +85,8 @@ impl History {
     /// Creates a history, and validates the pairing of its events. O(n log processes).
     ///
     /// # Errors
-    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`] or [`Error::PairDiffers`], with the event's number as its line.
+    /// [`Error::ProcessBusy`], [`Error::NeverInvoked`] or [`Error::PairDiffers`], with the event's
+    /// number as its line.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -100,8 +102,8 @@ impl History {
     /// The history of these operations in the notation of `model`. O(n log n).
     ///
     /// # Errors
-    /// As [`History::from_events`]: operations that do not come from a [`Recorder`](crate::Recorder) may overlap on one
-    /// process.
+    /// As [`History::from_events`]: operations that do not come from a
+    /// [`Recorder`](crate::Recorder) may overlap on one process.
     ///
     /// ```
     /// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
@@ -161,14 +163,15 @@ impl History {
         Self::of_events(ranked.into_iter().map(|(_, _, event)| event))
     }
 
-    /// The operations in the order of their calls, as `model` reads them. The argument is that of the invocation, and
-    /// the result that of the `ok`. O(n).
+    /// The operations in the order of their calls, as `model` reads them. The argument is that of
+    /// the invocation, and the result that of the `ok`. O(n).
     ///
     /// In concatenated logs, an operation that returns at the timestamp of its process's next call
     /// is concurrent with it, and is extended by one nanosecond to show that.
     ///
     /// # Errors
-    /// [`Error::Notation`] for a function that the model does not have, or a value of the wrong shape.
+    /// [`Error::Notation`] for a function that the model does not have, or a value of the wrong
+    /// shape.
     pub fn operations<M: Notation>(&self, model: &M) -> Result<Operations<M>, Error> {
         let mut operations = Vec::with_capacity(self.pairs.len());
         for number in 0..self.pairs.len() {
@@ -310,8 +313,8 @@ impl History {
         self.sorted.as_ref().is_some_and(|sorted| sorted.layout == Layout::WholeOperations)
     }
 
-    /// The number of events or lines that the reader skipped: those of named processes (a nemesis), and lines of other
-    /// loggers.
+    /// The number of events or lines that the reader skipped: those of named processes (a nemesis),
+    /// and lines of other loggers.
     #[must_use]
     pub const fn skipped(&self) -> u64 {
         self.skipped

@@ -42,8 +42,9 @@ impl<T: fmt::Debug> core::error::Error for Refused<T> {
     }
 }
 
-/// Collects typed operations while they run. Each call takes the next position, so the order of the calls to the
-/// recorder is the order of time. `time_ns` is only for display. Every call is O(log processes).
+/// Collects typed operations while they run. Each call takes the next position, so the order of the
+/// calls to the recorder is the order of time. `time_ns` is only for display. Every call is O(log
+/// processes).
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
@@ -106,8 +107,8 @@ impl<I, O> Recorder<I, O> {
         Ok(id)
     }
 
-    /// Records that the operation happened and returned `output`. This includes a compare-and-set that found a
-    /// different value.
+    /// Records that the operation happened and returned `output`. This includes a compare-and-set
+    /// that found a different value.
     ///
     /// # Errors
     /// [`Error::NotOpen`] when the operation is complete or unknown. The error returns the output.
@@ -131,7 +132,8 @@ impl<I, O> Recorder<I, O> {
         Ok(())
     }
 
-    /// Records that the outcome of the operation is unknown: it may have happened, or may happen later.
+    /// Records that the outcome of the operation is unknown: it may have happened, or may happen
+    /// later.
     ///
     /// # Errors
     /// [`Error::NotOpen`] when the operation is complete or unknown.

@@ -17,8 +17,8 @@ use crate::{Error, Event, EventKind, Function, ProcessId, Value};
 struct Row {
     /// [`WIDE`] for a number that needs more bits.
     process: u32,
-    /// From the lowest bit: the kind (2), whether it has a time (1), whether it has an error (1), the marks (2), the
-    /// function (26).
+    /// From the lowest bit: the kind (2), whether it has a time (1), whether it has an error (1),
+    /// the marks (2), the function (26).
     head: u32,
     key: Code,
     value: Code,
@@ -81,7 +81,8 @@ impl EventTable {
         Ok(table)
     }
 
-    /// Adds an event. A key or an error that is nil counts as absent, so that every history has one written form.
+    /// Adds an event. A key or an error that is nil counts as absent, so that every history has one
+    /// written form.
     ///
     /// # Errors
     /// [`Error::TooManyEvents`], with this line.
@@ -277,7 +278,8 @@ impl EventTable {
         }
     }
 
-    /// Whether the event at `end` repeats the function of the one at `call`, and its key if it names one.
+    /// Whether the event at `end` repeats the function of the one at `call`, and its key if it
+    /// names one.
     #[inline]
     pub(crate) fn repeats(&self, call: usize, end: usize) -> bool {
         let (Some(call), Some(end)) = (self.rows.get(call), self.rows.get(end)) else {

@@ -42,7 +42,8 @@ impl Code {
         (code >> 1 == small).then_some(Self(code as u32 | 1))
     }
 
-    /// The code of the value or the pair at this index; `None` if the index needs more than 30 bits.
+    /// The code of the value or the pair at this index; `None` if the index needs more than 30
+    /// bits.
     fn of_index(index: usize, kind: u32) -> Option<Self> {
         let index = u32::try_from(index).ok().filter(|it| it >> 30 == 0)?;
         Some(Self(index << 2 | kind))

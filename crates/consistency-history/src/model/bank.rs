@@ -48,10 +48,10 @@ impl BankInput {
     }
 }
 
-/// A bank, one object with all its accounts. In a history: `transfer` with `{"from":a,"to":b,"amount":n}`, and `read`
-/// whose `ok` holds a map of all balances. A `fail` of a transfer with the error `insufficient-funds` (or a list that
-/// begins with `negative`) states that the balance of the source was too low. Any other `fail` means only that no money
-/// moved.
+/// A bank, one object with all its accounts. In a history: `transfer` with
+/// `{"from":a,"to":b,"amount":n}`, and `read` whose `ok` holds a map of all balances. A `fail` of a
+/// transfer with the error `insufficient-funds` (or a list that begins with `negative`) states that
+/// the balance of the source was too low. Any other `fail` means only that no money moved.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }

@@ -27,9 +27,9 @@ const BASE_INVERSE: u64 = inverse(BASE);
 type Chunk = Arc<[Value]>;
 type Group = Arc<[Chunk]>;
 
-/// An ordered collection of values, the state of [`FifoQueue`](crate::FifoQueue), [`Stack`](crate::Stack),
-/// [`PriorityQueue`](crate::PriorityQueue) and [`Set`](crate::Set). Clones share their memory. A change copies O(n / 1,024)
-/// words.
+/// An ordered collection of values, the state of [`FifoQueue`](crate::FifoQueue),
+/// [`Stack`](crate::Stack), [`PriorityQueue`](crate::PriorityQueue) and [`Set`](crate::Set). Clones
+/// share their memory. A change copies O(n / 1,024) words.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }
@@ -63,7 +63,8 @@ impl Contents {
         self.len == 0
     }
 
-    /// The values: the oldest first in a queue or stack, the smallest first in a set or priority queue.
+    /// The values: the oldest first in a queue or stack, the smallest first in a set or priority
+    /// queue.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Value> {
         let chunks = self.groups.iter().flat_map(|group| group.iter());
         chunks.flat_map(|chunk| chunk.iter())
@@ -243,7 +244,8 @@ const fn power(base: u64, mut exponent: u64) -> u64 {
     product
 }
 
-/// The inverse by Newton's method. Each round doubles the number of correct bits, and an odd number starts with three.
+/// The inverse by Newton's method. Each round doubles the number of correct bits, and an odd number
+/// starts with three.
 const fn inverse(odd: u64) -> u64 {
     let mut guess = odd;
     let mut round = 0;

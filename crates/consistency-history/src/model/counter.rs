@@ -33,7 +33,8 @@ pub enum CounterCall {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum CounterOutput {
-    /// The sum read; for an add, the new sum. (In a file the value of an add's `ok` is the number added.)
+    /// The sum read; for an add, the new sum. (In a file the value of an add's `ok` is the number
+    /// added.)
     Value(i64),
     /// The number was added.
     Done,

@@ -143,8 +143,8 @@ pub struct KeyValue {
 }
 
 impl KeyValue {
-    /// A store in which every key holds `initial` before its first write. Use `Nil` for absent keys, and `""` for the
-    /// key-value log, whose strings start empty.
+    /// A store in which every key holds `initial` before its first write. Use `Nil` for absent
+    /// keys, and `""` for the key-value log, whose strings start empty.
     #[must_use]
     pub const fn new(initial: Value) -> Self {
         Self { initial, overrides: BTreeMap::new(), is_map: false }

@@ -46,7 +46,8 @@ pub enum MultiStep {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum MultiOutput {
-    /// For [`MultiInput::Read`]: some registers with their values. It gives no information about the other registers.
+    /// For [`MultiInput::Read`]: some registers with their values. It gives no information about
+    /// the other registers.
     Seen(Vec<(Value, Value)>),
     /// For [`MultiInput::Steps`]: the result of each read step, in their order.
     Reads(Vec<Value>),
@@ -67,8 +68,9 @@ impl MultiInput {
     }
 }
 
-/// Several registers in one object. In a history: `read` and `write` with a map `{"x":1,"y":2}` as value, with one key
-/// and a plain value, or `txn` with micro-operations `[["r","x",null],["w","y",2]]`.
+/// Several registers in one object. In a history: `read` and `write` with a map `{"x":1,"y":2}` as
+/// value, with one key and a plain value, or `txn` with micro-operations
+/// `[["r","x",null],["w","y",2]]`.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }

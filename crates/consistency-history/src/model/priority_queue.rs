@@ -2,9 +2,9 @@
 
 use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 
-/// A priority queue that starts empty. `insert` adds a value. `take-max` takes the greatest one (in the order of
-/// [`Value`]) and returns nil when the queue is empty. An indeterminate take may have taken the greatest value, or
-/// nothing.
+/// A priority queue that starts empty. `insert` adds a value. `take-max` takes the greatest one (in
+/// the order of [`Value`]) and returns nil when the queue is empty. An indeterminate take may have
+/// taken the greatest value, or nothing.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }

@@ -2,8 +2,9 @@
 
 use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 
-/// A queue that starts empty. `enqueue` adds a value at the end. `dequeue` takes the first value and returns nil when
-/// the queue is empty. An indeterminate dequeue may have taken the first value, or nothing.
+/// A queue that starts empty. `enqueue` adds a value at the end. `dequeue` takes the first value
+/// and returns nil when the queue is empty. An indeterminate dequeue may have taken the first
+/// value, or nothing.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }

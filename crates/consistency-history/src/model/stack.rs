@@ -2,8 +2,8 @@
 
 use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 
-/// A stack that starts empty. `push` adds a value on top. `pop` takes the top value and returns nil when the stack is
-/// empty. An indeterminate pop may have taken the top value, or nothing.
+/// A stack that starts empty. `push` adds a value on top. `pop` takes the top value and returns nil
+/// when the stack is empty. An indeterminate pop may have taken the top value, or nothing.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }

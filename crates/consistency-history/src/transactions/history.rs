@@ -59,8 +59,8 @@ pub enum MicroOperation {
         /// Its new value.
         value: Value,
     },
-    /// Read the register `key`; `None` when the result is unknown. `Some(Value::Nil)`: it was never written (or is an
-    /// empty list, if the key is a list).
+    /// Read the register `key`; `None` when the result is unknown. `Some(Value::Nil)`: it was never
+    /// written (or is an empty list, if the key is a list).
     Read {
         /// The register.
         key: Value,
@@ -157,8 +157,8 @@ pub struct Header {
 /// [`Header::first`] of a transaction that is not complete.
 const OPEN: u32 = u32::MAX;
 
-/// A history of transactions. An [`OperationId`] identifies a transaction. Transactions are counted from zero in the
-/// order of their calls, which is also the order within a session.
+/// A history of transactions. An [`OperationId`] identifies a transaction. Transactions are counted
+/// from zero in the order of their calls, which is also the order within a session.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as history, *}; }
@@ -184,7 +184,8 @@ pub struct Transactions {
     values: Interner<Value>,
     spines: Vec<Vec<u32>>,
     non_prefix_lists: Vec<Vec<u32>>,
-    /// The line on which each transaction begins; empty for a history that was not read from a file.
+    /// The line on which each transaction begins; empty for a history that was not read from a
+    /// file.
     lines: Lines,
     pub(super) layout: Layout,
     /// For each key, whether the reads leave its initial value undetermined. Empty unless initial
@@ -252,7 +253,8 @@ impl Transactions {
         })
     }
 
-    /// The line of the file on which this transaction begins, from 1; `None` when it was not read from a file.
+    /// The line of the file on which this transaction begins, from 1; `None` when it was not read
+    /// from a file.
     #[must_use]
     pub fn line(&self, id: OperationId) -> Option<u64> {
         self.lines.get(id.0)
@@ -354,7 +356,8 @@ impl Transactions {
         }
     }
 
-    /// Turns reads of `initial` into reads of "never written", for every key to which no transaction writes `initial`.
+    /// Turns reads of `initial` into reads of "never written", for every key to which no
+    /// transaction writes `initial`.
     pub(crate) fn normalize_initial(&mut self, initial: Value) {
         let initial = self.values.intern_bounded(initial);
         let mut is_written: Vec<bool> = Vec::new();
@@ -546,7 +549,8 @@ impl Builder {
         self.history.is_empty()
     }
 
-    /// Begins a transaction of `process` at `call`. Until it is completed it is indeterminate and has no steps.
+    /// Begins a transaction of `process` at `call`. Until it is completed it is indeterminate and
+    /// has no steps.
     pub fn invoke(&mut self, process: ProcessId, call: Moment) -> OperationId {
         let next_session = self.history.sessions.len() as u32;
         let session = *self.numbers.entry(process).or_insert(next_session);
@@ -567,8 +571,8 @@ impl Builder {
         id
     }
 
-    /// Records the line of a file on which the last invoked transaction begins. Call it for every transaction or for
-    /// none.
+    /// Records the line of a file on which the last invoked transaction begins. Call it for every
+    /// transaction or for none.
     pub(crate) fn record_line(&mut self, line: u64) {
         self.history.lines.push(line);
     }
@@ -577,8 +581,8 @@ impl Builder {
     /// invoked otherwise. O(its size).
     ///
     /// # Errors
-    /// [`Error::NotOpen`] for a transaction that was never invoked or is already complete. The history is then
-    /// unchanged.
+    /// [`Error::NotOpen`] for a transaction that was never invoked or is already complete. The
+    /// history is then unchanged.
     pub fn complete(
         &mut self,
         id: OperationId,
@@ -611,7 +615,8 @@ impl Builder {
         Ok(())
     }
 
-    /// The history so far. A read of "never written" from a list becomes a read of the empty list. O(its size).
+    /// The history so far. A read of "never written" from a list becomes a read of the empty list.
+    /// O(its size).
     #[must_use]
     pub fn finish(mut self) -> Transactions {
         self.history.normalize_empty_lists();

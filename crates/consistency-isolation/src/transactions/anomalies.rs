@@ -1,19 +1,20 @@
 //! Anomaly detection: finds the anomalies of a history, and classifies them with the names of the
 //! literature.
 //!
-//! Anomalies of one transaction or one list: *internal*, *future-read*, *thin-air-read*, *G1a* (aborted read), *G1b*
-//! (intermediate read), *duplicate-elements*, *incompatible-order*. Cycles of dependencies (Adya 1999; Kingsbury and
-//! Alvaro 2020) are named by their edges: *G0* only ww; *G1c* ww and wr; *G-single* one rw; *G-nonadjacent* several rw,
-//! none directly after another; *G2-item* several rw. The best known shapes among these have names of their own:
-//! *lost-update* (two transactions, one key), *long-fork* (rw, wr, rw, wr), *write-skew* (two transactions that each
-//! miss the other's write). The suffix `-process` or `-realtime` means that the cycle needs session order or
-//! real-time order.
+//! Anomalies of one transaction or one list: *internal*, *future-read*, *thin-air-read*, *G1a*
+//! (aborted read), *G1b* (intermediate read), *duplicate-elements*, *incompatible-order*. Cycles of
+//! dependencies (Adya 1999; Kingsbury and Alvaro 2020) are named by their edges: *G0* only ww;
+//! *G1c* ww and wr; *G-single* one rw; *G-nonadjacent* several rw, none directly after another;
+//! *G2-item* several rw. The best known shapes among these have names of their own: *lost-update*
+//! (two transactions, one key), *long-fork* (rw, wr, rw, wr), *write-skew* (two transactions that
+//! each miss the other's write). The suffix `-process` or `-realtime` means that the cycle needs
+//! session order or real-time order.
 //!
-//! The name of a cycle alone does not decide which level it excludes: a G-single whose rw follows a ww is prefix
-//! consistent. So the checkers run on each anomaly's own transactions, weakest level first. The weakest level that is
-//! violated also gives the name, as in [`check`]. Below prefix consistency that is often one of *fractured-read*,
-//! *non-repeatable-read*, *non-monotonic-read*, *stale-session-read* and *causal-violation*, which are all of the form
-//! G-single.
+//! The name of a cycle alone does not decide which level it excludes: a G-single whose rw follows a
+//! ww is prefix consistent. So the checkers run on each anomaly's own transactions, weakest level
+//! first. The weakest level that is violated also gives the name, as in [`check`]. Below prefix
+//! consistency that is often one of *fractured-read*, *non-repeatable-read*, *non-monotonic-read*,
+//! *stale-session-read* and *causal-violation*, which are all of the form G-single.
 
 mod cycles;
 
@@ -58,8 +59,8 @@ const TRIED_MAX: usize = 2_000;
 pub struct FoundAnomaly {
     /// The evidence. Its `is_minimal` refers to `excludes`.
     pub anomaly: Anomaly,
-    /// The weakest level that these transactions alone violate. They violate every level that implies it. `None` for an
-    /// anomaly too large to try.
+    /// The weakest level that these transactions alone violate. They violate every level that
+    /// implies it. `None` for an anomaly too large to try.
     pub excludes: Option<Consistency>,
 }
 
@@ -221,7 +222,8 @@ impl Collector<'_> {
         !self.known.insert((anomaly.rule.name, ends))
     }
 
-    /// Shrinks the anomaly, and adds it if it is new. Its name may change to that of the weakest level that it violates.
+    /// Shrinks the anomaly, and adds it if it is new. Its name may change to that of the weakest
+    /// level that it violates.
     fn add(
         &mut self,
         mut anomaly: Anomaly,

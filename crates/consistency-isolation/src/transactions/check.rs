@@ -21,16 +21,19 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// history is not checkable. Every key is a list (appended to) or a register (written), initially
 /// empty or never written.
 ///
-/// Lists take O(n log n) for n steps and elements read, with linear memory, because the reads show the order of the
-/// appends (Kingsbury and Alvaro 2020). Under snapshot isolation, however, appends without a reader are ordered as
-/// blind writes of registers are. Registers take polynomial time if each writer read the version it replaced (Adya's
-/// read-modify-write; "mini-transactions" of Huang and others 2025), otherwise a search (Biswas and Enea 2019).
+/// Lists take O(n log n) for n steps and elements read, with linear memory, because the reads show
+/// the order of the appends (Kingsbury and Alvaro 2020). Under snapshot isolation, however, appends
+/// without a reader are ordered as blind writes of registers are. Registers take polynomial time if
+/// each writer read the version it replaced (Adya's read-modify-write; "mini-transactions" of Huang
+/// and others 2025), otherwise a search (Biswas and Enea 2019).
 ///
-/// Monotonic atomic view and read atomic take O(n^1.5), and the levels below them O(n log n). Causal takes O(n·k) for k
-/// sessions and indeterminate transactions with readers, so it is quadratic where each transaction has a session of its
-/// own. For lists and registers alike, these need linear memory besides the edges that the model forces (AWDIT, 2025).
-/// Parallel snapshot isolation looks for an order of the versions in a few rounds. If it finds none and excludes none, and
-/// snapshot isolation, which is stronger, does not hold either, the result is [`UnknownReason::NoOrderFound`](crate::UnknownReason::NoOrderFound).
+/// Monotonic atomic view and read atomic take O(n^1.5), and the levels below them O(n log n).
+/// Causal takes O(n·k) for k sessions and indeterminate transactions with readers, so it is
+/// quadratic where each transaction has a session of its own. For lists and registers alike, these
+/// need linear memory besides the edges that the model forces (AWDIT, 2025). Parallel snapshot
+/// isolation looks for an order of the versions in a few rounds. If it finds none and excludes
+/// none, and snapshot isolation, which is stronger, does not hold either, the result is
+/// [`UnknownReason::NoOrderFound`](crate::UnknownReason::NoOrderFound).
 ///
 /// ```
 /// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }

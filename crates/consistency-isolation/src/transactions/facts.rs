@@ -8,8 +8,8 @@
 //! between them. Committed appends that are in no read follow all that were read, in an unknown
 //! order. Their writers are called *unordered*.
 //!
-//! Registers. Each value read has one writer. All writers of a key are unordered, unless each of them read the version that
-//! it replaced (see `strong::chain`).
+//! Registers. Each value read has one writer. All writers of a key are unordered, unless each of
+//! them read the version that it replaced (see `strong::chain`).
 //!
 //! An indeterminate transaction is included exactly when a committed one read one of its writes.
 //! Omitting an unread one never turns a legal order into an illegal one.

@@ -14,8 +14,8 @@
 //!   two versions it keeps the one committed later.
 //! - Read committed: a separate state for each read, no older than that of the previous read.
 //!
-//! A replica that misses an append cannot show a list that contains it. So for causal and read atomic, lists are
-//! generated as for prefix consistency, which is stronger.
+//! A replica that misses an append cannot show a list that contains it. So for causal and read
+//! atomic, lists are generated as for prefix consistency, which is stronger.
 
 mod planted;
 
@@ -52,7 +52,8 @@ pub struct Plan {
     /// The level that the history satisfies. Default: strict serializability, which is also used
     /// for any non-transactional model.
     pub level: Consistency,
-    /// Whether keys are lists that are appended to, instead of registers that are written. Default: registers.
+    /// Whether keys are lists that are appended to, instead of registers that are written. Default:
+    /// registers.
     pub is_list: bool,
     /// The number of transactions. Default: 1,000.
     pub transactions: usize,
@@ -64,7 +65,8 @@ pub struct Plan {
     pub steps: usize,
     /// The percentage of steps that are reads. Default: 50.
     pub reads_percent: u8,
-    /// The percentage of transactions that abort, and also the percentage that are indeterminate. Default: 0.
+    /// The percentage of transactions that abort, and also the percentage that are indeterminate.
+    /// Default: 0.
     pub faults_percent: u8,
     /// The maximum number of transactions by which a snapshot may lag, for the levels that allow
     /// it. Default: 20.

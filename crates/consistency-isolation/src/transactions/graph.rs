@@ -1,8 +1,9 @@
 //! Directed graph in compressed sparse row format: topological order, strongly connected
 //! components, shortest cycles.
 //!
-//! Every algorithm is iterative: a chain of a million nodes uses heap, not stack. The components are Tarjan's (1972),
-//! with an explicit stack instead of recursion. Cycles are found by breadth-first search inside one component.
+//! Every algorithm is iterative: a chain of a million nodes uses heap, not stack. The components
+//! are Tarjan's (1972), with an explicit stack instead of recursion. Cycles are found by
+//! breadth-first search inside one component.
 
 use alloc::{vec, vec::Vec};
 
@@ -35,7 +36,8 @@ impl Graph {
             }
         }
 
-        // The slots first hold the ends of the rows. Placing arcs from last to first turns them into the beginnings.
+        // The slots first hold the ends of the rows. Placing arcs from last to first turns them
+        // into the beginnings.
         let mut sum = 0_u32;
         for start in &mut starts {
             sum = sum.wrapping_add(*start);
@@ -98,8 +100,8 @@ impl Graph {
         (order.len() == self.nodes_count()).then_some(order)
     }
 
-    /// The strongly connected components with a cycle (more than one node, or a node with an arc to itself). Each is
-    /// ascending, and successors precede predecessors. O(nodes + arcs).
+    /// The strongly connected components with a cycle (more than one node, or a node with an arc to
+    /// itself). Each is ascending, and successors precede predecessors. O(nodes + arcs).
     pub(crate) fn components(&self) -> Vec<Vec<u32>> {
         let mut tarjan = Tarjan::new(self.nodes_count());
         for root in 0..self.nodes_count() as u32 {
@@ -108,8 +110,8 @@ impl Graph {
         tarjan.cyclic
     }
 
-    /// The shortest path from `source` to `target` of at least one arc, over arcs that `is_allowed` accepts. O(nodes +
-    /// arcs).
+    /// The shortest path from `source` to `target` of at least one arc, over arcs that `is_allowed`
+    /// accepts. O(nodes + arcs).
     pub(crate) fn shortest_path(
         &self,
         source: u32,
@@ -129,9 +131,10 @@ impl Graph {
         search.run(self, source, &is_target, NONE, &mut steps, &mut |_| true)
     }
 
-    /// A shortest cycle within a component of [`Graph::components`], over arcs that `is_allowed` accepts. It runs a
-    /// breadth-first search from each node, ascending. After `steps_max` arcs it returns the shortest cycle so far; the
-    /// first search always completes. Empty if no cycle is allowed. O(nodes + steps_max + arcs).
+    /// A shortest cycle within a component of [`Graph::components`], over arcs that `is_allowed`
+    /// accepts. It runs a breadth-first search from each node, ascending. After `steps_max` arcs it
+    /// returns the shortest cycle so far; the first search always completes. Empty if no cycle is
+    /// allowed. O(nodes + steps_max + arcs).
     pub(crate) fn shortest_cycle(
         &self,
         component: &[u32],

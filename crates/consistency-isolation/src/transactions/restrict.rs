@@ -13,7 +13,8 @@ use super::{Builder, Micro, MicroKind, MicroOperation, Transactions};
 use crate::indexed::IndexedMap;
 use crate::{Moment, OperationId};
 
-/// The writers of a value: whether a kept or a forgotten transaction wrote it, and whether it aborted.
+/// The writers of a value: whether a kept or a forgotten transaction wrote it, and whether it
+/// aborted.
 #[derive(Clone, Copy, Debug, Default)]
 struct Writers {
     kept: bool,
@@ -23,8 +24,8 @@ struct Writers {
 }
 
 impl Writers {
-    /// A value without a writer stays, and so does a value written by a kept transaction. An aborted writer counts only
-    /// if no other transaction wrote the same value.
+    /// A value without a writer stays, and so does a value written by a kept transaction. An
+    /// aborted writer counts only if no other transaction wrote the same value.
     const fn is_kept(self) -> bool {
         if self.kept || self.forgotten {
             self.kept

@@ -41,9 +41,10 @@ use visibility::{Snapshot, Visibility};
 /// must respect session order if the level requires it. Every read must see the versions that the
 /// level requires.
 ///
-/// O(n log n) for n steps and elements of lists read. O(n^1.5 log n) for monotonic atomic view and read atomic, which is O(n
-/// log n) for small transactions. Causal also takes (transactions + reads) × (sessions + indeterminate transactions in
-/// the order): quadratic for many sessions. The function cannot be interrupted.
+/// O(n log n) for n steps and elements of lists read. O(n^1.5 log n) for monotonic atomic view and
+/// read atomic, which is O(n log n) for small transactions. Causal also takes (transactions +
+/// reads) × (sessions + indeterminate transactions in the order): quadratic for many sessions. The
+/// function cannot be interrupted.
 ///
 /// ```
 /// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
@@ -70,7 +71,8 @@ use visibility::{Snapshot, Visibility};
 /// ```
 ///
 /// # Errors
-/// The `Witness…` variants of [`Error`]; [`Error::NotTransactional`] for a model of single operations.
+/// The `Witness…` variants of [`Error`]; [`Error::NotTransactional`] for a model of single
+/// operations.
 pub fn verify(
     history: &Transactions,
     level: Consistency,

@@ -1,14 +1,16 @@
 //! Checkers for the weak isolation levels: read committed, monotonic atomic view, read atomic,
 //! causal transactions and parallel snapshot isolation, each with session order.
 //!
-//! Definition (Biswas and Enea, *On the complexity of checking transactional consistency*, OOPSLA 2019, section 2.3).
-//! The history is consistent when its transactions have a *commit order*. This is a total order that contains session
-//! order and *reads-from* and obeys one axiom: whenever `t3` reads x from `t1`, another transaction `t2` writes x too,
-//! and `t3` had *seen* `t2`, then `t2` precedes `t1`. The models differ in the meaning of "had seen":
+//! Definition (Biswas and Enea, *On the complexity of checking transactional consistency*, OOPSLA
+//! 2019, section 2.3). The history is consistent when its transactions have a *commit order*. This
+//! is a total order that contains session order and *reads-from* and obeys one axiom: whenever `t3`
+//! reads x from `t1`, another transaction `t2` writes x too, and `t3` had *seen* `t2`, then `t2`
+//! precedes `t1`. The models differ in the meaning of "had seen":
 //!
 //! - monotonic atomic view (their *read committed*): `t3` read from `t2` in an earlier read;
 //! - read atomic: `t3` reads from `t2`, or `t2` is an earlier transaction of the same session;
-//! - causal: `t2` is in the causal past of `t3`, the transitive closure of session order and reads-from.
+//! - causal: `t2` is in the causal past of `t3`, the transitive closure of session order and
+//!   reads-from.
 //!
 //! Read committed (Adya 1999: PL-2) has no axiom: it only requires that a commit order exists.
 //! Parallel snapshot isolation is in [`parallel`].

@@ -19,8 +19,9 @@ pub(super) struct Required<'a, M: Model> {
     pub(super) grows: bool,
 }
 
-/// Indeterminate updates with equal inputs. They never return, so only their calls distinguish them. It is enough to
-/// try them in the order of their calls, because any two in another order can be swapped.
+/// Indeterminate updates with equal inputs. They never return, so only their calls distinguish
+/// them. It is enough to try them in the order of their calls, because any two in another order can
+/// be swapped.
 #[derive(Debug)]
 pub(super) struct Optional<'a, M: Model> {
     pub(super) input: &'a M::Input,

@@ -404,8 +404,8 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// The next choice of the current configuration: first required operations in the order of their calls, then
-    /// classes.
+    /// The next choice of the current configuration: first required operations in the order of
+    /// their calls, then classes.
     fn choose(
         &mut self,
         keep_going: &mut dyn FnMut() -> bool,
@@ -433,8 +433,8 @@ impl<'a, M: Model> Search<'a, M> {
         }
     }
 
-    /// Finds the operations that may be next, in the order of calls, up to the first call after the return of an
-    /// unplaced one.
+    /// Finds the operations that may be next, in the order of calls, up to the first call after the
+    /// return of an unplaced one.
     fn scan(&mut self) {
         self.ready.clear();
         let required = &self.partition.required;

@@ -5,7 +5,8 @@ use alloc::{collections::BTreeMap, vec::Vec};
 /// Pairs of an open operation's call and a state ID.
 type Done = Vec<(u64, u32)>;
 
-/// One possible effect of the operations so far. An open operation is identified by the event number of its call.
+/// One possible effect of the operations so far. An open operation is identified by the event
+/// number of its call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Configuration {
     pub(super) state: u32,
@@ -92,8 +93,8 @@ pub(super) struct Antichain {
 }
 
 impl Antichain {
-    /// Adds a configuration unless an existing one covers it, and removes those that it covers. Returns whether it was
-    /// added.
+    /// Adds a configuration unless an existing one covers it, and removes those that it covers.
+    /// Returns whether it was added.
     pub(super) fn add(&mut self, configuration: Configuration) -> bool {
         let key = (configuration.state, configuration.done.clone());
         let group = self.groups.entry(key).or_default();

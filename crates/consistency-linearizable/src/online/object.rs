@@ -147,8 +147,8 @@ impl<M: Model> Object<M> {
         self.set_configurations(configurations);
     }
 
-    /// Records that the operation happened and returned `output`, at event `now`. Returns whether a configuration is
-    /// left.
+    /// Records that the operation happened and returned `output`, at event `now`. Returns whether a
+    /// configuration is left.
     pub(super) fn ok(
         &mut self,
         model: &M,
@@ -307,7 +307,8 @@ impl<M: Model> Object<M> {
         }
     }
 
-    /// The configuration after the target, if the target may have had no effect at a moment since its call.
+    /// The configuration after the target, if the target may have had no effect at a moment since
+    /// its call.
     fn without_effect(
         &mut self,
         model: &M,

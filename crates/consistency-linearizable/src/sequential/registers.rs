@@ -1,8 +1,9 @@
 //! Sequential consistency checker for registers.
 //!
-//! It applies if every operation is a read, a write, a delete, or a compare-and-set that succeeded or is indeterminate.
-//! A read is *ambiguous* if its value has several possible writes. The initial value counts as a write, and a delete
-//! writes nil. Without such reads, [`schedule`] decides the history. With them there are three bounded attempts:
+//! It applies if every operation is a read, a write, a delete, or a compare-and-set that succeeded
+//! or is indeterminate. A read is *ambiguous* if its value has several possible writes. The initial
+//! value counts as a write, and a delete writes nil. Without such reads, [`schedule`] decides the
+//! history. With them there are three bounded attempts:
 //!
 //! | attempt | proves |
 //! |---|---|
@@ -76,7 +77,8 @@ impl Version {
 }
 
 impl Registers {
-    /// `None` for a history to which this check does not apply. `processes` lists the operations that did not fail.
+    /// `None` for a history to which this check does not apply. `processes` lists the operations
+    /// that did not fail.
     pub(super) fn new<M: Model>(
         model: &M,
         history: &[Operation<M::Input, M::Output>],
@@ -120,7 +122,8 @@ impl Registers {
                 };
             }
             if let Some(version) = versions.get_mut(read as usize) {
-                // An indeterminate compare-and-set is legal in every state, and changes only the one that it expects.
+                // An indeterminate compare-and-set is legal in every state, and changes only the
+                // one that it expects.
                 let after = model.step(initial, input, output);
                 version.is_initial |= after.is_some_and(|it| output.is_some() || it != *initial);
             }

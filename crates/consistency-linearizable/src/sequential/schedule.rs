@@ -253,7 +253,8 @@ impl<'a> Scheduler<'a> {
         Ok(None)
     }
 
-    /// Follows one wait. Returns the index in `waiting` from which the nodes form a deadlock, if it completes one.
+    /// Follows one wait. Returns the index in `waiting` from which the nodes form a deadlock, if it
+    /// completes one.
     fn follow(&mut self) -> Option<usize> {
         let depth = self.path.len() - 1;
         let frame = self.path[depth];
@@ -277,7 +278,8 @@ impl<'a> Scheduler<'a> {
         None
     }
 
-    /// Puts the node on the path if it waits. Otherwise places it, and visits the first node whose wait may be over.
+    /// Puts the node on the path if it waits. Otherwise places it, and visits the first node whose
+    /// wait may be over.
     fn visit(&mut self, mut node: u32) {
         loop {
             if let Some(wait) = self.wait_of(node) {

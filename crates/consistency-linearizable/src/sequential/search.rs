@@ -87,7 +87,8 @@ pub(super) struct Search<'a, 'h, M: Model> {
     taken: ClassCounts,
     memo: Memo,
     frames: Vec<Frame>,
-    /// Choices not tried yet. Those of the last frame are at the end, and the next choice is the last.
+    /// Choices not tried yet. Those of the last frame are at the end, and the next choice is the
+    /// last.
     choices: Vec<Choice>,
 }
 
@@ -227,7 +228,8 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         Ok(())
     }
 
-    /// Whether the next operation of `process` is pure, or no other process has one left on its object.
+    /// Whether the next operation of `process` is pure, or no other process has one left on its
+    /// object.
     fn is_forced(&self, process: u32) -> bool {
         let next = self.next_of(process);
         next.is_some_and(|(_, is_pure, _)| is_pure) || self.is_alone(process)

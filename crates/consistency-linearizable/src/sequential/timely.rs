@@ -4,11 +4,12 @@
 //! read is matched with the first write of its value that its process reaches. The search is
 //! incomplete, so failing to find an order proves nothing.
 //!
-//! The state is a prefix of the order. The *horizon* is the first return of a required access that is not placed. A
-//! *move* places a write that was called before the horizon, and then every read that the new state explains. The search
-//! is depth-first over the moves, with these reductions:
+//! The state is a prefix of the order. The *horizon* is the first return of a required access that
+//! is not placed. A *move* places a write that was called before the horizon, and then every read
+//! that the new state explains. The search is depth-first over the moves, with these reductions:
 //!
-//! - a move fails if it overwrites a value that an unplaced read needs, and that no later write can supply in time;
+//! - a move fails if it overwrites a value that an unplaced read needs, and that no later write can
+//!   supply in time;
 //! - a *safe* move, which cannot block any other access, is made without trying alternatives;
 //! - states that have failed are remembered by their hash. A collision can only lose an order.
 //!
@@ -179,7 +180,8 @@ struct State<'a> {
     writes_by_key: Index,
     /// The pure reads that are next in their process, by version.
     waiting: Index,
-    /// By call: the required writes that are next in their process, and the unplaced indeterminate ones.
+    /// By call: the required writes that are next in their process, and the unplaced indeterminate
+    /// ones.
     ready: Index,
     /// The steps since the budget was last charged.
     steps: u64,
@@ -304,8 +306,8 @@ impl<'a> State<'a> {
         first.map_or(u64::MAX, |access| self.accesses[*access as usize].end)
     }
 
-    /// The next write to try in the state of this frame: a safe one, or else the required ones by return, and then the
-    /// indeterminate ones by call.
+    /// The next write to try in the state of this frame: a safe one, or else the required ones by
+    /// return, and then the indeterminate ones by call.
     fn next_move(&mut self, frame: &mut Frame) -> Option<u32> {
         if frame.is_done {
             return None;
@@ -358,8 +360,8 @@ impl<'a> State<'a> {
         self.effects[write as usize].read == NONE && self.readers.first(version).is_none()
     }
 
-    /// Whether no order needs another write of the key before this one: its value is not read any more, or no other
-    /// write was called in time.
+    /// Whether no order needs another write of the key before this one: its value is not read any
+    /// more, or no other write was called in time.
     fn is_safe_for_writes(&self, write: u32) -> bool {
         let Access { key, end, .. } = self.accesses[write as usize];
         let mut writes_by_key = self.writes_by_key.until(key, end).rev();

@@ -1,16 +1,17 @@
 //! The operation graph of the causal checkers. Each node reads a key, writes a key, or does both.
 //! Nodes form chains in session order, and each read refers to its write.
 //!
-//! Nodes: every committed operation with a known read or a write, and every indeterminate write whose value a node read.
-//! Failed operations are left out. Indeterminate writes without a reader are left out too, because they constrain
-//! nothing.
+//! Nodes: every committed operation with a known read or a write, and every indeterminate write
+//! whose value a node read. Failed operations are left out. Indeterminate writes without a reader
+//! are left out too, because they constrain nothing.
 //!
-//! Chains: a session's operations in their order form a chain. An indeterminate write may take effect at any time after
-//! its call. So it follows the earlier operations of its session and precedes none of the later ones. Unless it is the
-//! last of its session, it forms a chain of its own after the node of the session that it follows.
+//! Chains: a session's operations in their order form a chain. An indeterminate write may take
+//! effect at any time after its call. So it follows the earlier operations of its session and
+//! precedes none of the later ones. Unless it is the last of its session, it forms a chain of its
+//! own after the node of the session that it follows.
 //!
-//! Branches: an indeterminate compare-and-set that is a node took effect, so it read its expected value. It always forms
-//! a chain of its own.
+//! Branches: an indeterminate compare-and-set that is a node took effect, so it read its expected
+//! value. It always forms a chain of its own.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
@@ -452,7 +453,8 @@ impl Graph {
     }
 }
 
-/// For each indeterminate write that took effect, one reader. These readers lead to a committed operation.
+/// For each indeterminate write that took effect, one reader. These readers lead to a committed
+/// operation.
 fn readers_of_indeterminate(nodes: &[Node]) -> BTreeMap<u32, u32> {
     let mut readers = BTreeMap::new();
     for (mut reader, _) in (0..).zip(nodes).filter(|(_, node)| !node.is_indeterminate) {

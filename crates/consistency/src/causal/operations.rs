@@ -141,15 +141,16 @@ impl ReadWrite for KeyValue {
 ///   unsuccessful one shows only which value the key did *not* hold. These models cannot use that,
 ///   so it is omitted. (One that returns the value it found, [`KvOutput::Found`], is a read of that
 ///   value.)
-/// - A failed operation wrote nothing, and a read of its value is a read out of thin air. An indeterminate operation
-///   may have written. The read of an indeterminate compare-and-set is the condition of its write.
-/// - The flat history represents "never written" by [`Value::Nil`]. Where the model gives a key another initial value,
-///   the two values are exchanged.
+/// - A failed operation wrote nothing, and a read of its value is a read out of thin air. An
+///   indeterminate operation may have written. The read of an indeterminate compare-and-set is the
+///   condition of its write.
+/// - The flat history represents "never written" by [`Value::Nil`]. Where the model gives a key
+///   another initial value, the two values are exchanged.
 ///
 /// # Errors
-/// [`NotCheckable::NotReadOrWrite`] for an operation that is neither a read nor a write, such as an append to a string,
-/// or whose output does not fit its input. [`NotCheckable::OutOfOrder`] for operations that are not in the order of
-/// their calls.
+/// [`NotCheckable::NotReadOrWrite`] for an operation that is neither a read nor a write, such as an
+/// append to a string, or whose output does not fit its input. [`NotCheckable::OutOfOrder`] for
+/// operations that are not in the order of their calls.
 ///
 /// ```
 /// use consistency::Value;

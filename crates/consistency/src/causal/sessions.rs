@@ -1,16 +1,18 @@
 //! Checkers for read your writes, monotonic reads and monotonic writes. The [parent module](super)
 //! defines the required versions and "certainly newer".
 //!
-//! The writes of one session are ordered by "certainly newer". So for read your writes, monotonic reads and monotonic
-//! writes, a read of session t's write w is wrong exactly when a later write of t to the same key is required. The
-//! *reach* of a write is a position in its session's chain: every write of the key up to there is certainly older.
+//! The writes of one session are ordered by "certainly newer". So for read your writes, monotonic
+//! reads and monotonic writes, a read of session t's write w is wrong exactly when a later write of
+//! t to the same key is required. The *reach* of a write is a position in its session's chain:
+//! every write of the key up to there is certainly older.
 //!
 //! Each session is walked once. The walk remembers
 //! - read your writes: the session's last write of each key;
 //! - monotonic reads: for each key and each writer, the greatest reach of the versions read;
 //! - monotonic writes: for each writer, the greatest reach of the versions read, over all keys.
 //!
-//! A branch (an indeterminate compare-and-set) is checked where it leaves its session, and is not remembered.
+//! A branch (an indeterminate compare-and-set) is checked where it leaves its session, and is not
+//! remembered.
 
 use alloc::{vec, vec::Vec};
 

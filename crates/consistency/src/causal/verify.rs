@@ -16,9 +16,10 @@ use views::Respects;
 
 /// Verifies a certificate that the history satisfies this model.
 ///
-/// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as many clocks as there
-/// are writes with a later read. Views take O(n) each. The session guarantees have no certificate: the definition is
-/// applied read by read, in O(n² log n), for histories of a few thousand operations.
+/// An order is replayed with a clock for each session, in O(n · k) for k sessions. Memory holds as
+/// many clocks as there are writes with a later read. Views take O(n) each. The session guarantees
+/// have no certificate: the definition is applied read by read, in O(n² log n), for histories of a
+/// few thousand operations.
 ///
 /// # Errors
 /// [`Error::WitnessKind`] for a certificate of another model. Otherwise the error names the first

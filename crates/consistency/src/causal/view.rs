@@ -3,27 +3,30 @@
 //!
 //! For a process p, *happened-before* HB is the smallest transitive relation that contains
 //! - for CM: causality; for PRAM: the order of each process, and reads-from into p's own reads;
-//! - w before v, for writes w and v of one key, when some read of p sees v and w is HB before that read.
+//! - w before v, for writes w and v of one key, when some read of p sees v and w is HB before that
+//!   read.
 //!
-//! p has such an order exactly when HB has no cycle (*CyclicHB*) and no write of a key is HB before a read of p that
-//! returns "never written" (*WriteHBInitRead*). For CM this is Bouajjani et al. 2017, section 5.3. The argument is
-//! the same for both. Take the reads of p in turn. Before each, place its HB predecessors that are not placed yet, in
-//! the order of HB. All writes of its key placed so far are HB before the read. So they are HB before the write it saw,
-//! which is therefore the last of them.
+//! p has such an order exactly when HB has no cycle (*CyclicHB*) and no write of a key is HB before
+//! a read of p that returns "never written" (*WriteHBInitRead*). For CM this is Bouajjani et al.
+//! 2017, section 5.3. The argument is the same for both. Take the reads of p in turn. Before each,
+//! place its HB predecessors that are not placed yet, in the order of HB. All writes of its key
+//! placed so far are HB before the read. So they are HB before the write it saw, which is therefore
+//! the last of them.
 //!
-//! p's own reads r0, r1, … form one chain, so their sets of predecessors are nested and a node needs only one number.
-//! Its *level* is the least j for which it is HB before rj, or is rj. Levels are lowered until
+//! p's own reads r0, r1, … form one chain, so their sets of predecessors are nested and a node
+//! needs only one number. Its *level* is the least j for which it is HB before rj, or is rj. Levels
+//! are lowered until
 //! - a node's level is at most that of each node after it;
-//! - the level of a write of a key is at most that of the write seen by the first read of that key at or after its
-//!   level;
-//! - of two successive reads of a key, the write that the first saw has at most the level of the write that the second
-//!   saw.
+//! - the level of a write of a key is at most that of the write seen by the first read of that key
+//!   at or after its level;
+//! - of two successive reads of a key, the write that the first saw has at most the level of the
+//!   write that the second saw.
 //!
-//! By transitivity the last two rules stand for all edges from a write to a write that a later read saw, so O(n) edges
-//! are enough.
+//! By transitivity the last two rules stand for all edges from a write to a write that a later read
+//! saw, so O(n) edges are enough.
 //!
-//! A branch (an indeterminate compare-and-set) is checked as a process of its own. Its reads are those of its session
-//! before it, and then its own.
+//! A branch (an indeterminate compare-and-set) is checked as a process of its own. Its reads are
+//! those of its session before it, and then its own.
 //!
 //! Time is O(n) for each process and round. Rounds repeat until no level changes: typically two or
 //! three, polynomially many at worst. Memory is O(n), plus a certificate of n numbers for each
@@ -83,7 +86,8 @@ impl Viewer {
     }
 }
 
-/// Finds an order for each process that reads, and then for each branch. For CM it runs only after causality was found acyclic.
+/// Finds an order for each process that reads, and then for each branch. For CM it runs only after
+/// causality was found acyclic.
 pub(super) fn check_all(
     history: &Transactions,
     graph: &Graph,

@@ -76,7 +76,8 @@ pub(super) fn thin_air(graph: &Graph) -> Option<Violation> {
 /// Lists the edges into a node, except the one from its chain.
 pub(super) type Incoming<'a> = dyn FnMut(u32, &mut Vec<(u32, LinkKind)>) + 'a;
 
-/// The edges of causality: from the write that was read, and from the session to its indeterminate write.
+/// The edges of causality: from the write that was read, and from the session to its indeterminate
+/// write.
 pub(super) fn causes(graph: &Graph, node: u32, into: &mut Vec<(u32, LinkKind)>) {
     into.extend(graph.writer(node).map(|source| (source, LinkKind::Reads)));
     into.extend(graph.parent(node).map(|source| (source, LinkKind::Session)));
@@ -87,9 +88,9 @@ pub(super) fn causal_path(graph: &Graph, from: u32, to: u32) -> Option<Vec<Link>
     path(graph, from, to, &mut |node, into| causes(graph, node, into))
 }
 
-/// A path from one node to another with the fewest changes of chain; empty when the two are the same. Breadth-first
-/// search backwards: the predecessors of a node in a chain are a prefix of that chain, and each node is visited once.
-/// O(nodes).
+/// A path from one node to another with the fewest changes of chain; empty when the two are the
+/// same. Breadth-first search backwards: the predecessors of a node in a chain are a prefix of that
+/// chain, and each node is visited once. O(nodes).
 pub(super) fn path(
     graph: &Graph,
     from: u32,
@@ -172,8 +173,9 @@ pub(super) fn shortest_cycle(
     shortest.unwrap_or_default()
 }
 
-/// The edges between chains on one cycle, computed from how far the walk got in each chain. A chain stops before a node
-/// with an unwalked source, and the source's chain stops at or before that source.
+/// The edges between chains on one cycle, computed from how far the walk got in each chain. A chain
+/// stops before a node with an unwalked source, and the source's chain stops at or before that
+/// source.
 pub(super) fn stuck_cycle(graph: &Graph, walked: &[u32], incoming: &mut Incoming<'_>) -> Vec<Link> {
     let front = |chain: u32| {
         let at = walked.get(chain as usize).copied().unwrap_or(0);

@@ -1,15 +1,16 @@
 //! Checkers for causal consistency (CC) and causal convergence (CCv).
 //!
-//! *Causality* is the transitive closure of the order of each session and of reads-from. A history of distinct writes
-//! is CC exactly when it shows none of these (Bouajjani et al. 2017, section 5):
+//! *Causality* is the transitive closure of the order of each session and of reads-from. A history
+//! of distinct writes is CC exactly when it shows none of these (Bouajjani et al. 2017, section 5):
 //! - *CyclicCO*: causality has a cycle;
 //! - *WriteCOInitRead*: a read returns "never written", and a write of its key is before the read;
 //! - *ThinAirRead*: a read returns a value that no operation wrote;
 //! - *WriteCORead*: of two writes of a key, w before v before a read, the read sees w.
 //!
 //! It is CCv exactly when it also does not show
-//! - *CyclicCF*: causality and conflicts together have a cycle. A write w *conflicts* before v when both write one key
-//!   and w is before a read that sees v; then v must follow w in the common order of writes.
+//! - *CyclicCF*: causality and conflicts together have a cycle. A write w *conflicts* before v when
+//!   both write one key and w is before a read that sees v; then v must follow w in the common
+//!   order of writes.
 //!
 //! One walk finds all of them. For each write w the walk keeps the writes that *cover* it: writes v
 //! of the same key that follow w with no other write of the key in between. A write w is
@@ -20,12 +21,14 @@
 //! write is overwritten in this past. "Never written" is covered by the writes that cover nothing
 //! else. All predecessors of a node are walked first, so covers are known when they are needed.
 //!
-//! The walk keeps only conflicts from writes that are not overwritten in the reader's past. The others follow from
-//! these. It also leaves out a conflict whose older write was walked more than a *margin* of writes of the key before the
-//! newer one. If the resulting order reverses any two writes that are so far apart, the walk is repeated with a wider margin.
-//! Covers are kept only for the versions that may still be queried ([`super::watched`]).
+//! The walk keeps only conflicts from writes that are not overwritten in the reader's past. The
+//! others follow from these. It also leaves out a conflict whose older write was walked more than a
+//! *margin* of writes of the key before the newer one. If the resulting order reverses any two
+//! writes that are so far apart, the walk is repeated with a wider margin. Covers are kept only for
+//! the versions that may still be queried ([`super::watched`]).
 //!
-//! Time is O(n · k) for k sessions that write the same key. Memory is O(n) and the clocks of the walk.
+//! Time is O(n · k) for k sessions that write the same key. Memory is O(n) and the clocks of the
+//! walk.
 
 use alloc::{vec, vec::Vec};
 use core::ops::ControlFlow;
@@ -171,8 +174,8 @@ pub(super) struct Covers {
     ranks: Vec<u32>,
     /// The number of walked writes for each key.
     walked_count: Vec<u32>,
-    /// For each version the first write that covers it. The versions of a key are adjacent, because they are read
-    /// together.
+    /// For each version the first write that covers it. The versions of a key are adjacent, because
+    /// they are read together.
     first: Vec<Cover>,
     more: Vec<Cover>,
     covered: Vec<u32>,

@@ -18,7 +18,8 @@ pub(super) struct Watch {
 }
 
 pub(super) struct Watched {
-    /// The watched versions of each key, without "never written", and the index of each version there.
+    /// The watched versions of each key, without "never written", and the index of each version
+    /// there.
     lists: Vec<Vec<Watch>>,
     indices: Vec<u32>,
     /// For each version the number of its unvisited readers, plus one for the margin.

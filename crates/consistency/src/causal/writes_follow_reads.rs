@@ -1,23 +1,26 @@
 //! Checker for the session guarantee *writes follow reads*, key by key.
 //!
-//! For one key, the relation "certainly newer" is causality *within the operations on that key*: the earlier writes and
-//! reads of a session are older than its later writes. So each key is walked on its own. The walk yields
-//! - which writes directly cover which (as in [`visibility`](super::visibility)): a version is older than v exactly
-//!   when a version that covers it is v or older than v;
-//! - for each session t and each of its reads of the key, the clock of all versions that t had read of the key by then.
+//! For one key, the relation "certainly newer" is causality *within the operations on that key*:
+//! the earlier writes and reads of a session are older than its later writes. So each key is walked
+//! on its own. The walk yields
+//! - which writes directly cover which (as in [`visibility`](super::visibility)): a version is
+//!   older than v exactly when a version that covers it is v or older than v;
+//! - for each session t and each of its reads of the key, the clock of all versions that t had read
+//!   of the key by then.
 //!
-//! A read of w by session s is wrong when s has by then read a write W of some session t, and a version that covers w
-//! is in the clock of t's last read of the key before W. A read of "never written" is wrong when t had read any version
-//! of the key before W.
+//! A read of w by session s is wrong when s has by then read a write W of some session t, and a
+//! version that covers w is in the clock of t's last read of the key before W. A read of "never
+//! written" is wrong when t had read any version of the key before W.
 //!
-//! A cycle in one key's walk is a violation too. It enters some session by a read of v, and leaves it by a write W of
-//! the key that the next session reads. That session reads W, so v is required, and the rest of the cycle shows that W
-//! is older than v.
+//! A cycle in one key's walk is a violation too. It enters some session by a read of v, and leaves
+//! it by a write W of the key that the next session reads. That session reads W, so v is required,
+//! and the rest of the cycle shows that W is older than v.
 //!
-//! A branch (an indeterminate compare-and-set) counts as a session of its own, numbered by its chain. As a reader and as
-//! a writer, it also has the reads that precede it in its session.
+//! A branch (an indeterminate compare-and-set) counts as a session of its own, numbered by its
+//! chain. As a reader and as a writer, it also has the reads that precede it in its session.
 //!
-//! Time is O(n · k) for k sessions that read the same key. Memory is O(n) plus the clocks of one key.
+//! Time is O(n · k) for k sessions that read the same key. Memory is O(n) plus the clocks of one
+//! key.
 
 use alloc::{vec, vec::Vec};
 use core::ops::ControlFlow;
@@ -142,7 +145,8 @@ impl ReachIndex {
     }
 }
 
-/// The position in its session's chain of the last read before this write. A read by the write's own operation counts.
+/// The position in its session's chain of the last read before this write. A read by the write's
+/// own operation counts.
 fn reads_before(graph: &Graph, write: u32) -> (u32, u32) {
     let session = graph.node(write).map_or(NONE, |node| node.session);
     let (chain, position) = graph.position(write);
@@ -273,7 +277,8 @@ impl<'a> KeyChecker<'a> {
             let missed = match local {
                 None => required.first(),
                 Some(local) => {
-                    // The key's number in its own graph does not matter for a version that was written.
+                    // The key's number in its own graph does not matter for a version that was
+                    // written.
                     self.newer(self.local.version(0, local as u32), required)
                 }
             };
@@ -297,8 +302,8 @@ impl<'a> KeyChecker<'a> {
         reads.get(reads.partition_point(|it| !covers(it)))
     }
 
-    /// `node` saw `source`. `missed` had read a newer version before `entry.write`, and this session has read
-    /// `entry.write`.
+    /// `node` saw `source`. `missed` had read a newer version before `entry.write`, and this
+    /// session has read `entry.write`.
     fn violation(&self, node: u32, source: u32, missed: u32, entry: &ReachEntry) -> Violation {
         let link = |source: u32, target: u32, kind: LinkKind| Link { source, target, kind };
         let Some(version) = self.graph.writer(missed) else {

@@ -34,7 +34,8 @@
 /// assert!(map.row(Consistency::StrongSnapshotIsolation).is_some_and(|row| row.judgement.holds()));
 /// ```
 pub trait Timeout {
-    /// Begins the next check, which may use one of `parts` equal parts of the remaining time. Zero parts count as one.
+    /// Begins the next check, which may use one of `parts` equal parts of the remaining time. Zero
+    /// parts count as one.
     fn share(&mut self, parts: usize);
 
     /// Whether the share of the current check has time left.

@@ -67,8 +67,8 @@ macro_rules! objects {
         /// ```
         ///
         /// Its inputs, outputs and states are those of its model, in the variant of the same name:
-        /// `ObjectInput::Kv(KvInput::get("x"))`. No state allows an input or output of another variant. Their debug form
-        /// is that of the value inside.
+        /// `ObjectInput::Kv(KvInput::get("x"))`. No state allows an input or output of another
+        /// variant. Their debug form is that of the value inside.
         #[derive(Clone, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Object {

@@ -88,7 +88,8 @@ impl Object {
     /// with its write may also be pre-existing. So a violation is conclusive only if this list is
     /// empty, or if the whole history also violates `level` with each of these objects.
     ///
-    /// Empty for an object other than registers and stores. `None` where the evidence has too many keys to try all choices.
+    /// Empty for an object other than registers and stores. `None` where the evidence has too many
+    /// keys to try all choices.
     ///
     /// # Errors
     /// As [`History::operations`].

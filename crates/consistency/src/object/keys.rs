@@ -57,7 +57,8 @@ pub struct HistoryKeys<'a> {
 }
 
 impl Object {
-    /// Groups the operations of a history by key, as [`split_by_key`] does for typed operations. O(n log keys).
+    /// Groups the operations of a history by key, as [`split_by_key`] does for typed operations.
+    /// O(n log keys).
     ///
     /// # Errors
     /// As [`History::operations`].
@@ -117,7 +118,8 @@ impl HistoryKeys<'_> {
         self.keys.is_empty()
     }
 
-    /// Decides the key at this index, keys ascending, as [`Keys::check`](crate::linearizable::Keys::check) does.
+    /// Decides the key at this index, keys ascending, as
+    /// [`Keys::check`](crate::linearizable::Keys::check) does.
     pub fn check(
         &self,
         index: usize,

@@ -19,7 +19,8 @@ impl Object {
     /// The history as [`causal::check`] reads it: [`causal::of_operations`] for this type.
     ///
     /// # Errors
-    /// As [`causal::of_operations`]; [`NotCheckable::NotReadOrWrite`] for a model without reads and writes.
+    /// As [`causal::of_operations`]; [`NotCheckable::NotReadOrWrite`] for a model without reads and
+    /// writes.
     ///
     /// ```
     /// use consistency::Value;

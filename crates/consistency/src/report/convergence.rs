@@ -22,9 +22,9 @@ const KEYS_MAX: usize = 8;
 
 impl Report {
     /// A report on the result of [`convergence`](crate::convergence), with the last reads of all
-    /// processes ([`final_answers`](crate::properties::final_answers)). If these differ, it shows for which
-    /// processes, and since which line. `lines` maps the position of an event to its line in the
-    /// file.
+    /// processes ([`final_answers`](crate::properties::final_answers)). If these differ, it shows
+    /// for which processes, and since which line. `lines` maps the position of an event to its line
+    /// in the file.
     #[must_use]
     pub fn convergence<M: Notation>(
         title: &str,

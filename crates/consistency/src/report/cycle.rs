@@ -70,7 +70,8 @@ pub(super) fn subject(reason: &Reason) -> Vec<String> {
     if *key == Value::Nil { vec![value] } else { vec![one("key", key), value] }
 }
 
-/// Whether each arrow begins at the end of the previous one, and the last ends where the first begins.
+/// Whether each arrow begins at the end of the previous one, and the last ends where the first
+/// begins.
 pub(super) fn is_cycle(arrows: &[Arrow]) -> bool {
     let nexts = arrows.iter().cycle().skip(1);
     !arrows.is_empty() && arrows.iter().zip(nexts).all(|(arrow, next)| arrow.target == next.source)

@@ -74,7 +74,8 @@ pub(super) struct Arrow {
     pub(super) sentence: String,
 }
 
-/// The operations in the diagram, ascending: all of them, or the evidence and the operations around it.
+/// The operations in the diagram, ascending: all of them, or the evidence and the operations around
+/// it.
 pub(super) fn shown(count: usize, marked: &BTreeSet<usize>) -> Vec<usize> {
     if count <= BARS_MAX {
         return (0..count).collect();

@@ -195,7 +195,8 @@ impl Report {
         Self::of_source(title, model, &history, verdict, lines, &members)
     }
 
-    /// [`Report::linearizable`] for operations that are read one by one. `members` gives the operations of a key.
+    /// [`Report::linearizable`] for operations that are read one by one. `members` gives the
+    /// operations of a key.
     pub(crate) fn of_source<M: Notation>(
         title: &str,
         model: &M,
@@ -277,8 +278,9 @@ impl Report {
         self
     }
 
-    /// A report on a judgement of a weaker model of single operations: sequential, causal, a session guarantee. Its
-    /// witness is an order of operations that explains the outputs, or empty if the model has none.
+    /// A report on a judgement of a weaker model of single operations: sequential, causal, a
+    /// session guarantee. Its witness is an order of operations that explains the outputs, or empty
+    /// if the model has none.
     #[must_use]
     pub fn judged<M: Notation>(
         title: &str,
@@ -353,7 +355,8 @@ fn label<M: Notation>(view: &View<'_, M>, key: &M::Key, ids: &[OperationId]) -> 
 }
 
 impl<M: Notation> View<'_, M> {
-    /// Describes a violation. Returns the operations of the evidence, whose names are letters in this order.
+    /// Describes a violation. Returns the operations of the evidence, whose names are letters in
+    /// this order.
     fn violated(
         &self,
         report: &mut Report,

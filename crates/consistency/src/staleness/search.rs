@@ -165,7 +165,8 @@ impl<'a> Search<'a> {
 
         let within = self.piece.within.get(member as usize).copied().unwrap_or(0);
         let requirements = core::mem::take(&mut after.requirements);
-        // The new requirement allows the most slots, so an earlier one for at least as many members implies it.
+        // The new requirement allows the most slots, so an earlier one for at least as many members
+        // implies it.
         let new = [(within, self.slots)];
         for (prefix_len, slots) in requirements.into_iter().chain(new) {
             let missing = after.missing(prefix_len);

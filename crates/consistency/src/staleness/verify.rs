@@ -15,7 +15,8 @@ use crate::{Error, Value};
 /// latest writes before it; the initial value is the first write. O(k n).
 ///
 /// # Errors
-/// The first `Witness..` error of [`Error`] that applies; [`Error::WitnessIllegal`] for a read of an older version.
+/// The first `Witness..` error of [`Error`] that applies; [`Error::WitnessIllegal`] for a read of
+/// an older version.
 ///
 /// ```
 /// use consistency::history::OperationId;

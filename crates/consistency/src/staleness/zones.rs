@@ -158,7 +158,8 @@ impl Piece {
     }
 }
 
-/// An order of a piece, as clusters, and its staleness. It is the least staleness if that is 1 or 2.
+/// An order of a piece, as clusters, and its staleness. It is the least staleness if that is 1
+/// or 2.
 pub(super) fn best_order(clusters: &Clusters, piece: &Piece) -> (Vec<u32>, usize) {
     let by_end: Vec<u32> = (0..piece.len()).collect();
     let mut best: Option<(usize, Vec<u32>)> = None;
@@ -215,8 +216,9 @@ fn two_atomic_candidates(clusters: &Clusters, piece: &Piece) -> Vec<Vec<u32>> {
     orders
 }
 
-/// The member with the most writes that certainly lie between its write and its last read. A write certainly follows
-/// another when an operation of the other's cluster returned before it was called. O(m log m).
+/// The member with the most writes that certainly lie between its write and its last read. A write
+/// certainly follows another when an operation of the other's cluster returned before it was
+/// called. O(m log m).
 pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
     let known = || piece.members.iter().filter_map(|it| clusters.get(*it));
     let mut calls: Vec<u32> = known().map(|it| it.call).collect();

@@ -58,8 +58,8 @@ impl Adds {
 /// Checks that the last read of each process returns the sum of all adds, if it was called after
 /// they had all completed.
 ///
-/// The rule of Maelstrom's `pn-counter` and `g-counter` (`workload/pn_counter.clj`). Maelstrom marks these reads as final.
-/// Without such marks, the last operation of each process counts.
+/// The rule of Maelstrom's `pn-counter` and `g-counter` (`workload/pn_counter.clj`). Maelstrom
+/// marks these reads as final. Without such marks, the last operation of each process counts.
 pub(super) fn last_reads(
     operations: &[PlainOperation],
     finals: &[OperationId],

@@ -16,11 +16,13 @@
 //! | `nonmonotonic-poll`, `int-nonmonotonic-poll` | the offsets of a consumer increase |
 //! | `nonmonotonic-send` | the offsets of a producer increase |
 //!
-//! An `assign` lets a consumer begin anywhere in the keys that it had not been assigned before. A `subscribe` lets the
-//! brokers move a consumer at any time, so such a history has no rules on the order of polls. Offsets may have gaps.
+//! An `assign` lets a consumer begin anywhere in the keys that it had not been assigned before. A
+//! `subscribe` lets the brokers move a consumer at any time, so such a history has no rules on the
+//! order of polls. Offsets may have gaps.
 //!
-//! A poll without a recorded result may have returned any message whose send had been called. So such a message is neither
-//! `unseen` nor lost, but undecided, and the next poll of that consumer may continue anywhere further on.
+//! A poll without a recorded result may have returned any message whose send had been called. So
+//! such a message is neither `unseen` nor lost, but undecided, and the next poll of that consumer
+//! may continue anywhere further on.
 
 use alloc::{collections::BTreeMap, format, vec::Vec};
 

@@ -1,4 +1,5 @@
-//! The causal checker on the sessions of the CRDT store, under message faults, crashes and clock skew.
+//! The causal checker on the sessions of the CRDT store, under message faults, crashes and clock
+//! skew.
 
 use std::time::Duration;
 

@@ -9,7 +9,8 @@ use consistency::linearizable::replay;
 use consistency::model::{CasRegister, KeyValue, Notation};
 use consistency::{Error, Format, Limits, Value, Verdict, check_linearizable, parse};
 
-/// The environment variable that names the directory of the histories. They are not in the repository.
+/// The environment variable that names the directory of the histories. They are not in the
+/// repository.
 const DIRECTORY: &str = "CONCORD_HISTORIES";
 
 /// Each file name, and whether the history is linearizable.

@@ -1,7 +1,7 @@
 //! Sets of dots as runs of consecutive sequence numbers.
 //!
-//! `clocks::dots::DotContext` limits its runs, and so its union can fail. Here a merge must not fail, and
-//! the cancelled dots of a large set have as many runs as it has elements.
+//! `clocks::dots::DotContext` limits its runs, and so its union can fail. Here a merge must not
+//! fail, and the cancelled dots of a large set have as many runs as it has elements.
 //!
 //! Invariants: the actors are sorted, and each has at least one run. An actor's runs are sorted,
 //! non-empty and non-adjacent. So the representation is canonical.

@@ -1,4 +1,5 @@
-//! One-way delays between zones. A delay given for one direction holds for both, unless both are given.
+//! One-way delays between zones. A delay given for one direction holds for both, unless both are
+//! given.
 
 /// The matrix of delays between zones, in milliseconds.
 #[derive(Clone, Debug)]

@@ -189,7 +189,8 @@ fn folded(name: &str) -> String {
     name.split_whitespace().collect::<String>().to_lowercase()
 }
 
-/// Reads `[zones]` for the zones that nodes named: the failure probability of each, and the delays between them.
+/// Reads `[zones]` for the zones that nodes named: the failure probability of each, and the delays
+/// between them.
 pub(super) fn zones(table: &Table<'_>, zones: &mut [Zone]) -> Result<Option<Delays>, PlanError> {
     let entries = table.entries();
     let index_of = |name: &str| zones.iter().position(|zone| zone.name == name);

@@ -36,8 +36,8 @@ pub(super) struct Piece<T> {
 
 impl<T: Command> Sender<'_, T> {
     /// Builds the request that starts at `next`. A configuration entry is sent alone. Entries
-    /// cached in `shared` are reused if they start at the same index; `should_cache` caches them for the
-    /// next peer.
+    /// cached in `shared` are reused if they start at the same index; `should_cache` caches them
+    /// for the next peer.
     #[inline]
     pub(super) fn append(
         &self,

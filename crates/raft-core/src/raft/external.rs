@@ -10,8 +10,8 @@
 //!   compaction only for a durable state, and an installation changes the database first. Recovery
 //!   verifies this.
 //! - The database may be ahead of the log, as with `Config::last_applied`.
-//! - The task queue is bounded even if it is never drained: a view has one `Read` and one `Close`, a
-//!   view that was never opened leaves nothing, and each `Discard` follows a `Store`.
+//! - The task queue is bounded even if it is never drained: a view has one `Read` and one `Close`,
+//!   a view that was never opened leaves nothing, and each `Discard` follows a `Store`.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;

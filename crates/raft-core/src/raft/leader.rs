@@ -200,7 +200,8 @@ impl<T: Command> Raft<T> {
         self.send_entries(slot, &mut None, false, cx);
     }
 
-    /// Sends one peer its missing entries. `should_cache` caches them in `shared` for the next peer.
+    /// Sends one peer its missing entries. `should_cache` caches them in `shared` for the next
+    /// peer.
     fn send_entries(
         &mut self,
         slot: usize,

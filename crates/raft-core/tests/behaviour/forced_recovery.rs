@@ -51,7 +51,8 @@ fn survivor_with_lost_entry_is_not_admitted() {
     assert!(!chosen.admits(&other(2)));
 }
 
-/// Node 1 has three uncommitted entries on disk. The others have committed a different entry at index 2.
+/// Node 1 has three uncommitted entries on disk. The others have committed a different entry at
+/// index 2.
 fn with_stale_entries() -> Net {
     let mut net = Net::with(3, |config| config.kept_bytes_max(0));
     net.elect(1);

@@ -4,8 +4,8 @@
 //!
 //! - The memory limit is checked before each command that can need more memory.
 //! - Each script has its own budget.
-//! - Once the entry has taken [`ENTRY_STEPS`], its remaining commands are not executed. They get the reply [`POSTPONED`], and the server
-//!   sends them again.
+//! - Once the entry has taken [`ENTRY_STEPS`], its remaining commands are not executed. They get
+//!   the reply [`POSTPONED`], and the server sends them again.
 
 use super::keyspace::{Evictor, Keyspace};
 use super::table::{CommandSpec, find_command};
@@ -129,7 +129,8 @@ pub fn needs_memory(spec: &CommandSpec) -> bool {
 
 /// Executes a command and charges its work to the entry. Aborts the command at `spent_max`.
 pub(super) fn call_metered(keys: &mut Keyspace, call: &mut [&[u8]], out: &mut Replies<'_>) {
-    // A script restarts the meter for each of its commands, and adds its own steps. A meter without a limit would skip charges.
+    // A script restarts the meter for each of its commands, and adds its own steps. A meter without
+    // a limit would skip charges.
     keys.meter.start(keys.scripts.spent_max.saturating_sub(keys.scripts.spent).min(u64::MAX - 1));
     let spent = keys.scripts.spent;
     super::call(keys, call, out);

@@ -71,8 +71,8 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     Ok(())
 }
 
-/// For each prefix of `first`, the empty one included, a row with one bit for each byte of `second`. The bit is clear if that byte
-/// makes the common subsequence longer.
+/// For each prefix of `first`, the empty one included, a row with one bit for each byte of
+/// `second`. The bit is clear if that byte makes the common subsequence longer.
 ///
 /// H. Hyyrö, "Bit-parallel LCS-length computation revisited", 2004.
 fn rows(first: &[u8], second: &[u8]) -> Vec<u64> {

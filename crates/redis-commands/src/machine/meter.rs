@@ -6,10 +6,12 @@
 //!
 //! # Invariants
 //!
-//! - *Deterministic*: a cost decides whether a script is rolled back, so it is a replicated result, and changing one needs a new cluster
-//!   version. It depends only on the command and on what a snapshot preserves: never on leaf boundaries, sharing, capacity or listeners.
+//! - *Deterministic*: a cost decides whether a script is rolled back, so it is a replicated result,
+//!   and changing one needs a new cluster version. It depends only on the command and on what a
+//!   snapshot preserves: never on leaf boundaries, sharing, capacity or listeners.
 //! - *Charged first*: growth of the store and of the reply is charged before it is allocated.
-//! - *Sticky*: after one charge has failed, all further charges of the command fail. The command may stop half-way.
+//! - *Sticky*: after one charge has failed, all further charges of the command fail. The command
+//!   may stop half-way.
 
 #[cfg(test)]
 mod cases;
@@ -23,7 +25,8 @@ use super::values::Typed;
 use super::{Done, Error};
 use crate::Replies;
 
-/// The error of a command that would exceed the rest of its script's budget. No client sees it: the script is rolled back.
+/// The error of a command that would exceed the rest of its script's budget. No client sees it: the
+/// script is rolled back.
 pub(super) const EXHAUSTED: Error = "ERR script budget exhausted";
 
 /// The cost of advancing to the next element of a sequence.
@@ -140,7 +143,8 @@ impl Keyspace {
             .map_or(Ok(()), |text| self.meter.grow(len.saturating_sub(text.map_or(0, <[u8]>::len))))
     }
 
-    /// [`change_if`](Self::change_if) for a change that charges as it goes, and fails only when the budget is exhausted.
+    /// [`change_if`](Self::change_if) for a change that charges as it goes, and fails only when the
+    /// budget is exhausted.
     pub(super) fn change_metered<T: Typed, R>(
         &mut self,
         key: &[u8],

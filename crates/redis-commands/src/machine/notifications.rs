@@ -60,7 +60,8 @@ pub(super) struct Listening {
 
 /// The reply does not count subscribers, because it must be the same on all nodes.
 fn publish(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    // The message stays in memory until the entry ends. Its cost is the same whether or not this node has subscribers.
+    // The message stays in memory until the entry ends. Its cost is the same whether or not this
+    // node has subscribers.
     keys.meter.grow(args[1].len() + args[2].len())?;
     if keys.listening.messages {
         keys.push_message(args[0] == b"SPUBLISH", args[1], args[2]);

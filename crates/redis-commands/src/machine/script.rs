@@ -1,6 +1,7 @@
 //! Script commands: `EVAL`, `EVALSHA` and `SCRIPT`. See `functions` for `FCALL` and `FUNCTION`.
 //!
-//! Every node executes a script when it applies the script's log entry. A script ends in one of three ways:
+//! Every node executes a script when it applies the script's log entry. A script ends in one of
+//! three ways:
 //!
 //! | outcome | its writes |
 //! |---|---|

@@ -1,6 +1,7 @@
 //! Replicated settings: the part of `CONFIG SET` that applies to the whole cluster.
 //!
-//! These calls exist from cluster version 5 on. They are not in the command table, so neither clients nor scripts can send them.
+//! These calls exist from cluster version 5 on. They are not in the command table, so neither
+//! clients nor scripts can send them.
 //!
 //! | call | effect | reply |
 //! |---|---|---|

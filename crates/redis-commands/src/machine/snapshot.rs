@@ -35,7 +35,8 @@ use super::{Command, Machine, V3, V5, number};
 use crate::{Calls, CallsBuilder};
 pub use digest::{Digest, DigestScan};
 
-/// The backup of a cluster that has exceeded its memory limit begins with a `PING` of this text and the limit in bytes.
+/// The backup of a cluster that has exceeded its memory limit begins with a `PING` of this text and
+/// the limit in bytes.
 pub const LIMIT_NOTE: &str = "concord:maxmemory=";
 
 /// A copy-on-write snapshot of a [`Machine`], which yields the commands that rebuild it. The
@@ -233,8 +234,8 @@ impl Snapshot {
     }
 
     /// Returns the next keys as RESP requests (`SET`, `RPUSH`, `PEXPIREAT` and so on) that recreate
-    /// them on any Redis server, or `None` at the end. If the keys exceed the memory limit, the first
-    /// request is a `PING` that names the limit.
+    /// them on any Redis server, or `None` at the end. If the keys exceed the memory limit, the
+    /// first request is a `PING` that names the limit.
     ///
     /// ```
     /// # use redis_commands as redis_machine;

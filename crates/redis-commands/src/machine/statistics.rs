@@ -69,7 +69,8 @@ impl Statistics {
         self.script_calls.is_traced.store(is_traced, Relaxed);
     }
 
-    /// Passes the count of each command that scripts have called to `add`, and returns the calls that were traced.
+    /// Passes the count of each command that scripts have called to `add`, and returns the calls
+    /// that were traced.
     pub fn take_script_calls(&self, mut add: impl FnMut(&'static str, CallCount)) -> Option<Calls> {
         let ScriptCalls { is_pending, pending, .. } = &self.script_calls;
         if !is_pending.load(Relaxed) {

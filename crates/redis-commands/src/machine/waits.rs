@@ -38,7 +38,8 @@ use demand::{Demand, demands};
 /// How long an element is reserved for a client, unless its node sets another time.
 pub const TURN_MS: u64 = 1_000;
 
-/// The start of the reply to an `XREAD` that waits for entries after `$`. The IDs that stand for `$` follow.
+/// The start of the reply to an `XREAD` that waits for entries after `$`. The IDs that stand for
+/// `$` follow.
 pub const READ_FROM: &str = "READFROM ";
 
 /// The maximum number of queued clients. Exceeding it clears all queues.
@@ -266,9 +267,11 @@ impl Keyspace {
         self.waits.is_retry
     }
 
-    /// Records that a command has changed a key. Its queue is served when the top-level command has ended.
+    /// Records that a command has changed a key. Its queue is served when the top-level command has
+    /// ended.
     pub(super) fn signal_ready(&mut self, spec: &CommandSpec, key: &[u8]) {
-        // A stream changes with each acknowledgement, but only these commands give it unread entries.
+        // A stream changes with each acknowledgement, but only these commands give it unread
+        // entries.
         let can_supply = !spec.name.starts_with('X') || matches!(spec.name, "XADD" | "XGROUP");
         let is_new = self.waits.changed.last().is_none_or(|last| **last != *key);
         if can_supply && is_new && self.waits.queues.contains_key(key) {
@@ -276,7 +279,8 @@ impl Keyspace {
         }
     }
 
-    /// Serves the queues after a top-level command: a client's command, a whole script or a whole transaction.
+    /// Serves the queues after a top-level command: a client's command, a whole script or a whole
+    /// transaction.
     pub(super) fn serve_waiters(&mut self) {
         self.settle_receipts();
         if self.waits.is_empty() {

@@ -1,7 +1,7 @@
 //! Log compaction: early snapshots, and their pace under writes.
 //!
-//! `replica` begins a snapshot when the log has grown by the size of the last one. A node begins one
-//! earlier in three cases:
+//! `replica` begins a snapshot when the log has grown by the size of the last one. A node begins
+//! one earlier in three cases:
 //!
 //! | case | condition, since the last snapshot began |
 //! |---|---|
@@ -11,7 +11,8 @@
 //!
 //! The weight counts two snapshots, the complete one and the one that is being written. While it is
 //! written, the log grows by a fraction of its size, which the [pace](Compaction::applied) sets.
-//! Together with Raft's trailing entries and the buffers, that keeps a node near 1.5 times its limit.
+//! Together with Raft's trailing entries and the buffers, that keeps a node near 1.5 times its
+//! limit.
 //!
 //! # Invariants
 //!

@@ -101,7 +101,8 @@ impl NodeConfig {
         Self(self.0, Memory { eviction, ..self.1 }, self.2)
     }
 
-    /// Makes the node report every published message as [`Event::News`](crate::Event::News). The server does so while it has subscribers.
+    /// Makes the node report every published message as [`Event::News`](crate::Event::News). The
+    /// server does so while it has subscribers.
     #[must_use]
     pub const fn report_messages(mut self) -> Self {
         self.2.reports_messages = true;

@@ -92,7 +92,8 @@ pub(super) struct Service {
     pub(super) compaction: Compaction,
     /// A reusable buffer.
     replies: Vec<u8>,
-    /// The memory options of this node. They apply while it leads, unless the cluster has settings of its own.
+    /// The memory options of this node. They apply while it leads, unless the cluster has settings
+    /// of its own.
     pub(super) memory: Cell<Memory>,
     /// The times at which keys were used, for LRU eviction.
     uses: RefCell<AccessTimes>,
@@ -255,7 +256,8 @@ impl Service {
         let wanted = 2 * excess + growth;
         let (keys, covered) = self.uses.borrow_mut().choose(&self.machine, limit.eviction, wanted);
 
-        // Without a backlog, a limit that was lowered would be reached at once, by evicting random keys.
+        // Without a backlog, a limit that was lowered would be reached at once, by evicting random
+        // keys.
         let backlog = if covered < wanted { excess.saturating_sub(covered) } else { 0 };
         // The backlog must not grow while the limit is unchanged, or large writes would raise it.
         let (last_limit, last_backlog) = self.backlog.get();

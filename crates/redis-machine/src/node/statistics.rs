@@ -1,7 +1,9 @@
-//! Statistics of a node: the totals behind `INFO` and `/metrics`, and the warning about rejected scripts and transactions.
+//! Statistics of a node: the totals behind `INFO` and `/metrics`, and the warning about rejected
+//! scripts and transactions.
 //!
-//! The totals count what this node executes: every log entry, and the reads that it serves. They outlast the loading of a
-//! snapshot. Entries that the node replays from its own log after a restart are neither counted nor logged again.
+//! The totals count what this node executes: every log entry, and the reads that it serves. They
+//! outlast the loading of a snapshot. Entries that the node replays from its own log after a
+//! restart are neither counted nor logged again.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;

@@ -24,12 +24,14 @@
 //!
 //! Invariants:
 //!
-//! 1. A request ends only after each responsive peer has reported its counts as [`Event::Subscribers`].
+//! 1. A request ends only after each responsive peer has reported its counts as
+//!    [`Event::Subscribers`].
 //! 2. A challenge starts at most one session, so a delayed or duplicated message never restores
 //!    stale counts.
 //! 3. A node sends nothing if it has no subscribers and its peers hold no counts for it.
 //!
-//! The messages travel as [notes](super::Forward::note), which earlier releases drop: such a peer stays unresponsive.
+//! The messages travel as [notes](super::Forward::note), which earlier releases drop: such a peer
+//! stays unresponsive.
 
 mod note;
 
@@ -82,8 +84,9 @@ pub struct SubscriberCount {
 }
 
 impl Request {
-    /// Reports new counts of this node's subscribers. The request is done, without replies, when each other member has reported
-    /// them as [`Event::Subscribers`] or has not responded for a second. It needs no leader and no log entry.
+    /// Reports new counts of this node's subscribers. The request is done, without replies, when
+    /// each other member has reported them as [`Event::Subscribers`] or has not responded for a
+    /// second. It needs no leader and no log entry.
     ///
     /// ```
     /// use redis_machine::{Request, SubscriberCount, SubscriptionKind};

@@ -1,9 +1,9 @@
 //! Restore under a memory limit: a dry run decides whether the backup fits, and in which order to
 //! send its requests.
 //!
-//! A cluster checks its limit before each command or transaction, so its keys can exceed the limit by one of them, and so can its
-//! backup. A restore reaches the same state in the same way: it defers the requests that would exceed the limit to one last
-//! transaction.
+//! A cluster checks its limit before each command or transaction, so its keys can exceed the limit
+//! by one of them, and so can its backup. A restore reaches the same state in the same way: it
+//! defers the requests that would exceed the limit to one last transaction.
 //!
 //! | the backup | outcome |
 //! |---|---|
@@ -14,7 +14,8 @@
 //!
 //! # Invariants
 //!
-//! - *No eviction, no `OOM`*: before each request, and before the transaction, the keys are within the limit.
+//! - *No eviction, no `OOM`*: before each request, and before the transaction, the keys are within
+//!   the limit.
 //! - *Order*: after a deferred request, all further requests of its key are deferred.
 //! - *Bounded*: the dry run holds one value and one transaction.
 

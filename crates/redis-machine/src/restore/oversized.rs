@@ -1,7 +1,9 @@
-//! Requests of a backup that exceed the server's size limit, because their value was built by several commands or by a script.
+//! Requests of a backup that exceed the server's size limit, because their value was built by
+//! several commands or by a script.
 //!
-//! A request with several elements is halved until it fits. A single element that is still too large is uploaded in chunks to the
-//! list [`STAGING`], from which a script assembles and executes the request.
+//! A request with several elements is halved until it fits. A single element that is still too
+//! large is uploaded in chunks to the list [`STAGING`], from which a script assembles and executes
+//! the request.
 
 use super::Sink;
 use crate::VALUE_BYTES_MAX;

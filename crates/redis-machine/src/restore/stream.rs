@@ -1,7 +1,7 @@
 //! Restoring streams, including pending entries that are no longer in the stream.
 //!
-//! An *orphan* is a pending entry that was trimmed or deleted from its stream. No command creates one directly, so a stream is
-//! restored in this order:
+//! An *orphan* is a pending entry that was trimmed or deleted from its stream. No command creates
+//! one directly, so a stream is restored in this order:
 //!
 //! 1. its entries, merged with a placeholder for each orphan;
 //! 2. its groups, consumers and pending entries;
@@ -51,7 +51,8 @@ pub(super) struct StreamRestore {
     placeholders: Vec<Id>,
     first: Option<Id>,
     entries_len: u64,
-    /// The arguments of `XSETID`: the last ID, the number of entries ever added, and the greatest deleted ID.
+    /// The arguments of `XSETID`: the last ID, the number of entries ever added, and the greatest
+    /// deleted ID.
     state: Option<[Vec<u8>; 3]>,
 }
 
@@ -88,7 +89,8 @@ impl StreamRestore {
     }
 
     pub(super) fn finish<E>(self, key: &[u8], send: Sink<'_, E>) -> Result<(), E> {
-        // Leading placeholders are trimmed: `XDEL` sets the greatest deleted ID, which Redis cannot reset to 0-0.
+        // Leading placeholders are trimmed: `XDEL` sets the greatest deleted ID, which Redis cannot
+        // reset to 0-0.
         let is_leading = |id: &Id| self.first.is_none_or(|first| *id < first);
         let leading_len = self.placeholders.partition_point(is_leading);
         for &id in &self.placeholders[leading_len..] {
@@ -99,7 +101,8 @@ impl StreamRestore {
         }
 
         let Some([last, added, deleted]) = &self.state else { return Ok(()) };
-        // The last ID can be below the greatest deleted ID, but one `XSETID` cannot set both that way.
+        // The last ID can be below the greatest deleted ID, but one `XSETID` cannot set both that
+        // way.
         let greatest = if parse(deleted) > parse(last) { deleted } else { last };
         send(&[b"XSETID", key, greatest, b"ENTRIESADDED", added, b"MAXDELETEDID", deleted])?;
         if greatest == last { Ok(()) } else { send(&[b"XSETID", key, last]) }

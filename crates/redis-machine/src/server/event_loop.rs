@@ -220,7 +220,8 @@ impl EventLoop {
         }
     }
 
-    /// Executes `CLIENT` or `INFO`. Only `CLIENT UNBLOCK` needs the loop itself: it sends a request.
+    /// Executes `CLIENT` or `INFO`. Only `CLIENT UNBLOCK` needs the loop itself: it sends a
+    /// request.
     fn introspect(&mut self, slot: usize, call: &[&[u8]]) {
         match call {
             [name, word, options @ ..]

@@ -1,10 +1,10 @@
 //! Held commands: those that wait for the end of `CLIENT PAUSE`, or of a long step of the node.
 //!
-//! As in Redis, `PAUSE WRITE` holds the commands that may change data or publish a message, and an `EXEC` that contains one.
-//! A malformed command gets its error at once in any pause.
+//! As in Redis, `PAUSE WRITE` holds the commands that may change data or publish a message, and an
+//! `EXEC` that contains one. A malformed command gets its error at once in any pause.
 //!
-//! A command that inspects the node, such as `INFO`, is held while the node is busy. Otherwise it would block the thread of all
-//! connections, and with it the `PING` of a liveness probe.
+//! A command that inspects the node, such as `INFO`, is held while the node is busy. Otherwise it
+//! would block the thread of all connections, and with it the `PING` of a liveness probe.
 
 use std::time::{Duration, Instant};
 

@@ -5,7 +5,8 @@
 //! confirmation unsent, until that request completes. So the other nodes count a subscription after
 //! it has started to receive messages, but before its client gets the confirmation.
 //!
-//! Incoming: the node's thread writes the counts of other nodes into [`RemoteCounts`] before it acknowledges them.
+//! Incoming: the node's thread writes the counts of other nodes into [`RemoteCounts`] before it
+//! acknowledges them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

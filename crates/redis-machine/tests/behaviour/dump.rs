@@ -46,7 +46,8 @@ const ZIPLISTS: [(&str, &str, &str); 4] = [
     ),
 ];
 
-/// Payloads with a correct checksum that redis-server 7.0.15 rejects, and whether cluster version 4 accepts them.
+/// Payloads with a correct checksum that redis-server 7.0.15 rejects, and whether cluster version 4
+/// accepts them.
 const MALFORMED: [(&str, &str, bool); 7] = [
     (
         "duplicate field",

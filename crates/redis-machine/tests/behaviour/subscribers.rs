@@ -68,7 +68,8 @@ fn is_note(envelope: &Envelope<Message>) -> bool {
     matches!(&envelope.message, Message::Forward(forward) if forward.noted().is_some())
 }
 
-/// Reports counts at `A`, and delivers one message at a time until the request ends. Returns the notes.
+/// Reports counts at `A`, and delivers one message at a time until the request ends. Returns the
+/// notes.
 fn report(cluster: &mut Cluster<Node>, id: u64, names: &[(&str, u32)]) -> Vec<Envelope<Message>> {
     cluster.request(A, request(id, names)).unwrap();
     let mut notes = Vec::new();

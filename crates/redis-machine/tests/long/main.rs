@@ -1,6 +1,7 @@
 //! Linearizability of a list under fault injection, with requests at any node.
 //!
-//! Each write appends a unique element and returns the length. A history is linearizable if and only if
+//! Each write appends a unique element and returns the length. A history is linearizable if and
+//! only if
 //!
 //! 1. every read is a prefix of the longest one, which has no duplicates;
 //! 2. an acknowledged element is at the index that its reply implies, and a rejected one is absent;

@@ -6,11 +6,11 @@
 //!
 //! # Invariants
 //!
-//! - The machine sees commands, snapshots and reads in the order of Raft's events. A peer's snapshot replaces the commands
-//!   that still wait.
+//! - The machine sees commands, snapshots and reads in the order of Raft's events. A peer's
+//!   snapshot replaces the commands that still wait.
 //! - A command's request completes in the step that applies it.
-//! - Between steps, the machine's state is that of the entry `reached`, unless it is loading a snapshot. A snapshot is taken at
-//!   that index, however long the backlog is.
+//! - Between steps, the machine's state is that of the entry `reached`, unless it is loading a
+//!   snapshot. A snapshot is taken at that index, however long the backlog is.
 
 use core::mem;
 
@@ -56,8 +56,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
     }
 
-    /// Drops the entries of the backlog, because a peer's snapshot contains them. Applying them first could take hours, for
-    /// which the peer would have to keep its log. Their requests end as unknown.
+    /// Drops the entries of the backlog, because a peer's snapshot contains them. Applying them
+    /// first could take hours, for which the peer would have to keep its log. Their requests end as
+    /// unknown.
     #[cold]
     pub(super) fn skip_waiting_entries(&mut self) {
         self.backlog.retain(|(event, _)| !matches!(event, Event::Committed(_)));

@@ -1,4 +1,5 @@
-//! Cluster identity: this node's view of its membership, which the crate `runtime` compares with those of its peers.
+//! Cluster identity: this node's view of its membership, which the crate `runtime` compares with
+//! those of its peers.
 //!
 //! A peer may conclude from this view that a node was removed, and make it exit. So the view lists
 //! the *committed* members, and a running node counts as a member only once its addition is

@@ -57,8 +57,9 @@ impl LogGuard {
 }
 
 impl<M: Machine, W: Wire<M>> Replica<M, W> {
-    /// Like [`Recover::recover_from`], for a machine that cannot be cloned, such as one with an open
-    /// [`Database`](crate::Database). A wrapping process opens the machine in its own `recover`.
+    /// Like [`Recover::recover_from`], for a machine that cannot be cloned, such as one with an
+    /// open [`Database`](crate::Database). A wrapping process opens the machine in its own
+    /// `recover`.
     ///
     /// # Errors
     ///

@@ -13,8 +13,9 @@ impl<M: Machine, W> Replica<M, W> {
     /// Implements [`Process::shut_down`] for a wrapping process, like
     /// [`step_within`](Self::step_within) for its steps.
     ///
-    /// A request that may be in a log ends as [`Event::Unknown`]. All others are rejected with `raft_core::Refusal::Stopped`.
-    /// A [`Database`](crate::Database) gets a durable commit, unless the node stops because of an error or a panic.
+    /// A request that may be in a log ends as [`Event::Unknown`]. All others are rejected with
+    /// `raft_core::Refusal::Stopped`. A [`Database`](crate::Database) gets a durable commit, unless
+    /// the node stops because of an error or a panic.
     pub fn shut_down_within<P>(&mut self, queued: Vec<P::Request>, cx: &mut Context<'_, P>)
     where
         P: Process<Event: From<EventOf<M>>, Request: Into<Request<M::Request>>>,

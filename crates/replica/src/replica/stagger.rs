@@ -1,8 +1,9 @@
 //! Staggered snapshots: each member uses a different interval, so that they do not pause together.
 //!
-//! All members apply the same entries, so with one interval they would begin each snapshot together.
-//! An offset would not last, because a node that receives a snapshot takes over the sender's phase.
-//! With different intervals, two snapshots overlap only by chance, and the next two do not.
+//! All members apply the same entries, so with one interval they would begin each snapshot
+//! together. An offset would not last, because a node that receives a snapshot takes over the
+//! sender's phase. With different intervals, two snapshots overlap only by chance, and the next two
+//! do not.
 
 use alloc::vec::Vec;
 
@@ -12,8 +13,8 @@ use raft_core::compaction::Turn;
 use super::Replica;
 use crate::Machine;
 
-/// The range of the intervals, in thousandths. Their ratios must not be near small fractions, such as
-/// 3/4, or two members would coincide every few snapshots.
+/// The range of the intervals, in thousandths. Their ratios must not be near small fractions, such
+/// as 3/4, or two members would coincide every few snapshots.
 const SPREAD: usize = 337;
 
 impl<M: Machine, W> Replica<M, W> {

@@ -1,6 +1,7 @@
 //! Wall clock agreement: selects the clock that corrects the log's wall clock ([`Machine::clock`]).
 //!
-//! A leader polls the voters' wall clocks at the start of its term, when its own clock jumps, and every ten seconds.
+//! A leader polls the voters' wall clocks at the start of its term, when its own clock jumps, and
+//! every ten seconds.
 //!
 //! | the poll shows | the leader | corrects the log by |
 //! |---|---|---|
@@ -14,7 +15,8 @@
 //! terminate: a successor must be closer to the majority than a leader that stays, by more than the
 //! error of a reading.
 //!
-//! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases drop it.
+//! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases
+//! drop it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -110,8 +112,9 @@ impl<M: Machine, W> Replica<M, W> {
         self.machine.clock(now, agreed_wall(self.wall_clocks(cx)?.verdict?, cx.wall())?)
     }
 
-    /// Whether requests must wait, because the log's wall clock is or may be wrong. They wait for a small correction only at a
-    /// single voter, where it takes no round trip, and after a long step, which may have paused the log time.
+    /// Whether requests must wait, because the log's wall clock is or may be wrong. They wait for a
+    /// small correction only at a single voter, where it takes no round trip, and after a long
+    /// step, which may have paused the log time.
     pub(super) fn awaits_wall_clock<P: Process>(&self, now: Time, cx: &Context<'_, P>) -> bool {
         let verdict = self.wall_clocks(cx).and_then(|clocks| clocks.verdict);
         let wall = verdict.map_or(Some(cx.wall()), |verdict| agreed_wall(verdict, cx.wall()));

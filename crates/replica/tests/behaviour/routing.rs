@@ -1,4 +1,5 @@
-//! Routing: reads share rounds without becoming stale, and a forwarded write is executed at most once.
+//! Routing: reads share rounds without becoming stale, and a forwarded write is executed at most
+//! once.
 
 use std::time::Duration;
 

@@ -75,7 +75,8 @@ fn multi_part_snapshot_is_consistent() {
     assert_eq!(numbers, (1..=3_500).collect::<Vec<_>>());
 }
 
-// openraft#586, hashicorp/raft#523, dragonboat#45: an application with a database reapplied old commands.
+// openraft#586, hashicorp/raft#523, dragonboat#45: an application with a database reapplied old
+// commands.
 #[test]
 fn persistent_machine_does_not_reapply_commands() {
     let durable =

@@ -205,7 +205,8 @@ fn leader_keeps_serving_without_clock_majority() {
     }
 }
 
-/// Runs for three seconds with node 0 as the leader, and drops all probes, as an earlier release does.
+/// Runs for three seconds with node 0 as the leader, and drops all probes, as an earlier release
+/// does.
 fn run_without_probes(cluster: &mut Nodes) {
     let end = cluster.now() + 3 * SECOND;
     while cluster.now() < end {

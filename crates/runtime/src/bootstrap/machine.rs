@@ -134,7 +134,8 @@ pub enum Waiting {
     NoLeader,
     /// The leader is adding this node. The text is the reason for its last rejection, or empty.
     Leader(String),
-    /// A cluster exists, because this node has seen it or its ID is configured, but no member responds.
+    /// A cluster exists, because this node has seen it or its ID is configured, but no member
+    /// responds.
     NoMember,
     /// The node at this address belongs to another cluster than the configured or known one.
     OtherCluster(String),

@@ -175,7 +175,8 @@ mod tests {
 
     use super::*;
 
-    /// Leaders change at any time, nodes learn of that late, and reports are delayed, reordered and lost.
+    /// Leaders change at any time, nodes learn of that late, and reports are delayed, reordered and
+    /// lost.
     #[test]
     fn members_agree_on_exactly_one_id() {
         let members = [0, 1, 2].map(NodeId);

@@ -43,7 +43,8 @@ const WARNING_DELAY: Duration = Duration::from_secs(3);
 /// The maximum number of requests, and of verdicts, that a leader keeps.
 const REQUESTS_MAX: usize = 64;
 
-/// The configuration of a bootstrap by name: see [`Bootstrap::open`](crate::bootstrap::Bootstrap::open).
+/// The configuration of a bootstrap by name: see
+/// [`Bootstrap::open`](crate::bootstrap::Bootstrap::open).
 #[derive(Clone, Debug)]
 pub struct Names {
     /// The address of this node.

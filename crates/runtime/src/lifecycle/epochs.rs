@@ -10,7 +10,8 @@
 //! | a node | the token after which each of its epochs began | reports its newest epochs, and the one that the peer has requested |
 //! | its peer | a [`Mark`]: the newest token received from the node, with its epoch | checks that the report assigns the same epoch to that token |
 //!
-//! An epoch without records is dropped at the next start, so a complete copy of a data directory passes the check.
+//! An epoch without records is dropped at the next start, so a complete copy of a data directory
+//! passes the check.
 
 use serde::{Deserialize, Serialize};
 

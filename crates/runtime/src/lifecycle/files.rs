@@ -66,7 +66,8 @@ pub(super) enum Verdict {
     LostDisk { peer: NodeId },
 }
 
-/// Gives a copied data directory another cluster ID: see [`StoppedLog::fork`](crate::StoppedLog::fork).
+/// Gives a copied data directory another cluster ID: see
+/// [`StoppedLog::fork`](crate::StoppedLog::fork).
 ///
 /// # Errors
 ///
@@ -79,7 +80,8 @@ pub fn fork(files: &mut dyn Files, node: NodeId, id: NonZeroU64, seed: u64) -> R
     Verdict::clear(files)
 }
 
-/// Excludes all known peers and `others`: see [`StoppedLog::give_up_peers`](crate::StoppedLog::give_up_peers).
+/// Excludes all known peers and `others`: see
+/// [`StoppedLog::give_up_peers`](crate::StoppedLog::give_up_peers).
 ///
 /// # Errors
 ///

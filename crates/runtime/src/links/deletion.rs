@@ -1,6 +1,7 @@
 //! Detection of a data directory that is deleted or moved while its node runs.
 //!
-//! Writes to an open file still succeed then, so the node would acknowledge records that no restart can find.
+//! Writes to an open file still succeed then, so the node would acknowledge records that no restart
+//! can find.
 
 use std::io::ErrorKind;
 use std::sync::Arc;

@@ -126,7 +126,8 @@ pub(super) struct RecordHeader {
 }
 
 impl RecordHeader {
-    /// Writes the header into the first bytes of `out`, for a record at `offset` of segment `sequence`.
+    /// Writes the header into the first bytes of `out`, for a record at `offset` of segment
+    /// `sequence`.
     pub(super) fn write(&self, sequence: u64, offset: usize, out: &mut [u8]) {
         out[0..4].copy_from_slice(&(self.body_len as u32).to_le_bytes());
         out[4] = self.kind as u8;

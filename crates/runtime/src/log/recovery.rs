@@ -256,8 +256,8 @@ impl Segment {
 
     /// The bytes after the last record and its seal that are not known to be zeros.
     ///
-    /// Any of them may belong to a torn write, even where no header is readable: a second torn write
-    /// can supply the missing part of a header, and the old record would be read again.
+    /// Any of them may belong to a torn write, even where no header is readable: a second torn
+    /// write can supply the missing part of a header, and the old record would be read again.
     fn leftover(&self, end: usize) -> Range<usize> {
         let header = RecordHeader::read(self.header.sequence, &self.bytes, end);
         let is_sealed = header.is_some_and(|header| header.kind == Kind::Seal);
@@ -269,7 +269,8 @@ impl Segment {
         start..self.bytes.len().min(start + used * ZERO_PAGE.len())
     }
 
-    /// The offsets from `end` on at which a record may begin. Most of a segment is zeros, and no record has a zero at its fifth byte.
+    /// The offsets from `end` on at which a record may begin. Most of a segment is zeros, and no
+    /// record has a zero at its fifth byte.
     fn used_from(&self, end: usize) -> impl Iterator<Item = usize> {
         let bytes = &self.bytes;
         let is_used = move |page: &usize| {

@@ -83,8 +83,8 @@ impl<S: Read + Write> Stream<S> {
     }
 
     /// Reads from the socket once, through `scratch`, and appends the plain text to `out`. Returns
-    /// the number of bytes read from the socket: 0 at its end, or after the TLS closing alert. There
-    /// may be more, even if `scratch` was not filled.
+    /// the number of bytes read from the socket: 0 at its end, or after the TLS closing alert.
+    /// There may be more, even if `scratch` was not filled.
     ///
     /// # Errors
     ///

@@ -2,12 +2,13 @@
 //!
 //! `curl -X PUT localhost:21411/transfers/key-1 --json '{"to": "ann", "amount": 100}'`
 //! deposits once for each key, and `curl localhost:21412/balances` reads at another node.
-//! `curl localhost:21413/backup -o ledger.backup` takes a backup, and the program restores the one that
-//! is its argument. `/metrics` is for Prometheus.
+//! `curl localhost:21413/backup -o ledger.backup` takes a backup, and the program restores the one
+//! that is its argument. `/metrics` is for Prometheus.
 //!
-//! `ledger ID DIRECTORY` runs one node that keeps its data. After the first start, and after a restore,
-//! state the cluster ID: set `LEDGER_CLUSTER_ID` to the output of `curl localhost:21411/cluster-id`
-//! for every node. None of them then founds an empty cluster after losing its disk.
+//! `ledger ID DIRECTORY` runs one node that keeps its data. After the first start, and after a
+//! restore, state the cluster ID: set `LEDGER_CLUSTER_ID` to the output of
+//! `curl localhost:21411/cluster-id` for every node. None of them then founds an empty cluster
+//! after losing its disk.
 
 mod ledger;
 mod server;

@@ -1,4 +1,5 @@
-//! The example `ledger` as real processes, through kills, a join, a removal, an upgrade and a restore.
+//! The example `ledger` as real processes, through kills, a join, a removal, an upgrade and a
+//! restore.
 //!
 //! Clients retry each transfer with its idempotency key until it succeeds. Every transfer moves one
 //! unit to the client's own account, so its reply shows whether all earlier ones applied exactly

@@ -7,7 +7,8 @@
 //! Instead of seeds it takes sequences of an operator's actions, such as `running:2` or
 //! `founding:4`: see the README of `simulator-lifecycle`.
 //!
-//! Without arguments it runs a few seeds in memory. It exits with 1 at the first violation, and with 2 for wrong arguments.
+//! Without arguments it runs a few seeds in memory. It exits with 1 at the first violation, and
+//! with 2 for wrong arguments.
 
 mod campaigns;
 

@@ -1,7 +1,7 @@
 //! The format of a backup: a first line, and frames with the entries of a snapshot.
 //!
-//! `docs/backup.md` describes it byte by byte. The checksum of a frame covers all earlier frames too,
-//! so it also detects one that is lost, repeated or taken from another backup.
+//! `docs/backup.md` describes it byte by byte. The checksum of a frame covers all earlier frames
+//! too, so it also detects one that is lost, repeated or taken from another backup.
 //!
 //! # Invariants
 //!

@@ -34,7 +34,8 @@ use crate::error::Unrecoverable;
 use crate::machine::StateMachine;
 use crate::server::Settings;
 
-/// The first record of a seed. Raft never writes it, because it stores only a ballot that has changed.
+/// The first record of a seed. Raft never writes it, because it stores only a ballot that has
+/// changed.
 const BEGINNING: Record<Entry> = Record::Ballot { term: Term(0), vote: None };
 
 /// [`Checkpoint::commands`] of a state on disk.

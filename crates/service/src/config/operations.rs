@@ -21,7 +21,8 @@ impl Config {
     /// has a different backup, or none.
     ///
     /// The option can stay in the configuration. It has no effect at a node that has a log, or that
-    /// joins a cluster, and the file need not exist then. See [`Status::origin`](crate::Status::origin).
+    /// joins a cluster, and the file need not exist then. See
+    /// [`Status::origin`](crate::Status::origin).
     pub fn restore(mut self, backup: impl Into<PathBuf>) -> Self {
         self.backup = Some(backup.into());
         self
@@ -43,8 +44,8 @@ impl Config {
     }
 
     /// Fences this node while its state [differs](crate::docs::divergence) from that of a majority:
-    /// it rejects reads and writes, is not ready, and does not lead. Set it on all nodes. By default
-    /// a diverged node keeps serving, and leads while no other voter can.
+    /// it rejects reads and writes, is not ready, and does not lead. Set it on all nodes. By
+    /// default a diverged node keeps serving, and leads while no other voter can.
     pub const fn fence_diverged(mut self) -> Self {
         self.limits.fences_diverged = true;
         self

@@ -33,8 +33,8 @@ use crate::entry::Entry;
 use crate::error::Halt;
 use crate::{Commit, DiskError};
 
-/// An incoming database gets a durable commit after this many bytes. That bounds the last fsync, and
-/// what the database keeps in memory.
+/// An incoming database gets a durable commit after this many bytes. That bounds the last fsync,
+/// and what the database keeps in memory.
 const UNSYNCED_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Store {

@@ -22,8 +22,8 @@
 //!   start of a node cannot replace the session, or the version, of its present start.
 //! - The cluster version never exceeds the version of an open session.
 //! - From entry version 2 on, no row above depends on the size of a reply.
-//! - An ID is reserved for one node until the node is removed, and *retired* from then on. An ID that
-//!   was reserved before entry version 3 stays reserved.
+//! - An ID is reserved for one node until the node is removed, and *retired* from then on. An ID
+//!   that was reserved before entry version 3 stays reserved.
 
 mod rows;
 

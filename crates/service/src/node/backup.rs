@@ -14,8 +14,8 @@ use crate::{Backup, BackupError, Error, Node, Reason, Recovery, Replicated, Verd
 
 impl<S: Replicated> Node<S> {
     /// Writes a backup of the cluster, and returns the flushed writer. Any node can take one, and
-    /// writes continue meanwhile. It has every write that completed before the call, the idempotency
-    /// keys, the version and the log time: see the [guide](crate::docs::backup).
+    /// writes continue meanwhile. It has every write that completed before the call, the
+    /// idempotency keys, the version and the log time: see the [guide](crate::docs::backup).
     ///
     /// `writer` is used on a thread of its own, and may block.
     ///
@@ -75,7 +75,8 @@ impl<S: Replicated> Node<S> {
     ///
     /// # Errors
     ///
-    /// The directory is in use, empty or damaged, this build cannot apply its log, or the writer fails.
+    /// The directory is in use, empty or damaged, this build cannot apply its log, or the writer
+    /// fails.
     pub fn force_recovery(
         directory: impl AsRef<Path>,
         mut writer: impl Write,

@@ -5,9 +5,9 @@ use crate::server::{Operation, Query};
 use crate::{Context, Error, Node, Reason, Replicated};
 
 impl<S: Replicated> Node<S> {
-    /// Like [`read`](Self::read). The query also gets the position of the state: the index, log time
-    /// and cluster version after the last applied entry. While a timer is set, a cluster with a
-    /// leader appends an entry at least every 5 s; otherwise only writes advance that time.
+    /// Like [`read`](Self::read). The query also gets the position of the state: the index, log
+    /// time and cluster version after the last applied entry. While a timer is set, a cluster with
+    /// a leader appends an entry at least every 5 s; otherwise only writes advance that time.
     ///
     /// # Errors
     ///
@@ -19,8 +19,8 @@ impl<S: Replicated> Node<S> {
         self.query_with_context(Operation::Read, query).await
     }
 
-    /// Like [`read_stale`](Self::read_stale), once this node has applied the entry `index`. The query
-    /// gets the position of the state, as in [`read_with_context`](Self::read_with_context).
+    /// Like [`read_stale`](Self::read_stale), once this node has applied the entry `index`. The
+    /// query gets the position of the state, as in [`read_with_context`](Self::read_with_context).
     ///
     /// To read your own write at any node, return [`Context::index`] in its reply, and pass that.
     /// For monotonic reads, pass the index that your last query saw. With 0 it does not wait.

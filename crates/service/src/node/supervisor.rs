@@ -2,7 +2,8 @@
 //!
 //! It samples the links, and stops the runtime. It also times out requests that
 //! the server never sees: before the cluster has formed, and while the node hangs. A node
-//! without an ID has no runtime until its bootstrap has found one, and the supervisor waits for that.
+//! without an ID has no runtime until its bootstrap has found one, and the supervisor waits for
+//! that.
 
 use std::collections::BTreeMap;
 use std::mem;
@@ -343,7 +344,8 @@ impl Supervisor {
             return;
         };
 
-        // A peer can have a link in each direction. The outgoing one is listed first, and takes precedence.
+        // A peer can have a link in each direction. The outgoing one is listed first, and takes
+        // precedence.
         let links = status.links.into_iter().rev().map(|link| (link.peer.0, link.down));
         let links: BTreeMap<_, _> = links.collect();
         let mut view = lock(&self.shared.view);

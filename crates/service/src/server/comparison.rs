@@ -9,8 +9,8 @@
 //!
 //! # Invariants
 //!
-//! - *No false alarm*: only builds of one `VERSION` compare their digests. Another version may encode an
-//!   equal state differently. A note has the rows of one definition of the digest.
+//! - *No false alarm*: only builds of one `VERSION` compare their digests. Another version may
+//!   encode an equal state differently. A note has the rows of one definition of the digest.
 //! - *Earlier releases see nothing*: the entry is proposed only once its entry version is in force.
 
 use replica::comparison::{Comparison, Comparisons};

@@ -29,8 +29,8 @@ impl<D: Inspect> LateView<D> {
         Ok(Self { view: service.view()?, expected, parts: Vec::new(), commits: 0 })
     }
 
-    /// Reads more parts after a commit, and returns whether the view has ended. `scratch` is a directory
-    /// for a database.
+    /// Reads more parts after a commit, and returns whether the view has ended. `scratch` is a
+    /// directory for a database.
     pub(super) fn advance(&mut self, scratch: &Path) -> Result<bool, DiskError> {
         self.commits += 1;
         if self.commits < COMMITS_BEFORE_FIRST_PART {

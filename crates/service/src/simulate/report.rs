@@ -31,7 +31,8 @@ pub struct Report {
     pub databases_rolled_back: u64,
     /// Runs that began from a backup.
     pub restores: u64,
-    /// Comparisons of digests in which a majority agreed. It is zero for a database without a digest.
+    /// Comparisons of digests in which a majority agreed. It is zero for a database without a
+    /// digest.
     pub comparisons: u64,
     /// Runs from empty data directories, in which nodes are added, replaced, moved and copied.
     /// The other figures do not include them.

@@ -11,9 +11,9 @@
 //! | 0 | sessions alone prevent duplicates; some writes have keys, which expire and fill the table | all writes have keys, and are repeated at other nodes |
 //! | 1 | fixed members | in an ordinary run, a spare node is added, and any node is removed |
 //!
-//! Unless the run has load, the nodes compare their digests in a third of the seeds, and in those that
-//! apply entries in batches. One seed in seven begins from a backup.
-//! One ordinary run in seven also uses the operator's `controls`.
+//! Unless the run has load, the nodes compare their digests in a third of the seeds, and in those
+//! that apply entries in batches. One seed in seven begins from a backup. One ordinary run in seven
+//! also uses the operator's `controls`.
 //!
 //! A run with an upgrade begins at the newest entry version, as the guide demands; the others agree
 //! on it first.

@@ -1,7 +1,7 @@
 //! Naming the variant of a command or a reply, such as `Ack` or `Err(Expired)`.
 //!
-//! A type passes all its variant names to the deserializer, so the report can also list those that never
-//! occurred. The variant of a value is read from its encoding.
+//! A type passes all its variant names to the deserializer, so the report can also list those that
+//! never occurred. The variant of a value is read from its encoding.
 
 use std::collections::BTreeMap;
 

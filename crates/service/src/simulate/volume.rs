@@ -4,8 +4,9 @@
 //! real files, so those exist while it is open: they are unpacked from one simulated file, the
 //! *image*, and packed into it at each durable commit and just before the database is closed.
 //!
-//! So a crash leaves a database as it was at its last durable commit, or as after `kill -9`: it gets
-//! no chance to flush. The name of a new image is durable only after an fsync of its directory.
+//! So a crash leaves a database as it was at its last durable commit, or as after `kill -9`: it
+//! gets no chance to flush. The name of a new image is durable only after an fsync of its
+//! directory.
 //!
 //! | fault | the node |
 //! |---|---|

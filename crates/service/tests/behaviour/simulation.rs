@@ -84,8 +84,8 @@ fn violation<const BUG: u8>() -> Violation {
     simulate::<Bank<BUG>>(1, command).unwrap_err()
 }
 
-/// These seeds cover retries and membership changes in each combination, a seed with batches, a slow network and load.
-/// `CONCORD_SEEDS` lengthens the campaigns.
+/// These seeds cover retries and membership changes in each combination, a seed with batches, a
+/// slow network and load. `CONCORD_SEEDS` lengthens the campaigns.
 fn seeds() -> Range<u64> {
     std::env::var("CONCORD_SEEDS").map_or(0..11, |seeds| 0..seeds.parse().unwrap())
 }

@@ -18,9 +18,9 @@ use crate::{
     Workload,
 };
 
-/// A builder for [`simulate`](crate::simulate) with further options: comparing replicas and snapshots,
-/// retrying requests, a new configuration at each start, and an [`Environment`]. `S` is the type
-/// of the compared state.
+/// A builder for [`simulate`](crate::simulate) with further options: comparing replicas and
+/// snapshots, retrying requests, a new configuration at each start, and an [`Environment`]. `S` is
+/// the type of the compared state.
 ///
 /// ```
 /// use simulator::{Campaign, Specification};
@@ -83,7 +83,8 @@ enum Nodes<'a, C> {
 }
 
 impl<'a, P: Simulated> Campaign<'a, P> {
-    /// Creates a campaign in which `configs[i]` configures `NodeId(i)`, in every run and after every restart.
+    /// Creates a campaign in which `configs[i]` configures `NodeId(i)`, in every run and after
+    /// every restart.
     pub fn new(configs: &'a [P::Config]) -> Self {
         Self::with_nodes(Nodes::Fixed(configs))
     }
@@ -119,7 +120,8 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     /// The process must have one log, and report each committed entry that it applies with
     /// [`Context::applying`](transport::Context::applying), as the crate `replica` does. If it
     /// reports none, the result is unknown.
-    /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so that a step applies one entry.
+    /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so
+    /// that a step applies one entry.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
         let Self { nodes, trial, latency, environment, with_plan, has_retries, operator, .. } =
             self;
@@ -140,17 +142,19 @@ impl<'a, P: Simulated> Campaign<'a, P> {
 }
 
 impl<'a, P: Simulated, S> Campaign<'a, P, S> {
-    /// Checks a snapshot after each log entry; call [`compare_replicas`](Campaign::compare_replicas) first. `restored` receives a node
-    /// and the index of the entry, loads a snapshot of the node into an empty machine, and returns that machine's state. A state that
-    /// differs from the node's is a `snapshot` violation.
+    /// Checks a snapshot after each log entry; call
+    /// [`compare_replicas`](Campaign::compare_replicas) first. `restored` receives a node and the
+    /// index of the entry, loads a snapshot of the node into an empty machine, and returns that
+    /// machine's state. A state that differs from the node's is a `snapshot` violation.
     pub fn compare_snapshots(mut self, restored: impl Fn(&P, u64) -> S + 'a) -> Self {
         self.comparison.restored = Some(Box::new(restored));
         self
     }
 
-    /// Lets a client whose request has an unknown outcome send the same request to the next node, up to eight times. During the
-    /// chaos phase, clients also drop one response in four. The history has one operation for all attempts, so a service that executes
-    /// a request twice is not linearizable.
+    /// Lets a client whose request has an unknown outcome send the same request to the next node,
+    /// up to eight times. During the chaos phase, clients also drop one response in four. The
+    /// history has one operation for all attempts, so a service that executes a request twice is
+    /// not linearizable.
     pub const fn retry_requests(mut self) -> Self {
         self.has_retries = true;
         self

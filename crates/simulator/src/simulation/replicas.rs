@@ -5,8 +5,9 @@
 //! | `divergence` | the node's state equals that of the first node that applied the entry |
 //! | `snapshot` | the node's snapshot, loaded into an empty machine, gives the node's state |
 //!
-//! A step applies one entry, so the first violation names the first entry after which the node differs. A node that loads a
-//! snapshot is compared after its next entry, and the violation says that it has skipped entries.
+//! A step applies one entry, so the first violation names the first entry after which the node
+//! differs. A node that loads a snapshot is compared after its next entry, and the violation says
+//! that it has skipped entries.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};

@@ -36,11 +36,11 @@ pub struct FifoConfig<C> {
     /// ends the session, and becomes the first message of the next. Must be positive. Default:
     /// 65,536.
     pub unacknowledged_max: usize,
-    /// The same limit in bytes, as estimated by [`Weigh`](crate::fifo::Weigh). Must be positive. Default:
-    /// 64 MiB.
+    /// The same limit in bytes, as estimated by [`Weigh`](crate::fifo::Weigh). Must be positive.
+    /// Default: 64 MiB.
     pub unacknowledged_bytes_max: usize,
-    /// The maximum size of one message, as estimated by [`Weigh`](crate::fifo::Weigh). A larger message
-    /// is dropped, and the client is notified. The network must accept
+    /// The maximum size of one message, as estimated by [`Weigh`](crate::fifo::Weigh). A larger
+    /// message is dropped, and the client is notified. The network must accept
     /// [`FRAME_BYTES`](crate::fifo::FRAME_BYTES) more than this. Must be positive. Default: 1 MiB
     /// including that overhead.
     pub message_bytes_max: usize,

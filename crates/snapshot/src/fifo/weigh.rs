@@ -1,7 +1,7 @@
 //! Message size estimates for the byte limits of FIFO channels.
 
-/// Estimates the size of a message for the byte limits of [`FifoConfig`](crate::fifo::FifoConfig). Like
-/// [`Recorder`](crate::Recorder), it is implemented on a separate type.
+/// Estimates the size of a message for the byte limits of [`FifoConfig`](crate::fifo::FifoConfig).
+/// Like [`Recorder`](crate::Recorder), it is implemented on a separate type.
 ///
 /// ```
 /// use snapshot::fifo::Weigh;

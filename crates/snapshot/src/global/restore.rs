@@ -38,8 +38,9 @@ impl<S, M> GlobalSnapshot<S, M> {
         Ok(parts.map(|(node, part)| (node, CheckedConfig { id, part })).collect())
     }
 
-    /// Returns the configuration of a [`Restored`](crate::restore::Restored) process for each of `members`.
-    /// Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used disk.
+    /// Returns the configuration of a [`Restored`](crate::restore::Restored) process for each of
+    /// `members`. Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used
+    /// disk.
     ///
     /// `convert` turns the recorded state of a node into the configuration and records from which
     /// its process recovers.

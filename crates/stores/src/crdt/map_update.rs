@@ -119,7 +119,8 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
             MapUpdate::Clear => self.clear_observed(actor, &context),
         })?;
 
-        // The state has all updates of this actor, so the markers of its removed counters can be dropped.
+        // The state has all updates of this actor, so the markers of its removed counters can be
+        // dropped.
         self.compact(actor);
         Ok(())
     }

@@ -2,9 +2,9 @@
 //!
 //! # One context for all parts
 //!
-//! Each field of a tuple and each value of a `BTreeMap` counts the dots of an actor independently. A store's
-//! [`Writer`] makes a part continue above the actor's last dot in *any* part. The union of their
-//! read contexts then covers, in each part, exactly the updates that were read.
+//! Each field of a tuple and each value of a `BTreeMap` counts the dots of an actor independently.
+//! A store's [`Writer`] makes a part continue above the actor's last dot in *any* part. The union
+//! of their read contexts then covers, in each part, exactly the updates that were read.
 
 use clocks::{Actor, ClockError, HlcStamp};
 use transport::NodeId;

@@ -273,9 +273,9 @@ impl Config {
         self
     }
 
-    /// The maximum size of a message in bytes of `transport::codec::Bincode`. The codec's frame limit must
-    /// be at least this. A key is sent with all its siblings, which may be `value_bytes_max` bytes
-    /// per member.
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`. The codec's frame
+    /// limit must be at least this. A key is sent with all its siblings, which may be
+    /// `value_bytes_max` bytes per member.
     ///
     /// ```
     /// use stores::eventual::Config;

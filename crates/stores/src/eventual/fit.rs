@@ -17,7 +17,8 @@ pub(super) struct WriteLimits {
     pub(super) key_bytes_max: usize,
     pub(super) siblings_max: usize,
     pub(super) value_bytes_max: usize,
-    /// The limit of a CRDT that has merged beyond `value_bytes_max`. For opaque values both are equal.
+    /// The limit of a CRDT that has merged beyond `value_bytes_max`. For opaque values both are
+    /// equal.
     pub(super) merged_bytes_max: usize,
 }
 

@@ -15,7 +15,8 @@ use super::{
 };
 
 impl EventualStore {
-    /// Sends the versions to every peer as soon as they are durable. Anti-entropy repairs lost messages.
+    /// Sends the versions to every peer as soon as they are durable. Anti-entropy repairs lost
+    /// messages.
     pub(super) fn replicate(&self, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         for peer in self.config.peers() {
             let message = self.versions_message(vec![item.clone()], false);

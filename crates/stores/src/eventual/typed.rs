@@ -62,10 +62,11 @@
 //! read a key in the session before you remove from it; [`Session::has_context`] shows whether that
 //! is needed.
 //!
-//! With or without a context, a remove cancels everything that its session has read. So a merge of two
-//! tokens drops a context if the other token may have evicted a later one. A token lists its last 32
-//! evictions, in about 500 bytes. If it has had more since the two diverged, every context that only
-//! one of them has may be dropped. The keys of a token from cluster version 0 count as evicted.
+//! With or without a context, a remove cancels everything that its session has read. So a merge of
+//! two tokens drops a context if the other token may have evicted a later one. A token lists its
+//! last 32 evictions, in about 500 bytes. If it has had more since the two diverged, every context
+//! that only one of them has may be dropped. The keys of a token from cluster version 0 count as
+//! evicted.
 //!
 //! # Sessions
 //!
@@ -93,10 +94,10 @@
 //! requests without a session are unaffected. The same token works again when the member returns.
 //!
 //! One read can add several keys: a value keeps the dependencies that were unconfirmed when it was
-//! written, about eight for a busy writer. A node only caches which writes are stable, for 65,536 to
-//! 131,072 keys, and forgets them in a restart. If another member is then down, as in a rolling
-//! restart, even a new session that reads old data can reach the limit after about 30 keys. Retry at a
-//! node that has not restarted, or raise `session_keys_max`.
+//! written, about eight for a busy writer. A node only caches which writes are stable, for 65,536
+//! to 131,072 keys, and forgets them in a restart. If another member is then down, as in a rolling
+//! restart, even a new session that reads old data can reach the limit after about 30 keys. Retry
+//! at a node that has not restarted, or raise `session_keys_max`.
 //!
 //! A [merged token](Session#concurrent-requests) may exceed the limit. Its request waits while the
 //! node confirms up to 32,768 writes at a time, and the response has a token within the limit. If
@@ -120,9 +121,9 @@
 //! removed counters. If the key has updates that the session has not read, it stays, and the
 //! response has its value, which may be empty.
 //!
-//! A `BTreeMap` keeps its entries that contain an `OrMap`, because they remember what was removed. If
-//! the key is written again before the purge, they remain, empty, and count towards its size. Nest
-//! `OrMap`s instead where the entries come and go.
+//! A `BTreeMap` keeps its entries that contain an `OrMap`, because they remember what was removed.
+//! If the key is written again before the purge, they remain, empty, and count towards its size.
+//! Nest `OrMap`s instead where the entries come and go.
 //!
 //! A session never sees a value again after it has deleted it or seen it deleted, unless a
 //! concurrent update keeps it. A deleted key stores no token, however: its reader does not inherit
@@ -140,12 +141,12 @@
 //! removes, until it is within the limit again.
 //!
 //! A counter that is removed from a map leaves a marker for each other node that added to it, until
-//! that node next updates the key. Markers count towards the limit, so a full map that was cleared or
-//! deleted may at first accept updates only at the nodes that had filled it. A delete whose markers
-//! would exceed even the size of a merged value keeps only the earlier ones. A concurrent addition
-//! then keeps its node's part of that counter, as with a plain `Counter`; what was removed before
-//! stays removed. Such a delete also drops the entries of a `BTreeMap` that have no marker. If the
-//! earlier markers alone do not fit, the delete is rejected, because it would restore their
+//! that node next updates the key. Markers count towards the limit, so a full map that was cleared
+//! or deleted may at first accept updates only at the nodes that had filled it. A delete whose
+//! markers would exceed even the size of a merged value keeps only the earlier ones. A concurrent
+//! addition then keeps its node's part of that counter, as with a plain `Counter`; what was removed
+//! before stays removed. Such a delete also drops the entries of a `BTreeMap` that have no marker.
+//! If the earlier markers alone do not fit, the delete is rejected, because it would restore their
 //! amounts. Try a node that added to those counters, or raise the limits.
 //!
 //! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
@@ -171,8 +172,8 @@
 //!
 //! # Upgrades
 //!
-//! *Cluster version 1* has read contexts, resets, oversized values and the dropping of dependencies.
-//! It takes effect automatically once every member has announced that it supports the
+//! *Cluster version 1* has read contexts, resets, oversized values and the dropping of
+//! dependencies. It takes effect automatically once every member has announced that it supports the
 //! version, which in a new cluster takes one round trip, and stays in force across restarts and
 //! outages. Until then the store writes and sends only what nodes of version 0 can read: updates
 //! have no context, every type is deleted as if it had no reset, and tokens only grow.

@@ -211,8 +211,8 @@ impl<Q> Config<Q> {
         Ok(self)
     }
 
-    /// The maximum size of a message in bytes of `transport::codec::Bincode`. The codec's frame limit must
-    /// be at least this.
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`. The codec's frame
+    /// limit must be at least this.
     ///
     /// ```
     /// use stores::partial::Config;

@@ -8,8 +8,9 @@ use super::versions::{OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
 use super::{Config, OperationName, Purges, Replica, Timestamp, Version};
 use crate::pages::{self, Role};
 
-/// A record of a node's write-ahead log. Recovery accepts the records in the order in which they were
-/// written, with or without those that a checkpoint replaces, or with the latest checkpoint first.
+/// A record of a node's write-ahead log. Recovery accepts the records in the order in which they
+/// were written, with or without those that a checkpoint replaces, or with the latest checkpoint
+/// first.
 ///
 /// ```
 /// use stores::strong::{Config, Record, Store, Timestamp, Version};

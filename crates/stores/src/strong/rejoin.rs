@@ -24,15 +24,15 @@
 //! that held a version holds it again before the next loss.
 //!
 //! Likewise, the purge leader drops nothing in the purge during which it learns of the loss. An
-//! earlier purge had its tombstones on every member before the copy began, and a later one waits for
-//! the node. So the node copies no value whose tombstone is purged without it.
+//! earlier purge had its tombstones on every member before the copy began, and a later one waits
+//! for the node. So the node copies no value whose tombstone is purged without it.
 //!
 //! # No timestamp or purge number is reused
 //!
-//! The *counters* of a disk are those of its versions and of its floor, and its purge number. Before
-//! a member sends versions to a rejoining node, it durably raises its *reservation* to `GAP` above
-//! its counters and its last reservation. The node adopts the highest reservation as its floor, and
-//! numbers its writes and purges above that.
+//! The *counters* of a disk are those of its versions and of its floor, and its purge number.
+//! Before a member sends versions to a rejoining node, it durably raises its *reservation* to `GAP`
+//! above its counters and its last reservation. The node adopts the highest reservation as its
+//! floor, and numbers its writes and purges above that.
 //!
 //! **A member never uses its own reservation.** A delayed `Copy` can raise it at any time, without
 //! any other node learning of that, so it would be lost with the member's disk.
@@ -54,9 +54,9 @@
 //!
 //! # Mixed clusters
 //!
-//! A node of release 0.1.1 or earlier exchanges the same messages, but raises its own floor in place
-//! of a reservation. The claim covers the loss of its disk only if a peer knows that floor, as it
-//! does after the node's next acknowledged write. The rules for purges need a newer leader.
+//! A node of release 0.1.1 or earlier exchanges the same messages, but raises its own floor in
+//! place of a reservation. The claim covers the loss of its disk only if a peer knows that floor,
+//! as it does after the node's next acknowledged write. The rules for purges need a newer leader.
 
 use alloc::vec::Vec;
 

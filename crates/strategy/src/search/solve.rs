@@ -478,7 +478,8 @@ mod tests {
             let pair = |first: u64, step: u64| (1 << first | 1 << ((first + step) % 5)) as Set;
             let mut least: Vec<Set> = (0..4).map(|_| pair(draw(5), 1 + draw(4))).collect();
             if round == 1 {
-                // Two of b, c and d, or a and b: no minimal set that survives a failure has a and b.
+                // Two of b, c and d, or a and b: no minimal set that survives a failure has a and
+                // b.
                 least = [0b110, 0b1010, 0b1100, 0b11].to_vec();
             }
             let above =

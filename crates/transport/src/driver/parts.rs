@@ -30,8 +30,8 @@ impl From<Time> for Now {
 /// A task for the caller of [`Driver::next_output`](super::Driver::next_output).
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Output<E, R> {
-    /// Append a record to the write-ahead log. [`Disk::append`](crate::environment::Disk::append) takes the same
-    /// three values.
+    /// Append a record to the write-ahead log. [`Disk::append`](crate::environment::Disk::append)
+    /// takes the same three values.
     Write {
         /// The token of the record, to be stored with it.
         token: Token,

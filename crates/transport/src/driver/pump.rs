@@ -71,7 +71,8 @@ impl<P: Process> Driver<P> {
     /// returns `None`.
     ///
     /// A message that the transport rejects is [dropped](Self::dropped), as a network may do. An
-    /// I/O error also causes a [warning](Self::next_warning), once until a send to that peer succeeds.
+    /// I/O error also causes a [warning](Self::next_warning), once until a send to that peer
+    /// succeeds.
     ///
     /// [`Output::Sync`] comes after all other outputs, so one fsync covers a whole batch, and
     /// messages that need no record leave before it.

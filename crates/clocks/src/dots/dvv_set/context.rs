@@ -10,9 +10,9 @@ use crate::{ClockError, Dot, VersionVector};
 
 /// The causal context of a read: the writes to a key that a client has seen.
 ///
-/// [`DvvSet::context`](crate::dots::DvvSet::context) creates it, and the client returns it with its next
-/// write to overwrite those values. It has no `tick`, so it cannot contain an event that no server
-/// knows.
+/// [`DvvSet::context`](crate::dots::DvvSet::context) creates it, and the client returns it with its
+/// next write to overwrite those values. It has no `tick`, so it cannot contain an event that no
+/// server knows.
 ///
 /// It does not include the client's own write. That write's dot may follow concurrent writes at the
 /// same server, and including it would overwrite those too. To cover its own write, a client reads

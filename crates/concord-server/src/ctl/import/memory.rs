@@ -1,7 +1,8 @@
-//! The pass before the first write of an import: estimates whether the keys fit under the memory limit.
+//! The pass before the first write of an import: estimates whether the keys fit under the memory
+//! limit.
 //!
-//! The source reports the size of a collection in its own encoding, so the estimate can be too high.
-//! That is why the import only warns, and detects the actual `OOM` or eviction later.
+//! The source reports the size of a collection in its own encoding, so the estimate can be too
+//! high. That is why the import only warns, and detects the actual `OOM` or eviction later.
 
 use std::io;
 

@@ -78,7 +78,8 @@ fn find_orphans(
     staging: &[u8],
 ) -> Result<RestoreScan, Failure> {
     let mut scan = RestoreScan::default();
-    // The estimate of an entry's size includes the groups, and is far too high for a trimmed stream.
+    // The estimate of an entry's size includes the groups, and is far too high for a trimmed
+    // stream.
     let lookups = key.part_elements().max(16) as usize;
     for group in groups.list() {
         each_part(source, key, Some(name_of(group)), &mut |source, _, pending| {

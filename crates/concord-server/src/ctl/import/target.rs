@@ -1,8 +1,8 @@
 //! The cluster's side of an import.
 //!
 //! The reader of a key describes each part of it twice: as a *write* that creates it, and as a
-//! *check*, a read with its expected reply. The copy pass sends only the writes, and the verify pass
-//! only the checks. Both are queued, and each queue of writes is one transaction.
+//! *check*, a read with its expected reply. The copy pass sends only the writes, and the verify
+//! pass only the checks. Both are queued, and each queue of writes is one transaction.
 //!
 //! | value | how it becomes visible atomically |
 //! |---|---|
@@ -286,7 +286,8 @@ fn results(mut replies: Vec<Reply>, len: usize) -> io::Result<Vec<Reply>> {
     let rejected = replies.into_iter().find(|reply| matches!(reply, Reply::Error(_)));
     match (rejected, last) {
         (None, Reply::List(results)) if results.len() == len => Ok(results),
-        // The script that assembles a huge element can exceed its budget, and would at each attempt.
+        // The script that assembles a huge element can exceed its budget, and would at each
+        // attempt.
         (None, Reply::Error(text)) if text.starts_with("EXECABORT") && !text.contains("OOM") => {
             Ok((0..len).map(|_| Reply::Error(text.clone())).collect())
         }

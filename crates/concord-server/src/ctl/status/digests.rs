@@ -81,7 +81,8 @@ pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
     }
 }
 
-/// The problem with a node's state, if any. `requested`: the entry of a comparison in which it had to take part.
+/// The problem with a node's state, if any. `requested`: the entry of a comparison in which it had
+/// to take part.
 pub(super) fn problem(report: Option<&Report>, requested: Option<u64>) -> Option<String> {
     let (verdict, at) = report.map_or(("", 0), |it| (it.verdict.as_str(), it.verdict_index));
     match verdict {

@@ -10,7 +10,8 @@ use toml::de::DeTable;
 use crate::ctl::identity;
 use crate::serve::topology::Topology;
 
-/// The state of a join. It is read separately from the options, because the command line overrides them.
+/// The state of a join. It is read separately from the options, because the command line overrides
+/// them.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
     /// Earlier releases drop it when the join is complete.

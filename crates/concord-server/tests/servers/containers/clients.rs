@@ -58,7 +58,8 @@ impl Clients {
         }
     }
 
-    /// Runs the clients during `scenario`, reads every key at every endpoint, and checks the history.
+    /// Runs the clients during `scenario`, reads every key at every endpoint, and checks the
+    /// history.
     pub(super) fn watch(&self, scenario: impl FnOnce()) {
         std::thread::scope(|scope| {
             let _stop = Stop(&self.must_stop);

@@ -33,7 +33,8 @@ const TRIAL: &str = "ip netns add trial
 ip link add name trial type veth peer name eth0 netns trial
 nsenter --net=/run/netns/trial unshare --uts --pid --fork unshare --map-user=1 --root=/ curl -V";
 
-/// Runs the calling test again in new user, mount and network namespaces, where this returns `true`.
+/// Runs the calling test again in new user, mount and network namespaces, where this returns
+/// `true`.
 pub(super) fn is_inside() -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;

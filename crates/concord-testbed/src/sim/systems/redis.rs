@@ -1,4 +1,5 @@
-//! Simulated system for the Redis server: the node of `concord serve`, and its connections without sockets.
+//! Simulated system for the Redis server: the node of `concord serve`, and its connections without
+//! sockets.
 //!
 //! | module | contents |
 //! |---|---|

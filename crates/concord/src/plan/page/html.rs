@@ -1,6 +1,7 @@
 //! Assembly of the plan's HTML report as one file, with the assets that all reports share.
 //!
-//! Names from the plan appear twice: as escaped text, and as data. The script inserts them as text, never as markup.
+//! Names from the plan appear twice: as escaped text, and as data. The script inserts them as text,
+//! never as markup.
 
 use consistency::report::page::{Page, escaped};
 use serde::Serialize;

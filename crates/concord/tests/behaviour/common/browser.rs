@@ -43,7 +43,8 @@ pub(crate) fn run_script(
     open(browser, dir, &with_script(page, script), flags)
 }
 
-/// Like [`run_script`], but in a frame of this width, because a window cannot be as narrow as a phone.
+/// Like [`run_script`], but in a frame of this width, because a window cannot be as narrow as a
+/// phone.
 pub(crate) fn run_script_narrow(
     browser: &str,
     dir: &Path,

@@ -293,7 +293,8 @@ fn min_insync_replicas_implies_protocol() {
     }
 }
 
-/// MongoDB with an arbiter: one data node and the arbiter elect a primary, and a majority write waits for both data nodes.
+/// MongoDB with an arbiter: one data node and the arbiter elect a primary, and a majority write
+/// waits for both data nodes.
 #[test]
 fn arbiter_votes_but_stores_no_data() {
     let text = "[nodes]\narbiter = {}\nprimary = {}\nsecondary = {}\n[[candidate]]\nname = 'w: majority'\n\

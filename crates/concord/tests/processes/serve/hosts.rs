@@ -127,7 +127,8 @@ struct Faults {
 impl Faults {
     fn run(&mut self, hosts: &mut Hosts, end: Instant) {
         while Instant::now() < end {
-            // On average, the cluster has 160 ms without a fault, and a second fault comes after 800 ms.
+            // On average, the cluster has 160 ms without a fault, and a second fault comes after
+            // 800 ms.
             let pause = [8, 40, u64::MAX][self.active.len()];
             if self.random.below(pause) == 0 {
                 self.inject(hosts);

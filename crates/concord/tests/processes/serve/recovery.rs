@@ -1,4 +1,5 @@
-//! The runbook's procedure for an entry that no node can apply. A `FLUSHALL` stands in for that entry.
+//! The runbook's procedure for an entry that no node can apply. A `FLUSHALL` stands in for that
+//! entry.
 
 use std::path::Path;
 

@@ -36,7 +36,8 @@ impl Originals {
 }
 
 impl Transactions {
-    /// The committed transactions with a read whose result was not recorded, ascending. Such a read constrains nothing. O(steps).
+    /// The committed transactions with a read whose result was not recorded, ascending. Such a read
+    /// constrains nothing. O(steps).
     ///
     /// ```
     /// # mod consistency { pub use consistency_history::{self as history, *}; }

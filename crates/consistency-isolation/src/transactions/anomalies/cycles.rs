@@ -1,9 +1,10 @@
 //! Search for dependency cycles of a given form: breadth first over pairs of a node and an
 //! automaton state.
 //!
-//! The search starts from each arc that a cycle of the form must contain: a *wr* for G1c, an *rw* for G-single and the
-//! remaining forms. It looks for the shortest path from the arc's target back to its source that the form allows. A
-//! path may already contain a second rw, and may just have passed one, so each node is visited in up to four states.
+//! The search starts from each arc that a cycle of the form must contain: a *wr* for G1c, an *rw*
+//! for G-single and the remaining forms. It looks for the shortest path from the arc's target back
+//! to its source that the form allows. A path may already contain a second rw, and may just have
+//! passed one, so each node is visited in up to four states.
 
 use alloc::{vec, vec::Vec};
 

@@ -109,7 +109,8 @@ impl KeyAnalyzer {
                 None if is_initial => continue,
                 None => FindingKind::ThinAir,
                 Some(entry) if is_aborted(history, entry.writer) => {
-                    // Its value may be the initial one. Then the read does not need the aborted write.
+                    // Its value may be the initial one. Then the read does not need the aborted
+                    // write.
                     if is_initial {
                         continue;
                     }
@@ -199,8 +200,8 @@ impl KeyAnalyzer {
         Ok(())
     }
 
-    /// The appends of one transaction must be adjacent in the list and in its order. Either all of them are there, or
-    /// none.
+    /// The appends of one transaction must be adjacent in the list and in its order. Either all of
+    /// them are there, or none.
     fn torn_runs(&self, facts: &mut Facts<'_>, key: u32, longest: ExternalRead, entries: &[Entry]) {
         let last = self.by_position.last().and_then(|last| entries.get(*last as usize));
         for run in entries.chunk_by(|left, right| left.writer == right.writer) {

@@ -13,7 +13,8 @@ pub(crate) struct Rows<T> {
 }
 
 impl<T: Copy> Rows<T> {
-    /// Groups pairs of row and item. The iterator must yield the same items each time. O(rows + items).
+    /// Groups pairs of row and item. The iterator must yield the same items each time. O(rows +
+    /// items).
     pub(crate) fn group<I: Iterator<Item = (u32, T)>>(
         rows_count: usize,
         placeholder: T,

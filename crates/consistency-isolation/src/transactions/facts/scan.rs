@@ -18,10 +18,11 @@ pub(crate) struct ExternalRead {
     pub(crate) reader: u32,
     /// The index of the read within its transaction.
     pub(crate) step: u32,
-    /// For a list, the number of elements from other transactions. For a register, the number of the value.
+    /// For a list, the number of elements from other transactions. For a register, the number of
+    /// the value.
     pub(crate) seen: u32,
-    /// The version: an index among the key's writers, [`NONE`] for the initial state. It is set when the key is
-    /// processed.
+    /// The version: an index among the key's writers, [`NONE`] for the initial state. It is set
+    /// when the key is processed.
     pub(crate) version: u32,
 }
 
@@ -157,7 +158,8 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Whether the list that `before` read equals the first `length` elements of the list that `now` read.
+    /// Whether the list that `before` read equals the first `length` elements of the list that
+    /// `now` read.
     fn is_list_of_length(&self, before: Micro, now: Micro, length: usize) -> bool {
         let are_prefixes =
             before.kind == MicroKind::ReadPrefix && now.kind == MicroKind::ReadPrefix;

@@ -5,11 +5,13 @@
 //! target's), *so* (session order) and *rt* (real-time order). Below, `;` composes relations and
 //! `?` makes one optional. Given the version order of each key, a history is
 //!
-//! * serializable iff so ∪ wr ∪ ww ∪ rw has no cycle, and strictly so iff it has none with rt either (Adya 1999);
-//! * snapshot isolated iff (so ∪ wr ∪ ww) ; rw? has none (Cerone and Gotsman 2018), and strongly so iff rt may be
-//!   among the dependencies;
-//! * prefix consistent iff ww ∪ (so ∪ wr) ; rw? has none. The snapshot of a transaction is the prefix of the commit
-//!   order up to the last transaction it depends on, and no version that it missed may precede that one.
+//! * serializable iff so ∪ wr ∪ ww ∪ rw has no cycle, and strictly so iff it has none with rt
+//!   either (Adya 1999);
+//! * snapshot isolated iff (so ∪ wr ∪ ww) ; rw? has none (Cerone and Gotsman 2018), and strongly so
+//!   iff rt may be among the dependencies;
+//! * prefix consistent iff ww ∪ (so ∪ wr) ; rw? has none. The snapshot of a transaction is the
+//!   prefix of the commit order up to the last transaction it depends on, and no version that it
+//!   missed may precede that one.
 //!
 //! Strong read committed needs only that so ∪ rt ∪ wr ∪ ww has no cycle.
 //!
@@ -43,7 +45,8 @@ use crate::{
     },
 };
 
-/// Whether the level is a form of snapshot isolation, under which two writers of a key never overlap.
+/// Whether the level is a form of snapshot isolation, under which two writers of a key never
+/// overlap.
 pub(crate) const fn is_snapshot_isolation(level: Consistency) -> bool {
     matches!(
         level,
@@ -277,8 +280,8 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// Adds arcs from each committed transaction to the later ones of its session. An indeterminate one precedes no
-    /// other, because it may take effect late.
+    /// Adds arcs from each committed transaction to the later ones of its session. An indeterminate
+    /// one precedes no other, because it may take effect late.
     fn add_session_order(&mut self) {
         let mut last = Vec::new();
         last.resize(self.facts.history.sessions_count(), NONE);
@@ -379,8 +382,8 @@ impl<'f, 'a> Constraints<'f, 'a> {
         reads.filter_map(move |read| (read.version.wrapping_add(1) == last).then_some(read.reader))
     }
 
-    /// A transaction that missed an unordered write starts before that write commits. This also holds for its own write,
-    /// because a start precedes its commit.
+    /// A transaction that missed an unordered write starts before that write commits. This also
+    /// holds for its own write, because a start precedes its commit.
     fn add_unordered_split(&mut self, key: u32) {
         let facts = self.facts;
         let missed = self.hub();
@@ -405,9 +408,10 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// The readers of the last version that are unordered writers of the key themselves. If there is one, it appended
-    /// directly after the list it read, so the other unordered writes follow its own. If there are two, they miss each
-    /// other, and the order of their versions is unknown: read committed allows the other write in between.
+    /// The readers of the last version that are unordered writers of the key themselves. If there
+    /// is one, it appended directly after the list it read, so the other unordered writes follow
+    /// its own. If there are two, they miss each other, and the order of their versions is unknown:
+    /// read committed allows the other write in between.
     fn unordered_readers(&self, key: u32) -> (Option<u32>, Option<u32>, Kind) {
         let unordered = self.facts.unordered(key);
         let both = self.last_readers(key);
@@ -418,8 +422,8 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// Under snapshot isolation such a reader has committed before the other unordered writers start. Two such readers
-    /// already form a cycle, so the others need no arcs.
+    /// Under snapshot isolation such a reader has committed before the other unordered writers
+    /// start. Two such readers already form a cycle, so the others need no arcs.
     fn order_readers_first(&mut self, key: u32) {
         let facts = self.facts;
         let (first, second, kind) = self.unordered_readers(key);
@@ -432,8 +436,9 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// A reader of the last version that is an unordered writer itself misses all others, and must not miss itself. Two such
-    /// readers miss each other, which is a cycle, so at most one of them matters.
+    /// A reader of the last version that is an unordered writer itself misses all others, and must
+    /// not miss itself. Two such readers miss each other, which is a cycle, so at most one of them
+    /// matters.
     fn add_unordered_unsplit(&mut self, key: u32) {
         let facts = self.facts;
         let unordered = facts.unordered(key);

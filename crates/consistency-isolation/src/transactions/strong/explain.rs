@@ -28,8 +28,8 @@ pub(super) fn cycle(facts: &Facts<'_>, constraints: &mut Constraints<'_, '_>) ->
     constraints.inherit();
 
     let mut arcs = Vec::new();
-    // Cycles of dependencies alone are the most informative, then those with session order. Real time is used only if
-    // no other cycle exists.
+    // Cycles of dependencies alone are the most informative, then those with session order. Real
+    // time is used only if no other cycle exists.
     for extra_order in [ExtraOrder::Nothing, ExtraOrder::Session, ExtraOrder::RealTime] {
         let graph = constraints.indexed_graph(extra_order);
         let components = graph.components();
@@ -72,7 +72,8 @@ pub(crate) fn of_cycle(
     Anomaly::of(rule, explanation)
 }
 
-/// The steps between transactions along a cycle of nodes. A path through hubs is one step, of the first arc's kind.
+/// The steps between transactions along a cycle of nodes. A path through hubs is one step, of the
+/// first arc's kind.
 fn steps(constraints: &Constraints<'_, '_>, arcs: &[Arc]) -> Vec<Step> {
     let nodes = constraints.nodes;
     let begin = arcs.iter().position(|arc| nodes.transaction(arc.source).is_some()).unwrap_or(0);

@@ -84,7 +84,8 @@ pub(crate) fn phenomenon(steps: &[Step]) -> Phenomenon {
         0 if is_forced => Phenomenon::SingleAntidependency,
         0 if reads_from => Phenomenon::InformationFlow,
         0 => Phenomenon::WriteCycle,
-        // Both read one version and both replace it. One misses the other, which is overwritten or misses it too.
+        // Both read one version and both replace it. One misses the other, which is overwritten or
+        // misses it too.
         1 | 2
             if has_two_edges
                 && is_one_key

@@ -5,8 +5,9 @@
 //! 1. when w2 is in the reader's snapshot, w2's version is older than w1's;
 //! 2. when w2's version is newer than w1's, the reader missed w2.
 //!
-//! Versions of x follow the order of commits, so w2's is known to be newer when w1's commit is before w2's. Under snapshot
-//! isolation two writers of a key do not overlap: if w1 starts before w2 commits, then w1 commits before w2 starts.
+//! Versions of x follow the order of commits, so w2's is known to be newer when w1's commit is
+//! before w2's. Under snapshot isolation two writers of a key do not overlap: if w1 starts before
+//! w2 commits, then w1 commits before w2 starts.
 //!
 //! For each node, the known order is one number per chain: the length of the chain prefix whose
 //! commits precede the node (and the index from which commits follow it). In each chain only the
@@ -80,9 +81,11 @@ struct Saturation<'s, 'a> {
     chains: &'s Chains,
     open: &'s OpenKeys,
     width: usize,
-    /// For each node and chain, the number of the chain's commits that are certainly before the node or are the node.
+    /// For each node and chain, the number of the chain's commits that are certainly before the
+    /// node or are the node.
     before: Vec<u32>,
-    /// For each node and chain, the first index in the chain whose commit is certainly after the node or is the node.
+    /// For each node and chain, the first index in the chain whose commit is certainly after the
+    /// node or is the node.
     after: Vec<u32>,
     /// The writers of the current key, sorted by chain and index in the chain.
     locations: Vec<(u32, u32, u32)>,

@@ -1,17 +1,20 @@
 //! Backtracking search for the version order of open keys (Biswas and Enea 2019, section 4, with
 //! starts and commits).
 //!
-//! Nodes are placed one by one, each after all its predecessors in the constraints. Two more rules apply:
+//! Nodes are placed one by one, each after all its predecessors in the constraints. Two more rules
+//! apply:
 //! 1. a register's version is replaced only when all its readers have started;
 //! 2. for snapshot isolation, two writers of an open key never overlap.
 //!
-//! By the first rule, all remaining readers of existing versions read the newest version. So the set of placed nodes
-//! determines the state, and their order does not matter. A set from which no order led to the end is remembered and
-//! never tried again. There are at most (transactions / chains + 1) ^ chains such sets.
+//! By the first rule, all remaining readers of existing versions read the newest version. So the
+//! set of placed nodes determines the state, and their order does not matter. A set from which no
+//! order led to the end is remembered and never tried again. There are at most (transactions /
+//! chains + 1) ^ chains such sets.
 //!
-//! Some nodes are placed as soon as possible, without a choice, because that excludes no other order: those that write
-//! no open key; a writer, if no other reader or writer of its keys' versions could still precede it; and a commit under
-//! snapshot isolation. Otherwise the search first tries the transaction that committed first.
+//! Some nodes are placed as soon as possible, without a choice, because that excludes no other
+//! order: those that write no open key; a writer, if no other reader or writer of its keys'
+//! versions could still precede it; and a commit under snapshot isolation. Otherwise the search
+//! first tries the transaction that committed first.
 
 use alloc::{collections::BTreeSet, vec, vec::Vec};
 
@@ -356,7 +359,8 @@ impl<'s, 'a> Search<'s, 'a> {
         }
     }
 
-    /// Updates the successors of a placed node. A hub without remaining predecessors is released too.
+    /// Updates the successors of a placed node. A hub without remaining predecessors is released
+    /// too.
     fn release(&mut self, node: u32) {
         let mut released = vec![node];
         while let Some(node) = released.pop() {

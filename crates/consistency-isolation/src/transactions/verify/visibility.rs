@@ -79,8 +79,8 @@ impl Visibility<'_> {
 
     /// Causal: a read sees the causal past of its reader.
     ///
-    /// A *chain* is a session, or one indeterminate transaction. The past of a transaction has a prefix of each chain.
-    /// The chains are taken one at a time, so that the memory is linear.
+    /// A *chain* is a session, or one indeterminate transaction. The past of a transaction has a
+    /// prefix of each chain. The chains are taken one at a time, so that the memory is linear.
     pub(super) fn sees_causal_past(&self, sessions_count: usize) -> Result<(), Error> {
         let mut chains_count = sessions_count;
         let mut chain_of = Vec::with_capacity(self.order.positions_count());
@@ -131,7 +131,8 @@ impl Visibility<'_> {
         Ok(())
     }
 
-    /// Parallel snapshot isolation: a reader does not depend on the next writer after the version that it read.
+    /// Parallel snapshot isolation: a reader does not depend on the next writer after the version
+    /// that it read.
     pub(super) fn sees_dependencies(&self) -> Result<(), Error> {
         for read in self.reads {
             if let Some(next) = self.next_writer(read)?
@@ -144,7 +145,8 @@ impl Visibility<'_> {
         Ok(())
     }
 
-    /// Prefix consistency, snapshot isolation and serializability: a read sees all up to the horizon of its reader.
+    /// Prefix consistency, snapshot isolation and serializability: a read sees all up to the
+    /// horizon of its reader.
     pub(super) fn sees_snapshot(&self, snapshot: Snapshot) -> Result<(), Error> {
         let returned =
             if snapshot == Snapshot::Fresh { self.latest_by_return() } else { Vec::new() };
@@ -222,7 +224,8 @@ impl Visibility<'_> {
         Ok(false)
     }
 
-    /// The returns in ascending order, each with the last position of a transaction that has returned by then.
+    /// The returns in ascending order, each with the last position of a transaction that has
+    /// returned by then.
     fn latest_by_return(&self) -> Vec<(u64, usize)> {
         let returns = self.order.iter().map(|(position, it)| (it.header.end_position, position));
         let mut returns: Vec<(u64, usize)> = returns.collect();

@@ -7,7 +7,8 @@ use crate::transactions::{
     facts::{Facts, NONE, Rows},
 };
 
-/// Stands for the transaction that wrote the initial state. It precedes all others and has no index in the history.
+/// Stands for the transaction that wrote the initial state. It precedes all others and has no index
+/// in the history.
 pub(super) const INITIAL: u32 = NONE;
 
 /// A read from another transaction.

@@ -100,8 +100,8 @@ pub(super) fn order(
     Err(Stop::Unknown(UnknownReason::NoOrderFound))
 }
 
-/// Two committed transactions that read one version of a key and both replace it. Whichever comes second misses the
-/// first, on which it depends.
+/// Two committed transactions that read one version of a key and both replace it. Whichever comes
+/// second misses the first, on which it depends.
 fn lost_update(access: &AccessSets) -> Option<[Conflict; 2]> {
     let mut replaced: BTreeMap<(u32, u32), u32> = BTreeMap::new();
     for reader in access.included() {

@@ -213,7 +213,8 @@ const fn is_supported(shape: Shape, kind: Kind, has_returned: bool) -> bool {
 
 /// Maps positions to ranks that keep order and ties.
 pub(super) enum Ranks {
-    /// The positions are dense enough to be used directly: the smallest position, and the greatest rank.
+    /// The positions are dense enough to be used directly: the smallest position, and the greatest
+    /// rank.
     Shifted(u64, u32),
     Sorted(Vec<u64>),
 }

@@ -54,7 +54,8 @@ pub(super) fn check(
         Err(conflict) => return Ok(conflict),
     };
 
-    // Sorted by segment and point, then insertions before removals, then by the order of the values.
+    // Sorted by segment and point, then insertions before removals, then by the order of the
+    // values.
     let mut placed: Vec<(u64, u32, u32)> = Vec::with_capacity(columns.rows.len());
     let (mut put_at, mut take_at) = (0, 0);
     for (position, &value) in order.iter().enumerate() {
@@ -121,7 +122,8 @@ fn order(
     Ok(Ok(order))
 }
 
-/// The bound of one of the two relations: it allows values whose call is at most the least remaining return.
+/// The bound of one of the two relations: it allows values whose call is at most the least
+/// remaining return.
 struct Bound {
     /// `call << 32 | value`, ascending.
     calls: Vec<u64>,

@@ -4,9 +4,10 @@
 //! starts with the write, because any other write replaces the value permanently. Let `f` be the
 //! first return and `s` the last call in the cluster. A read that returned before its write was
 //! called is a violation. Otherwise the block has these possible positions:
-//! - if `f < s`: it extends over `[f, s]`, and no shorter interval is possible (*forward zone*). The write is at `f`,
-//!   each read at its call or at `f`, whichever is later;
-//! - if `s <= f`: any single point of `[s, f]` (*backward zone*), because all its operations are open there.
+//! - if `f < s`: it extends over `[f, s]`, and no shorter interval is possible (*forward zone*).
+//!   The write is at `f`, each read at its call or at `f`, whichever is later;
+//! - if `s <= f`: any single point of `[s, f]` (*backward zone*), because all its operations are
+//!   open there.
 //!
 //! Blocks must not interleave, and there is no other constraint. So the history is linearizable
 //! exactly when both of these conditions hold:

@@ -46,7 +46,8 @@ struct Lifetime {
     /// The observation with the first return, and the one with the last call.
     first_observation: u32,
     last_observation: u32,
-    /// The points `a` and `r` of the module's header: the latest insertion, and the earliest removal.
+    /// The points `a` and `r` of the module's header: the latest insertion, and the earliest
+    /// removal.
     added_at: u32,
     removed_at: u32,
 }

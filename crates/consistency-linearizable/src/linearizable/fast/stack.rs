@@ -150,7 +150,8 @@ impl<'a> Stretches<'a> {
         order: &mut Points,
         cancel: &mut Cancellation<'_>,
     ) -> Result<Option<Finding>, UnknownReason> {
-        // Bottom values that are still present: the end of their stretch (gap and rank), and the take.
+        // Bottom values that are still present: the end of their stretch (gap and rank), and the
+        // take.
         let mut open: Vec<(u32, u32, u32)> = Vec::new();
         let mut sequence = 0_u32;
         let mut first = 0;
@@ -238,8 +239,8 @@ impl<'a> Stretches<'a> {
     }
 }
 
-/// The shortest contiguous part of the chain in which no value can be at the bottom all the time. A longer part demands
-/// more of a bottom value, so the lengths are tried in turn.
+/// The shortest contiguous part of the chain in which no value can be at the bottom all the time. A
+/// longer part demands more of a bottom value, so the lengths are tried in turn.
 fn shortest_without_bottom(chain: &[Span]) -> &[Span] {
     let has_bottom = |part: &[Span]| {
         let (Some(first), Some(last)) = (part.first(), part.last()) else {

@@ -3,7 +3,8 @@
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
-/// No sum of changes reaches this magnitude. Bounds are clamped to it, so that distances do not overflow.
+/// No sum of changes reaches this magnitude. Bounds are clamped to it, so that distances do not
+/// overflow.
 pub(super) const MAGNITUDE_MAX: i64 = 1 << 48;
 
 /// The precondition that an entry of the vector lies in `low..=high`.

@@ -43,7 +43,8 @@ pub(super) fn replay(
     views: &[(ProcessId, Vec<OperationId>)],
     respects: Respects,
 ) -> Result<(), Error> {
-    // The first view of a process is that of its session. The view of a branch ends with the branch.
+    // The first view of a process is that of its session. The view of a branch ends with the
+    // branch.
     let mut of_process = BTreeMap::new();
     let mut ending_with = BTreeMap::new();
     for (process, order) in views {

@@ -8,7 +8,8 @@ use crate::model::Notation;
 use crate::report::object::View;
 use crate::value::in_words;
 
-/// `steps` are all operations of the key, and `is_initial` tests whether a step saw the initial value.
+/// `steps` are all operations of the key, and `is_initial` tests whether a step saw the initial
+/// value.
 pub(super) fn diagnose<M: Notation>(
     view: &View<'_, M>,
     evidence: &[OperationId],

@@ -392,7 +392,8 @@ fn deadline_and_memory_limit_give_unknown() {
 
 #[test]
 fn long_causal_chain_does_not_overflow_stack() {
-    // Session i reads what session i - 1 wrote, 20,000 times, listed backwards; the last one misses the first write.
+    // Session i reads what session i - 1 wrote, 20,000 times, listed backwards; the last one misses
+    // the first write.
     let length = 20_000_u64;
     let key = |it: u64| char::from_u32(0x1_0000 + it as u32).expect("a character");
     let mut ops = vec![r(length, key(length - 1), 1), r(length, 'x', 0)];

@@ -137,7 +137,8 @@ pub(crate) fn agree_on_ambiguous_values(rounds: u64) {
     assert!(held > rounds / 10 && held < rounds, "{held}");
 }
 
-/// Compares histories of up to 40 operations, and the cores of their violations, with the general search.
+/// Compares histories of up to 40 operations, and the cores of their violations, with the general
+/// search.
 pub(crate) fn agree_with_the_general_search(rounds: u64) {
     let mut g = Gen::from_size_and_seed(64, 22);
     let model = Shapeless(KeyValue::new(Value::Nil));

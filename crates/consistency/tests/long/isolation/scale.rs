@@ -8,7 +8,8 @@ use consistency::verdict::{Consistency, Judgement, UnknownReason};
 use consistency::{Limits, Value};
 use testkit::Random;
 
-/// A strictly serializable history of lists: `count` transactions of four steps in 20 sessions, keys of 100 appends.
+/// A strictly serializable history of lists: `count` transactions of four steps in 20 sessions,
+/// keys of 100 appends.
 fn appends(count: u64) -> Transactions {
     const SESSIONS: u64 = 20;
     let mut random = Random::new(1);
@@ -98,7 +99,8 @@ fn million_list_transactions_are_decided() {
     }
 }
 
-/// Each transaction misses the next one's append, and the last the first one's: the only cycle takes all of them.
+/// Each transaction misses the next one's append, and the last the first one's: the only cycle
+/// takes all of them.
 fn ring(count: u64) -> Transactions {
     let at = |position| Moment { position, time_ns: None };
     let mut builder = Builder::new();

@@ -1,5 +1,5 @@
-//! The test cluster: `transport`'s [`Cluster`] with nodes 1 to n and helpers for Raft. [`SafetyMonitor`]
-//! checks every step.
+//! The test cluster: `transport`'s [`Cluster`] with nodes 1 to n and helpers for Raft.
+//! [`SafetyMonitor`] checks every step.
 #![allow(dead_code, reason = "each test binary uses a subset of the helpers")]
 
 pub(crate) mod clients;

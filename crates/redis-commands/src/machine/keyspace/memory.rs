@@ -9,9 +9,11 @@
 //! 2. The candidates in the log entry. Only the leader tracks reads, so under an LRU policy it puts
 //!    `CANDIDATES index backlog key...` before the commands. A candidate that changed after the
 //!    entry `index` is skipped. `backlog` is the excess in bytes that is deferred to later entries.
-//! 3. The key that expires first under `volatile-ttl`, and otherwise random keys among those that the policy allows.
+//! 3. The key that expires first under `volatile-ttl`, and otherwise random keys among those that
+//!    the policy allows.
 //!
-//! Memory is full if no such key is left. Before version 5 the leader decides alone, with the calls `EVICT key...` and `FULL`.
+//! Memory is full if no such key is left. Before version 5 the leader decides alone, with the calls
+//! `EVICT key...` and `FULL`.
 
 use super::super::table::CommandSpec;
 use super::super::{Args, hash, number, saturated};

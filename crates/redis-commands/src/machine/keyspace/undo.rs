@@ -12,9 +12,10 @@
 //!
 //! # Invariants
 //!
-//! - *Exact*: from cluster version 5 on, a rollback restores the keys, their revisions and the [`Removals`]. Earlier versions use no
-//!   patches, and count a rollback as a removal.
-//! - *Logical cost*: a charge depends on the commands of the level and on the lengths of values, never on how a value is stored.
+//! - *Exact*: from cluster version 5 on, a rollback restores the keys, their revisions and the
+//!   [`Removals`]. Earlier versions use no patches, and count a rollback as a removal.
+//! - *Logical cost*: a charge depends on the commands of the level and on the lengths of values,
+//!   never on how a value is stored.
 
 use std::collections::btree_map::Entry as Slot;
 use std::collections::{BTreeMap, BTreeSet};
@@ -105,7 +106,8 @@ impl Keyspace {
         self.receipts.voided.truncate(level.voided_receipts_len);
     }
 
-    /// The bytes that versions before 5 charge for. They depend on when this node took its snapshot.
+    /// The bytes that versions before 5 charge for. They depend on when this node took its
+    /// snapshot.
     pub(in crate::machine) fn copied_bytes(&self) -> usize {
         self.undo.last().map_or(0, |level| level.copied_bytes)
     }

@@ -5,7 +5,8 @@ use raft_core::Index;
 use super::super::{Access, Command, Machine, commands};
 use crate::CallsBuilder;
 
-/// Recorded from redis-server 7.0.15 with `notify-keyspace-events AKn`. Each line is `command | hits misses | events`.
+/// Recorded from redis-server 7.0.15 with `notify-keyspace-events AKn`. Each line is
+/// `command | hits misses | events`.
 const RECORDED: &str = include_str!("../../../tests/data/redis-7.0.15-events.txt");
 
 /// Executes a command, and returns its reply.
@@ -18,7 +19,8 @@ fn execute(machine: &mut Machine, call: &[&[u8]]) -> Vec<u8> {
     reply
 }
 
-/// Executes a command, and returns its messages as `text channel`, without the prefix of keyspace channels.
+/// Executes a command, and returns its messages as `text channel`, without the prefix of keyspace
+/// channels.
 fn messages(machine: &mut Machine, call: &[&[u8]]) -> String {
     execute(machine, call);
     let news = machine.keys.listening.news.iter().map(|news| {

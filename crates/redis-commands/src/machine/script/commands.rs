@@ -21,7 +21,8 @@ const NOT_ALLOWED: Error = "ERR This Redis command is not allowed from script";
 pub(super) struct Commands<'a> {
     keys: &'a mut Keyspace,
     is_read_only: bool,
-    /// Whether commands that need memory are rejected. As in Redis, this ends with the first write, so that no script stops halfway.
+    /// Whether commands that need memory are rejected. As in Redis, this ends with the first write,
+    /// so that no script stops halfway.
     rejects_growth: bool,
 }
 

@@ -1,4 +1,5 @@
-//! Costs of commands in scripts before cluster version 5. Old log entries replay with them, so nothing here may change.
+//! Costs of commands in scripts before cluster version 5. Old log entries replay with them, so
+//! nothing here may change.
 
 use super::super::keyspace::Keyspace;
 use super::super::table::CommandSpec;

@@ -90,7 +90,8 @@ pub(in crate::machine) struct Checkpoint {
 }
 
 impl Keyspace {
-    /// Marks the state of the scripts and functions, in constant time. Checkpoints nest, and need no commit.
+    /// Marks the state of the scripts and functions, in constant time. Checkpoints nest, and need
+    /// no commit.
     pub(in crate::machine) fn script_checkpoint(&self) -> Checkpoint {
         Checkpoint { journal_len: self.scripts.journal.len() }
     }

@@ -27,8 +27,8 @@ pub(in super::super) const FORMS: [u8; 2] = [TYPE_REDIS_5, TYPE_REDIS_7];
 /// The RDB version that introduced type 19.
 pub(in super::super) const VERSION: u16 = 10;
 
-/// Entries repeat the field names of their block, so a small payload can expand. From cluster version 5 on, one entry has at most
-/// [`ENTRY_BYTES_MAX`], and all entries have at most this size.
+/// Entries repeat the field names of their block, so a small payload can expand. From cluster
+/// version 5 on, one entry has at most [`ENTRY_BYTES_MAX`], and all entries have at most this size.
 const EXPANDED_BYTES_MAX: usize = 64 * VALUE_BYTES_MAX;
 /// The size of the largest request.
 const ENTRY_BYTES_MAX: usize = VALUE_BYTES_MAX + (1 << 16);

@@ -233,7 +233,8 @@ pub(super) fn xack(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
     Ok(())
 }
 
-/// `XPENDING key group [[IDLE ms] first last count [consumer]]`. Like Redis, it ignores further arguments, up to nine in all.
+/// `XPENDING key group [[IDLE ms] first last count [consumer]]`. Like Redis, it ignores further
+/// arguments, up to nine in all.
 pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (idle_ms, rest) = match &args[3..] {
         [] => {

@@ -5,7 +5,8 @@ use super::super::{Args, is};
 use super::{Access, CommandSpec, ONE};
 
 impl Keyspace {
-    /// Counts the lookups of a command that is about to run. As in Redis, the target of a write does not count.
+    /// Counts the lookups of a command that is about to run. As in Redis, the target of a write
+    /// does not count.
     pub(super) fn count_lookups(&self, spec: &CommandSpec, call: Args<'_>) {
         let count = |key: &[u8]| match self.get(key) {
             Some(_) => self.statistics.hits.add(1),

@@ -49,7 +49,8 @@ impl Request {
         Self { id, calls: command.after(&header), is_read: false }
     }
 
-    /// Ends the [blocking](Self::blocking) request `id` as its timeout would. This request itself ends at once, without replies.
+    /// Ends the [blocking](Self::blocking) request `id` as its timeout would. This request itself
+    /// ends at once, without replies.
     #[must_use]
     pub fn unblock(id: RequestId) -> Self {
         Self::control("UNBLOCK", id)

@@ -7,8 +7,8 @@
 //! | client limit, slow log, latency monitor | applies to this node until it exits, once the cluster has accepted the other pairs |
 //! | all others | accepts only the current value |
 //!
-//! Before cluster version 5 nothing is replicated: the memory settings apply to this node, `notify-keyspace-events` has no effect, and
-//! `script-max-steps` is rejected.
+//! Before cluster version 5 nothing is replicated: the memory settings apply to this node,
+//! `notify-keyspace-events` has no effect, and `script-max-steps` is rejected.
 
 use redis_commands::internal::{Memory, NOT_BEGUN, SETTINGS, Settings, glob_matches};
 
@@ -70,7 +70,8 @@ impl Shared {
         Some(Part::Config(call.iter().map(|argument| argument.to_vec()).collect()))
     }
 
-    /// Completes `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster version 5, or empty if none was needed.
+    /// Completes `CONFIG`. `cluster` is the reply to `SETTINGS`, which is an error before cluster
+    /// version 5, or empty if none was needed.
     pub(in crate::server) fn finish_config(
         &mut self,
         call: &[&[u8]],

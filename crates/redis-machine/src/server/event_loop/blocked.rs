@@ -59,7 +59,8 @@ impl EventLoop {
         }
     }
 
-    /// Ends a wait without an element, unless an attempt in flight takes one. Returns whether the client was waiting.
+    /// Ends a wait without an element, unless an attempt in flight takes one. Returns whether the
+    /// client was waiting.
     pub(super) fn end_wait(&mut self, slot: usize, reason: Pop) -> bool {
         let Some(Some(connection)) = self.connections.get_mut(slot) else {
             return false;

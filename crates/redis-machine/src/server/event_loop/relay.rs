@@ -6,7 +6,8 @@
 //! | has no link to it | an error with the reason |
 //! | otherwise | the connection waits for the member's reply, at most for [`RELAY_TIMEOUT`] |
 //!
-//! Only commands that need neither the keys nor a connection are relayed: see `Shared::reply_to_relayed`.
+//! Only commands that need neither the keys nor a connection are relayed: see
+//! `Shared::reply_to_relayed`.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

@@ -30,8 +30,8 @@ pub(super) enum Progress {
     Missing(Vec<NodeId>),
     /// The node runs at an earlier cluster version.
     Upgrading { version: u32, is_empty: bool },
-    /// The newest cluster version is in force, the wait for it has timed out, or the node has exited.
-    /// This state is final.
+    /// The newest cluster version is in force, the wait for it has timed out, or the node has
+    /// exited. This state is final.
     Ready,
 }
 

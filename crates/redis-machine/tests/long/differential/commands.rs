@@ -1,4 +1,5 @@
-//! The pattern of each command, and how its replies are compared. `grammar.rs` describes the patterns.
+//! The pattern of each command, and how its replies are compared. `grammar.rs` describes the
+//! patterns.
 
 use super::reply::Compare::{
     self, Elements, IgnoreTimes, Pairs, Random, Removed, Same, Scan, ScanPairs, Time,

@@ -90,7 +90,8 @@ impl Value {
         let mut value = self.clone();
         value.parts = self.parts.iter().map(Self::without_times).collect();
         let is_number = |at: usize| self.parts[at].kind == ':';
-        // The entries that a consumer has not acknowledged: `id consumer time count`, or `id time count`.
+        // The entries that a consumer has not acknowledged: `id consumer time count`, or
+        // `id time count`.
         let is_pending = matches!(self.parts.len(), 3 | 4)
             && is_number(self.parts.len() - 1)
             && is_number(self.parts.len() - 2);

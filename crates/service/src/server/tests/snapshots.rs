@@ -26,7 +26,8 @@ fn nodes_stagger_their_snapshots() {
     assert!(snapshots.len() >= 9 && indexes.len() == snapshots.len(), "{snapshots:?}");
 }
 
-/// Writes the backup of a counter after this many commands, and returns the settings that restore it.
+/// Writes the backup of a counter after this many commands, and returns the settings that restore
+/// it.
 fn backup(path: &Path, commands: u64) -> impl Fn(NodeId) -> Settings {
     let mut test = Test::new();
     (0..commands).for_each(|_| _ = test.call(IDS[0], increment(false)).unwrap());
@@ -39,7 +40,8 @@ fn backup(path: &Path, commands: u64) -> impl Fn(NodeId) -> Settings {
     }
 }
 
-/// Node 1 has crashed with this many records of the restore on its disk. The others have not started.
+/// Node 1 has crashed with this many records of the restore on its disk. The others have not
+/// started.
 fn interrupted(settings: impl Fn(NodeId) -> Settings, records: usize) -> Test {
     let mut cluster = Cluster::<Server>::new(IDS, settings);
     cluster.sync_at_once(false);

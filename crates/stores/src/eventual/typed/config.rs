@@ -84,9 +84,9 @@ impl Config {
         self
     }
 
-    /// The maximum size of a message in bytes of `transport::codec::Bincode`, if every member has written
-    /// an [oversized value](super#size-limits). It matters for an event loop that does not call
-    /// [`Process::fit`](transport::Process::fit).
+    /// The maximum size of a message in bytes of `transport::codec::Bincode`, if every member has
+    /// written an [oversized value](super#size-limits). It matters for an event loop that does not
+    /// call [`Process::fit`](transport::Process::fit).
     #[must_use]
     pub fn frame_bytes_max(&self) -> usize {
         self.store.frame_bytes_max()

@@ -1,9 +1,9 @@
 //! The eviction log of a session: hashes of the read contexts that its token has dropped.
 //!
-//! If only one of two tokens has the context of a key, the other may have evicted a later one. Their
-//! merge must not keep the stale context. A flag would detect that too, but a long session would then
-//! lose the contexts of all its concurrent reads. The log shows what each token has evicted since the
-//! two diverged.
+//! If only one of two tokens has the context of a key, the other may have evicted a later one.
+//! Their merge must not keep the stale context. A flag would detect that too, but a long session
+//! would then lose the contexts of all its concurrent reads. The log shows what each token has
+//! evicted since the two diverged.
 //!
 //! The *digest* of a set of evictions is the sum of their hashes. A log lists its latest evictions,
 //! and keeps only the digest of the older ones. Prefixes of two logs with equal digests contain the

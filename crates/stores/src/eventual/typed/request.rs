@@ -38,7 +38,8 @@ pub enum Action<U> {
     Get,
     /// Updates the value. An absent key starts from the type's default.
     Update(U),
-    /// Removes the value, or the part of it that the session has read. See [deletes](super#deletes).
+    /// Removes the value, or the part of it that the session has read. See
+    /// [deletes](super#deletes).
     Delete,
 }
 

@@ -51,8 +51,8 @@ const EVICTIONS: u8 = 2;
 /// # Ok::<(), serde_json::Error>(())
 /// ```
 ///
-/// Also merge the tokens of two clients that communicate outside the store. The result has read what
-/// either has read, but may lack some of their [read contexts](super#read-contexts).
+/// Also merge the tokens of two clients that communicate outside the store. The result has read
+/// what either has read, but may lack some of their [read contexts](super#read-contexts).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Session {
     pub(super) stamp: HlcStamp,
@@ -97,8 +97,8 @@ impl Session {
         Merge::merge(&mut self.versions, &other.versions) || is_later
     }
 
-    /// Logs each key of a token from cluster version 0 as evicted. Such a token has no contexts, but
-    /// it has never dropped a dependency, so it still names every key that it has read.
+    /// Logs each key of a token from cluster version 0 as evicted. Such a token has no contexts,
+    /// but it has never dropped a dependency, so it still names every key that it has read.
     pub(super) fn begin_contexts(&mut self) {
         if self.contexts.is_empty() {
             let reads = self.versions.iter().map(|(key, versions)| Eviction::of(key, versions));

@@ -70,8 +70,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(Value::of(self.store.versions(key))?.and_then(Value::into_visible))
     }
 
-    /// The underlying store, for its keys and statistics. A deleted key may have siblings there until
-    /// the purge; [`value`](Self::value) shows whether a key is present.
+    /// The underlying store, for its keys and statistics. A deleted key may have siblings there
+    /// until the purge; [`value`](Self::value) shows whether a key is present.
     #[must_use]
     pub const fn store(&self) -> &EventualStore {
         &self.store

@@ -22,7 +22,8 @@ fn purging(config: Config) -> Config {
     config.purge_interval(Duration::from_millis(10)).unwrap()
 }
 
-/// The node loses its disk during a write, rejoins, and writes again before the first write arrives.
+/// The node loses its disk during a write, rejoins, and writes again before the first write
+/// arrives.
 fn write_across_a_loss(cluster: &mut TestCluster, id: u32) {
     cluster.write(id, "x", "lost");
     cluster.deliver_where(|packet| !packet.is_update());

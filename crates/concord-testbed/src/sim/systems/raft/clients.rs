@@ -39,7 +39,8 @@ struct Session {
     id: Option<SessionId>,
     /// The last operation executed in the session.
     sequence: u64,
-    /// The value that the client last saw at each key. A compare-and-set expects it, so that some succeed.
+    /// The value that the client last saw at each key. A compare-and-set expects it, so that some
+    /// succeed.
     seen: [Option<Bytes>; KEYS],
 }
 

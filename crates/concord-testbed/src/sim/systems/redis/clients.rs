@@ -93,7 +93,8 @@ pub(crate) struct Clients {
     /// Present only during the load phase.
     progress: Option<ProgressCheck<Load>>,
     operations_left: u64,
-    /// The `WATCH` requests whose transactions are not sent yet: the key, and its revision once that is known.
+    /// The `WATCH` requests whose transactions are not sent yet: the key, and its revision once
+    /// that is known.
     watching: SortedMap<usize, (&'static str, Option<i64>)>,
     /// The pending request that sets the script step budget.
     setting: Option<usize>,
@@ -275,7 +276,8 @@ impl Clients {
         self.connections.send(number, inputs, cx);
     }
 
-    /// The time from a `WATCH` to its transaction. A long one spans deadlines, snapshots and restarts.
+    /// The time from a `WATCH` to its transaction. A long one spans deadlines, snapshots and
+    /// restarts.
     fn watch_pause(&self, keys: &[&str], cx: &mut Cx<'_>) -> Duration {
         let longest_ms = match self.features.long_watches {
             true => *any(&[0, 30, 1_000, 5_000, 15_000 + 1_000 * self.features.quiet_s], cx),

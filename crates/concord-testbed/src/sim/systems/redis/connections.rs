@@ -1,7 +1,7 @@
 //! Clients that speak RESP to the server's own connection code.
 //!
-//! Each node has a [`MemoryServer`], which crashes with it. Bytes reach it in random pieces, and some
-//! clients read slowly. Its requests pass through this module, which checks them against the
+//! Each node has a [`MemoryServer`], which crashes with it. Bytes reach it in random pieces, and
+//! some clients read slowly. Its requests pass through this module, which checks them against the
 //! connection's [`Session`], and adds the tag by which the model finds them in the log.
 //!
 //! A node postpones commands only after seconds of work, and is overloaded only by thousands of

@@ -1,9 +1,9 @@
 //! The rule `expired-grant`: a lease must not have expired by the time its client receives the
 //! grant, even if a slow step delays the reply.
 //!
-//! In a healthy cluster, clients at all members compete for a new lock, and some members begin a slow
-//! step that outlasts the lease. Log time must pause, so the second grant comes well after the first.
-//! Lost keepalives void that guarantee, so the contest takes place after the faults.
+//! In a healthy cluster, clients at all members compete for a new lock, and some members begin a
+//! slow step that outlasts the lease. Log time must pause, so the second grant comes well after the
+//! first. Lost keepalives void that guarantee, so the contest takes place after the faults.
 
 use std::time::Duration;
 

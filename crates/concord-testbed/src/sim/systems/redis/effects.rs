@@ -1,4 +1,5 @@
-//! Invariants on the effects of an entry. They compare the keys before and after it, and do not trust the machine's replies.
+//! Invariants on the effects of an entry. They compare the keys before and after it, and do not
+//! trust the machine's replies.
 //!
 //! | rule | from cluster version | holds if |
 //! |---|---|---|

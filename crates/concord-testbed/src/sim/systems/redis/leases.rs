@@ -1,7 +1,7 @@
 //! Lease invariants: compare log time with the simulator's true time.
 //!
-//! A lease ends when log time has advanced by its duration. So both rules compare the two times between any two entries, and hold for every
-//! lease that a client could have taken.
+//! A lease ends when log time has advanced by its duration. So both rules compare the two times
+//! between any two entries, and hold for every lease that a client could have taken.
 //!
 //! - `early-lease`: from a request to a later commit, log time advances no more than true time.
 //! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented
@@ -131,7 +131,8 @@ impl Leases {
     }
 
     pub(super) fn after_step(&mut self, model: &mut Model, cluster: &Cluster<'_, Node>) {
-        // A slow step delays its entries. Without a step of another node, it is first observed at its end.
+        // A slow step delays its entries. Without a step of another node, it is first observed at
+        // its end.
         let busy_ms = cluster.nodes().map(|id| ms(Time::ZERO + cluster.busy_time(id))).sum();
         let growth_ms = busy_ms - std::mem::replace(&mut self.busy_ms, busy_ms);
         if self.unsettled.is_none() {

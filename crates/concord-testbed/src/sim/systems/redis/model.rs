@@ -190,7 +190,8 @@ impl Model {
         self.requests.push(tracked);
     }
 
-    /// Records the end of a request. It is checked after the step, when the model has the entries that the step has committed.
+    /// Records the end of a request. It is checked after the step, when the model has the entries
+    /// that the step has committed.
     pub(super) fn on_response(&mut self, request: usize, event: Event, now: Time) {
         self.responses.push((request, event, now));
     }

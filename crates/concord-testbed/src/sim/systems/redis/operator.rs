@@ -1,5 +1,5 @@
-//! Simulated operator: leader transfers, a join, a removal, upgrades and comparisons, during faults and shortly
-//! after.
+//! Simulated operator: leader transfers, a join, a removal, upgrades and comparisons, during faults
+//! and shortly after.
 
 use std::time::Duration;
 
@@ -16,7 +16,8 @@ use super::model::Model;
 /// The ID of the operator's first request. Those of clients are smaller.
 pub(super) const FIRST_ID: u64 = 1 << 40;
 
-/// A comparison reads the whole state of each node, so a fast operator would spend the run's time on them.
+/// A comparison reads the whole state of each node, so a fast operator would spend the run's time
+/// on them.
 const COMPARISONS_MAX: u32 = 12;
 
 #[derive(Clone, Copy)]

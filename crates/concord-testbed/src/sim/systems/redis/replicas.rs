@@ -173,8 +173,8 @@ impl Replicas {
 
     fn compare(&mut self, rule: &str, subject: &str, state: &Machine) -> Result<(), Violation> {
         let expected = self.past.at(state.applied(), self.checker.committed());
-        // Before the first cluster version, the snapshot of an empty store has no command that could carry the time. The formats of that
-        // version are fixed, so the run ends here.
+        // Before the first cluster version, the snapshot of an empty store has no command that
+        // could carry the time. The formats of that version are fixed, so the run ends here.
         let is_blank = |machine: &Machine| machine.rules().0 == 0 && machine.keys_len() == 0;
         if is_blank(state) && is_blank(expected) {
             self.model.borrow_mut().has_lost_time |= rule == "divergence" && state != expected;

@@ -111,8 +111,8 @@ impl Input {
 }
 
 impl Session {
-    /// Notes a command that the client sends. It sends `Blocking`, `Hello` and `Skip` only outside of
-    /// a transaction, and `Skip` only before `Plain`.
+    /// Notes a command that the client sends. It sends `Blocking`, `Hello` and `Skip` only outside
+    /// of a transaction, and `Skip` only before `Plain`.
     pub(super) fn on_input(&mut self, input: Input) {
         let is_muted = std::mem::take(&mut self.mutes_next);
         let actions = match (input, self.queued.is_some()) {

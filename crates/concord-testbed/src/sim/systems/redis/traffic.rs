@@ -64,7 +64,8 @@ pub(super) fn watched_keys(generator: &Generator, choices: &mut impl Choose) -> 
     (0..=choices.choose(2)).map(|_| generator.key(choices)).collect()
 }
 
-/// The commands from `MULTI` to the end of the transaction. A further `WATCH` or `UNWATCH` may come first.
+/// The commands from `MULTI` to the end of the transaction. A further `WATCH` or `UNWATCH` may come
+/// first.
 pub(super) fn transaction(generator: &Generator, choices: &mut impl Choose) -> Vec<Input> {
     let mut inputs = match choices.choose(10) {
         7 | 8 => vec![Input::Watch(watched_keys(generator, choices)), Input::Multi],

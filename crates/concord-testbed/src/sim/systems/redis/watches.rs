@@ -1,7 +1,7 @@
 //! Checks of `WATCH` and transactions that are independent of the state machine.
 //!
-//! `WATCH` records a revision, and `EXEC` compares it. So the first rule holds for every client that
-//! could have watched a key, however long it waits.
+//! `WATCH` records a revision, and `EXEC` compares it. So the first rule holds for every client
+//! that could have watched a key, however long it waits.
 //!
 //! | rule | holds if |
 //! |---|---|

@@ -1,8 +1,9 @@
-//! The invariants of snapshots: the channels match the journals of both ends, recordings are bounded, and every
-//! snapshot sends one marker on each channel.
+//! The invariants of snapshots: the channels match the journals of both ends, recordings are
+//! bounded, and every snapshot sends one marker on each channel.
 //!
-//! A crash deletes the journal of a node, and a full session drops messages. The channels of such a node are not
-//! checked, and markers are then counted only in the last phase, in which nothing is lost.
+//! A crash deletes the journal of a node, and a full session drops messages. The channels of such a
+//! node are not checked, and markers are then counted only in the last phase, in which nothing is
+//! lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 

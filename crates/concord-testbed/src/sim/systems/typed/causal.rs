@@ -1,8 +1,9 @@
-//! Causal sessions on last-writer-wins registers: each client carries its token to a random node for every request.
+//! Causal sessions on last-writer-wins registers: each client carries its token to a random node
+//! for every request.
 //!
-//! Every value is written once, so the history shows which write each read saw. It must satisfy causal convergence, across
-//! all keys. A client becomes a new process of the history after a write with an unknown outcome, and when its token is
-//! too large and it starts a new session.
+//! Every value is written once, so the history shows which write each read saw. It must satisfy
+//! causal convergence, across all keys. A client becomes a new process of the history after a write
+//! with an unknown outcome, and when its token is too large and it starts a new session.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

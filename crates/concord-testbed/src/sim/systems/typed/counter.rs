@@ -1,7 +1,7 @@
 //! Counters in the CRDT store: clients read, add and subtract at any node, without sessions.
 //!
-//! At the end each counter must equal the sum of its acknowledged updates and of some subset of those whose node crashed
-//! before it responded.
+//! At the end each counter must equal the sum of its acknowledged updates and of some subset of
+//! those whose node crashed before it responded.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -90,7 +90,8 @@ impl System for Counters {
 
 /// Whether some of the amounts sum to `sum`. O(amounts × their total).
 fn is_subset_sum(sum: i128, amounts: &[i64]) -> bool {
-    // Start from all negative amounts. Omitting one of them, or taking a positive one, adds its magnitude.
+    // Start from all negative amounts. Omitting one of them, or taking a positive one, adds its
+    // magnitude.
     let lowest: i128 = amounts.iter().map(|&amount| i128::from(amount.min(0))).sum();
     let mut reachable = vec![true];
     for step in amounts.iter().map(|amount| amount.unsigned_abs() as usize) {

@@ -84,8 +84,8 @@ impl Document {
         Ok(())
     }
 
-    /// Checks the deltas that a store computes and discards: merged into the state before an update,
-    /// each must give the state after it.
+    /// Checks the deltas that a store computes and discards: merged into the state before an
+    /// update, each must give the state after it.
     pub(super) fn check_deltas(&self, operand: u64) -> Result<(), String> {
         let (_, set, _, map) = &self.0;
         let context = self.read_context();
@@ -114,7 +114,8 @@ impl Document {
         check_delta("a compaction", map, |map| Some(map.compact(actor)))
     }
 
-    /// Whether this lacks the newest addition of an earlier response, but has one that was not in it.
+    /// Whether this lacks the newest addition of an earlier response, but has one that was not in
+    /// it.
     pub(super) fn may_conflict_with(&self, earlier: &Self) -> bool {
         let ours = &self.0.0;
         let theirs = &earlier.0.0;
