@@ -169,7 +169,7 @@ fn main() -> Result<(), SimulatorError> {
     measure("4 clients x 64, faults on", &faulty, 64, minutes(2))
 }
 
-/// Enables every kind of fault that a process without a log can tolerate.
+/// Enables all faults that a process without a log can tolerate.
 fn fault_plan() -> FaultPlan {
     let every_second = Some(Episodes { gap_ns: 1_000_000_000, length_ns: 100_000_000 });
     FaultPlan {

@@ -236,7 +236,7 @@ fn removed_node_exits_and_cannot_restart() {
     assert!(line.ends_with("is not started again"), "{line}");
     assert_eq!(server.terminate(), Some(0));
 
-    // It also refuses to start when no other node is running.
+    // It also does not start when no other node is running.
     fs::rename(dir.join("concord-data/3"), dir.join("3")).expect("a directory");
     assert_exits_with(
         start_expecting_exit(&dir, port, 3, &[1, 2, 3]),
