@@ -154,7 +154,7 @@ impl Artefact {
         // The version is read first, because another format has other fields.
         let Format { format } = serde_json::from_slice(&text).map_err(parse_error)?;
         if format != FORMAT {
-            let message = format!("is of format {format}; this version reads format {FORMAT}");
+            let message = format!("has format {format}; this version reads format {FORMAT}");
             return Err(TestbedError::at(path, message));
         }
         let artefact: Self = serde_json::from_slice(&text).map_err(parse_error)?;
@@ -197,7 +197,8 @@ impl Artefact {
     }
 }
 
-/// Replaces as many choices as possible by the benign one, while the run still fails.
+/// Replaces as many random choices as possible with zero (no fault), as long as the run still
+/// fails.
 fn shrink_choices(failure: &Failure, choices: &Choices, violation: &Violation) -> Choices {
     // Without randomness, all election timeouts are equal, and even a correct protocol stalls. So a
     // stall must keep its symptom, and is not shrunk if it also occurs with all-zero choices.

@@ -137,9 +137,9 @@ impl Scenario {
     fn why_impossible(&self, fault: Fault) -> String {
         let about = self.protocol.entry().about;
         if (self.protocol.entry().faults)().contains(fault) {
-            format!("{fault} cannot happen to {} node(s)", self.nodes)
+            format!("{fault} cannot occur with {} node(s)", self.nodes)
         } else {
-            format!("{fault} is not for {}: {}", about.name, about.why_without(fault))
+            format!("{fault} does not apply to {}: {}", about.name, about.why_without(fault))
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The server's node on a simulated host, with the requests of `serve --join` and `ctl`.
+//! Adapter that runs the server's node on a simulated host, and builds the requests that
+//! `serve --join` and `ctl` would send.
 
 use std::time::Duration;
 

@@ -61,7 +61,7 @@ impl Limits {
         LoadedClients::new(Clients::new(case, Eventual::CHAOS, dialogue), expectations)
     }
 
-    /// The bound on the log of a store with these limits.
+    /// The log size bound for a store with these limits.
     ///
     /// A log holds one complete checkpoint, the changes that trigger the next checkpoint, and that
     /// next checkpoint, whose pages are interleaved with fewer changes than there are keys. Each

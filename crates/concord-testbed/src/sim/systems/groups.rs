@@ -113,7 +113,7 @@ impl Observer<Node> for LogBound {
             return Ok(());
         }
 
-        // A journal needs its checkpoint, the value before it, and those after it.
+        // A journal's live records are its checkpoint, the preceding value and all later values.
         let live = (self.limits.checkpoint_values as u128 + 2) * u128::from(GROUPS);
         let configured = self.limits.log_records as u128;
         let unsynced = *unsynced_max as u128;
@@ -197,7 +197,8 @@ impl Workload<Node> for Clients {
         };
         self.remaining = remaining;
 
-        // The favoured groups are busy, so that compaction has to move the records of idle ones.
+        // Skew the load towards a few groups, so that compaction has to move the records of idle
+        // groups.
         let Drawn { kind, key: node } = self.commands.draw(GROUPS, cx.nodes().count() as u64, cx);
         let (node, group) = (NodeId(node as u32), GroupId(kind));
         let request = match cx.choose(50) {

@@ -118,7 +118,8 @@ impl System for Paxos {
         })
     }
 
-    /// Nodes may accept and decide only the values that clients have proposed.
+    /// Clients and invariants share one checker, which verifies that nodes accept and decide only
+    /// proposed values.
     fn players(case: &Case, _: &Limits) -> (PollingClients, Invariants) {
         let checker: Rc<RefCell<InvariantChecker<u64>>> = Rc::default();
         let proposals = Proposals::new(case, Self::CHAOS, Rc::clone(&checker));

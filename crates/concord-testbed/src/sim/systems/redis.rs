@@ -12,7 +12,7 @@
 //! | `session`, `replies` | the specification of such a connection |
 //! | `model` | one sequential machine that applies the committed log, and the check of each reply against it |
 //! | `entry`, `keys` | an applied entry and the keys before and after it, for rules that are independent of that machine |
-//! | `effects`, `deadlines`, `watches`, `wakeups` | those rules |
+//! | `effects`, `deadlines`, `watches`, `wakeups` | the rules that are independent of that machine |
 //! | `replicas` | Raft's invariants; replicas, snapshots and their digests against the model |
 //! | `messages` | the published messages that the nodes report |
 //! | `leases`, `expired_reads`, `contest` | log time against the simulator's true time |

@@ -45,7 +45,7 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    /// The longest log without a crash.
+    /// The maximum number of log records in the absence of crashes.
     ///
     /// The state fits in one page, so a checkpoint has at most three records. It is written at the
     /// end of the step in which the newer records exceed both the size of the state and
@@ -118,7 +118,8 @@ impl System for Strong {
         }
     }
 
-    /// The disks must hold every acknowledged write.
+    /// Clients and invariants share one checker, which verifies that the disks hold every
+    /// acknowledged write.
     fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
         let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
         let registers = Registers::new(case, Rc::clone(&checker));

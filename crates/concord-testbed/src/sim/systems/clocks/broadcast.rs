@@ -19,14 +19,15 @@ use super::member::{Config, Cx, Event, Message, Record};
 use super::timestamps::merge_max;
 
 const STATUS_INTERVAL: Duration = Duration::from_millis(60);
-/// The number of broadcasts that one status causes to be resent.
+/// The maximum number of broadcasts resent in response to one status message.
 const RESENT_MAX: usize = 16;
 
 /// One broadcast.
 #[derive(Clone, Debug, Deserialize, Hash, Serialize)]
 pub(crate) struct Item {
     pub(super) origin: usize,
-    /// The true counts of the broadcasts that its origin had delivered, including this one.
+    /// The number of broadcasts from each node that the origin had delivered, including this one.
+    /// Tracked independently of the clocks under test.
     pub(super) past: Vec<u64>,
     /// The timestamp that the origin's buffer gave it.
     stamp: Vec<u64>,
@@ -46,7 +47,7 @@ impl fmt::Display for Item {
 
 #[derive(Clone, Debug, Deserialize, Hash, Serialize)]
 pub(crate) struct Status {
-    /// The true counts, which the frame must decode to.
+    /// The sender's delivery counts. `frame` must decode to the same values.
     pub(super) delivered: Vec<u64>,
     stream: u64,
     frame: Vec<u8>,
@@ -56,7 +57,7 @@ pub(crate) struct Status {
 
 pub(super) struct Broadcaster {
     config: Config,
-    /// The true counts of the delivered broadcasts.
+    /// The number of broadcasts delivered from each node, tracked independently of `buffer`.
     pub(super) delivered: Vec<u64>,
     buffer: CausalBuffer<Item>,
     stability: Stability<usize>,
@@ -203,7 +204,8 @@ impl Broadcaster {
         Ok(())
     }
 
-    /// Decodes the frame of a status, unless its base is gone.
+    /// Decodes the delta frame of a status message. Returns `None` if its base frame is
+    /// unavailable.
     fn decode(&mut self, peer: usize, status: &Status) -> Result<Option<VectorClock>, ClockError> {
         let Config { slots, limits, .. } = self.config;
         let slot = &mut self.receivers[peer];

@@ -1,4 +1,4 @@
-//! The timestamps of one event in every kind of clock, beside its true causal past.
+//! The timestamps of one event in every kind of clock, together with its actual causal past.
 //!
 //! Each send event also writes a value into a dotted version vector set, so that its siblings can
 //! be compared with the writes that were overwritten.
@@ -23,7 +23,7 @@ pub(crate) struct Timestamps {
     pub(super) past: Vec<u64>,
     /// For each node, the number of its writes in the causal past.
     written: Vec<u64>,
-    /// For each node, how many of those a later write has replaced.
+    /// For each node, the number of its writes that a later write has replaced.
     overwritten: Vec<u64>,
     lamport: Lamport,
     vector: VectorClock,
@@ -150,7 +150,7 @@ impl Timestamps {
         verdicts.into_iter().find(|(_, is_right)| !is_right).map(|(clock, _)| clock)
     }
 
-    /// This event as a dot and the events before it.
+    /// This event as a dotted version vector: its own dot, plus its causal past.
     fn dotted(&self) -> Option<DottedVersionVector<u32>> {
         let counters = (0..).zip(&self.past);
         let before =

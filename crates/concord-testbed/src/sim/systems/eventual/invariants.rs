@@ -36,7 +36,7 @@ impl Invariants {
         self.checker.borrow().keys_dropped()
     }
 
-    /// If every node crashed now, the disks would still hold every acknowledged version.
+    /// Checks that every acknowledged version would survive if all nodes crashed now.
     fn check_disks(&mut self, cluster: &Cluster<'_, EventualStore>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
         let mut checker = self.checker.borrow_mut();

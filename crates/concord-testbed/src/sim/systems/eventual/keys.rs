@@ -4,10 +4,11 @@ use concord_harness::clients::LOADED_KEY;
 use consistency::eventual::{EventualStore, Versions};
 use simulator::Violation;
 
-/// Few keys, so that clients conflict; one more than the small limits allow.
+/// The key space. It is small so that clients conflict, but has one more key than a store with
+/// small limits can hold.
 pub(crate) const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 
-/// The keys that the continuing load does not use.
+/// The keys that the client load after the last fault does not touch.
 pub(crate) fn unloaded() -> impl Iterator<Item = &'static str> {
     KEYS.into_iter().filter(|key| *key != KEYS[LOADED_KEY as usize])
 }

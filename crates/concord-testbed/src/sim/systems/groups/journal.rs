@@ -37,7 +37,7 @@ pub(crate) enum Report {
     Copied(u64),
 }
 
-/// Values to append. A checkpoint has all but the latest one.
+/// A record of values to append. A checkpoint record holds every value except the latest.
 #[derive(Clone, Debug, Deserialize, Hash, Serialize)]
 pub(crate) struct Values(Vec<u64>);
 

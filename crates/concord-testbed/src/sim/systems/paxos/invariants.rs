@@ -43,7 +43,7 @@ impl Invariants {
         }
     }
 
-    /// If every node crashed now, a write quorum would recover the decision.
+    /// Checks that a write quorum would recover the decision if all nodes crashed now.
     fn check_disks(&mut self, cluster: &Cluster<'_, Paxos<u64>>) -> Result<(), Violation> {
         let checker = self.checker.borrow();
         let Some(decided) = checker.decided() else {

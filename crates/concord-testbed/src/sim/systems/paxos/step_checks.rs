@@ -7,7 +7,7 @@
 //! | `response-is-durable` | the acceptor's disk holds at least that state | §2.5 |
 //! | `proposal-is-safe` | a read quorum has promised the ballot, and its highest proposal, if any, has the same value | §2.2, P2c |
 //! | `rejoin-keeps-state` | a rejoined node has at least the proposal, and more than the promise, of every other disk at its restart | rule 4 in `paxos-core`'s `rejoin.rs` |
-//! | `rejoin-ends-ballots` | no ballot that was in progress at that restart continues | rule 3 there |
+//! | `rejoin-ends-ballots` | no ballot that was in progress at that restart continues | rule 3 in `rejoin.rs` |
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,8 +27,8 @@ type Accepted = Option<Proposal<u64>>;
 #[derive(Default)]
 pub(super) struct StepChecks {
     pub(super) situations: Situations,
-    /// The proposals of each node under each of its promises. Messages outlive crashes and lost
-    /// disks, so nothing is removed.
+    /// The accepted proposals that each node has held under each promised ballot. Messages outlive
+    /// crashes and lost disks, so nothing is removed.
     states: BTreeMap<(NodeId, Option<Ballot>), Vec<Accepted>>,
     /// For each rejoining node, its peers at the time of its restart.
     rejoins: BTreeMap<NodeId, Vec<Peer>>,
@@ -128,8 +128,8 @@ impl StepChecks {
             self.held(node, ballot).iter().filter(move |&accepted| ballot_of(accepted) < ballot)
         };
 
-        // The quorum that the proposer has counted is unknown, so each report that allows the value
-        // is tried as the highest one.
+        // The check does not know which quorum the proposer used, so try each promise that is
+        // compatible with the value as the one with the highest accepted ballot.
         let allows = |report: &&Accepted| report.iter().all(|it| it.value == proposal.value);
         let is_safe = quorums.members().flat_map(reports).filter(allows).any(|highest| {
             let is_lower = |report: &Accepted| ballot_of(report) <= ballot_of(highest);

@@ -228,7 +228,7 @@ impl Dialogue for Sessions {
         }
     }
 
-    /// A session opened twice does no harm.
+    /// A request to open a session is always safe to retry.
     fn repetition(pending: &Pending) -> Repetition {
         if pending.is_opening { Repetition::Harmless } else { Repetition::Idempotent }
     }

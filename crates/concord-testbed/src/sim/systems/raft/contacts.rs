@@ -26,7 +26,7 @@ pub(super) struct Contacts {
     /// The (follower, leader) pairs whose latest message may still be queued behind a pause or a
     /// slow step.
     queued: Vec<(NodeId, NodeId)>,
-    /// The latest time at which each node has certainly made a promise.
+    /// The latest time at which each node is known to have promised not to vote.
     promises: SortedMap<NodeId, Time>,
     /// The receiver, the candidate and the term of a vote request that arrives during a promise.
     forbidden: Option<(NodeId, NodeId, Term)>,
@@ -116,7 +116,7 @@ impl Contacts {
         self.forbidden.take_if(|(voter, ..)| *voter == node);
     }
 
-    /// The earliest contact that may confirm a read which is sent at `sent`.
+    /// The earliest time at which contact with a follower can confirm a read sent at `sent`.
     pub(super) fn earliest(&self, sent: Time) -> Time {
         if self.has_leases { lease_before(sent) } else { sent }
     }

@@ -6,7 +6,8 @@
 //! - A worker executes Raft's tasks after a delay, and reports them after another delay. Messages
 //!   and crashes can occur in between.
 //! - Before a start it may be deleted or rolled back. If Raft rejects that, the operator undoes it.
-//! - Each view starts at a random command, and has parts of random sizes.
+//! - Each snapshot view (a point-in-time reader) starts at a random command, and returns chunks of
+//!   random sizes.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -20,7 +21,8 @@ use transport::{Context, Effect, Effects, Input, Process, Recover, RequestId, St
 
 use super::node::KvNode;
 
-/// The longest delay of the worker. Transfers must fit into the second in which a run settles.
+/// The worker's maximum delay. Snapshot transfers must finish within the one-second settling
+/// period.
 const DELAY_NS: u64 = 1_000_000;
 /// The longest delay before and after an installation, which may outlast an election timeout.
 const INSTALLATION_NS: u64 = 150_000_000;
@@ -228,7 +230,8 @@ impl Database {
         self.disk.durable.replace(self.state.clone());
     }
 
-    /// Sometimes selects the durable state, or an empty one, for the next start.
+    /// Occasionally schedules a rollback at the next start, to the current durable state or to an
+    /// empty database.
     fn plan_rollback(&self, cx: &mut Cx<'_>) {
         let state = match cx.choose(ROLLBACK_PERIOD) {
             1 => State::new(self.disk.empty.clone()),

@@ -4,10 +4,10 @@
 //! |---|---|
 //! | election safety, leader completeness, state-machine safety, equal members and snapshots, monotonic state | after every step |
 //! | log matching | whenever a log grows, and for all pairs at the end |
-//! | the rules of `raft_checks` about disks, acknowledgements and quorums | see there |
+//! | durability, acknowledgements and quorums | as listed in `raft_checks` |
 //! | a voter honours a lease: see `contacts` | after every step |
-//! | a database holds the state of its position | after its start, and after an installation |
-//! | equal stores | at the end |
+//! | a database equals the result of applying the log up to its applied index | at startup, and after a snapshot is installed |
+//! | all stores have the same contents | at the end |
 //!
 //! After a forced recovery, the checks of `quorum_loss` replace all of these.
 
@@ -31,8 +31,8 @@ use super::{KvConfig, KvNode};
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
 pub(crate) struct Invariants {
     checker: InvariantChecker<Command>,
-    /// Where each node's log ended when it was last compared.
-    ends: SortedMap<NodeId, Position>,
+    /// The last log position of each node at its previous log matching check.
+    last_positions: SortedMap<NodeId, Position>,
     /// How many snapshots each node has taken and loaded since its last restart.
     snapshots: SortedMap<NodeId, (u64, u64)>,
     transfers: Transfers,
@@ -42,10 +42,12 @@ pub(crate) struct Invariants {
     snapshot_entries: u64,
     /// Shared with the stale-read detector.
     contacts: Rc<RefCell<Contacts>>,
-    /// Whether every member has caught up under load. `None` after the resulting log check.
+    /// Set by the workload once every member has caught up under load. That triggers one check of
+    /// the log size, after which this is `None`.
     is_caught_up: Option<Rc<Cell<bool>>>,
     quorum_loss: Option<Rc<RefCell<QuorumLoss>>>,
-    /// The state machine before the first entry, once the run has ended.
+    /// An empty state machine, on which the committed log is replayed to determine the write order.
+    /// Set at the end of the run.
     pub(super) empty: Option<Machine>,
 }
 
@@ -58,7 +60,7 @@ impl Invariants {
     ) -> Self {
         Self {
             checker: InvariantChecker::new(),
-            ends: SortedMap::new(),
+            last_positions: SortedMap::new(),
             snapshots: SortedMap::new(),
             transfers: Transfers::default(),
             situations: Situations::default(),
@@ -114,7 +116,7 @@ impl Invariants {
         cluster: &Cluster<'_, KvNode>,
     ) -> Result<(), Violation> {
         let end = kv.raft().log().last();
-        let before = self.ends.insert(node, end);
+        let before = self.last_positions.insert(node, end);
         if before == Some(end) {
             return Ok(());
         }
@@ -188,7 +190,7 @@ impl Observer<KvNode> for Invariants {
 
         self.checker.forget(node);
         self.snapshots.remove(&node);
-        self.ends.remove(&node);
+        self.last_positions.remove(&node);
         self.contacts.borrow_mut().crashed(node);
         self.transfers.crashed(node, &mut self.situations);
         self.checks.after_crash(node, &self.checker, cluster)

@@ -40,7 +40,7 @@ const SLOW_WRITES: Duration = Duration::from_millis(100);
 const WRITE_TIMEOUT: Duration = Duration::from_millis(400);
 /// The longest time without progress towards a goal, per 25 competing clients.
 const STALL_MAX: Duration = Duration::from_secs(5);
-/// More entries than a bounded log may have.
+/// The number of entries that the `Sustain` stage writes, which exceeds the log size bound.
 const SUSTAINED_ENTRIES: u64 = 160;
 
 pub(super) const CATCH_UP_BY_SNAPSHOT: &str = "catch-up by snapshot under load";
@@ -80,7 +80,7 @@ pub(super) struct Load {
 
     stage: Stage,
     /// The time of the latest progress.
-    progressed: Time,
+    last_progress: Time,
     /// The lowest total lag of the members in this stage, in entries.
     lag_min: u64,
     /// The members that have responded to a read in this stage.
@@ -104,7 +104,7 @@ impl Load {
             is_sustained: limits.has_sustained_load && !may_outrun,
             has_transfer: limits.is_operated,
             stage: Stage::Write,
-            progressed: Time::ZERO,
+            last_progress: Time::ZERO,
             lag_min: u64::MAX,
             responsive: BTreeSet::new(),
             pending: Vec::new(),
@@ -116,7 +116,7 @@ impl Load {
 
     /// Starts the load. Its goals apply once the faults have ended.
     pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
-        self.progressed = cx.now();
+        self.last_progress = cx.now();
         cx.set_timer(Duration::ZERO, self.base_id);
     }
 
@@ -133,7 +133,7 @@ impl Load {
         self.pending.retain(|pending| pending.node != node);
     }
 
-    /// Handles any event. Returns `true` if it is the response to one of its requests.
+    /// Handles an event. Returns `true` if it is the response to a load request.
     pub(super) fn on_event(&mut self, node: NodeId, event: &Event, cx: &Cx<'_>) -> bool {
         let Some(id) = event.ends().filter(|id| id.0 >> 40 == self.base_id >> 40) else {
             return false;
@@ -168,9 +168,9 @@ impl Load {
         }
 
         if !cx.is_healed() {
-            self.progressed = cx.now();
+            self.last_progress = cx.now();
         } else if let Some(obstacle) = self.advance(cx)
-            && cx.now().since(self.progressed) > self.stall_max
+            && cx.now().since(self.last_progress) > self.stall_max
         {
             let detail = format!("{obstacle}, after {:?} without a fault", self.stall_max);
             cx.violate(Violation::new("progress-under-load", detail));
@@ -214,7 +214,7 @@ impl Load {
             let lag = members(leader, cx).map(|it| target.0.saturating_sub(it.applied().0)).sum();
             if lag < self.lag_min {
                 self.lag_min = lag;
-                self.progressed = cx.now();
+                self.last_progress = cx.now();
             }
             if let Some(member) = members(leader, cx).find(|it| it.applied() < target) {
                 return Some(format!(
@@ -248,7 +248,7 @@ impl Load {
 
     fn enter(&mut self, stage: Stage, now: Time) {
         self.stage = stage;
-        self.progressed = now;
+        self.last_progress = now;
         self.lag_min = u64::MAX;
         self.responsive.clear();
     }

@@ -51,7 +51,7 @@ enum Action {
     Promote,
     /// Makes a node a learner, or removes it.
     Demote,
-    /// The same for the leader itself.
+    /// Makes the leader itself a learner, or removes it.
     DemoteLeader,
 }
 
@@ -103,7 +103,7 @@ pub(super) struct Operator {
     requests: u64,
     /// The newest membership known to be committed.
     members: (Index, Members),
-    /// For each running node: its detector of removals, and the members that it has last reported.
+    /// For each running node, its removal detector and the members that it last reported.
     removals: SortedMap<NodeId, (Removals, Vec<NodeId>)>,
     pub(super) situations: Situations,
     is_settled: bool,
@@ -133,14 +133,14 @@ impl Operator {
     /// Sometimes schedules an additional action, to overlap with the event that just occurred.
     pub(super) fn react(&self, cx: &mut Cx<'_>) {
         if !cx.is_healed() && cx.choose(3) == 2 {
-            // Half of the reactions precede the first response of a peer.
+            // Half of these actions run immediately, before any peer can respond.
             let longest_ns = if cx.choose(2) == 0 { 0 } else { REACTION_NS };
             let delay = Duration::from_nanos(cx.choose(longest_ns));
             cx.set_timer(delay, REACTION);
         }
     }
 
-    /// Handles any event. Returns `true` if it is the response to one of its requests.
+    /// Handles an event. Returns `true` if it is the response to an operator request.
     pub(super) fn on_event(&mut self, node: NodeId, event: &Event, cx: &mut Cx<'_>) -> bool {
         if let Event::Members { members, .. } = event
             && let Err(violation) = self.check_removals(node, members)

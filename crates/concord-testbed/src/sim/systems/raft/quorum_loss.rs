@@ -82,7 +82,7 @@ impl StoppedNode {
     }
 }
 
-/// The operator.
+/// The recovery procedure, as the operator performs it.
 impl QuorumLoss {
     pub(super) fn on_timer(&mut self, cx: &mut Cx<'_>) -> Result<(), Violation> {
         if self.phase == Phase::Running {
@@ -144,7 +144,7 @@ impl QuorumLoss {
     }
 }
 
-/// The checks.
+/// The `forced-recovery` checks.
 impl QuorumLoss {
     /// Replaces the history by the survivor's log up to `kept`.
     fn rewrite_history(

@@ -166,7 +166,8 @@ impl Reader {
         }
     }
 
-    /// `newest` is the latest term with a leader. `None` if a read would reveal nothing.
+    /// Rates how likely a read at this node is to reveal a bug, or returns `None` if it cannot.
+    /// `newest` is the latest term with a leader.
     fn urgency(&self, raft: &Raft<Command>, newest: Term, now: Time) -> Option<Urgency> {
         let leads = raft.role() == Role::Leader;
         let forwards = raft.leader().is_some() && raft.config().has_follower_reads();

@@ -13,10 +13,10 @@ use super::database::Database;
 
 /// The last observed state of each running node.
 #[derive(Default)]
-pub(super) struct Transfers(Vec<Option<Seen>>);
+pub(super) struct Transfers(Vec<Option<NodeState>>);
 
 #[derive(Clone, Copy)]
-struct Seen {
+struct NodeState {
     term: Term,
     compacted: Index,
     installed: u64,
@@ -34,7 +34,7 @@ impl Transfers {
     ) -> Result<(), Violation> {
         let Database { raft, state, installed, .. } = database;
         let node = raft.config().id();
-        let now = Seen {
+        let now = NodeState {
             term: raft.term(),
             compacted: raft.snapshot().map_or(Index(0), |it| it.position().index),
             installed: *installed,
@@ -76,7 +76,7 @@ impl Transfers {
         }
     }
 
-    fn slot(&mut self, node: NodeId) -> &mut Option<Seen> {
+    fn slot(&mut self, node: NodeId) -> &mut Option<NodeState> {
         let index = node.0 as usize;
         if index >= self.0.len() {
             self.0.resize(index + 1, None);

@@ -6,7 +6,7 @@
 //! | load | read and write without a pause, while the operator changes nothing | when `ProgressCheck` has passed |
 //! | recovery | wait, while the remaining nodes are upgraded and the operator finishes | when old requests and attempts have timed out |
 //! | calm | send a burst, and then nothing for a moment: no client may stay blocked while an element is available | after [`CALM_ROUNDS`] |
-//! | contest | in some runs, compete for a lock during slow steps | after [`BIDS`] |
+//! | contention | in some runs, compete for a lock during slow steps | after [`LOCK_ATTEMPTS`] attempts |
 //! | end | write until every member has taken another snapshot and applied the whole log, and blocked clients are served | |
 
 use std::cell::RefCell;
@@ -25,7 +25,7 @@ use transport::{Ends, NodeId, RequestId, Time};
 
 use super::commands::{Call, Generator, LOCKS, SCRIPT_STEPS, any, call, calls};
 use super::connections::Connections;
-use super::contest::{BID_PAUSE, BIDS, Contest};
+use super::contest::{LOCK_ATTEMPTS, LOCK_RETRY_INTERVAL, LockContention};
 use super::features::Features;
 use super::keys::{Expiry, Key};
 use super::load::{self, Load};
@@ -69,8 +69,8 @@ enum Phase {
     Calm {
         rounds_left: u32,
     },
-    Contest {
-        bids_left: u32,
+    LockContention {
+        attempts_left: u32,
     },
     /// The time and the log index at which the phase began.
     End(Time, Index),
@@ -85,7 +85,7 @@ pub(crate) struct Clients {
     operator: Operator,
     messages: Messages,
     connections: Connections,
-    contest: Option<Contest>,
+    contention: Option<LockContention>,
     /// The node of the last triggered fault, and until when clients prefer it.
     focus: Option<(NodeId, Time)>,
     expiry_reads_left: u32,
@@ -104,16 +104,22 @@ type Cx<'a> = WorkloadContext<'a, Node>;
 
 /// The behaviour of a blocked client that receives no element.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum Ending {
+enum BlockingEnd {
     Waits,
     TimesOut,
     Leaves,
 }
 
-fn blocking_time(cx: &mut Cx<'_>) -> (Duration, Ending) {
+fn blocking_time(cx: &mut Cx<'_>) -> (Duration, BlockingEnd) {
     let max_us = *any(&[3_000, 30_000, 1_000_000], cx);
     let time = Duration::from_micros(1 + cx.choose(max_us));
-    (time, *any(&[Ending::Waits, Ending::TimesOut, Ending::Leaves, Ending::Waits], cx))
+    (
+        time,
+        *any(
+            &[BlockingEnd::Waits, BlockingEnd::TimesOut, BlockingEnd::Leaves, BlockingEnd::Waits],
+            cx,
+        ),
+    )
 }
 
 impl Clients {
@@ -126,7 +132,7 @@ impl Clients {
             operator: Operator::new(features, case.nodes),
             messages: Messages::default(),
             connections: Connections::default(),
-            contest: None,
+            contention: None,
             focus: None,
             expiry_reads_left: EXPIRY_READS_MAX,
             phase: Phase::Faults,
@@ -157,7 +163,8 @@ impl Clients {
         self.send_to(self.target(cx)?, kind, list, cx)
     }
 
-    /// Sends calls with their tag to a node, unless it is down.
+    /// Sends calls to a node unless it is down, with the tag that identifies the request in the
+    /// log.
     fn send_to(
         &self,
         node: NodeId,
@@ -255,10 +262,10 @@ impl Clients {
             }
             10.. if may_block => {
                 let (time, ending) = blocking_time(cx);
-                if ending == Ending::Leaves {
+                if ending == BlockingEnd::Leaves {
                     Timer::Close(number).set(time, cx);
                 }
-                let timeout = (ending == Ending::TimesOut).then_some(time);
+                let timeout = (ending == BlockingEnd::TimesOut).then_some(time);
                 vec![traffic::blocking(&self.generator, timeout, cx)]
             }
             _ => traffic::pipeline(&self.generator, cx),
@@ -305,9 +312,9 @@ impl Clients {
     fn block(&self, cx: &mut Cx<'_>) {
         let command = self.generator.blocking(&tag(self.next_request()), cx);
         let (time, ending) = blocking_time(cx);
-        let kind = Kind::Blocking((ending == Ending::TimesOut).then(|| cx.now() + time));
+        let kind = Kind::Blocking((ending == BlockingEnd::TimesOut).then(|| cx.now() + time));
         let request = self.send(kind, vec![command], cx);
-        if let Some(request) = request.filter(|_| ending == Ending::Leaves) {
+        if let Some(request) = request.filter(|_| ending == BlockingEnd::Leaves) {
             Timer::Leave(request).set(time, cx);
         }
     }
@@ -443,13 +450,15 @@ impl Clients {
             Phase::Recovery { .. } => {
                 Phase::Calm { rounds_left: CALM_ROUNDS * u32::from(self.features.blocking) }
             }
-            Phase::Calm { rounds_left: 0 } if self.begin_contest(cx) => {
-                Phase::Contest { bids_left: BIDS }
+            Phase::Calm { rounds_left: 0 } if self.begin_contention(cx) => {
+                Phase::LockContention { attempts_left: LOCK_ATTEMPTS }
             }
-            Phase::Calm { rounds_left: 0 } | Phase::Contest { bids_left: 0 } => {
+            Phase::Calm { rounds_left: 0 } | Phase::LockContention { attempts_left: 0 } => {
                 Phase::End(cx.now(), self.model.borrow().index)
             }
-            Phase::Contest { bids_left } => Phase::Contest { bids_left: bids_left - 1 },
+            Phase::LockContention { attempts_left } => {
+                Phase::LockContention { attempts_left: attempts_left - 1 }
+            }
             Phase::Calm { rounds_left } => {
                 let model = self.model.borrow();
                 if model.last_commit + WAKE_MAX <= cx.now() && !model.has_stale_waits() {
@@ -473,10 +482,12 @@ impl Clients {
                 self.burst(cx);
                 WAKE_MAX + Duration::from_millis(100)
             }
-            Phase::Contest { .. } => {
-                let request = self.send(Kind::Write, vec![Contest::bid()], cx);
-                self.contest.iter_mut().for_each(|contest| contest.bids.extend(request));
-                BID_PAUSE
+            Phase::LockContention { .. } => {
+                let request = self.send(Kind::Write, vec![LockContention::lock_command()], cx);
+                self.contention
+                    .iter_mut()
+                    .for_each(|contention| contention.lock_requests.extend(request));
+                LOCK_RETRY_INTERVAL
             }
             _ => Duration::from_millis(150),
         };
@@ -484,16 +495,16 @@ impl Clients {
         Ok(())
     }
 
-    fn begin_contest(&mut self, cx: &mut Cx<'_>) -> bool {
+    fn begin_contention(&mut self, cx: &mut Cx<'_>) -> bool {
         // Eviction could release the lock early.
         if self.features.contest && !self.features.evicts() {
-            self.contest = Contest::begin(&self.model.borrow(), cx.now());
+            self.contention = LockContention::begin(&self.model.borrow(), cx.now());
         }
-        if self.contest.is_some() {
-            self.model.borrow_mut().situations.add(coverage::CONTEST, 1);
-            Timer::SlowDown.set(Contest::delay(cx), cx);
+        if self.contention.is_some() {
+            self.model.borrow_mut().situations.add(coverage::LOCK_CONTENTION, 1);
+            Timer::SlowDown.set(LockContention::delay(cx), cx);
         }
-        self.contest.is_some()
+        self.contention.is_some()
     }
 
     fn on_reply(&mut self, request: usize, reply: &[u8], cx: &mut Cx<'_>) -> Result<(), Violation> {
@@ -502,8 +513,8 @@ impl Clients {
             *revision = replies::elements(reply).and_then(|mut it| replies::integer(it.next()?));
             Timer::Exec(request).set(self.watch_pause(&[key], cx), cx);
         }
-        match &mut self.contest {
-            Some(contest) => contest.on_reply(request, reply, &self.model.borrow(), cx.now()),
+        match &mut self.contention {
+            Some(contention) => contention.on_reply(request, reply, &self.model.borrow(), cx.now()),
             None => Ok(()),
         }
     }
@@ -525,7 +536,8 @@ impl Clients {
     }
 
     fn handle_timer(&mut self, timer: Timer, cx: &mut Cx<'_>) -> Result<(), Violation> {
-        let is_over = matches!(self.phase, Phase::Contest { .. } | Phase::End(..) | Phase::Done);
+        let is_over =
+            matches!(self.phase, Phase::LockContention { .. } | Phase::End(..) | Phase::Done);
         match timer {
             Timer::Burst | Timer::Poll | Timer::Expiry if cx.is_healed() => {}
             Timer::Exec(_) | Timer::Multi(_) if is_over => {}
@@ -536,7 +548,7 @@ impl Clients {
             Timer::Poll => self.poll(cx),
             Timer::Expiry => self.await_expiry(cx),
             Timer::SlowDown => {
-                self.contest.iter().for_each(|it| it.slow_down(&self.model.borrow(), cx));
+                self.contention.iter().for_each(|it| it.slow_down(&self.model.borrow(), cx));
             }
             Timer::Leave(request) => self.leave(request, cx),
             Timer::Exec(request) => {

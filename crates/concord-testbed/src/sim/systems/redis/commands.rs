@@ -123,13 +123,13 @@ pub(super) const RELEASE: &str =
     "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end";
 
 /// A command template, with a bit mask of the value types that it accepts.
-struct Form {
+struct CommandTemplate {
     spec: &'static CommandSpec,
     template: String,
     types: u8,
 }
 
-impl Form {
+impl CommandTemplate {
     /// The relative frequency. Writes drive the state, and those that move values between keys
     /// interact with the most features.
     fn weight(&self) -> usize {
@@ -143,7 +143,7 @@ impl Form {
 }
 
 /// All commands of the state machine, except those that run Lua.
-static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| {
+static COMMAND_TEMPLATES: LazyLock<Vec<CommandTemplate>> = LazyLock::new(|| {
     let mut sample = Machine::newest();
     for (keys, fill) in TYPES {
         apply(&mut sample, &fixed(fill, keys[0]));
@@ -151,7 +151,7 @@ static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| {
 
     let is_lua =
         |name: &str| ["EVAL", "FCALL", "FUNCTION", "SCRIPT"].iter().any(|it| name.starts_with(it));
-    let mut forms = Vec::new();
+    let mut candidates = Vec::new();
     for spec in commands().iter().filter(|it| it.access() != Access::Connection && !is_lua(it.name))
     {
         let templates =
@@ -163,10 +163,10 @@ static FORMS: LazyLock<Vec<Form>> = LazyLock::new(|| {
                 !apply(&mut sample.clone(), &fixed(&template, keys[0])).starts_with(b"-WRONGTYPE")
             };
             let types = TYPES.iter().rev().fold(0, |bits, it| bits << 1 | u8::from(accepts(it)));
-            forms.push(Form { spec, template, types });
+            candidates.push(CommandTemplate { spec, template, types });
         }
     }
-    forms
+    candidates
 });
 
 /// The shortest call that the table allows.
@@ -209,9 +209,9 @@ pub(super) fn call(words: &[&str]) -> Call {
 pub(super) struct Generator {
     features: Features,
     types: Vec<usize>,
-    /// The forms that fit the run's types. Some are listed several times.
-    forms: Vec<&'static Form>,
-    /// The mix of `forms` in commands that may write.
+    /// The templates that accept the run's value types. Some are listed several times.
+    candidates: Vec<&'static CommandTemplate>,
+    /// The mix of `candidates` in commands that may write.
     mix: Mix,
     /// The key that the next request uses, if its type fits the command.
     pub(super) favoured: Option<Key>,
@@ -230,19 +230,22 @@ impl Generator {
             types.push(1);
         }
 
-        let is_used = |form: &&Form| {
+        let is_used = |candidate: &&CommandTemplate| {
             let sets_deadline =
-                ["EXPIRE", "SETEX", " PX"].iter().any(|it| form.template.contains(it));
-            types.iter().any(|at| form.types >> at & 1 == 1) && (features.expiry || !sets_deadline)
+                ["EXPIRE", "SETEX", " PX"].iter().any(|it| candidate.template.contains(it));
+            types.iter().any(|at| candidate.types >> at & 1 == 1)
+                && (features.expiry || !sets_deadline)
         };
-        let forms = FORMS.iter().filter(is_used);
-        let forms = forms.flat_map(|form| std::iter::repeat_n(form, form.weight())).collect();
+        let candidates = COMMAND_TEMPLATES.iter().filter(is_used);
+        let candidates = candidates
+            .flat_map(|candidate| std::iter::repeat_n(candidate, candidate.weight()))
+            .collect();
 
         let mix = Mix::default();
         Self {
             features: features.clone(),
             types,
-            forms,
+            candidates,
             mix,
             favoured: None,
             wall_ms: 0,
@@ -252,7 +255,7 @@ impl Generator {
 
     /// Selects the run's favoured commands, so that some runs apply a rare command to a rare state.
     pub(super) fn favour(&mut self, choices: &mut impl Choose) {
-        self.mix = Mix::favoured(choices, self.forms.len());
+        self.mix = Mix::favoured(choices, self.candidates.len());
     }
 
     /// The type of the favoured key, or else a random type of this run.
@@ -307,13 +310,13 @@ impl Generator {
             // The key often expires while the other feature is still active.
             18 | 19 if self.features.expiry => "PEXPIRE K 2|20|T|T",
             _ => {
-                let form = self.forms[self.mix.draw(choices, self.forms.len())];
-                let own = self.types.iter().copied().filter(|at| form.types >> at & 1 == 1);
+                let candidate = self.candidates[self.mix.draw(choices, self.candidates.len())];
+                let own = self.types.iter().copied().filter(|at| candidate.types >> at & 1 == 1);
                 // Occasionally use a key of the wrong type.
                 let is_wrong = choices.choose(16) == 15;
-                let keeps_type = is_wrong || form.types >> kind & 1 == 1;
+                let keeps_type = is_wrong || candidate.types >> kind & 1 == 1;
                 let kind = if keeps_type { kind } else { *any(&own.collect::<Vec<_>>(), choices) };
-                return self.fill(&form.template, kind, choices);
+                return self.fill(&candidate.template, kind, choices);
             }
         };
         self.fill(template, kind, choices)
@@ -322,12 +325,13 @@ impl Generator {
     /// A command that only reads.
     pub(super) fn read(&self, choices: &mut impl Choose) -> Call {
         let kind = self.kind(choices);
-        let fits =
-            |form: &&&Form| form.spec.access() == Access::Read && form.types >> kind & 1 == 1;
-        let forms: Vec<_> = self.forms.iter().filter(fits).collect();
+        let fits = |candidate: &&&CommandTemplate| {
+            candidate.spec.access() == Access::Read && candidate.types >> kind & 1 == 1
+        };
+        let candidates: Vec<_> = self.candidates.iter().filter(fits).collect();
         let template = match choices.choose(2) {
             0 => "OBJECT REVISION K",
-            _ => &any(&forms, choices).template,
+            _ => &any(&candidates, choices).template,
         };
         self.fill(template, kind, choices)
     }
@@ -367,7 +371,8 @@ impl Generator {
         [call(&head), vec![count.to_string()], self.plain(choices)].concat()
     }
 
-    /// A blocking command. The state machine ignores the timeout argument, so that carries `tag`.
+    /// A blocking command. The state machine ignores its timeout argument, so that argument carries
+    /// the request's `tag`.
     pub(super) fn blocking(&self, tag: &str, choices: &mut impl Choose) -> Call {
         let mut templates: Vec<_> =
             BLOCKING.iter().filter(|it| self.types.contains(&it.1)).collect();
@@ -410,7 +415,8 @@ mod tests {
     #[test]
     fn generator_covers_every_command() {
         let generator = Generator::new(&Features { expiry: true, ..Features::default() });
-        let mut uncovered: BTreeSet<&str> = FORMS.iter().map(|form| form.spec.name).collect();
+        let mut uncovered: BTreeSet<&str> =
+            COMMAND_TEMPLATES.iter().map(|candidate| candidate.spec.name).collect();
         assert!(uncovered.len() > 150);
 
         let (mut machine, mut choices) = (Machine::newest(), Seeded::new(1));

@@ -19,7 +19,7 @@ use super::session::{Input, Session};
 use super::timers::Timer;
 use super::{coverage, replies, traffic};
 
-/// The IDs of connections begin here, above those of the other clients and the operator.
+/// The first request ID that connections use. The other clients and the operator use lower IDs.
 const IDS_FROM: RequestId = RequestId(1 << 44);
 
 /// A request with more calls gets a fake overload rejection.

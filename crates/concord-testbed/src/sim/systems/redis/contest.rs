@@ -2,8 +2,9 @@
 //! grant, even if a slow step delays the reply.
 //!
 //! In a healthy cluster, clients at all members compete for a new lock, and some members begin a
-//! slow step that outlasts the lease. Log time must pause, so the second grant comes well after the
-//! first. Lost keepalives void that guarantee, so the contest takes place after the faults.
+//! slow step that outlasts the lease. Log time (the replicated clock by which keys expire) must
+//! pause meanwhile, so that the second grant comes well after the first. The guarantee does not
+//! hold if keepalives are lost, so this check runs after the faults have ended.
 
 use std::time::Duration;
 
@@ -18,49 +19,55 @@ use super::model::Model;
 
 const LEASE_MS: u64 = 1_200;
 
-/// The slow steps last up to a fifth longer, which is within the limit of a step.
+/// The minimum duration of a slow step. Up to 20% is added at random, which stays below the step
+/// limit.
 const STEP_MS: u64 = 1_600;
 
-/// The minimum remaining lease time. The rest of the lease covers the documented allowances, clock
-/// drift, and the variation between slow steps.
+/// The minimum time between two grants of the lock. It is shorter than the lease, to allow for the
+/// server's timing tolerances, clock drift, and slow steps of different lengths.
 const REMAINING_MIN: Duration = Duration::from_millis(350);
 
-/// The interval between two attempts to acquire the lock (bids), and the number of attempts.
-pub(super) const BID_PAUSE: Duration = Duration::from_millis(200);
-pub(super) const BIDS: u32 = 12;
+/// The interval between two attempts to acquire the lock, and the number of attempts.
+pub(super) const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+pub(super) const LOCK_ATTEMPTS: u32 = 12;
 
-pub(super) struct Contest {
-    begin: Time,
+pub(super) struct LockContention {
+    started_at: Time,
     term: Term,
-    pub(super) bids: Vec<usize>,
+    pub(super) lock_requests: Vec<usize>,
     grants: Vec<(NodeId, Time)>,
 }
 
-impl Contest {
-    /// Starts a contest. Returns `None` if the cluster version is too old, or if a member lags and
+impl LockContention {
+    /// Starts the check. Returns `None` if the cluster version is too old, or if a member lags and
     /// so may reply late.
     pub(super) fn begin(model: &Model, now: Time) -> Option<Self> {
         let is_current =
             |node| model.progress.get(node).is_some_and(|it| it.applied == model.index);
-        let contest = Self { begin: now, term: model.reads.term(), bids: vec![], grants: vec![] };
+        let check = Self {
+            started_at: now,
+            term: model.reads.term(),
+            lock_requests: vec![],
+            grants: vec![],
+        };
         let is_ready =
             model.machine.rules().0 >= EXACT_VERSION && model.members.iter().all(is_current);
-        is_ready.then_some(contest)
+        is_ready.then_some(check)
     }
 
-    pub(super) fn bid() -> Call {
+    pub(super) fn lock_command() -> Call {
         call(&["SET", "contested", "1", "NX", "PX", &LEASE_MS.to_string()])
     }
 
-    /// The delay from the first bid to the slow steps. It varies, to hit every stage of the
-    /// request.
+    /// The delay from the first lock request to the slow steps. It varies, to hit every stage of
+    /// the request.
     pub(super) fn delay(cx: &mut WorkloadContext<'_, Node>) -> Duration {
         Duration::from_micros(10 << cx.choose(10))
     }
 
-    /// Begins a slow step at the node of the first bid, or at random members.
+    /// Begins a slow step at the node that received the first lock request, or at random members.
     pub(super) fn slow_down(&self, model: &Model, cx: &mut WorkloadContext<'_, Node>) {
-        let first = self.bids.first().filter(|_| cx.choose(2) == 0);
+        let first = self.lock_requests.first().filter(|_| cx.choose(2) == 0);
         let only = first.map(|&request| model.requests[request].node);
         for &node in &model.members {
             if only.map_or_else(|| cx.choose(3) > 0, |only| only == node) {
@@ -77,17 +84,19 @@ impl Contest {
         model: &Model,
         now: Time,
     ) -> Result<(), Violation> {
-        if !self.bids.contains(&request) || !reply.starts_with(b"+OK") {
+        if !self.lock_requests.contains(&request) || !reply.starts_with(b"+OK") {
             return Ok(());
         }
         self.grants.push((model.requests[request].node, now));
 
-        // Later grants may wait for a member that the slow steps have left behind.
-        let [(one, first), (other, second)] = self.grants[..] else { return Ok(()) };
-        let is_undisturbed = model.reads.term() == self.term && model.last_flush < self.begin;
+        // Check only the first two grants. Later ones may be delayed at a member that lags after
+        // its slow step.
+        let [(first_node, first), (second_node, second)] = self.grants[..] else { return Ok(()) };
+        let is_undisturbed = model.reads.term() == self.term && model.last_flush < self.started_at;
         if is_undisturbed && second.since(first) < REMAINING_MIN {
-            let detail =
-                format!("{one} grants a lock of {LEASE_MS} ms at {first}, {other} at {second}");
+            let detail = format!(
+                "{first_node} grants a lock of {LEASE_MS} ms at {first}, {second_node} at {second}"
+            );
             return Err(Violation::new("expired-grant", detail));
         }
         Ok(())

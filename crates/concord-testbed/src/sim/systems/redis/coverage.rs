@@ -18,7 +18,7 @@ pub(super) const WATCH_FAILED: &str = "watched key changed";
 pub(super) const LONG_WATCH: &str = "transaction a second or more after its watch";
 pub(super) const CONNECTION_TRANSACTION: &str = "transaction through a connection";
 pub(super) const POSTPONED: &str = "rest of a pipeline postponed";
-pub(super) const CONTEST: &str = "lock contested behind a slow step";
+pub(super) const LOCK_CONTENTION: &str = "lock contested behind a slow step";
 pub(super) const WOKEN: &str = "blocked client woken";
 pub(super) const TIMED_OUT: &str = "blocked client timed out";
 pub(super) const BLOCKED_OVER_SNAPSHOT: &str = "snapshot installed under a blocked client";
@@ -64,7 +64,7 @@ const LISTED: &[&str] = &[
     LONG_WATCH,
     CONNECTION_TRANSACTION,
     POSTPONED,
-    CONTEST,
+    LOCK_CONTENTION,
     WOKEN,
     TIMED_OUT,
     BLOCKED_OVER_SNAPSHOT,

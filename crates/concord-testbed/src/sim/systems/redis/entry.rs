@@ -9,7 +9,8 @@ use super::commands::{RELEASE, SCRIPT};
 use super::keys::{KeySet, Keys};
 use super::replies;
 
-/// From this cluster version on, the results that the rules check are as documented.
+/// The first cluster version in which commands behave exactly as documented, so that all rules
+/// apply.
 pub(super) const EXACT_VERSION: u32 = 5;
 
 pub(super) struct Entry<'a> {

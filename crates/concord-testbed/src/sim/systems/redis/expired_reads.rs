@@ -1,8 +1,9 @@
 //! The rule `expired-read`: a read does not see a key whose deadline had passed when it was sent.
 //!
-//! No entry records the log time of a read, but the leader's timestamps bound it from below: its
-//! clock never falls below a timestamp, and never runs faster than true time, apart from its drift.
-//! Another leader has another clock, so the rule covers the reads that begin and end in one term.
+//! Keys expire by *log time*, the clock that the leader stamps on log entries. A read has no entry,
+//! but the leader's timestamps give a lower bound on its log time: the leader's clock never falls
+//! below a timestamp, and never runs faster than true time, apart from drift. Each leader has its
+//! own clock, so the rule covers only reads that begin and end in one term.
 //!
 //! It also covers only deadlines that the leader had applied when the read was sent. A read may be
 //! ordered directly after a concurrent write, however short the TTL that the write sets.
@@ -25,9 +26,9 @@ pub(super) struct ExpiredReads {
     /// That leader's last log index when it was first observed to use log time. Entries up to this
     /// index may carry wall-clock timestamps.
     counts_from: Option<Index>,
-    /// Its applied index, once that has reached `counts_from`.
+    /// The leader's applied index, once it has reached `counts_from`.
     applied: Option<Index>,
-    /// Its timestamps, each with a true time by which it had been issued.
+    /// The leader's timestamps, each with a true time by which it had been issued.
     stamps: Vec<(Time, i64)>,
     /// Reads that wait for the first timestamp after them.
     undecided: Vec<TimedReply>,
@@ -125,7 +126,8 @@ impl ExpiredReads {
 }
 
 impl Read {
-    /// The log time from which a state, whose own time is `time_ms`, is too old for this read.
+    /// The log time at which a reply to this read becomes stale, if it was served from `keys` at
+    /// log time `time_ms`.
     pub(super) fn valid_until_ms(self, keys: &Keys, time_ms: i64) -> i64 {
         let known = self.keys.iter().map(|key| keys[key]).filter(|it| it.since <= self.applied);
         let limits = known.filter_map(|state| match state.expiry {

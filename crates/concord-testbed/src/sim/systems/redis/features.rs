@@ -21,8 +21,8 @@ use super::operator::Action;
 /// The maximum size of a command in runs with small limits.
 pub(super) const COMMAND_BYTES_MAX: usize = 4_096;
 
-/// The frame limit where commands are limited and encoded. It just fits the largest command with
-/// the overhead of a Raft message.
+/// The frame size limit in runs that use the codec and limit the command size. It just fits the
+/// largest command plus the Raft message overhead.
 const FRAME_BYTES_MAX: usize = COMMAND_BYTES_MAX + 2_200;
 
 /// How late a duplicate may arrive: several elections later.
@@ -60,7 +60,7 @@ pub(crate) struct Features {
     pub(super) expiry: bool,
     /// The length of a period without client requests, in the middle of the faults.
     pub(super) quiet_s: u64,
-    /// The limit in bytes, and the policy.
+    /// The memory limit in bytes, and the eviction policy.
     pub(super) memory: Option<(usize, String)>,
     /// The number of entries after which a snapshot is due.
     pub(super) snapshot_entries: Option<u64>,

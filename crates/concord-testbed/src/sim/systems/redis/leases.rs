@@ -1,4 +1,5 @@
-//! Lease invariants: compare log time with the simulator's true time.
+//! Lease invariants: compare log time (the replicated clock by which keys expire) with the
+//! simulator's true time.
 //!
 //! A lease ends when log time has advanced by its duration. So both rules compare the two times
 //! between any two entries, and hold for every lease that a client could have taken.
@@ -31,14 +32,15 @@ const MONOTONIC_VERSION: u32 = 2;
 #[derive(Default)]
 pub(super) struct Leases {
     monotonic_since: Option<Time>,
-    /// The least lead of log time over a fast clock at any request, and the entry of that request.
-    least_lead: Option<(f64, Index)>,
+    /// The minimum, over all requests, by which log time was ahead of the fastest permitted clock,
+    /// and the log index of that request.
+    min_lead: Option<(f64, Index)>,
     /// The true time and the log time of the last entry, while keys have deadlines.
     last: Option<(Time, u64)>,
     /// How much later a lease ends than the bound allows. A negative value is unused allowance.
     excess_ms: f64,
     /// The start of the current period in which a member has no leader or lacks an entry.
-    unsettled: Option<Time>,
+    unsettled_since: Option<Time>,
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
     term: Term,
@@ -65,16 +67,17 @@ impl Leases {
             return Ok(());
         }
 
-        // Entries that were in flight when that version began have the leader's wall clock.
+        // Entries that were in flight at the upgrade to this version still carry wall-clock
+        // timestamps.
         let monotonic_since = *self.monotonic_since.get_or_insert(now);
         let sent = sent.filter(|&sent| sent > monotonic_since);
-        if sent.is_none() && self.least_lead.is_none() {
+        if sent.is_none() && self.min_lead.is_none() {
             return Ok(());
         }
 
         let (index, time_ms) = (machine.applied(), machine.time_ms());
         let lead = |at| time_ms as f64 - ms(at) * (1.0 + DRIFT);
-        if let Some((least, since)) = self.least_lead
+        if let Some((least, since)) = self.min_lead
             && lead(now) > least + ROUNDING_MS
         {
             let early_ms = lead(now) - least;
@@ -83,10 +86,9 @@ impl Leases {
             );
             return Err(Violation::new("early-lease", detail));
         }
-        if let Some(sent) =
-            sent.filter(|&it| self.least_lead.is_none_or(|least| lead(it) < least.0))
+        if let Some(sent) = sent.filter(|&it| self.min_lead.is_none_or(|least| lead(it) < least.0))
         {
-            self.least_lead = Some((lead(sent), index));
+            self.min_lead = Some((lead(sent), index));
         }
 
         self.check_delay(time_ms, now, &format!("entry {index}"))?;
@@ -99,9 +101,10 @@ impl Leases {
         Ok(())
     }
 
-    /// Adds the time since the last entry, in which log time has reached `time_ms`.
+    /// Checks `late-lease`: accumulates how far log time, now `time_ms`, has fallen behind true
+    /// time since the last entry.
     fn check_delay(&mut self, time_ms: u64, now: Time, when: &str) -> Result<(), Violation> {
-        self.settle(self.unsettled.is_none(), now);
+        self.settle(self.unsettled_since.is_none(), now);
         let Some((since, since_ms)) = self.last else {
             self.excess_ms = self.excess_ms.min(0.0);
             return Ok(());
@@ -120,7 +123,9 @@ impl Leases {
     }
 
     fn settle(&mut self, is_settled: bool, now: Time) {
-        if let Some(since) = std::mem::replace(&mut self.unsettled, (!is_settled).then_some(now)) {
+        if let Some(since) =
+            std::mem::replace(&mut self.unsettled_since, (!is_settled).then_some(now))
+        {
             self.excess_ms -= ms(now) - ms(since);
         }
     }
@@ -135,7 +140,7 @@ impl Leases {
         // its end.
         let busy_ms = cluster.nodes().map(|id| ms(Time::ZERO + cluster.busy_time(id))).sum();
         let growth_ms = busy_ms - std::mem::replace(&mut self.busy_ms, busy_ms);
-        if self.unsettled.is_none() {
+        if self.unsettled_since.is_none() {
             self.excess_ms -= growth_ms.max(0.0) * (1.0 + DRIFT);
         }
 

@@ -37,7 +37,7 @@ impl RequestKind for Load {
 }
 
 impl Load {
-    /// The kinds that the run uses, and that its cluster version certainly has.
+    /// The request kinds that the run enables and that its cluster version is known to support.
     pub(super) fn kinds(features: &Features, model: &Model) -> Vec<Self> {
         let mut kinds = vec![Self::Read, Self::Write];
         if model.machine.rules().0 >= EXACT_VERSION {

@@ -52,12 +52,13 @@ pub(super) struct TrackedRequest {
     replies: Option<Vec<Allowed>>,
     is_executed: bool,
     /// Whether the response reported that the request had no effect.
-    is_void: bool,
+    is_reported_not_executed: bool,
     /// The client's ID in the log's wait queues.
     waiter_id: Option<Bytes>,
     /// Whether its node has loaded a snapshot, and so lost the wait queues, since it began to wait.
     has_lost_queue: bool,
-    /// Whether it has joined the queues again since. Its node may then have it at another position.
+    /// Whether the client has rejoined the wait queues after that snapshot. Its node may then have
+    /// it at a different queue position.
     is_requeued: bool,
 }
 
@@ -98,7 +99,7 @@ pub(super) struct Model {
     has_small_limit: bool,
     pub(super) progress: SortedMap<NodeId, Progress>,
     pub(super) last_commit: Time,
-    /// When an entry last named all keys.
+    /// The time of the last entry that affected all keys, such as `FLUSHALL`.
     pub(super) last_flush: Time,
     /// Whether a node has lost the log time, by loading a snapshot without any command.
     pub(super) has_lost_time: bool,
@@ -179,7 +180,7 @@ impl Model {
             calls,
             replies: (kind != Kind::Read || !is_random).then(Vec::new),
             is_executed: false,
-            is_void: false,
+            is_reported_not_executed: false,
             waiter_id: None,
             has_lost_queue: false,
             is_requeued: false,
@@ -249,7 +250,7 @@ impl Model {
             replies.push(Allowed { reply: reply.into(), until_ms: i64::MAX });
         }
         if tracked.read.is_none() {
-            if tracked.is_void {
+            if tracked.is_reported_not_executed {
                 return Err(
                     tracked.violation("not-executed", &format!("is executed by entry {index}"))
                 );
@@ -406,7 +407,7 @@ impl Model {
             }
         }
 
-        tracked.is_void = true;
+        tracked.is_reported_not_executed = true;
         if tracked.is_executed {
             return Err(tracked
                 .violation("not-executed", "is in the log, but was reported as not executed"));

@@ -3,11 +3,11 @@
 //!
 //! | rule | holds if | checked |
 //! |---|---|---|
-//! | those of Raft | one leader per term, one command per index | after every step |
-//! | those of `raft_checks` | disks hold all acknowledged and committed entries; quorums; a bounded log | see there |
+//! | Raft's invariants | one leader per term, one command per index | after every step |
+//! | durability and quorums | disks hold all acknowledged and committed entries; quorums; a bounded log | as listed in `raft_checks` |
 //! | `divergence` | a node's state equals the model's at its index | every eighth change (each while shrinking), after each snapshot it takes or loads, and at the end |
 //! | `snapshot` | a snapshot, loaded into an empty machine, equals the model at its index | for each snapshot |
-//! | `digest` | such states have the model's digest, and so does each node's own scan | with the two rules above, and for each scan |
+//! | `digest` | node states and snapshots have the model's digest, and so does each node's own scan | with the two rules above, and for each scan |
 //! | `false-alarm` | no node reports any node as diverged | after every step |
 
 use std::cell::RefCell;
@@ -39,17 +39,17 @@ pub(crate) struct Replicas {
     checker: InvariantChecker<Command>,
     checks: RaftChecks<Node, Command>,
     model: Rc<RefCell<Model>>,
-    past: Past,
+    past: StateCache,
     leases: Leases,
-    nodes: SortedMap<NodeId, Seen>,
+    nodes: SortedMap<NodeId, NodeState>,
     is_old: bool,
     /// The number of entries after which a node takes a snapshot.
     snapshot_entries: u64,
 }
 
-/// A node as of its last step.
+/// A node's state after its last step.
 #[derive(Clone, Copy, Default)]
-struct Seen {
+struct NodeState {
     applied: Index,
     changes: u64,
     loaded: u64,
@@ -57,23 +57,23 @@ struct Seen {
     is_loading: bool,
     snapshot: Option<Position>,
     end: Option<Position>,
-    /// The term in which it receives a snapshot.
+    /// The term in which the node is receiving a snapshot, if it is.
     receiving: Option<Term>,
-    /// The log indexes of its last digest, and of its last verdict.
+    /// The log indexes of the node's last digest scan and of its last digest comparison.
     scanned: Index,
     agreed: Index,
 }
 
 /// Earlier states of the model.
 #[derive(Default)]
-struct Past {
+struct StateCache {
     states: Vec<Machine>,
     digests: SortedMap<Index, Digest>,
     /// The removed members, each with the entry that removes it.
     removals: Vec<(Index, NodeId)>,
 }
 
-impl Past {
+impl StateCache {
     fn check_digest(
         &mut self,
         subject: &str,
@@ -199,7 +199,7 @@ impl Replicas {
         let snapshot = raft.snapshot().map(raft_core::compaction::Snapshot::position);
         let loaded = node.snapshots().1;
         let has_load = loaded > old.loaded || old.is_loading;
-        let new = Seen {
+        let new = NodeState {
             applied,
             changes: old.changes + u64::from(applied != old.applied),
             loaded,
@@ -218,7 +218,7 @@ impl Replicas {
         let is_interrupted =
             old.receiving.is_some_and(|term| term < raft.term()) && raft.leader().is_some();
         let receiving = new.receiving.map(|term| if is_interrupted { raft.term() } else { term });
-        self.nodes.insert(id, Seen { receiving, ..new });
+        self.nodes.insert(id, NodeState { receiving, ..new });
 
         {
             let model = &mut *self.model.borrow_mut();

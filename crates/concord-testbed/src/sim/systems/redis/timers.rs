@@ -13,13 +13,13 @@ pub(super) enum Timer {
     /// The current phase continues or ends.
     Phase,
     Burst,
-    /// One client of a burst sends.
+    /// One client of a burst sends its request.
     Send,
     Operator,
     Poll,
     /// A client reads the key that expires next.
     Expiry,
-    /// The slow steps of the contest begin.
+    /// The slow steps of the lock contention phase begin.
     SlowDown,
     /// The client of this blocking request disconnects.
     Leave(usize),

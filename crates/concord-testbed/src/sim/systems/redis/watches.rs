@@ -22,8 +22,9 @@ pub(super) struct Watches([History; KEYS_LEN]);
 
 #[derive(Default)]
 struct History {
-    /// The revisions of a key since its last change, and before it.
+    /// The revisions that the key has had since its last change.
     current: SortedSet<i64>,
+    /// The revisions that the key had before its last change.
     former: SortedSet<i64>,
     /// Its `DUMP`, as of the last entry that named it.
     value: Option<Vec<u8>>,
@@ -41,7 +42,7 @@ impl Watches {
     ) -> Result<(), Violation> {
         check_transaction(entry)?;
         if entry.command.calls.first_name() == Some(b"CLOCK") {
-            // The dump of a stream has Unix times.
+            // A stream's `DUMP` contains Unix times, so the cached dumps are no longer comparable.
             self.0.iter_mut().for_each(|history| history.value = None);
         }
 

@@ -29,7 +29,8 @@ use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe}
 
 /// One in this many operations is a snapshot.
 const SNAPSHOT_EVERY: u64 = 8;
-/// Transfers before each of the last snapshots: no more than the smallest limit of a channel.
+/// The number of transfers before each snapshot of the last phase. It does not exceed the smallest
+/// channel limit.
 const LAST_TRANSFERS: u64 = 2;
 /// The ID of the timer that starts the last phase. Client timers have lower IDs.
 const SETTLED: u64 = u64::MAX;

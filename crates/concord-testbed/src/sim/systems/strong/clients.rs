@@ -42,7 +42,7 @@ pub(crate) struct Registers {
     pub(super) disks: LostDisks,
     /// The key and the timestamp counter of each acknowledged write.
     written: BTreeSet<(Bytes, u64)>,
-    /// The number of acknowledged writes that repeated such a pair.
+    /// The number of acknowledged writes with the same key and counter as an earlier write.
     pub(super) ties: u64,
 }
 

@@ -37,7 +37,7 @@ impl Invariants {
         self.checker.borrow().keys_dropped()
     }
 
-    /// If every node crashed now, a write quorum would recover every acknowledged write.
+    /// Checks that a write quorum would recover every acknowledged write if all nodes crashed now.
     fn check_disks(&mut self, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
         let recovered = self.disk_checks.recovered(cluster)?;
         one_value_per_timestamp(recovered)

@@ -1,10 +1,11 @@
 //! One CRDT with a set, a multi-value register and a map of records, so that their campaigns share
 //! one instance of the simulator.
 //!
-//! There are only three distinct operands, so that updates conflict. The value alone therefore does
-//! not show which additions are in effect. So every addition also inserts a unique number into a
-//! second set, and every removal removes the numbers of its operand. `ledger.rs` checks the
-//! numbers, and the numbers determine the expected value.
+//! An *operand* is a set element, register value or map key. There are only three distinct
+//! operands, so that updates conflict, and the value alone does not show which additions have
+//! survived. Every addition therefore also inserts a unique number into a tracking set, and a
+//! removal deletes the numbers that belong to its operand. `ledger.rs` checks the tracking set,
+//! from which the expected value is derived.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
@@ -20,7 +21,7 @@ use super::item::{Item, ItemUpdate};
 use super::ledger::Numbers;
 use super::merges;
 
-/// The numbers of the additions, and the three types under test.
+/// The tracking set of addition numbers, followed by the three CRDTs under test.
 type Parts = (OrSet<u64>, OrSet<u64>, MvRegister<u64>, OrMap<u64, Item>);
 
 /// The part that a campaign uses.
@@ -33,7 +34,8 @@ pub(crate) enum Part {
 
 #[derive(Clone, Copy, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 pub(crate) enum Update {
-    /// The addition with this number. In a register it also cancels what the client has read.
+    /// Performs the addition with this number. In a register, it also overwrites the values that
+    /// the client has read.
     Add(Part, u64),
     /// Removes this element from the set, or this key from the map.
     Remove(Part, u64),
@@ -50,12 +52,12 @@ pub(super) const fn operand(number: u64) -> u64 {
 pub(crate) struct Document(Parts);
 
 impl Document {
-    /// The numbers of the additions in effect.
+    /// The numbers of the additions that have not been removed.
     pub(super) fn numbers(&self) -> Numbers {
         self.0.0.iter().copied().collect()
     }
 
-    /// Checks that the part has exactly the operands of those additions.
+    /// Checks that `part` contains exactly the operands of the additions in the tracking set.
     pub(super) fn check(&self, part: Part) -> Result<(), String> {
         let (numbers, set, register, map) = &self.0;
         let mut expected = BTreeMap::<u64, Content>::new();
@@ -114,8 +116,8 @@ impl Document {
         check_delta("a compaction", map, |map| Some(map.compact(actor)))
     }
 
-    /// Whether this lacks the newest addition of an earlier response, but has one that was not in
-    /// it.
+    /// Whether the documents are likely to be concurrent: `self` lacks the newest addition in
+    /// `earlier`, but has an addition that `earlier` lacks.
     pub(super) fn may_conflict_with(&self, earlier: &Self) -> bool {
         let ours = &self.0.0;
         let theirs = &earlier.0.0;
@@ -131,7 +133,8 @@ impl Document {
         merges::check(key, self, other)
     }
 
-    /// The operands of the additions that `other` has not seen, and of those that it has cancelled.
+    /// Returns the operands of the additions that only `self` has, in two sets: those that `other`
+    /// has not seen, and those that `other` has removed.
     pub(super) fn difference(&self, other: &Self, merged: &Self) -> [BTreeSet<u64>; 2] {
         [true, false].map(|survives| {
             let own = self.0.0.iter().filter(|number| !other.0.0.contains(*number));
@@ -171,7 +174,8 @@ impl Document {
     }
 }
 
-/// The fields of an operand's record, or how often the set or the register has the operand.
+/// The state of one operand: its record fields in the map, or its number of occurrences in the set
+/// or register.
 #[derive(Debug, Default, PartialEq)]
 struct Content {
     amount: Option<i128>,

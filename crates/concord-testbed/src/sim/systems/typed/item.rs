@@ -8,7 +8,7 @@ use consistency::crdt::{
 record! {
     #[derive(Default)]
     pub(super) struct Item {
-        /// The numbers of some additions.
+        /// The unique numbers of the additions that inserted a tag.
         pub(super) tags: DeltaSet<u64>,
         pub(super) amount: Counter,
     }
@@ -21,7 +21,8 @@ pub(super) enum ItemUpdate {
 }
 
 impl ItemUpdate {
-    /// The addition with this number. A counter that sums to zero is still present.
+    /// The update for the addition with this number. A counter that sums to zero remains in the
+    /// map.
     pub(super) const fn of(number: u64) -> Self {
         match number % 7 {
             0 | 3 => Self::Tag(number),

@@ -1,9 +1,9 @@
 //! Reference model of observed-remove semantics for one key: which additions a value must contain,
 //! and which it must not.
 //!
-//! Each addition has a unique number. An operation may add one number, and cancels the selected
-//! numbers that its client has read. A *blind* operation, which has no read context, may also
-//! cancel any number that exists before it completes.
+//! Each addition has a unique number. An operation may add one number, and may *cancel* (remove or
+//! overwrite) additions that its client has read. A *blind* operation, which has no read context,
+//! may also cancel any addition that exists before it completes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,7 +29,7 @@ pub(super) enum End {
 /// The state of a key as observed by one client, or by all clients together.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View {
-    /// The additions that have been in effect.
+    /// The additions that are known to have taken effect.
     added: Numbers,
     /// The additions that are permanently cancelled.
     cancelled: Numbers,
@@ -102,7 +102,7 @@ impl Ledger {
         !effect.cancels.is_disjoint(&self.global.cancelled)
     }
 
-    /// Whether some addition has been in effect, and no operation cancels it.
+    /// Whether some addition has taken effect and is not cancelled by any operation.
     pub(super) fn has_survivor(&self) -> bool {
         self.global.added.iter().any(|number| !self.may_be_cancelled(*number))
     }

@@ -1,8 +1,8 @@
 //! Sets, multi-value registers and maps in sessions: clients add, remove, clear and delete at any
 //! node, based on what they last read.
 //!
-//! `ledger.rs` checks every response and the final values: an operation cancels exactly what its
-//! client has read.
+//! `ledger.rs` checks every response and the final values for observed-remove semantics: an
+//! operation removes exactly the additions that its client has read.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -238,7 +238,8 @@ impl Dialogue for Editors {
         let part = self.part;
         let next = self.ledgers.entry(key).or_default().next;
 
-        // A blind operation weakens the check, so a client without a context mostly reads.
+        // An operation without a read context weakens the check, so a client that has none mostly
+        // reads.
         let kind = if has_context || cx.choose(8) == 7 { kind } else { 0 };
         let action = match kind {
             0 | 1 => Action::Get,
