@@ -46,7 +46,7 @@ pub enum Lesson {
 struct Script {
     /// The value of `--scenario`.
     name: &'static str,
-    /// For `--help`.
+    /// The summary in `--help`.
     summary: &'static str,
     title: &'static str,
     about: &'static str,
@@ -63,7 +63,8 @@ struct Chapter {
     title: &'static str,
     /// Selects the event at which the chapter opens.
     when: fn(&Event<'_>) -> bool,
-    /// `{2}` stands for the node of the second chapter's event.
+    /// The explanation. A placeholder such as `{2}` is replaced by the node at which the second
+    /// chapter's event occurs.
     text: &'static str,
 }
 
@@ -128,7 +129,7 @@ impl Script {
         Err(TestbedError::at(self.title, format!("none of {seeds} seeds has {missing}")))
     }
 
-    /// The events of the chapters, up to the first chapter that finds none.
+    /// Finds the event of each chapter in order, and stops at the first chapter without a match.
     fn events(&self, diagram: &SpaceTime) -> Vec<EventId> {
         let mut previous = None;
         let find = |chapter: &Chapter| {

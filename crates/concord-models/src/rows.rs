@@ -8,13 +8,13 @@ use transport::Bytes;
 
 /// The number of newest log entries that are shown.
 const ENTRIES_MAX: u64 = 24;
-/// The numbers of keys, and of siblings of a key, that are shown.
+/// The maximum number of keys shown, and of siblings shown per key.
 const KEYS_MAX: usize = 6;
 const SIBLINGS_MAX: usize = 6;
 /// The number of bytes of a key or value that are shown.
 const BYTES_MAX: usize = 12;
 
-/// Whether the description of an event is that of a response, which belongs in the clients' lane.
+/// Whether the event text describes a response, which is drawn in the client lane.
 pub fn is_response(text: &str) -> bool {
     ["answers ", "refuses ", "rejects "].iter().any(|verb| text.starts_with(verb))
 }

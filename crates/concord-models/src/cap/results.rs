@@ -16,11 +16,11 @@ pub struct Results {
     pub splits: usize,
     /// Each placement of two clients on opposite sides of a split.
     pub cases: Vec<CaseRow>,
-    /// The control experiments, which must yield no witness.
+    /// The control experiments, which must show no violation.
     pub controls: Vec<ControlRow>,
     /// Availability, latency and consistency for each partition, side and operation.
     pub cells: Vec<CellRow>,
-    /// The responses behind the cells.
+    /// The individual responses from which the cells are computed.
     pub trials: Vec<TrialRow>,
     /// Runs that ended without a verdict.
     pub failures: Vec<String>,
@@ -52,7 +52,7 @@ pub struct ControlRow {
     pub found: Found,
 }
 
-/// One cell of a measurement.
+/// The measurement for one partition, side and operation: a cell of the results table.
 #[derive(Debug)]
 pub struct CellRow {
     /// The family of the partition.
@@ -63,7 +63,7 @@ pub struct CellRow {
     pub cell: Cell,
 }
 
-/// One observation behind a cell.
+/// One observation that contributes to a cell.
 #[derive(Debug)]
 pub struct TrialRow {
     /// The partition, as text.
@@ -77,7 +77,7 @@ pub struct TrialRow {
 pub enum Found {
     /// An operation got no response.
     Unavailable {
-        /// That operation.
+        /// The operation that got no response.
         operation: Operation,
         /// Whether the cluster became quiescent, so that no response can ever arrive.
         is_proof: bool,

@@ -5,7 +5,7 @@ use std::fmt;
 use cap_model::{CapError, Shape, Side, splits};
 use transport::NodeId;
 
-/// A family of shapes, which share their rows of the table.
+/// A family of partition shapes, which the results table reports together.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Family {
     /// No partition.
@@ -22,7 +22,7 @@ pub enum Family {
     Star,
     /// A star, and one isolated node.
     StarLost,
-    /// The same, with a central node that was isolated earlier and so lags.
+    /// Like `StarLost`, but the central node lags because it was isolated earlier.
     StarLags,
 }
 
@@ -72,7 +72,7 @@ pub(super) fn all(nodes: u32) -> Result<Vec<(Family, Shape)>, CapError> {
         }
     }
 
-    // With fewer nodes the other shapes are one of those above.
+    // With fewer than three nodes, the remaining shapes duplicate those above.
     if nodes > 2 {
         for middle in each().skip(1).take(nodes as usize - 2) {
             let (one, other) = (middle.0, nodes - 1 - middle.0);

@@ -6,10 +6,10 @@ use paxos_core::{Ballot, Config, Event, Paxos, Proposal, Record, Request};
 use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, majority, node_ids};
-use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
+use super::run::{Bounds, Coverage, FAULT_FREE, Found, KeepGoing, Reason, Run, Scene, search};
 use crate::rows;
 
-pub(super) const GUARANTEES: &str = "one value is decided, for ever and at all nodes; a ballot has one value (Paxos Made Simple, §2)";
+pub(super) const GUARANTEES: &str = "all nodes decide the same value, permanently; each ballot has one value (Paxos Made Simple, §2)";
 
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "two proposals", bounds: FAULT_FREE };
@@ -26,15 +26,19 @@ pub(super) const RUNS: &[Run] = &[
 
 pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..FAULT_FREE }, ..BASE_RUN };
 
-/// The nodes that have yet to propose their own IDs, and the decision that a client has learned.
+/// The clients of the model. Each proposes the ID of its node as the value.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Proposers {
+    /// The nodes that have not received a proposal yet.
     remaining: Vec<NodeId>,
+    /// The first decision that any client has observed.
     decision: Option<u64>,
+    /// Whether a client has observed a different decision.
     has_conflict: bool,
 }
 
 impl Clients<Paxos<u64>> for Proposers {
+    /// The requests that a client can send next.
     fn offers(&self) -> Vec<(NodeId, Request<u64>)> {
         let propose = |node: &NodeId| {
             let value = u64::from(node.0);
@@ -43,10 +47,12 @@ impl Clients<Paxos<u64>> for Proposers {
         self.remaining.iter().map(propose).collect()
     }
 
+    /// Records that the request at `index` was sent.
     fn asked(&mut self, index: usize) {
         self.remaining.remove(index);
     }
 
+    /// Records the decision in a response.
     fn heard(&mut self, _: NodeId, event: &Event<u64>) {
         if let Event::Decided { value, .. } | Event::Learned { value } = event {
             self.has_conflict |= self.decision.is_some_and(|decision| decision != *value);
@@ -75,7 +81,7 @@ pub(super) fn explore(
         }
     }
 
-    let (reason, reached) = (Reason::default(), Reached::new(["rounds", "decided nodes"]));
+    let (reason, reached) = (Reason::default(), Coverage::new(["rounds", "decided nodes"]));
     let (check, coverage) = (reason.clone(), reached.clone());
     let explorer = explorer
         .always("a single value is decided", move |view| {

@@ -6,7 +6,7 @@ use raft_core::{Batch, Config, Event, Index, Outcome, Raft, Record, Request, Rol
 use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, node_ids};
-use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
+use super::run::{Bounds, Coverage, FAULT_FREE, Found, KeepGoing, Reason, Run, Scene, search};
 use crate::rows;
 
 pub(super) const GUARANTEES: &str = "election safety, log matching, leader completeness and state machine safety (figure 3 of the Raft \
@@ -170,8 +170,8 @@ pub(super) fn explore(
     search(explorer, bounds, &reached, &reason, |raft| rows::raft(raft, u64::to_string), keep_going)
 }
 
-fn coverage_counters() -> Reached {
-    Reached::new(["terms", "leaders at once", "committed entries"])
+fn coverage_counters() -> Coverage {
+    Coverage::new(["terms", "leaders at once", "committed entries"])
 }
 
 /// The initial contents of the disks.

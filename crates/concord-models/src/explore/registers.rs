@@ -12,10 +12,10 @@ use explorer::{Clients, ExploreError, Explorer};
 use transport::{NodeId, RequestId};
 
 use super::cluster::{configs, majority, node_ids};
-use super::run::{Bounds, FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
+use super::run::{Bounds, Coverage, FAULT_FREE, Found, KeepGoing, Reason, Run, Scene, search};
 
 pub(super) const GUARANTEES: &str =
-    "what the clients of a register see is linearizable (Attiya, Bar-Noy and Dolev 1995)";
+    "the client history of a register is linearizable (Attiya, Bar-Noy and Dolev 1995)";
 
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "a write and two reads", bounds: FAULT_FREE };
@@ -198,7 +198,7 @@ pub(super) fn explore(
         history: Vec::new(),
     };
 
-    let (verified, reached) = (VerifiedHistories::default(), Reached::new(["answered requests"]));
+    let (verified, reached) = (VerifiedHistories::default(), Coverage::new(["answered requests"]));
     let coverage = reached.clone();
     let explorer = Explorer::<Store, _>::new(node_ids(bounds), config, workload).always(
         "the clients' history is linearizable",

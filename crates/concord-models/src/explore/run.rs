@@ -44,7 +44,8 @@ pub(super) const FAULT_FREE: Bounds = Bounds {
     has_slow_disks: false,
 };
 
-/// A workload with an initial disk state. Each protocol defines the scenes that it uses.
+/// A scenario: a workload and an initial disk state. Each protocol defines the variants that it
+/// uses.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[expect(missing_docs, reason = "each protocol documents the scenes that it uses")]
 pub enum Scene {
@@ -143,9 +144,9 @@ impl Found {
 
 /// The maximum of each tracked quantity over all visited states.
 #[derive(Clone, Debug)]
-pub(super) struct Reached(Rc<Vec<(&'static str, Cell<u64>)>>);
+pub(super) struct Coverage(Rc<Vec<(&'static str, Cell<u64>)>>);
 
-impl Reached {
+impl Coverage {
     pub(super) fn new<const N: usize>(names: [&'static str; N]) -> Self {
         Self(Rc::new(names.map(|name| (name, Cell::new(0))).to_vec()))
     }
@@ -161,7 +162,8 @@ impl Reached {
     }
 }
 
-/// The description of the last violation. Unlike an invariant's fixed name, it has nodes and terms.
+/// The description of the last violation. Unlike the invariant's name, it identifies the nodes and
+/// terms involved.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reason(Rc<RefCell<Option<String>>>);
 
@@ -184,7 +186,7 @@ pub type KeepGoing<'a> = &'a mut dyn FnMut(&Counts) -> bool;
 pub(super) fn search<P, C>(
     explorer: Explorer<P, C>,
     bounds: &Bounds,
-    reached: &Reached,
+    reached: &Coverage,
     reason: &Reason,
     rows: fn(&P) -> Vec<Row>,
     keep_going: KeepGoing<'_>,

@@ -6,10 +6,10 @@ use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
 use transport::{NodeId, RequestId};
 
 use super::cluster::node_ids;
-use super::run::{FAULT_FREE, Found, KeepGoing, Reached, Reason, Run, Scene, search};
+use super::run::{Coverage, FAULT_FREE, Found, KeepGoing, Reason, Run, Scene, search};
 
 pub(super) const GUARANTEES: &str =
-    "a snapshot has all money, in accounts and on its way (Chandy and Lamport 1985)";
+    "a snapshot includes all money, in accounts and in transit (Chandy and Lamport 1985)";
 
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "two snapshots and a payment", bounds: FAULT_FREE };
@@ -51,7 +51,7 @@ pub(super) fn explore(
     let config = |id| SnapshotConfig::new(id, node_ids(bounds), BALANCE);
     let explorer =
         Explorer::<Snapshotting<Bank>, _>::new(node_ids(bounds), config, Requests::new(requests));
-    let reached = Reached::new(["snapshots at once"]);
+    let reached = Coverage::new(["snapshots at once"]);
     let coverage = reached.clone();
     let explorer = explorer
         .with_network(Network::Fifo)

@@ -48,7 +48,7 @@ pub fn find(name: &str) -> Option<(System, &'static Weakness)> {
 }
 
 const RAFT: &[Weakness] = &[
-    detected("votes-twice-in-a-term", "one vote a term, first come first served (§5.2)"),
+    detected("votes-twice-in-a-term", "one vote per term, first come first served (§5.2)"),
     detected(
         "older-log-elected",
         "a voter denies its vote to a log less up to date than its own (§5.4.1)",
@@ -89,7 +89,7 @@ const RAFT: &[Weakness] = &[
     undetected(
         "stale-append-answer-counted",
         "a response from an older term is ignored",
-        "does harm only to a node that leads, loses entries, and leads again: four elections, too many states. The test \
+        "affects only a node that leads, loses entries, and leads again: four elections, too many states. The test \
          `stale_append_response_is_ignored` of raft-core shows it",
     ),
 ];
@@ -125,7 +125,7 @@ const PAXOS: &[Weakness] = &[
     undetected(
         "accept-raises-no-promise",
         "accepting a ballot promises it: no lower one may replace it",
-        "does no harm to three nodes: where an acceptor was not asked about the higher ballot, the lower proposer was, and its \
+        "is harmless with three nodes: where an acceptor was not asked about the higher ballot, the lower proposer was, and its \
          value is kept. The test `accept_above_promise_raises_promise` of paxos-core shows it",
     ),
     undetected(
@@ -137,7 +137,7 @@ const PAXOS: &[Weakness] = &[
     undetected(
         "ballots-mixed-by-the-learner",
         "acceptances of different ballots are never added up (Paxos Made Simple, §2.1)",
-        "does no harm to three nodes: the proposer has accepted its own ballot, and with any other acceptance of it that is a \
+        "is harmless with three nodes: the proposer has accepted its own ballot, and with any other acceptance of it that is a \
          majority. The test `learner_does_not_combine_ballots` of paxos-core shows it",
     ),
     undetected(
@@ -166,7 +166,7 @@ const STRONG: &[Weakness] = &[
     ),
     detected(
         "abd-timestamp-reused-after-restart",
-        "no other node hears of a timestamp before the writer has stored it durably",
+        "no other node receives a timestamp before the writer has stored it durably",
     ),
 ];
 
@@ -180,5 +180,5 @@ const SNAPSHOT: &[Weakness] = &[
         "a channel's state ends with its marker (Chandy and Lamport 1985, 3.2)",
     ),
     detected("snapshot-ids-mixed", "each snapshot has a recording of its own"),
-    detected("snapshot-own-channels-not-recorded", "the initiator too records what comes in"),
+    detected("snapshot-own-channels-not-recorded", "the initiator also records incoming messages"),
 ];

@@ -68,7 +68,7 @@ struct Driver {
     actions: VecDeque<Action>,
     /// The leader of each term, as reported by the leader.
     leaders: SortedMap<u64, NodeId>,
-    /// The terms whose leader the script has waited for.
+    /// The number of elections that the script has already waited for.
     terms_seen: usize,
     requests: u64,
     /// The requested membership change, and whether it was committed: `None` while it is pending.

@@ -109,7 +109,7 @@ fn seed_electing(subject: &AnySubject, leader: NodeId) -> Option<u64> {
     })
 }
 
-/// The input of a state machine's run.
+/// The parameters of the partition experiments on one state machine.
 struct Case<'a> {
     describer: Describer<'a>,
     zones: &'a [u32],

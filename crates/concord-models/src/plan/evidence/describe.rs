@@ -1,4 +1,4 @@
-//! Descriptions of witnesses, with the plan's node names.
+//! Text descriptions of the evidence from partition experiments, using the plan's node names.
 
 use cap_model::evidence::Answered;
 use cap_model::measure::{Availability, Cell, Measurement};
@@ -64,7 +64,7 @@ impl Describer<'_> {
         Some(self.0.renamed(&text))
     }
 
-    /// The evidence for one cell.
+    /// Describes the evidence for one cell of the partition matrix.
     pub(super) fn cell(
         self,
         subject: &AnySubject,

@@ -154,7 +154,7 @@ impl Cells {
         if wrong > 0 {
             let links = links(shape);
             let text = format!(
-                "{links}: {operation:?} answered at {observed:?}, by the model at {expected:?}"
+                "{links}: {operation:?} completed at {observed:?}, but the model predicts {expected:?}"
             );
             self.differences.push(text);
         }

@@ -1,6 +1,6 @@
 //! Validation of the staleness model (PBS) against the simulated partial-quorum store.
 //!
-//! # The two sides
+//! # What is compared
 //!
 //! - *The store* has three replicas. A client of the first writes a new key. At each of several
 //!   ages after the write completes, a client of the second reads it. Each trial has its own key
@@ -70,11 +70,11 @@ pub struct Difference {
     pub curve: Vec<(f64, f64, f64)>,
     /// The root-mean-square error of the curve.
     pub curve_rmse: f64,
-    /// The same for the percentiles of read latency, relative to their range. `None` if latency is
+    /// The RMSE of the read latency percentiles, relative to their range. `None` if latency is
     /// constant.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_latency_rmse: Option<f64>,
-    /// The same for writes.
+    /// The RMSE of the write latency percentiles, relative to their range.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub write_latency_rmse: Option<f64>,
 }

@@ -43,7 +43,7 @@ pub struct Change {
     pub runs: u64,
     /// The simulated median and 99th percentile, in milliseconds.
     pub seen_ms: [f64; 2],
-    /// The same according to the model.
+    /// The predicted median and 99th percentile, in milliseconds.
     pub model_ms: [f64; 2],
     /// The Kolmogorov–Smirnov distance between the distributions.
     pub distance: f64,
