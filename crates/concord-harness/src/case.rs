@@ -62,7 +62,7 @@ pub struct Setup {
     /// Whether messages and records pass through the runtime's codec.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub codec: bool,
-    /// The environment options, and the faults that events trigger.
+    /// The environment options, including event-triggered faults.
     #[serde(default)]
     pub environment: EnvironmentPlan,
     /// Whether every invariant is checked after every step, as in a minimized run.

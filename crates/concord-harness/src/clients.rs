@@ -188,7 +188,7 @@ pub struct Clients<D: Dialogue> {
     pending: Answers,
     tally: Tally,
     pause_ns: u64,
-    /// Whether the last operations have to wait for the end of the continuing load.
+    /// Whether the post-fault load is still running, which delays the clients' final operations.
     is_under_load: bool,
     /// Whether all operations after the last fault have completed.
     is_complete: bool,
@@ -232,7 +232,7 @@ impl<O> Client<O> {
         ((index as u64) << 40) | (self.attempt & ((1 << 40) - 1))
     }
 
-    /// Begins an attempt or a pause.
+    /// Returns a new ticket for the next attempt or pause, which makes the previous ticket stale.
     const fn next_ticket(&mut self, index: usize) -> u64 {
         self.attempt += 1;
         self.ticket(index)

@@ -1,4 +1,4 @@
-//! Simulated disks: recovery of all nodes for durability invariants, the bound on logs, and
+//! Checks on simulated disks: trial recovery for durability invariants, the log size bound, and
 //! replacement of a lost disk.
 
 use simulator::{Cluster, Simulated, Violation};
@@ -7,7 +7,8 @@ use transport::{NodeId, Recover, Stored, Token};
 /// Steps between two checks of all disks. They are also checked at every crash.
 const STEPS_PER_CHECK: u64 = 512;
 
-/// The processes that would start if every node crashed now, for the checks of durability.
+/// A cache of the processes that would be recovered if every node crashed now. Durability checks
+/// inspect them.
 pub struct DiskChecks<P> {
     steps: u64,
     processes: Vec<P>,
@@ -30,14 +31,15 @@ impl<P: Simulated> DiskChecks<P> {
         Self { steps: 0, processes: Vec::new(), versions: Vec::new() }
     }
 
-    /// Counts a step. While a run is minimized, a check is due after each one, so that the run ends
-    /// at the cause.
+    /// Counts a step, and returns whether a check is due. During minimization, a check is due after
+    /// every step, so that the run stops at the root cause.
     pub fn is_due(&mut self, cluster: &Cluster<'_, P>) -> bool {
         self.steps += 1;
         cluster.is_thorough() || self.steps.is_multiple_of(STEPS_PER_CHECK)
     }
 
-    /// Recovers the nodes whose disks have changed, and returns all. O(their records).
+    /// Returns the recovered process of every node. Only changed disks are read again, in time
+    /// linear in their records.
     pub fn recovered(&mut self, cluster: &Cluster<'_, P>) -> Result<&[P], Violation> {
         for (index, node) in cluster.nodes().enumerate() {
             let records = cluster.durable(node);
@@ -62,7 +64,7 @@ impl<P: Simulated> DiskChecks<P> {
     }
 }
 
-/// The node as it would start if it crashed now.
+/// Recovers a process from the node's durable records, as after a crash.
 pub fn recover<P: Simulated>(node: NodeId, cluster: &Cluster<'_, P>) -> Result<P, Violation> {
     let config = cluster.config(node).expect("every node of the cluster has a configuration");
     P::recover(config, cluster.durable(node).to_vec())
@@ -81,7 +83,7 @@ pub struct LogBound {
 struct Log {
     /// The first record, which changes with each checkpoint.
     first: Option<Token>,
-    /// The crashes since then. Each may have interrupted a checkpoint.
+    /// The number of crashes since `first` changed. Each may have interrupted a checkpoint.
     crashes: usize,
 }
 

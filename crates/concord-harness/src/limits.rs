@@ -2,7 +2,8 @@
 
 use transport::environment::Choose;
 
-/// Picks one of three limits. The first is the normal limit, which the benign choice 0 selects.
+/// Picks one of three limits. The first is the normal limit, so that shrinking the choice to zero
+/// selects it.
 pub fn pick<T: Copy>(choices: &mut impl Choose, options: [T; 3]) -> T {
     let [ordinary, second, third] = options;
     match choices.choose(3) {

@@ -15,7 +15,7 @@ use super::system::SeedRun;
 use super::tally::Tally;
 use super::witness;
 
-/// Configurations the checker may remember for one key before a seed counts as unknown.
+/// The number of search states that the checker may cache per key before the verdict is unknown.
 const ENTRIES_MAX: usize = 2_000_000;
 /// How often the checker may poll for cancellation (every 64 steps of the model) before it gives up
 /// on a seed. A time limit would make the verdict depend on the machine.

@@ -1,4 +1,4 @@
-//! Raft's rules about disks and quorums, for every system that runs on Raft.
+//! Durability and quorum checks for every simulated system that runs on Raft.
 //!
 //! The invariants of `raft_core::invariants` fail once a bug has done harm, which may need several
 //! further faults. These rules fail at the step that makes the mistake.
@@ -28,7 +28,7 @@ use self::rounds::Rounds;
 use super::disks::DiskChecks;
 use super::violations;
 
-/// The entries that a log may keep behind its snapshot, for followers that lag.
+/// The number of snapshotted entries that a log may retain for lagging followers.
 const TRAILING_ENTRIES_MAX: u64 = 64;
 
 /// The number of records of compacted entries that a disk may keep. Raft finds the first record
@@ -123,8 +123,8 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         cluster.nodes().try_for_each(|node| self.is_bounded(node, entries_max, cluster))
     }
 
-    /// Notes the two documented reasons to keep entries behind a snapshot: a transfer, and with
-    /// external snapshots a responsive follower that lacks them.
+    /// Records when a node may retain entries that its snapshot covers: during a snapshot transfer,
+    /// or, with external snapshots, while a responsive follower lacks them.
     fn note_retention(
         &mut self,
         from: NodeId,
@@ -148,7 +148,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         }
     }
 
-    /// If every node crashed now, a quorum would recover every committed entry.
+    /// Checks that a quorum would recover every committed entry if all nodes crashed now.
     fn committed_is_durable(
         &mut self,
         checker: &InvariantChecker<T>,

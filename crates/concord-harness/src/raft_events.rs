@@ -4,13 +4,13 @@ use raft_core::compaction::Snapshot;
 use raft_core::{Index, Message, Position, Raft, Role, Term};
 use transport::{Effect, NodeId};
 
-/// The detector of one node, for [`simulator::Environment::triggers`].
+/// The event detector for one node, used in [`simulator::Environment::triggers`].
 #[derive(Clone, Copy, Default)]
-pub struct RaftEvents(Option<Seen>);
+pub struct RaftEvents(Option<NodeState>);
 
 /// The state of the node after its previous step.
 #[derive(Clone, Copy)]
-struct Seen {
+struct NodeState {
     leads: Option<Term>,
     last: Position,
     members_since: Index,
@@ -20,14 +20,15 @@ struct Seen {
 }
 
 impl RaftEvents {
-    /// Names the event of a step in which the node has sent these messages.
+    /// Returns the name of the event, if any, that occurred in the node's last step, given the
+    /// messages that it sent.
     pub fn detect<'a, T: 'a>(
         &mut self,
         raft: &Raft<T>,
         mut sent: impl Iterator<Item = &'a Message<T>>,
     ) -> Option<&'static str> {
         let log = raft.log();
-        let now = Seen {
+        let now = NodeState {
             leads: (raft.role() == Role::Leader).then(|| raft.term()),
             last: log.last(),
             members_since: raft.members_since(),
@@ -60,7 +61,7 @@ impl RaftEvents {
     }
 }
 
-/// The event that a sent message stands for.
+/// The event that sending this message indicates, if any.
 const fn event_of<T>(message: &Message<T>) -> Option<&'static str> {
     match message {
         Message::TimeoutNow { .. } => Some("starts a transfer"),

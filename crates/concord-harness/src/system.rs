@@ -55,11 +55,11 @@ pub trait System {
     /// The default number of seeds.
     const SEEDS: u64 = SEEDS_DEFAULT;
 
-    /// The situations that a campaign of that size must cover.
+    /// The rare situations that a campaign with the default number of seeds must cover.
     const SITUATIONS: &[&str] = &[];
 
-    /// Adapts a run to its limits, and names the events that trigger faults. Each seed adds its
-    /// own options.
+    /// Adjusts the simulator settings to the node limits, and defines the events that trigger
+    /// faults. Each seed adds further environment options.
     fn environment(_: &Self::Limits, _: &mut Settings) -> Environment<Self::Process> {
         Environment::new().triggers(|_, effects| {
             let is_checkpoint = |effect: &_| matches!(effect, Effect::Checkpoint { .. });
@@ -279,7 +279,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     }
 
     let run = S::verdict(outcome, clients, invariants);
-    // The verdict on the clients' history comes after the run.
+    // The client history is checked after the run, so its violation is not yet in the diagram.
     if let Some(violation) = &run.outcome.violation {
         diagram.end(Finding::Violated, violation.to_string());
     } else if let Some(reason) = &run.outcome.unknown {

@@ -16,9 +16,9 @@ type OperationOf<M> = Operation<<M as Model>::Input, <M as Model>::Output>;
 /// The operations on one key.
 #[derive(Default)]
 struct Partition {
-    /// In the given order.
+    /// The writes, in the order in which they took effect.
     writes: Vec<OperationId>,
-    /// In the order of their calls.
+    /// The reads, in invocation order.
     reads: Vec<OperationId>,
 }
 

@@ -1,4 +1,4 @@
-//! Progress under continuing load, for the clients of the stores.
+//! Liveness check for the stores: the cluster must make progress under continuing client load.
 //!
 //! Idle clients would hide a bug in which traffic keeps resetting a timer. So when the faults end,
 //! requests of every kind go to the nodes in round-robin order. A request is retried only at its
@@ -10,8 +10,8 @@
 //! | load | each node has completed each kind of request, and no replica lags | the last operations of [`Clients`] |
 //! | load | [`DURATION_MAX`] has passed | violation of `progress-under-load` |
 //!
-//! The load of one run in [`RUNS_PER_LONG_LOAD`] is *long*: it lasts at least [`LONG`], and also
-//! waits for purges, whose retransmissions may be seconds apart.
+//! In one of every [`RUNS_PER_LONG_LOAD`] runs, the load is *long*: it lasts at least [`LONG`], and
+//! also waits for tombstone purges, whose retransmissions may be seconds apart.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ const DURATION_MAX: Duration = Duration::from_secs(20);
 const LONG: Duration = Duration::from_millis(500);
 const RUNS_PER_LONG_LOAD: u64 = 16;
 
-/// The timer of the next request.
+/// The ID of the timer that sends the next request.
 const TICK: u64 = SETTLED - 1;
 
 /// A kind of request.
@@ -52,7 +52,7 @@ pub trait Load: Dialogue {
     /// The requests that every node must complete.
     const KINDS: &[Kind];
 
-    /// Whether the client can make such a request. Otherwise it reads.
+    /// Whether the client can send this kind of request now. If not, it sends a read.
     fn is_ready(&self, _client: usize, _: Kind) -> bool {
         true
     }
@@ -68,13 +68,13 @@ pub trait Load: Dialogue {
     /// Describes a replica that has not caught up.
     fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<String>;
 
-    /// A key, other than the loaded one, whose tombstone every replica holds.
+    /// Returns a key, other than [`LOADED_KEY`], for which every replica holds a tombstone.
     fn purgeable(_: &WorkloadContext<'_, Self::Process>) -> Option<&'static str> {
         None
     }
 }
 
-/// The progress that the limits of a run guarantee.
+/// The progress that can be expected, given the node limits of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Expectations {
     /// Whether the store has room for every key. If not, a final rejection also completes a write.
@@ -99,7 +99,7 @@ pub struct LoadedClients<D: Load> {
 }
 
 impl<D: Load> LoadedClients<D> {
-    /// Adds the load after the faults to these clients.
+    /// Wraps `inner` so that it generates load after the last fault.
     pub const fn new(inner: Clients<D>, expectations: Expectations) -> Self {
         Self {
             inner,
@@ -115,14 +115,14 @@ impl<D: Load> LoadedClients<D> {
     fn tick(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
         let elapsed = cx.now().since(self.since);
         let duration_max = DURATION_MAX * self.inner.clients.len().div_ceil(25) as u32;
-        match self.obstacle(cx) {
+        match self.missing_progress(cx) {
             None if !self.is_long || elapsed >= LONG => {
                 self.inner.is_under_load = false;
                 self.inner.on_heal(cx);
                 Ok(())
             }
-            Some(obstacle) if elapsed >= duration_max => {
-                let detail = format!("{duration_max:?} after the last fault, {obstacle}");
+            Some(missing_progress) if elapsed >= duration_max => {
+                let detail = format!("{duration_max:?} after the last fault, {missing_progress}");
                 Err(Violation::new("progress-under-load", detail))
             }
             _ => {
@@ -132,8 +132,8 @@ impl<D: Load> LoadedClients<D> {
         }
     }
 
-    /// The reason why the load must continue.
-    fn obstacle(&self, cx: &WorkloadContext<'_, D::Process>) -> Option<String> {
+    /// Describes the progress that is still missing, or returns `None` if the load can stop.
+    fn missing_progress(&self, cx: &WorkloadContext<'_, D::Process>) -> Option<String> {
         if let Some(lag) = D::lag(cx) {
             return Some(lag);
         }

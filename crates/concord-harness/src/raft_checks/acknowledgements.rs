@@ -1,4 +1,4 @@
-//! The rules for a follower's acknowledgements, on which the leader's commit index relies.
+//! Checks on follower acknowledgements, on which the leader's commit index relies.
 //!
 //! | rule | holds if |
 //! |---|---|
@@ -26,7 +26,7 @@ struct Claims {
 }
 
 impl Acknowledgements {
-    /// Notes an acknowledgement that reaches its leader.
+    /// Records and checks an acknowledgement when it reaches the leader.
     pub(super) fn on_message<P: Simulated<Record = Record<T>>, T: Command>(
         &mut self,
         from: NodeId,

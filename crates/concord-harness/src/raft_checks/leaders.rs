@@ -1,5 +1,5 @@
-//! The rules for candidates and leaders. They count the messages that reach a node, and do not
-//! trust its own counting.
+//! Checks on Raft candidates and leaders. They count the votes and acknowledgements delivered to a
+//! node independently of the node's own counts.
 //!
 //! | rule | holds if |
 //! |---|---|
@@ -35,7 +35,7 @@ pub(super) struct Leaders {
     grants: BTreeSet<(NodeId, Grant, Term, NodeId)>,
     /// The latest term in which each node was a candidate.
     campaigns: SortedMap<NodeId, Term>,
-    tenures: SortedMap<NodeId, Tenure>,
+    leader_states: SortedMap<NodeId, LeaderState>,
 }
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
@@ -45,8 +45,8 @@ enum Grant {
     Vote,
 }
 
-/// A leader, as of its previous step.
-struct Tenure {
+/// A leader's state after its previous step.
+struct LeaderState {
     term: Term,
     commit: Index,
     members: Members,
@@ -82,7 +82,7 @@ impl Leaders {
         };
         self.grants.extend(grant.map(|(grant, term)| (to, grant, term, from)));
 
-        let Some(tenure) = self.tenures.get_mut(&to) else {
+        let Some(tenure) = self.leader_states.get_mut(&to) else {
             return;
         };
         tenure.has_stale_message |= message.term() < tenure.term;
@@ -96,7 +96,7 @@ impl Leaders {
     }
 
     pub(super) fn crashed(&mut self, node: NodeId) {
-        self.tenures.remove(&node);
+        self.leader_states.remove(&node);
     }
 
     pub(super) fn after_step<T: Command>(
@@ -110,7 +110,7 @@ impl Leaders {
         };
 
         match raft.role() {
-            Role::Leader => match self.tenures.get_mut(&node).filter(|it| it.term == term) {
+            Role::Leader => match self.leader_states.get_mut(&node).filter(|it| it.term == term) {
                 Some(tenure) => {
                     tenure.check_matches(raft)?;
                     tenure.check_commit(raft)?;
@@ -118,7 +118,7 @@ impl Leaders {
                     tenure.check_quorum_contact(node, now)
                 }
                 None => {
-                    self.tenures.insert(node, Tenure::new(raft, members, now));
+                    self.leader_states.insert(node, LeaderState::new(raft, members, now));
                     self.check_election(node, term, members)
                 }
             },
@@ -163,7 +163,7 @@ impl Leaders {
     }
 }
 
-impl Tenure {
+impl LeaderState {
     fn new<T>(raft: &Raft<T>, members: &Members, now: Time) -> Self {
         Self {
             term: raft.term(),

@@ -1,4 +1,5 @@
-//! The rule `echoed-round`: a response carries a round only if a request of the same term did.
+//! The `echoed-round` check: a response may only echo a heartbeat round number from a request of
+//! the same term.
 //!
 //! A leader confirms reads and renews its lease by the rounds in its followers' responses
 //! (dissertation §6.4). Rounds start again in each term, so a round under the wrong term confirms a
