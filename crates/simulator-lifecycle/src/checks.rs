@@ -5,7 +5,7 @@
 
 mod membership;
 mod watch;
-pub(crate) use watch::Watch;
+pub(crate) use watch::ProcessWatcher;
 
 use runtime::Error;
 use transport::environment::Change;
@@ -123,7 +123,7 @@ impl Environment {
             // The contact comes too late if the decision to bootstrap is already being persisted.
             has_contact && !machine.volume.is_syncing_files()
         } else {
-            process.watch.has_seen_unaware_member |= !machine.volume.has_witness(sender.volume);
+            process.watch.has_non_witness_contact |= !machine.volume.has_witness(sender.volume);
             let joined = self.machine(sender.host).joined_members.as_ref();
             let peers = joined.or(peer_options.map(|options| &options.list));
             let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
@@ -234,7 +234,7 @@ impl Environment {
     }
 
     /// Called when the runtime terminates a process or fails to start it.
-    pub(crate) fn on_exit(&mut self, host: NodeId, watch: &Watch, error: Error) {
+    pub(crate) fn on_exit(&mut self, host: NodeId, watch: &ProcessWatcher, error: Error) {
         let (cluster, name) = (self.cluster_of(host), self.name(host));
         self.note(format!("{name} exits: {error}"));
         if self.is_checked(host) && !self.has_cause(host, &error) {

@@ -14,7 +14,7 @@ use transport::driver::Now;
 use transport::environment::Rules;
 use transport::{Context, NodeId, RequestId, Summary, Time, Token};
 
-use crate::checks::{Sender, Watch};
+use crate::checks::{ProcessWatcher, Sender};
 use crate::cluster::Options;
 use crate::environment::Environment;
 use crate::network::{Arrival, Socket};
@@ -69,7 +69,7 @@ enum Exit {
 pub(crate) struct Running {
     /// The options that the process read at startup.
     pub(crate) options: Options,
-    pub(crate) watch: Watch,
+    pub(crate) watch: ProcessWatcher,
     pub(crate) lifecycle: Lifecycle,
     listener: String,
     /// The time from which name resolution works.
@@ -190,7 +190,7 @@ impl Step<'_, '_> {
         let history = &self.env.clusters[self.env.cluster_of(self.host)];
         let mut process = Running {
             options: history.options.clone(),
-            watch: Watch::new(history.commit, self.cx.now()),
+            watch: ProcessWatcher::new(history.commit, self.cx.now()),
             lifecycle: Lifecycle::new(self.settings(), self.cx.choose(u64::MAX), self.cx.now()),
             listener: self.env.program.peer_address()(&self.env.machine(self.host).address),
             resolves_at: if is_slow { self.cx.now() + SLOW_START } else { Time::ZERO },

@@ -32,7 +32,7 @@ use transport::{NodeId, RequestId, Time};
 /// clock.
 pub const LOAD_TICK: Duration = Duration::from_millis(20);
 
-/// How long the check may take: twice the longest timeout that a lost message can start.
+/// The time limit for the check: twice the longest timeout that a lost message can trigger.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a healthy node may take to write a snapshot.

@@ -47,7 +47,7 @@ impl Simulation {
     ///
     /// # Errors
     ///
-    /// Those of [`simulator::run`].
+    /// Returns any error from [`simulator::run`].
     pub fn run(&self, seed: u64) -> Result<(Outcome, Coverage), SimulatorError> {
         let hosts = self.0.borrow().plan.hosts();
         let mut choices = Tape::seeded_stream(seed, 1);

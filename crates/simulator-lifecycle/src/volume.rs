@@ -35,7 +35,8 @@ pub(crate) struct Volume {
     pub(crate) has_seen_cluster: bool,
     /// Whether a frame from another cluster has reached the node.
     pub(crate) has_foreign_contact: bool,
-    /// Whether the node then dialled, without any contact from a member with the same member list.
+    /// Whether the node dialled after that foreign contact, without any contact from a member with
+    /// the same member list.
     pub(crate) has_dialled_foreign: bool,
     /// The backup that was configured when the log was created.
     pub(crate) origin: Option<Backup>,
@@ -43,7 +44,8 @@ pub(crate) struct Volume {
     pub(crate) is_initial_log: bool,
     /// Whether the node's configured backup was later changed or removed.
     pub(crate) has_changed_backup: bool,
-    /// For each peer, the newest durable token that the node has had time to persist.
+    /// For each peer, its newest durable record that this node has seen and has had time to note on
+    /// disk.
     pub(crate) watermarks: BTreeMap<NodeId, Token>,
     /// Set if the volume replaces a directory that held more data under the same node ID.
     pub(crate) loss: Option<Loss>,

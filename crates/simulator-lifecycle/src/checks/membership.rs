@@ -7,7 +7,7 @@ use raft_core::{Index, Members};
 use runtime::health;
 use transport::{NodeId, Token};
 
-use super::Watch;
+use super::ProcessWatcher;
 use crate::Backup;
 use crate::cluster::{Options, is_majority};
 use crate::coverage::{self, Undetectable};
@@ -21,7 +21,7 @@ impl Environment {
     pub(crate) fn on_step(
         &mut self,
         host: NodeId,
-        watch: &mut Watch,
+        watch: &mut ProcessWatcher,
         options: &Options,
         node: &dyn Node,
     ) {
@@ -70,15 +70,15 @@ impl Environment {
 
     /// Called when an empty node bootstraps a cluster. If its data directory was created after the
     /// first bootstrap, this is a second cluster.
-    pub(super) fn on_bootstrap(&mut self, host: NodeId, watch: &Watch, options: &Options) {
+    pub(super) fn on_bootstrap(&mut self, host: NodeId, watch: &ProcessWatcher, options: &Options) {
         let (cluster, volume) = (self.cluster_of(host), &self.machine(host).volume);
         if !volume.is_late || !self.is_checked(host) {
             return;
         }
 
-        // A member that is unaware of the loss vouches for the others, so the node cannot
-        // distinguish itself from an initial member that starts late.
-        if watch.has_seen_unaware_member && !volume.has_seen_cluster && options.list.len() > 1 {
+        // A member that cannot detect the disk loss accepts the node on behalf of the others, so
+        // the node cannot distinguish itself from an initial member that starts late.
+        if watch.has_non_witness_contact && !volume.has_seen_cluster && options.list.len() > 1 {
             return self.exempt(cluster, Undetectable::LostRecords);
         }
 
@@ -201,7 +201,7 @@ impl Environment {
         }
     }
 
-    fn check_readiness(&mut self, host: NodeId, watch: &Watch) {
+    fn check_readiness(&mut self, host: NodeId, watch: &ProcessWatcher) {
         let (applied, due) = (watch.progress.applied.0, watch.commit_at_start.0);
         let reason = if !watch.is_ready {
             return;
@@ -216,7 +216,7 @@ impl Environment {
     }
 
     /// Checks that a configuration entry that a leader has just appended keeps a live majority.
-    fn check_live_majority(&mut self, host: NodeId, watch: &Watch, node: &dyn Node) {
+    fn check_live_majority(&mut self, host: NodeId, watch: &ProcessWatcher, node: &dyn Node) {
         let Progress { members_since, .. } = watch.progress;
         let previous = Index(members_since.0.saturating_sub(1));
         let Some((old, new)) = node.members_at(previous).zip(node.members_at(members_since)) else {

@@ -15,6 +15,7 @@ use crate::network::Socket;
 use crate::node::Progress;
 use crate::volume::Volume;
 
+/// The time that a node is given to persist information about its peers.
 const STORE_TIME: Duration = Duration::from_secs(3);
 
 /// How long an empty node waits before it joins a cluster with a different member list.
@@ -27,7 +28,7 @@ const HANDSHAKE_FRAMES_MAX: u32 = 2;
 const STEP_INTERVAL_MAX: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
-pub(crate) struct Watch {
+pub(crate) struct ProcessWatcher {
     pub(crate) node: Option<NodeId>,
     pub(crate) progress: Progress,
     pub(crate) is_ready: bool,
@@ -35,13 +36,15 @@ pub(crate) struct Watch {
     pub(super) commit_at_start: Index,
     /// Whether a member contacted the node while the node was empty.
     pub(super) has_seen_cluster: bool,
-    /// The same, for a member that is unaware that the node lost its disk.
-    pub(super) has_seen_unaware_member: bool,
-    /// The same, for a member with the same member list.
+    /// Whether the empty node was contacted by a member that cannot detect its disk loss, because
+    /// that member has seen none of the lost records.
+    pub(super) has_non_witness_contact: bool,
+    /// Whether the empty node was contacted by a member that is configured with the same member
+    /// list.
     pub(super) has_seen_own_list: bool,
 
     started_at: Time,
-    /// The running time without pauses, and the clock at the last step.
+    /// The running time, excluding pauses.
     uptime: Duration,
     stepped_at: Time,
     /// The uptime at the last message of each peer.
@@ -49,19 +52,23 @@ pub(crate) struct Watch {
     /// The number of control frames that each socket has delivered.
     control_frames: BTreeMap<Socket, u32>,
 
-    /// The information received since `rotated`, and in the period before.
+    /// Peer information received in the current [`STORE_TIME`] window.
     recent: PeerInfo,
+    /// Peer information from the previous window. It counts as persisted when the current window
+    /// ends.
     older: PeerInfo,
-    rotated: Duration,
+    /// The uptime at which the current window began.
+    window_start: Duration,
 }
 
 #[derive(Default)]
 struct PeerInfo {
     has_seen_cluster: bool,
+    /// For each peer, the newest record that it is known to have made durable.
     watermarks: BTreeMap<NodeId, Token>,
 }
 
-impl Watch {
+impl ProcessWatcher {
     pub(crate) fn new(commit_at_start: Index, now: Time) -> Self {
         Self { commit_at_start, started_at: now, stepped_at: now, ..Self::default() }
     }
@@ -100,13 +107,13 @@ impl Watch {
     pub(crate) fn record_persisted(&mut self, volume: &mut Volume, now: Time) {
         self.uptime += now.since(mem::replace(&mut self.stepped_at, now)).min(STEP_INTERVAL_MAX);
         if volume.is_full {
-            self.rotated = self.uptime;
+            self.window_start = self.uptime;
         }
-        if self.uptime < self.rotated + STORE_TIME || volume.is_syncing_files() {
+        if self.uptime < self.window_start + STORE_TIME || volume.is_syncing_files() {
             return;
         }
 
-        self.rotated = self.uptime;
+        self.window_start = self.uptime;
         let stored = mem::replace(&mut self.older, mem::take(&mut self.recent));
         volume.has_seen_cluster |= stored.has_seen_cluster;
         for (peer, newest) in stored.watermarks {

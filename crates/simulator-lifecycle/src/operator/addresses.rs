@@ -106,8 +106,8 @@ impl OperatorContext<'_, '_> {
         }
     }
 
-    /// Updates the member list "when convenient". The addresses that a join stored are never
-    /// edited.
+    /// Updates the member list, which the runbooks allow to be deferred. The addresses that a node
+    /// stored when it joined are never edited.
     pub(super) fn correct_list(&mut self, cluster: usize) {
         if !self.has_waited(STALE_FOR) && !self.env.is_healthy(cluster) {
             return;
