@@ -87,7 +87,7 @@ impl Delay {
             Self::Mixture { exponential_ppm, mean_ns, min_ns, exponent, max_ns } => {
                 if exponential_ppm > MILLION || exponent < 2 || exponent > 64 || min_ns == 0 {
                     return Err(SimulatorError::BadDelay {
-                        reason: "as a mixture must have a share of at most a million, a start above zero and an exponent from 2 to 64",
+                        reason: "with a mixture distribution must have a weight of at most a million, a positive minimum and an exponent from 2 to 64",
                     });
                 }
                 if mean_ns > max_ns { (mean_ns, max_ns) } else { (min_ns, max_ns) }

@@ -24,7 +24,7 @@ pub enum SimulatorError {
         chaos_ns: u64,
     },
     /// The number of configurations differs from the number of nodes.
-    #[error("{nodes} nodes need as many configurations, not {configs}")]
+    #[error("expected {nodes} configurations, one per node, but got {configs}")]
     ConfigCount {
         /// The number of nodes.
         nodes: u32,

@@ -24,7 +24,7 @@ impl Lanes {
         lanes
     }
 
-    /// The ranges of the lanes that have nonzero choices, in descending order of their count.
+    /// The keys of the lanes that have nonzero choices, starting with the lane that has the most.
     pub(crate) fn busiest(&self) -> Vec<u64> {
         let mut counted: Vec<(usize, u64)> = self
             .0

@@ -1,9 +1,9 @@
 //! The nemesis: schedules fault episodes and selects their victims.
 //!
-//! 1. The episodes of each fault form a chain. The first begins in the first three quarters of the
-//!    chaos phase, and each later one after a gap. One choice determines the start among `n`
-//!    instants: zero, with probability `1 / (n + 1)`, means never again, and the lowest other value
-//!    means soonest, so that a shrunk run fails early.
+//! 1. An *episode* is one occurrence of a fault. The first episode of each fault begins in the
+//!    first three quarters of the chaos phase, and each later one after a random gap. One choice
+//!    selects the start among `n` instants. Zero, with probability `1 / (n + 1)`, means no further
+//!    episode. Otherwise lower values start sooner, so that a shrunk run fails early.
 //! 2. The victim, duration and shape of an episode are drawn when it begins. If there is no victim
 //!    because all nodes are down, it is postponed.
 //! 3. Disk faults and torn writes wait for the node's next fsync, so that they take effect.
@@ -77,7 +77,7 @@ impl<P: Simulated> Run<'_, P> {
             return;
         };
 
-        // Schedule the next episode. The choice zero ends the chain.
+        // Schedule the next episode, unless the choice is zero.
         let engine = &mut self.sim.engine;
         let choice = engine.tape.draw(2 * gap_ns + 1);
         if choice > 0 {

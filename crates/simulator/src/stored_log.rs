@@ -47,7 +47,8 @@ impl<R> StoredLogs<R> {
     }
 }
 
-/// The stored log of a node, from its first record on. The mutex keeps a `Cluster` `Sync`.
+/// A node's stored log, created when it writes its first record. The mutex is needed for `Cluster`
+/// to be `Sync`.
 #[derive(Default)]
 pub(crate) struct NodeLog(Option<Mutex<Box<dyn StoredLog>>>);
 

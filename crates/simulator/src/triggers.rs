@@ -4,7 +4,7 @@
 //! hits one.
 //!
 //! 1. After each step, the node's detector may report a named event. A restart is always an event.
-//! 2. The first occurrence of a name draws how often that event triggers a fault in this run.
+//! 2. When an event first occurs, the run draws the probability with which it triggers a fault.
 //! 3. The fault begins at once or after a short delay, unless the node has crashed in between.
 //! 4. At most [`CONCURRENT_MAX`] faults of one event overlap, so that the cluster still makes
 //!    progress. Like all faults, they end with the chaos phase.
@@ -99,7 +99,7 @@ impl TriggeredFaults {
 pub(crate) type Detector<P> =
     Box<dyn FnMut(&P, &[EffectOf<P>]) -> Option<&'static str> + Send + Sync>;
 
-/// The source of a detector for each start of a node.
+/// A factory that creates a detector each time a node starts.
 pub(crate) type Detectors<P> = Arc<dyn Fn() -> Detector<P> + Send + Sync>;
 
 impl<P: Process> Environment<P> {

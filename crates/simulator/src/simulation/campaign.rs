@@ -307,7 +307,8 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         }
 
         if compares && !has_compared && !seeds.is_empty() {
-            let reason = "no state was compared: no node named an entry with `Context::applying`";
+            let reason =
+                "no state was compared: no node reported an entry with `Context::applying`";
             report.unknown.push((seeds.start, reason.to_owned()));
         }
         Ok(report)

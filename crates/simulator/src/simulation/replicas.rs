@@ -27,7 +27,7 @@ type State<'a, P, S> = Box<dyn Fn(&P) -> S + 'a>;
 type Restored<'a, P, S> = Box<dyn Fn(&P, u64) -> S + 'a>;
 type AfterRun<'a, P> = Box<dyn Fn(NodeId, Option<&P>) + 'a>;
 
-/// The user's views of a node. Without `state`, nothing is compared.
+/// The user's callbacks that extract a node's state. Without `state`, nothing is compared.
 pub(super) struct Comparison<'a, P, S> {
     pub(super) state: Option<State<'a, P, S>>,
     pub(super) restored: Option<Restored<'a, P, S>>,
