@@ -10,7 +10,8 @@ use std::{env, fs};
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=build.rs");
-    // Only a release names its commit: otherwise each commit would rebuild the test binaries.
+    // Only a release build embeds its commit: otherwise each commit would rebuild the test
+    // binaries.
     let reflog = if env::var("PROFILE")? == "release" { reflog() } else { None };
     let reflog = reflog.unwrap_or_else(|| "b\"\"".to_owned());
     let source = format!(

@@ -53,7 +53,8 @@ pub fn parse<C: Parser>(version: &'static str) -> C {
     args.extend_from_slice(&implied);
     args.extend(rest);
     if environment::has_option(&args, "config") {
-        // The file may have the required options, so they are checked once it is read.
+        // The configuration file may supply required options, so they are checked only after it is
+        // read.
         let relax =
             |serve: clap::Command| serve.mut_args(|it| it.requires(Resettable::<Id>::Reset));
         command = command.mut_subcommand("serve", relax);

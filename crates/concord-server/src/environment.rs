@@ -27,7 +27,7 @@ pub(crate) fn arguments(command: &Command, given: &[OsString]) -> Vec<OsString> 
     args
 }
 
-/// The variables with the prefix that are set, but belong to no option of these commands.
+/// Returns the `CONCORD_` variables that are set but match no option of these commands.
 pub(crate) fn unknown<'a>(commands: impl Iterator<Item = &'a Command>) -> Vec<String> {
     let known: Vec<String> = commands.flat_map(variables).map(|(_, name)| name).collect();
     let is_unknown = |(name, value): (OsString, OsString)| {

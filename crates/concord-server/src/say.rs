@@ -25,7 +25,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 static NOTES: Output = Output::new();
 static LOG: Output = Output::new();
 
-/// One output of a server.
+/// One output stream of a server.
 struct Output {
     /// Lines that could not be written.
     lost: AtomicU64,

@@ -389,7 +389,8 @@ impl Serve {
         };
 
         let timeout = self.election_timeout;
-        // Each call checks the two intervals against each other, so the heartbeat is set twice.
+        // Each setter validates the heartbeat interval against the election timeout, so the
+        // heartbeat is set twice.
         let raft = raft
             .and_then(|raft| raft.heartbeat_interval(Duration::from_millis(1)))
             .and_then(|raft| raft.election_timeout(timeout))

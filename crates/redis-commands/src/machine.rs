@@ -282,7 +282,7 @@ impl Machine {
         self.keys.expiring_len()
     }
 
-    /// Samples keys that a policy may evict, with their weights.
+    /// Samples keys that a policy may evict, each with its weight (estimated memory usage).
     #[doc(hidden)]
     pub fn some_keys(&self, policy: Eviction, draw: u64, count: usize) -> Vec<(&[u8], usize)> {
         let entries = self.keys.sample(policy, draw, count).into_iter();
@@ -404,7 +404,7 @@ fn reply_if_error(outcome: Done, call: Args<'_>, out: &mut Replies<'_>) {
 
 /// Splits `numkeys key ... rest` into the keys and the rest.
 fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
-    let count = number(args[0]).ok().and_then(natural);
+    let count = number(args[0]).ok().and_then(non_negative);
     let count = count.filter(|&count| count > 0).ok_or("ERR numkeys should be greater than 0")?;
     args[1..].split_at_checked(count).ok_or(SYNTAX)
 }
@@ -413,10 +413,10 @@ fn numbered_keys(args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
 fn parse_count(options: Args<'_>) -> Result<usize, Error> {
     let (count, rest) = match options {
         [] => return Ok(1),
-        [word, count, rest @ ..] if is(word, "COUNT") => (count, rest),
+        [word, count, rest @ ..] if is_keyword(word, "COUNT") => (count, rest),
         _ => return Err(SYNTAX),
     };
-    let count = positive(count).ok().filter(|&count| count > 0);
+    let count = parse_non_negative(count).ok().filter(|&count| count > 0);
     let count = count.ok_or("ERR count should be greater than 0")?;
     if rest.is_empty() { Ok(count) } else { Err(SYNTAX) }
 }
@@ -428,13 +428,13 @@ fn saturated(number: u64) -> usize {
 }
 
 /// Like [`saturated`], but returns `None` for a negative number.
-fn natural(number: i64) -> Option<usize> {
+fn non_negative(number: i64) -> Option<usize> {
     u64::try_from(number).ok().map(saturated)
 }
 
 /// Parses a non-negative element count.
-fn positive(argument: &[u8]) -> Result<usize, Error> {
-    let count = number(argument).ok().and_then(natural);
+fn parse_non_negative(argument: &[u8]) -> Result<usize, Error> {
+    let count = number(argument).ok().and_then(non_negative);
     count.ok_or("ERR value is out of range, must be positive")
 }
 
@@ -454,11 +454,13 @@ fn number(bytes: &[u8]) -> Result<i64, Error> {
 
 /// Returns the `BLOCK` argument of `XREAD` or `XREADGROUP`, if there is one.
 pub fn block_ms<'a>(call: &[&'a [u8]]) -> Option<&'a [u8]> {
-    let reads = call.first().is_some_and(|name| is(name, "XREAD") || is(name, "XREADGROUP"));
+    let reads = call
+        .first()
+        .is_some_and(|name| is_keyword(name, "XREAD") || is_keyword(name, "XREADGROUP"));
     if reads { stream::block_ms(call) } else { None }
 }
 
 /// Compares an argument with a keyword, ignoring case.
-fn is(argument: &[u8], word: &str) -> bool {
+fn is_keyword(argument: &[u8], word: &str) -> bool {
     argument.eq_ignore_ascii_case(word.as_bytes())
 }

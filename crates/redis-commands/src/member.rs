@@ -87,7 +87,7 @@ impl AddressBook {
         self.members().map(|member| Endpoint::from(*member)).chain(self.named.clone()).collect()
     }
 
-    /// Whether the reservation of an ID has ended.
+    /// Whether a node ID is retired, which means that its node was removed.
     #[must_use]
     pub fn is_retired(&self, node: NodeId) -> bool {
         let is_full = self.retired.len() == RETIRED_MAX;
@@ -143,7 +143,7 @@ impl AddressBook {
 
         self.fingerprint = 0;
         for endpoint in self.endpoints() {
-            // FNV-1a's step.
+            // One round of FNV-1a.
             let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
             let text = format!("{} {endpoint} ", endpoint.id().0);
             self.fingerprint = text.bytes().fold(self.fingerprint, mix);

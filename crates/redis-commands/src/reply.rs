@@ -147,7 +147,7 @@ impl<'a> Replies<'a> {
         self.number(kind, len as i64);
     }
 
-    /// The version of the protocol.
+    /// Returns the RESP version.
     #[doc(hidden)]
     pub const fn protocol(&self) -> u8 {
         self.protocol

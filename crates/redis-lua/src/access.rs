@@ -43,7 +43,7 @@ impl Vm<'_> {
         Ok(entries)
     }
 
-    /// The table must not have changed since its entries were collected.
+    /// Releases the memory counted by `hold_entries`. The table must not have changed in between.
     pub(super) fn release_entries(&mut self, table: Id) {
         self.heap.meter.release(self.entries_bytes(table));
     }

@@ -30,8 +30,8 @@ impl Dialect {
 
 /// The embedding program, which executes the commands that a script calls.
 pub trait Host {
-    /// Executes a command, writes its reply in RESP version `protocol`, and returns its steps. More
-    /// than `steps_left` ends the run.
+    /// Executes a command, writes its reply in RESP version `protocol`, and returns its cost in
+    /// steps. A cost above `steps_left` aborts the script.
     fn call(
         &mut self,
         arguments: &mut [&[u8]],

@@ -22,7 +22,7 @@ pub struct Meter {
     pub(super) dialect: Dialect,
     /// Whether the memory is exhausted. No steps are left then.
     is_full: bool,
-    /// Whether a surcharge has exceeded the steps.
+    /// Whether a call to `surcharge` has exceeded the remaining steps.
     is_overdrawn: bool,
 }
 

@@ -80,12 +80,12 @@ impl Parser<'_> {
         self.near(&format!("'{what}' expected"))
     }
 
-    fn is(&self, symbol: &str) -> bool {
+    fn is_symbol(&self, symbol: &str) -> bool {
         matches!(self.token, Token::Symbol(current) if current == symbol)
     }
 
     fn take(&mut self, symbol: &str) -> Parsed<bool> {
-        let is_match = self.is(symbol);
+        let is_match = self.is_symbol(symbol);
         if is_match {
             self.advance()?;
         }
@@ -170,12 +170,12 @@ impl Parser<'_> {
     fn statements(&mut self) -> Parsed<Block> {
         let mut block = Block::new();
         loop {
-            let is_end = ["end", "else", "elseif", "until"].iter().any(|word| self.is(word));
+            let is_end = ["end", "else", "elseif", "until"].iter().any(|word| self.is_symbol(word));
             if is_end || self.token == Token::End {
                 return Ok(block);
             }
             let line = self.line;
-            let is_last = self.is("return") || self.is("break");
+            let is_last = self.is_symbol("return") || self.is_symbol("break");
             let statement = self.nested(Self::statement)?;
             block.push((line, statement));
             self.take(";")?;
@@ -226,8 +226,9 @@ impl Parser<'_> {
                 Statement::Repeat(block, condition)
             }
             "return" => {
-                let is_end =
-                    ["end", "else", "elseif", "until", ";"].iter().any(|symbol| self.is(symbol));
+                let is_end = ["end", "else", "elseif", "until", ";"]
+                    .iter()
+                    .any(|symbol| self.is_symbol(symbol));
                 let is_empty = is_end || self.token == Token::End;
                 Statement::Return(if is_empty { Vec::new() } else { self.expressions()? })
             }
@@ -255,7 +256,7 @@ impl Parser<'_> {
             let condition = self.expression()?;
             self.expect("then")?;
             cases.push((condition, self.block()?));
-            if !self.is("elseif") {
+            if !self.is_symbol("elseif") {
                 break;
             }
         }
@@ -271,7 +272,7 @@ impl Parser<'_> {
         while !is_numeric && self.take(",")? {
             names.push(self.name()?);
         }
-        if !is_numeric && !self.is("in") {
+        if !is_numeric && !self.is_symbol("in") {
             return Err(self.near("'=' or 'in' expected"));
         }
         if !is_numeric {
@@ -320,8 +321,8 @@ impl Parser<'_> {
         let name = self.name()?;
         let mut target = self.variable(name, line)?;
         let mut is_method = false;
-        while !is_method && (self.is(".") || self.is(":")) {
-            is_method = self.is(":");
+        while !is_method && (self.is_symbol(".") || self.is_symbol(":")) {
+            is_method = self.is_symbol(":");
             self.advance()?;
             let key = self.name()?;
             let key = node(Expression::Text(key), line, &[])?;
@@ -343,7 +344,7 @@ impl Parser<'_> {
         }
         self.expect("(")?;
         let mut is_vararg = false;
-        while !self.is(")") {
+        while !self.is_symbol(")") {
             if self.take("...")? {
                 is_vararg = true;
                 break;
@@ -352,7 +353,7 @@ impl Parser<'_> {
             if !self.take(",")? {
                 break;
             }
-            if self.is(")") {
+            if self.is_symbol(")") {
                 return Err(self.near("<name> or '...' expected"));
             }
         }
@@ -448,7 +449,7 @@ impl Parser<'_> {
             Token::Symbol("#") => Expression::Length,
             _ => return self.simple(),
         };
-        let is_minus = self.is("-");
+        let is_minus = self.is_symbol("-");
         self.advance()?;
         let operand = self.binary(UNARY_PRIORITY)?;
         if let (true, Expression::Number(number)) = (is_minus, &operand.expression) {
@@ -558,7 +559,7 @@ impl Parser<'_> {
         let line = self.line;
         self.advance()?;
         let (mut fields, mut depth) = (Vec::new(), 0);
-        while !self.is("}") {
+        while !self.is_symbol("}") {
             let mut key = None;
             if self.take("[")? {
                 key = Some(self.expression()?);

@@ -230,7 +230,7 @@ impl Table {
         self.index = Some(Box::new(positions.collect()));
     }
 
-    /// Returns the same border as Lua, and the cost of the search in steps.
+    /// Returns the same length as Lua's `#` operator, and the cost of the search in steps.
     pub(super) fn len(&self) -> (usize, usize) {
         if self.holes == 0 && self.numbers == 0 {
             return (self.array.len(), 0);
@@ -243,7 +243,7 @@ impl Table {
         (border, if self.numbers == 0 { probes / 8 } else { probes })
     }
 
-    /// The border of the legacy dialect, which searches the array alone.
+    /// The length in the legacy dialect, which searches only the array part.
     pub(super) fn legacy_len(&self) -> usize {
         let Some(last) = self.array.last() else {
             return 0;

@@ -77,7 +77,7 @@ pub struct State {
     /// The state of the random number generator.
     pub(super) random: u64,
     pub(super) json: Options,
-    /// The options of each result of `cjson.new`.
+    /// The options of each instance that `cjson.new` has created.
     pub(super) json_instances: Vec<Options>,
     /// The RESP version in which the script receives replies.
     pub protocol: u8,

@@ -502,7 +502,8 @@ impl Process for Node {
         self.shut_down_with_blocked(queued, cx);
     }
 
-    /// Includes the cluster ID of the log, because nodes of earlier releases have no other.
+    /// Includes the cluster ID from the log, because that is the only cluster ID that earlier
+    /// releases have.
     fn standing(&self) -> Standing {
         Standing { cluster: self.machine().rules().1, ..self.routed.standing() }
     }

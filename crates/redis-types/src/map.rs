@@ -66,7 +66,7 @@ impl Map {
         self.elements.iter().map(split)
     }
 
-    /// Iterates from index `first` until `bytes_max` is reached, over at least one pair.
+    /// Iterates from index `first` until `bytes_max` is reached, but yields at least one pair.
     pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = Pair<'_>> {
         self.elements.part(first, bytes_max).map(split)
     }

@@ -13,7 +13,8 @@ use crate::varint::{read_number, write_number};
 
 const LEAF_BYTES: usize = 1 << 10;
 
-/// A constant rather than `size_of`, because weights affect replicated results.
+/// The estimated memory usage of an empty sequence. It is a constant rather than `size_of`, because
+/// the estimate affects replicated results.
 const EMPTY_WEIGHT_BYTES: usize = 48;
 
 /// The maximum number of children of a branch.
@@ -86,7 +87,7 @@ impl Packed {
         Iter { packed: self, next: first, leaf: &[] }
     }
 
-    /// Iterates from index `first` until `bytes_max` is reached, over at least one element.
+    /// Iterates from index `first` until `bytes_max` is reached, but yields at least one element.
     pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = &[u8]> {
         let mut bytes = 0;
         self.iter_from(first).take_while(move |element| {

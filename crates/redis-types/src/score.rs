@@ -13,7 +13,7 @@ pub fn parse(text: &[u8]) -> Option<f64> {
     (!is_invalid).then_some(score)
 }
 
-/// Returns the cost of [`text`] in steps.
+/// Returns the cost of [`text`] in steps, the unit of a script's work budget.
 pub fn steps(score: f64) -> u64 {
     if score.abs() < 1e17 && score.fract() == 0.0 { 6 } else { 30 }
 }

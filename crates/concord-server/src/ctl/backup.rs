@@ -73,8 +73,8 @@ fn begin_at_leader(client: &mut Client, router: &Router<'_>) -> io::Result<Clien
     loop {
         let first = &members(client)?[0];
         let attempt = match info(client)?.get("raft_leader_id") {
-            // Without a leader, the list begins with the queried node, whose own address is
-            // unreachable from here.
+            // Without a leader, the member list begins with the queried node, whose advertised
+            // address is unreachable from this machine.
             Some(leader) if leader == "none" && router.is_forwarded() => Ok(None),
             _ => router.connect_verified(first).and_then(snapshot_if_leader),
         };
@@ -122,7 +122,7 @@ pub(super) fn write(node: &mut Client, path: &Path) -> io::Result<u64> {
     write_parts(path, &mut || node.request(&["BACKUP", "NEXT"]))
 }
 
-/// Writes the keys of a machine, and returns their length.
+/// Writes the keys of a state machine, and returns the backup's length in bytes.
 pub(super) fn write_machine(machine: &Machine, path: &Path) -> io::Result<u64> {
     let mut snapshot = machine.snapshot();
     write_parts(path, &mut || Ok(snapshot.next_requests()))
@@ -189,7 +189,7 @@ fn has_marker(mut commands: &[u8]) -> io::Result<bool> {
     Ok(false)
 }
 
-/// The text of the marker of an unfinished restore, if this command sets it.
+/// Returns the value of the unfinished-restore marker key, if this command sets that key.
 fn marker<'a>(command: &[&'a [u8]]) -> Option<&'a [u8]> {
     match command {
         [b"SET", key, text] if *key == Restore::MARKER.as_bytes() => Some(text),

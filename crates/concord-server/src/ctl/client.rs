@@ -283,7 +283,7 @@ pub(super) fn encode(args: &[&[u8]], out: &mut Vec<u8>) {
     args.iter().for_each(|arg| out.bulk(arg));
 }
 
-/// The values of `INFO` by their names.
+/// Returns the fields of `INFO`, keyed by name.
 pub(super) fn info(client: &mut Client) -> io::Result<BTreeMap<String, String>> {
     let info = client.request_text(&["INFO"])?;
     let lines = info.lines().filter_map(|line| line.split_once(':'));
@@ -300,7 +300,7 @@ pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
     if found.is_empty() { Err(Error::other("the name has no address")) } else { Ok(found) }
 }
 
-/// The password in a file.
+/// Reads the password from a file, if one is given.
 pub(crate) fn read_password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
     let Some(file) = file else {
         return Ok(None);

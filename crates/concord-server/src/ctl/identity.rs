@@ -25,7 +25,8 @@ pub(crate) fn parse(text: &str) -> Result<NonZeroU64, String> {
     id.ok_or_else(|| "expected 16 hexadecimal digits, not all zero".to_owned())
 }
 
-/// The ID of a server's cluster. `None`: the cluster is new, or the server runs an earlier release.
+/// Returns a server's cluster ID, or `None` if the cluster is new or the server runs an earlier
+/// release.
 pub(crate) fn of(client: &mut Client) -> io::Result<Option<NonZeroU64>> {
     match client.request_text(&["CLUSTER", "ID"]) {
         Err(error) if error.to_string().starts_with("ERR unknown subcommand") => Ok(None),

@@ -130,8 +130,8 @@ impl Import {
     fn admit(&self, run: &mut Run, name: &str) -> io::Result<bool> {
         let reject = |text: String| Err(io::Error::other(text));
 
-        // With a forgotten `--server`, the cluster is the source, and the advice below would empty
-        // it.
+        // If `--server` was omitted by mistake, the target may be the source server itself, and
+        // following the advice below would delete its keys.
         let target = &mut run.target.server;
         if !is_concord(&target.request(&[b"INFO"])?.lossy()) {
             return reject("the server is not a Concord node: --server names the cluster".into());
@@ -272,7 +272,7 @@ impl Run {
         Ok(successes)
     }
 
-    /// Copies or verifies some keys, and returns the problem of each.
+    /// Copies or verifies a batch of keys, and returns an error message for each key that failed.
     fn batch(&mut self, pass: Pass, names: &[Vec<u8>]) -> io::Result<Vec<Option<String>>> {
         self.target.start(pass, names.len());
         let mut keys = self.source.read_metadata(names)?;

@@ -161,7 +161,7 @@ impl Backup {
     }
 }
 
-/// All writes of a restore. `plan` is absent without a memory limit.
+/// Sends all writes of a restore. `plan` is `None` if the cluster has no memory limit.
 fn write(
     client: &mut Client,
     backup: &Backup,
@@ -197,7 +197,8 @@ fn write(
     Ok(())
 }
 
-/// Executes requests with one check of the memory limit. Any error among their results is an error.
+/// Executes requests as one transaction, so that the memory limit is checked only once. Fails if
+/// any request fails.
 fn send_transaction(client: &mut Client, requests: Vec<Vec<&[u8]>>) -> io::Result<()> {
     if requests.is_empty() {
         return Ok(());

@@ -10,7 +10,7 @@ use crate::program;
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const PAUSE: Duration = Duration::from_millis(200);
 
-/// The start of the part of an error that names unreachable members.
+/// The text that precedes the list of unreachable members in an error.
 const OUT_OF_REACH: &str = "Out of reach: ";
 
 /// Sends a command, and retries while it is blocked or its outcome is unknown. Gives up at the

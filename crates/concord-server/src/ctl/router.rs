@@ -52,7 +52,7 @@ impl<'a> Router<'a> {
         Ok(Self { access, server: Some(server), cluster: identity::of(client)?, is_forwarded })
     }
 
-    /// Access without a relay.
+    /// Creates a router that never relays.
     #[cfg(test)]
     pub(super) const fn direct(access: &'a Access) -> Self {
         Self { access, server: None, cluster: None, is_forwarded: false }

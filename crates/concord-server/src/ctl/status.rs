@@ -136,7 +136,7 @@ pub(super) fn run(
 /// Finds the problems of all nodes. Returns whether there is a leader.
 fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
     let leader = rows.iter().filter_map(|row| row.response.as_ref().ok());
-    let leader = leader.filter(|response| is(&response.info, "raft_role", "leader"));
+    let leader = leader.filter(|response| field_equals(&response.info, "raft_role", "leader"));
     let leader = leader.max_by_key(|response| number(&response.info, "raft_current_term"));
     let has_leader = leader.is_some();
     let applied = leader.and_then(|response| number(&response.info, "raft_applied_index"));
@@ -169,10 +169,11 @@ fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
             }
         };
 
-        if is(&response.info, "disk_full", "1") {
+        if field_equals(&response.info, "disk_full", "1") {
             row.problems.push("its disk is full".into());
         }
-        if !is(&response.info, "raft_is_voter", "1") || learners.contains(&row.entry.node) {
+        if !field_equals(&response.info, "raft_is_voter", "1") || learners.contains(&row.entry.node)
+        {
             row.problems.push("it is joining, and does not vote yet".into());
         } else if row.behind > 0 {
             row.problems.push(format!("behind by {} entries", row.behind));
@@ -200,8 +201,9 @@ fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
     has_leader
 }
 
-/// Determines the lag and the health of each node that responds. It has [`LAG_MAX`] to apply the
-/// leader's entry `applied`, and to become ready and linked, as after a leadership transfer.
+/// Determines the lag and the health of each node that responds. A node gets [`LAG_MAX`] to catch
+/// up with the leader's applied index, and to become ready and connected to its peers, for example
+/// after a leadership transfer.
 fn settle(rows: &mut [Row], applied: u64, router: &Router<'_>) {
     let members: Vec<NodeId> = rows.iter().map(|row| NodeId(row.entry.node)).collect();
     let is_pending = |row: &Row| row.behind > 0 || !row.health.is_empty();
@@ -232,7 +234,7 @@ fn settle(rows: &mut [Row], applied: u64, router: &Router<'_>) {
     }
 }
 
-/// Adds the results of the comparison of states.
+/// Adds the results of the state digest comparison.
 fn find_differences(rows: &mut [Row], requested: Option<u64>) {
     for index in 0..rows.len() {
         let infos = rows.iter().filter_map(|row| Some(&row.response.as_ref().ok()?.info));
@@ -244,8 +246,8 @@ fn find_differences(rows: &mut [Row], requested: Option<u64>) {
     }
 }
 
-/// The clock with which the others are compared, and whose it is: the leader's, unless a majority
-/// agrees on another one.
+/// Returns the reference clock for skew checks, and a label for its owner. It is the leader's
+/// clock, unless a majority agrees on a different time.
 fn reference_clock(rows: &[Row], leader: Option<f64>) -> Option<(f64, &'static str)> {
     let clocks: Vec<f64> =
         rows.iter().filter_map(|row| row.response.as_ref().ok()?.clock).collect();
@@ -259,7 +261,7 @@ fn reference_clock(rows: &[Row], leader: Option<f64>) -> Option<(f64, &'static s
     }
 }
 
-fn is(info: &BTreeMap<String, String>, name: &str, value: &str) -> bool {
+fn field_equals(info: &BTreeMap<String, String>, name: &str, value: &str) -> bool {
     info.get(name).is_some_and(|found| found == value)
 }
 
@@ -300,9 +302,9 @@ impl NodeInfo {
     }
 
     fn health(&self, members: &[NodeId]) -> health::Report {
-        let is_linked = |peer: &NodeId| is(&self.info, &format!("link_{peer}"), "up");
+        let is_linked = |peer: &NodeId| field_equals(&self.info, &format!("link_{peer}"), "up");
         health::Report {
-            is_ready: is(&self.info, "raft_is_ready", "1"),
+            is_ready: field_equals(&self.info, "raft_is_ready", "1"),
             linked: members.iter().copied().filter(is_linked).collect(),
         }
     }

@@ -14,7 +14,7 @@ use crate::exit::{BadInput, Ending};
 
 type Record = <Node as Process>::Record;
 
-/// How many command names describe an entry.
+/// The maximum number of command names in the description of an entry.
 const NAMES_MAX: usize = 5;
 
 /// Writes the state after all log entries, or after those below `before`. A single node cannot

@@ -79,10 +79,10 @@ const SECOND_CLUSTER: &str = "This node has founded a second cluster. Do not del
   {program} ctl backup --folder {data} FILE
 ";
 
-/// For a node that waits to be admitted.
+/// Advice for a node that is waiting to join a cluster without a quorum.
 const NO_MAJORITY: &str = "Start its members. If a majority of them is lost for good, stop a surviving node, and force its recovery: {program} ctl rescue DIR. To abandon that cluster instead, stop all its nodes and all initial members, empty the data directories of the initial members, and start those without --cluster-id.";
 
-/// The preface of advice whose cluster is known only by an address.
+/// A preface for advice about a cluster that this node knows only by address.
 const UNVERIFIED: &str = "First check that {server} belongs to your cluster, because this node cannot: if it does not, correct the address instead.\n";
 
 const ELECTION_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -188,13 +188,13 @@ impl Serve {
     /// another one.
     fn own_cluster(&self, advice: &str) -> Option<NonZeroU64> {
         let is_leaving = [OTHER_HISTORY, SURVIVOR, ABANDONED].contains(&advice);
-        // A node that has founded a second cluster has the ID of that one.
+        // A node that has founded a second cluster has stored that cluster's ID.
         let is_second = advice == LOST && self.has_verdict("second-cluster");
         let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten().or(self.cluster_id);
         stored.filter(|_| !is_leaving && !is_second)
     }
 
-    /// Whether the runtime has stored this cause of an exit.
+    /// Whether the runtime has recorded this exit cause.
     fn has_verdict(&self, cause: &str) -> bool {
         std::fs::read_to_string(self.data.join("verdict")).is_ok_and(|it| it.starts_with(cause))
     }
@@ -224,7 +224,7 @@ impl Serve {
         false
     }
 
-    /// Puts the options of this node into the commands.
+    /// Substitutes this node's options into the suggested commands.
     fn fill(&self, advice: &str, own: &Endpoint, peer: NodeId, server: Option<String>) -> String {
         let own_id = self.own_cluster(advice);
         let id = own_id.or_else(|| self.cluster_of(server.as_deref()?));

@@ -87,7 +87,7 @@ impl Serve {
         let access = self.access()?;
         let saved = Saved::read(&self.data).unwrap_or_default();
         if saved.contact.is_none() && !has_log(&self.data) {
-            // No cluster needs this node yet, so a wrong option may stop it.
+            // No cluster depends on this node yet, so it is safe to exit because of a wrong option.
             let client = access.connect(contact);
             return match client.and_then(|mut it| identity::expect(&mut it, self.cluster_id)) {
                 Err(error) if !is_transient(&error) => Err(at_contact(contact, error)),
@@ -99,7 +99,7 @@ impl Serve {
         // member.
         let is_original = match &saved.contact {
             Some(original) => original == contact,
-            // An earlier release has not recorded it.
+            // Earlier releases did not record the contact.
             None => saved.has_joined,
         };
         let wanted = match self.cluster_id {

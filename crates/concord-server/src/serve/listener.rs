@@ -23,8 +23,8 @@ fn bind_both_families(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::IPV6, Type::STREAM, None)?;
     // The default depends on the system, and on `net.ipv6.bindv6only`.
     socket.set_only_v6(false)?;
-    // Connections of an earlier run must not block a restart. On Windows it would allow two
-    // listeners.
+    // Connections from an earlier run must not block a restart. On Windows, `SO_REUSEADDR` would
+    // allow two listeners on one port.
     socket.set_reuse_address(cfg!(unix))?;
     socket.bind(&address.into())?;
     socket.listen(BACKLOG)?;

@@ -115,7 +115,8 @@ impl Node {
 fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
     let program = std::env::current_exe().map_err(BadInput::new)?;
     let mut command = Command::new(program);
-    // The variables have taken effect in this process.
+    // This process has already applied the `CONCORD_` variables, so the child must not inherit
+    // them.
     for (_, variable) in environment::variables(&Serve::augment_args(clap::Command::new("serve"))) {
         command.env_remove(variable);
     }

@@ -16,7 +16,7 @@ const CLOCK_MS_MAX: u64 = 2_000;
 pub(super) struct Peers {
     /// The IDs in `--member`, until they have been compared with the membership in the log.
     listed: Vec<NodeId>,
-    /// The members for which a new node waits, as they were printed.
+    /// The members that a new node is waiting for, as last logged.
     awaited: Vec<NodeId>,
     /// Whether this node had a log when it began to wait.
     had_log: bool,

@@ -52,7 +52,7 @@ impl Files {
         self.tls_ca.as_deref()
     }
 
-    /// The same options for another node.
+    /// Returns the TLS options, for passing to another node.
     pub(super) fn options(&self) -> Vec<(&'static str, &Path)> {
         let names = ["--tls-ca", "--tls-cert", "--tls-key"];
         let files = self.all();

@@ -24,7 +24,7 @@ pub(super) struct Topology {
 
 /// The local side of a node's address.
 pub(super) struct Local {
-    /// The advertised address, with the IP address of its name or else 0.0.0.0.
+    /// The advertised address, with its host name resolved, or with 0.0.0.0 if it does not resolve.
     pub(super) resolved: Member,
     /// Where the node listens.
     pub(super) bound: Member,
@@ -106,7 +106,8 @@ impl Serve {
         Ok(Some(Topology { own, members, voters }))
     }
 
-    /// This node's address for others: from `--advertise`, or `default`, or where it listens.
+    /// Returns this node's advertised address: `--advertise`, else `default`, else the listen
+    /// address.
     pub(super) fn advertised(
         &self,
         id: NodeId,
@@ -162,7 +163,7 @@ impl Serve {
         Ok(Local { resolved, bound, needs_name })
     }
 
-    /// The members for the server, with and without their names.
+    /// Returns the members' IP addresses and their host names, for the server's configuration.
     pub(super) fn naming(&self, topology: &Topology, local: &Local) -> (Vec<Member>, Naming) {
         let mut naming = Naming::default();
         naming.endpoints.clone_from(&topology.members);

@@ -13,7 +13,8 @@ pub(super) fn seconds(text: &str) -> Result<Duration, String> {
     seconds.map(Duration::from_secs_f64).ok_or_else(|| "expected a number from 0 to 3600".into())
 }
 
-/// The upper bound also rejects a number of milliseconds without its unit.
+/// Parses an election timeout. The upper bound also catches milliseconds given without the `ms`
+/// suffix.
 pub(super) fn election_timeout(text: &str) -> Result<Duration, String> {
     let range = Duration::from_millis(50)..=Duration::from_secs(30);
     let timeout = seconds(text).ok().filter(|timeout| range.contains(timeout));

@@ -3,17 +3,17 @@
 use super::keyspace::Keyspace;
 use super::notifications::classes::STRING;
 use super::table::{CommandSpec, ONE, REST, read, write};
-use super::{Args, Done, Error, SYNTAX, V3, V5, VALUE_BYTES_MAX, is, number};
+use super::{Args, Done, Error, SYNTAX, V3, V5, VALUE_BYTES_MAX, is_keyword, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     read("BITCOUNT", -2, ONE, bitcount).since(V3),
-    write("BITFIELD", -2, ONE, bitfield).growing().since(V3),
+    write("BITFIELD", -2, ONE, bitfield).may_grow().since(V3),
     read("BITFIELD_RO", -2, ONE, bitfield_ro).since(V3),
-    write("BITOP", -4, REST, bitop).growing().since(V3),
+    write("BITOP", -4, REST, bitop).may_grow().since(V3),
     read("BITPOS", -3, ONE, bitpos).since(V3),
     read("GETBIT", 3, ONE, getbit).since(V3),
-    write("SETBIT", 4, ONE, setbit).growing().since(V3),
+    write("SETBIT", 4, ONE, setbit).may_grow().since(V3),
 ];
 
 const INVALID_OFFSET: Error = "ERR bit offset is not an integer or out of range";
@@ -82,8 +82,8 @@ fn bits(start: i64, end: i64, is_bits: bool, len: usize) -> std::ops::Range<usiz
 /// Parses the unit of a range: `true` for `BIT`, `false` for `BYTE`.
 fn is_bits(word: &[u8]) -> Result<bool, Error> {
     match () {
-        () if is(word, "BIT") => Ok(true),
-        () if is(word, "BYTE") => Ok(false),
+        () if is_keyword(word, "BIT") => Ok(true),
+        () if is_keyword(word, "BYTE") => Ok(false),
         () => Err(SYNTAX),
     }
 }
@@ -211,10 +211,10 @@ impl Operator {
 /// `BITOP AND|OR|XOR|NOT target key ...`.
 fn bitop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let operator = match () {
-        () if is(args[1], "AND") => Operator::And,
-        () if is(args[1], "OR") => Operator::Or,
-        () if is(args[1], "XOR") => Operator::Xor,
-        () if is(args[1], "NOT") => Operator::Not,
+        () if is_keyword(args[1], "AND") => Operator::And,
+        () if is_keyword(args[1], "OR") => Operator::Or,
+        () if is_keyword(args[1], "XOR") => Operator::Xor,
+        () if is_keyword(args[1], "NOT") => Operator::Not,
         () => return Err(SYNTAX),
     };
     if operator == Operator::Not && args.len() > 4 {
@@ -331,25 +331,25 @@ fn steps(args: Args<'_>) -> Result<Vec<(Field, Step, Overflow)>, Error> {
     loop {
         rest = match rest {
             [] => return Ok(steps),
-            [word, kind, position, rest @ ..] if is(word, "GET") => {
+            [word, kind, position, rest @ ..] if is_keyword(word, "GET") => {
                 steps.push((Field::new(kind, position)?, Step::Get, overflow));
                 rest
             }
-            [word, kind, position, value, rest @ ..] if is(word, "SET") => {
+            [word, kind, position, value, rest @ ..] if is_keyword(word, "SET") => {
                 let field = Field::new(kind, position)?;
                 steps.push((field, Step::Set(number(value)?), overflow));
                 rest
             }
-            [word, kind, position, value, rest @ ..] if is(word, "INCRBY") => {
+            [word, kind, position, value, rest @ ..] if is_keyword(word, "INCRBY") => {
                 let field = Field::new(kind, position)?;
                 steps.push((field, Step::Add(number(value)?), overflow));
                 rest
             }
-            [word, kind, rest @ ..] if is(word, "OVERFLOW") => {
+            [word, kind, rest @ ..] if is_keyword(word, "OVERFLOW") => {
                 overflow = match () {
-                    () if is(kind, "WRAP") => Overflow::Wrap,
-                    () if is(kind, "SAT") => Overflow::Saturate,
-                    () if is(kind, "FAIL") => Overflow::Fail,
+                    () if is_keyword(kind, "WRAP") => Overflow::Wrap,
+                    () if is_keyword(kind, "SAT") => Overflow::Saturate,
+                    () if is_keyword(kind, "FAIL") => Overflow::Fail,
                     () => return Err("ERR Invalid OVERFLOW type specified"),
                 };
                 rest

@@ -25,8 +25,8 @@ use leaf::{Head, Leaf};
 /// The maximum number of entries in a leaf, which bounds how much a write copies.
 const LEAF_MAX: usize = 32;
 
-/// The weight of an [`Entry`] itself. Weights decide replicated results, so it must not follow the
-/// size of the type, which depends on the platform and the build.
+/// The weight (estimated memory usage) of an [`Entry`] itself. Weights affect replicated results,
+/// so this cannot be `size_of`, which depends on the platform and the build.
 const ENTRY_BYTES: usize = 56;
 
 /// The approximate size of a command, excluding its key and value.

@@ -60,5 +60,5 @@ const SLOW: [&str; 28] = [
 ];
 
 fn can_be_slow(name: &[u8]) -> bool {
-    SLOW.iter().any(|slow| name.get(..slow.len()).is_some_and(|head| super::is(head, slow)))
+    SLOW.iter().any(|slow| name.get(..slow.len()).is_some_and(|head| super::is_keyword(head, slow)))
 }

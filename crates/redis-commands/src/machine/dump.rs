@@ -17,12 +17,12 @@ use super::keyspace::Keyspace;
 use super::notifications::classes::GENERIC;
 use super::stream::Stream;
 use super::table::{CommandSpec, ONE, read as reader, write};
-use super::{Args, Done, Error, SYNTAX, V3, V4, is, number, stream, strings};
+use super::{Args, Done, Error, SYNTAX, V3, V4, is_keyword, number, stream, strings};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     reader("DUMP", 2, ONE, dump).since(V3),
-    write("RESTORE", -4, ONE, restore).growing().since(V3),
+    write("RESTORE", -4, ONE, restore).may_grow().since(V3),
 ];
 
 const BAD_FOOTER: Error = "ERR DUMP payload version or checksum are wrong";
@@ -168,12 +168,12 @@ fn restore(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             if (0..=max).contains(&amount) { Ok(()) } else { Err(error) }
         };
         match () {
-            () if is(option, "REPLACE") => replaces = true,
-            () if is(option, "ABSTTL") => is_relative = false,
-            () if is(option, "IDLETIME") => {
+            () if is_keyword(option, "REPLACE") => replaces = true,
+            () if is_keyword(option, "ABSTTL") => is_relative = false,
+            () if is_keyword(option, "IDLETIME") => {
                 amount(i64::MAX, "ERR Invalid IDLETIME value, must be >= 0")?;
             }
-            () if is(option, "FREQ") => {
+            () if is_keyword(option, "FREQ") => {
                 amount(255, "ERR Invalid FREQ value, must be >= 0 and <= 255")?;
             }
             () => return Err(SYNTAX),
@@ -226,7 +226,7 @@ enum Restored<'a> {
 
 impl<'a> Restored<'a> {
     fn read(content: &'a [u8], keys: &Keyspace) -> Option<Self> {
-        if keys.rules() >= V4 && stream::dump::FORMS.contains(content.first()?) {
+        if keys.rules() >= V4 && stream::dump::RDB_TYPES.contains(content.first()?) {
             let stream =
                 stream::dump::read(content, keys.wall_ahead_ms(), keys.rules(), &keys.meter)?;
             return Some(Self::Stream(Box::new(stream)));

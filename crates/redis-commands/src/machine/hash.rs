@@ -11,7 +11,7 @@ use super::scan::{self, Scan};
 use super::strings::{NOT_FINITE, OVERFLOW, charge_floats, float};
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is, number, random};
+use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is_keyword, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
@@ -19,16 +19,16 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("HEXISTS", 3, ONE, hexists).since(V3),
     read("HGET", 3, ONE, hget).since(V3),
     read("HGETALL", 2, ONE, hgetall).since(V3),
-    write("HINCRBY", 4, ONE, hincrby).growing().since(V3),
-    write("HINCRBYFLOAT", 4, ONE, hincrbyfloat).growing().since(V3),
+    write("HINCRBY", 4, ONE, hincrby).may_grow().since(V3),
+    write("HINCRBYFLOAT", 4, ONE, hincrbyfloat).may_grow().since(V3),
     read("HKEYS", 2, ONE, hkeys).since(V3),
     read("HLEN", 2, ONE, hlen).since(V3),
     read("HMGET", -3, ONE, hmget).since(V3),
-    write("HMSET", -4, ONE, hset).growing().since(V3),
+    write("HMSET", -4, ONE, hset).may_grow().since(V3),
     read("HRANDFIELD", -2, ONE, hrandfield).since(V3),
     read("HSCAN", -3, ONE, hscan).since(V3),
-    write("HSET", -4, ONE, hset).growing().since(V3),
-    write("HSETNX", 4, ONE, hsetnx).growing().since(V3),
+    write("HSET", -4, ONE, hset).may_grow().since(V3),
+    write("HSETNX", 4, ONE, hsetnx).may_grow().since(V3),
     read("HSTRLEN", 3, ONE, hstrlen).since(V3),
     read("HVALS", 2, ONE, hvals).since(V3),
 ];
@@ -42,7 +42,7 @@ const SMALL_BYTES_MAX: usize = 64;
 pub(super) struct Hash(Map);
 
 impl Kind for Hash {
-    const FORMS: &'static [&'static str] = &["hash", "hash-large"];
+    const REPRESENTATIONS: &'static [&'static str] = &["hash", "hash-large"];
     const REQUEST: &'static str = "HSET";
 
     fn new(form: usize) -> Self {
@@ -169,7 +169,7 @@ fn hrandfield(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = random::count(count)?;
     let has_values = match args[3..] {
         [] => false,
-        [word] if is(word, "WITHVALUES") => true,
+        [word] if is_keyword(word, "WITHVALUES") => true,
         _ => return Err(SYNTAX),
     };
     if has_values && count.unsigned_abs() > i64::MAX as u64 / 2 {

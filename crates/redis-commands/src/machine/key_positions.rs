@@ -1,6 +1,6 @@
 //! Key positions: which arguments of a command are keys.
 
-use super::{CommandSpec, is, saturated, stream};
+use super::{CommandSpec, is_keyword, saturated, stream};
 
 /// Commands with a `numkeys` argument, and its index. The keys follow it: `EVAL script 2 a b`.
 const COUNTED: &[(&str, usize)] = &[
@@ -64,14 +64,14 @@ impl CommandSpec {
         let (is_sort, mut at) = (self.name == "SORT", usize::from(self.arity.unsigned_abs()));
         while at + 1 < call.len() {
             let word = call[at];
-            at += if is(word, "STORE") || !is_sort && is(word, "STOREDIST") {
+            at += if is_keyword(word, "STORE") || !is_sort && is_keyword(word, "STOREDIST") {
                 targets.retain(|_| !is_sort);
                 targets.push(at + 1);
                 2
-            } else if is(word, "LIMIT") {
+            } else if is_keyword(word, "LIMIT") {
                 3
             } else {
-                1 + usize::from(is(word, "BY") || is(word, "GET"))
+                1 + usize::from(is_keyword(word, "BY") || is_keyword(word, "GET"))
             };
         }
         targets

@@ -7,11 +7,13 @@ use super::meter::{SEARCH, VISIT};
 use super::notifications::classes::GENERIC;
 use super::scan::Scan;
 use super::table::{ALL, CommandSpec, NONE, ONE, SECOND, TWO, read, write};
-use super::{Args, Done, Error, SYNTAX, V3, V4, V5, WRONG_COUNT, is, number, scan, strings};
+use super::{
+    Args, Done, Error, SYNTAX, V3, V4, V5, WRONG_COUNT, is_keyword, number, scan, strings,
+};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("COPY", -3, TWO, copy).growing().since(V3),
+    write("COPY", -3, TWO, copy).may_grow().since(V3),
     read("DBSIZE", 1, NONE, dbsize),
     write("DEL", -2, ALL, del),
     read("EXISTS", -2, ALL, exists),
@@ -120,12 +122,12 @@ fn random_key(keys: &Keyspace, _: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `MEMORY USAGE key [SAMPLES count]`. Reports this server's own estimate, and ignores `SAMPLES`.
 fn memory(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    if !is(args[1], "USAGE") {
+    if !is_keyword(args[1], "USAGE") {
         return Err("ERR unknown subcommand of MEMORY: there is MEMORY USAGE key");
     }
     let key = match args[2..] {
         [key] => key,
-        [key, word, count] if is(word, "SAMPLES") && number(count)? >= 0 => key,
+        [key, word, count] if is_keyword(word, "SAMPLES") && number(count)? >= 0 => key,
         [] => return Err(WRONG_COUNT),
         _ => return Err(SYNTAX),
     };
@@ -145,17 +147,17 @@ fn object(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Ok(());
     };
     match () {
-        () if is(subcommand, "ENCODING") => out.bulk(entry.encoding().as_bytes()),
-        () if is(subcommand, "REFCOUNT") => {
+        () if is_keyword(subcommand, "ENCODING") => out.bulk(entry.encoding().as_bytes()),
+        () if is_keyword(subcommand, "REFCOUNT") => {
             // Redis shares small integers, and reports a fixed reference count for them.
             let number = entry.as_text().and_then(|text| number(text).ok());
             let is_shared = number.is_some_and(|number| (0..10_000).contains(&number));
             out.integer(if is_shared && keys.rules() >= V4 { i32::MAX.into() } else { 1 });
         }
         // The revision increases with every change, so it can serve as a fencing token.
-        () if is(subcommand, "REVISION") => out.integer(entry.revision() as i64),
-        () if is(subcommand, "IDLETIME") => return Err("ERR idle time is not tracked"),
-        () if is(subcommand, "FREQ") => return Err(NO_FREQUENCY),
+        () if is_keyword(subcommand, "REVISION") => out.integer(entry.revision() as i64),
+        () if is_keyword(subcommand, "IDLETIME") => return Err("ERR idle time is not tracked"),
+        () if is_keyword(subcommand, "FREQ") => return Err(NO_FREQUENCY),
         () => return Err(SYNTAX),
     }
     Ok(())
@@ -193,7 +195,7 @@ fn scan(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let cursor = scan::cursor(args[1])?;
     let scan = Scan::new(&args[2..], true)?;
     let (mut found, next) = keys.walk(usize::try_from(cursor).unwrap_or(usize::MAX), scan.count)?;
-    found.retain(|entry| scan.kind.is_none_or(|kind| is(kind, entry.type_name())));
+    found.retain(|entry| scan.kind.is_none_or(|kind| is_keyword(kind, entry.type_name())));
     let found = scan.filter(found, |entry| entry.key(), &keys.meter)?;
     scan::reply(next as u64, found.len(), out);
     found.iter().try_for_each(|entry| keys.meter.bulk(entry.key(), out))
@@ -217,14 +219,15 @@ fn del(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 /// `EXPIRE`, `PEXPIRE`, `EXPIREAT` and `PEXPIREAT`.
 fn expire(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let options = &args[3..];
-    let is_known = |option: &[u8]| ["NX", "XX", "GT", "LT"].iter().any(|word| is(option, word));
+    let is_known =
+        |option: &[u8]| ["NX", "XX", "GT", "LT"].iter().any(|word| is_keyword(option, word));
     if let Some(option) = options.iter().find(|option| !is_known(option)) {
         let option = String::from_utf8_lossy(option);
         out.error(&format!("ERR Unsupported option {option}"));
         return Ok(());
     }
 
-    let has = |word| options.iter().any(|option| is(option, word));
+    let has = |word| options.iter().any(|option| is_keyword(option, word));
     let (is_new, is_old, is_later, is_earlier) = (has("NX"), has("XX"), has("GT"), has("LT"));
     if keys.rules() >= V3 {
         if is_new && (is_old || is_later || is_earlier) {
@@ -274,8 +277,8 @@ fn copy(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (mut replaces, mut options) = (false, args[3..].iter());
     while let Some(option) = options.next() {
         match () {
-            () if is(option, "REPLACE") => replaces = true,
-            () if is(option, "DB") => {
+            () if is_keyword(option, "REPLACE") => replaces = true,
+            () if is_keyword(option, "DB") => {
                 if number(options.next().ok_or(SYNTAX)?)? != 0 {
                     return Err("ERR DB index is out of range");
                 }
@@ -303,7 +306,7 @@ fn copy(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn rename(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (source, target) = (args[1], args[2]);
     keys.get(source).ok_or("ERR no such key")?;
-    let only_new = is(args[0], "RENAMENX");
+    let only_new = is_keyword(args[0], "RENAMENX");
     let should_apply = !only_new || keys.get(target).is_none();
     // Renaming a key to itself is a no-op, but counts as a change before cluster version 3.
     if should_apply && (source != target || keys.rules() < V3) {
@@ -328,8 +331,8 @@ fn flush(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         return Err(SYNTAX);
     }
     if let Some(option) = args.get(1)
-        && !is(option, "SYNC")
-        && !is(option, "ASYNC")
+        && !is_keyword(option, "SYNC")
+        && !is_keyword(option, "ASYNC")
     {
         return Err(SYNTAX);
     }

@@ -44,7 +44,7 @@ pub(super) struct Keyspace {
     wall_ahead_ms: i64,
     /// The index of the log entry being applied.
     revision: u64,
-    /// The total weight of all entries.
+    /// The total weight (estimated memory usage) of all entries.
     weight_bytes: usize,
     /// The command being applied. New entries point into its bytes.
     command: Bytes,

@@ -3,7 +3,7 @@
 use super::keyspace::Keyspace;
 use super::meter::REPLY;
 use super::table::{CommandSpec, TWO, read};
-use super::{Args, Done, SYNTAX, V3, VALUE_BYTES_MAX, is, natural, number};
+use super::{Args, Done, SYNTAX, V3, VALUE_BYTES_MAX, is_keyword, non_negative, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[read("LCS", -3, TWO, lcs).since(V3)];
@@ -21,11 +21,11 @@ fn lcs(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let mut options = args[3..].iter();
     while let Some(option) = options.next() {
         match () {
-            () if is(option, "LEN") => wants_len = true,
-            () if is(option, "IDX") => wants_matches = true,
-            () if is(option, "WITHMATCHLEN") => has_lens = true,
-            () if is(option, "MINMATCHLEN") => {
-                len_min = natural(number(options.next().ok_or(SYNTAX)?)?).unwrap_or(0);
+            () if is_keyword(option, "LEN") => wants_len = true,
+            () if is_keyword(option, "IDX") => wants_matches = true,
+            () if is_keyword(option, "WITHMATCHLEN") => has_lens = true,
+            () if is_keyword(option, "MINMATCHLEN") => {
+                len_min = non_negative(number(options.next().ok_or(SYNTAX)?)?).unwrap_or(0);
             }
             () => return Err(SYNTAX),
         }

@@ -10,27 +10,29 @@ use super::notifications::classes::LIST;
 use super::strings::range;
 use super::table::{CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is, number, positive, saturated};
+use super::{
+    Args, Done, Error, SYNTAX, V3, WRONG_COUNT, is_keyword, number, parse_non_negative, saturated,
+};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
     read("LINDEX", 3, ONE, lindex),
-    write("LINSERT", 5, ONE, linsert).growing().since(V3),
+    write("LINSERT", 5, ONE, linsert).may_grow().since(V3),
     read("LLEN", 2, ONE, llen),
-    write("LMOVE", 5, TWO, lmove).growing(),
+    write("LMOVE", 5, TWO, lmove).may_grow(),
     write("LMPOP", -4, NONE, lmpop).since(V3),
     write("LPOP", -2, ONE, pop),
     read("LPOS", -3, ONE, lpos).since(V3),
-    write("LPUSH", -3, ONE, push).growing(),
-    write("LPUSHX", -3, ONE, push).growing(),
+    write("LPUSH", -3, ONE, push).may_grow(),
+    write("LPUSHX", -3, ONE, push).may_grow(),
     read("LRANGE", 4, ONE, lrange),
     write("LREM", 4, ONE, lrem),
-    write("LSET", 4, ONE, lset).growing(),
+    write("LSET", 4, ONE, lset).may_grow(),
     write("LTRIM", 4, ONE, ltrim),
     write("RPOP", -2, ONE, pop),
-    write("RPOPLPUSH", 3, TWO, lmove).growing(),
-    write("RPUSH", -3, ONE, push).growing(),
-    write("RPUSHX", -3, ONE, push).growing(),
+    write("RPOPLPUSH", 3, TWO, lmove).may_grow(),
+    write("RPUSH", -3, ONE, push).may_grow(),
+    write("RPUSHX", -3, ONE, push).may_grow(),
 ];
 
 const OUT_OF_RANGE: Error = "ERR index out of range";
@@ -39,7 +41,7 @@ const OUT_OF_RANGE: Error = "ERR index out of range";
 pub(super) struct List(Packed);
 
 impl Kind for List {
-    const FORMS: &'static [&'static str] = &["list"];
+    const REPRESENTATIONS: &'static [&'static str] = &["list"];
     const REQUEST: &'static str = "RPUSH";
 
     fn encoding(&self) -> &'static str {
@@ -168,12 +170,12 @@ fn lpos(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
             return Err(SYNTAX);
         };
         match () {
-            () if is(name, "RANK") => rank = number(value)?,
-            () if is(name, "COUNT") => {
-                count = Some(positive(value).map_err(|_| "ERR COUNT can't be negative")?);
+            () if is_keyword(name, "RANK") => rank = number(value)?,
+            () if is_keyword(name, "COUNT") => {
+                count = Some(parse_non_negative(value).map_err(|_| "ERR COUNT can't be negative")?);
             }
-            () if is(name, "MAXLEN") => {
-                len_max = positive(value).map_err(|_| "ERR MAXLEN can't be negative")?;
+            () if is_keyword(name, "MAXLEN") => {
+                len_max = parse_non_negative(value).map_err(|_| "ERR MAXLEN can't be negative")?;
             }
             () => return Err(SYNTAX),
         }
@@ -225,8 +227,8 @@ fn push(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 
 /// `LINSERT key BEFORE|AFTER pivot element`.
 fn linsert(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let is_after = is(args[2], "AFTER");
-    if !is_after && !is(args[2], "BEFORE") {
+    let is_after = is_keyword(args[2], "AFTER");
+    if !is_after && !is_keyword(args[2], "BEFORE") {
         return Err(SYNTAX);
     }
     let Some(list) = keys.value::<List>(args[1])? else {
@@ -252,7 +254,7 @@ fn pop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if args.len() > 3 && keys.rules() >= V3 {
         return Err(WRONG_COUNT);
     }
-    let count = args.get(2).map(|count| positive(count)).transpose()?;
+    let count = args.get(2).map(|count| parse_non_negative(count)).transpose()?;
     let Some(list) = keys.value::<List>(args[1])? else {
         if count.is_some() {
             out.null_array();
@@ -386,8 +388,8 @@ pub(super) fn lmove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) 
 
 fn side(word: &[u8]) -> Result<bool, Error> {
     match () {
-        () if is(word, "LEFT") => Ok(true),
-        () if is(word, "RIGHT") => Ok(false),
+        () if is_keyword(word, "LEFT") => Ok(true),
+        () if is_keyword(word, "RIGHT") => Ok(false),
         () => Err(SYNTAX),
     }
 }

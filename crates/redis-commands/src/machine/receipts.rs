@@ -19,7 +19,8 @@ use super::waits::{self, Client, unsigned};
 use super::{Args, V5, hash};
 use crate::{Calls, CallsBuilder, CommandSpec, Replies, find_command};
 
-/// How long a receipt is valid. It outlasts a slow step on the leader plus one on a follower.
+/// How long a receipt is valid: long enough for a slow command to block first the leader and then a
+/// follower.
 pub const VALID_MS: u64 = 30_000;
 
 /// The maximum number of receipts that the machine keeps.

@@ -1,7 +1,7 @@
 //! Argument parsing and replies for the `SCAN` family of commands.
 
 use super::meter::{Meter, VISIT};
-use super::{Args, Error, SYNTAX, glob, is, natural, number};
+use super::{Args, Error, SYNTAX, glob, is_keyword, non_negative, number};
 use crate::Replies;
 
 pub(super) struct Scan<'a> {
@@ -25,12 +25,12 @@ impl<'a> Scan<'a> {
         let is_odd = !options.remainder().is_empty();
         for option in options {
             match () {
-                () if is(option[0], "MATCH") => scan.pattern = option[1],
-                () if is(option[0], "COUNT") => {
-                    let count = natural(number(option[1])?);
+                () if is_keyword(option[0], "MATCH") => scan.pattern = option[1],
+                () if is_keyword(option[0], "COUNT") => {
+                    let count = non_negative(number(option[1])?);
                     scan.count = count.filter(|&count| count > 0).ok_or(SYNTAX)?;
                 }
-                () if has_types && is(option[0], "TYPE") => scan.kind = Some(option[1]),
+                () if has_types && is_keyword(option[0], "TYPE") => scan.kind = Some(option[1]),
                 () => return Err(SYNTAX),
             }
         }

@@ -24,7 +24,9 @@ use redis_lua::{CHUNK, Chunk, Dialect, Run, Stop, Value, Vm};
 
 use super::keyspace::Keyspace;
 use super::table::{CommandSpec, NONE, write};
-use super::{Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, V7, is, natural, number};
+use super::{
+    Args, Done, Error, OUT_OF_MEMORY, SYNTAX, V3, V4, V5, V6, V7, is_keyword, non_negative, number,
+};
 use crate::Replies;
 use budget::{Budget, Failure};
 use commands::Commands;
@@ -77,11 +79,11 @@ const fn dialect(version: u32) -> Dialect {
     if version >= V5 { Dialect::Current } else { Dialect::Legacy }
 }
 
-/// The number of compiled variants of a source: see [`form`].
-const FORMS: usize = 4;
+/// The number of compiled variants of a source: see [`variant`].
+const VARIANTS: usize = 4;
 
 /// The compiled variant for a cluster version. Versions with the same variant can share a chunk.
-const fn form(version: u32) -> usize {
+const fn variant(version: u32) -> usize {
     match version {
         ..V5 => 0,
         V5 => 1,
@@ -98,7 +100,7 @@ fn compile_chunk(name: &str, text: &[u8], version: u32) -> Result<Chunk, String>
 
 /// Splits the keys of a script from its other arguments.
 fn split_keys(count: i64, args: Args<'_>) -> Result<(Args<'_>, Args<'_>), Error> {
-    let count = natural(count).ok_or("ERR Number of keys can't be negative")?;
+    let count = non_negative(count).ok_or("ERR Number of keys can't be negative")?;
     args.split_at_checked(count).ok_or("ERR Number of keys can't be greater than number of args")
 }
 
@@ -180,27 +182,33 @@ fn string_table(vm: &mut Vm<'_>, strings: Args<'_>) -> Run<Value> {
 
 fn script(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     match args[1..] {
-        [word, text] if is(word, "LOAD") => budget::within(keys, out, |keys, budget, out| {
-            let (sha1, _) = load(keys, budget, text, Usage::new(keys, true))?;
-            out.bulk(&sha1);
-            Ok(())
-        }),
-        [word, ref names @ ..] if is(word, "EXISTS") && !names.is_empty() => {
+        [word, text] if is_keyword(word, "LOAD") => {
+            budget::within(keys, out, |keys, budget, out| {
+                let (sha1, _) = load(keys, budget, text, Usage::new(keys, true))?;
+                out.bulk(&sha1);
+                Ok(())
+            })
+        }
+        [word, ref names @ ..] if is_keyword(word, "EXISTS") && !names.is_empty() => {
             out.array(names.len());
             for name in names {
                 out.integer(keys.scripts.text(name).is_some().into());
             }
         }
-        [word, ref mode @ ..] if is(word, "FLUSH") && mode.len() < 2 => {
-            if !mode.iter().all(|mode| is(mode, "SYNC") || is(mode, "ASYNC")) {
+        [word, ref mode @ ..] if is_keyword(word, "FLUSH") && mode.len() < 2 => {
+            if !mode.iter().all(|mode| is_keyword(mode, "SYNC") || is_keyword(mode, "ASYNC")) {
                 return Err("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
             }
             keys.scripts.clear();
             out.ok();
         }
         // Scripts run to completion, so none can be running now.
-        [word] if is(word, "KILL") => return Err("NOTBUSY No scripts in execution right now."),
-        [word, ..] if ["LOAD", "EXISTS", "FLUSH", "KILL"].iter().any(|own| is(word, own)) => {
+        [word] if is_keyword(word, "KILL") => {
+            return Err("NOTBUSY No scripts in execution right now.");
+        }
+        [word, ..]
+            if ["LOAD", "EXISTS", "FLUSH", "KILL"].iter().any(|own| is_keyword(word, own)) =>
+        {
             return Err(SYNTAX);
         }
         _ => {
@@ -220,8 +228,8 @@ impl super::Machine {
         };
         let of_text = |text: &[u8]| Flags::of_script(text, keys.rules()).ok();
         let flags = match () {
-            () if is(name, "EVAL") => of_text(script),
-            () if is(name, "FCALL") => {
+            () if is_keyword(name, "EVAL") => of_text(script),
+            () if is_keyword(name, "FCALL") => {
                 keys.functions.find(script, keys.rules()).map(|(_, it)| Flags::declared(&it.flags))
             }
             () => keys.scripts.text(script).and_then(of_text),

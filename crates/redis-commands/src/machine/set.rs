@@ -11,17 +11,17 @@ use super::notifications::classes::SET;
 use super::scan::{self, Scan};
 use super::table::{ALL, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, is, natural, number, random};
+use super::{Args, Done, Error, SYNTAX, V3, is_keyword, non_negative, number, random};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("SADD", -3, ONE, sadd).growing().since(V3),
+    write("SADD", -3, ONE, sadd).may_grow().since(V3),
     read("SCARD", 2, ONE, scard).since(V3),
     read("SDIFF", -2, ALL, combined).since(V3),
-    write("SDIFFSTORE", -3, ALL, store).growing().since(V3),
+    write("SDIFFSTORE", -3, ALL, store).may_grow().since(V3),
     read("SINTER", -2, ALL, combined).since(V3),
     read("SINTERCARD", -3, NONE, sintercard).since(V3),
-    write("SINTERSTORE", -3, ALL, store).growing().since(V3),
+    write("SINTERSTORE", -3, ALL, store).may_grow().since(V3),
     read("SISMEMBER", 3, ONE, sismember).since(V3),
     read("SMEMBERS", 2, ONE, smembers).since(V3),
     read("SMISMEMBER", -3, ONE, smismember).since(V3),
@@ -31,7 +31,7 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("SREM", -3, ONE, srem).since(V3),
     read("SSCAN", -3, ONE, sscan).since(V3),
     read("SUNION", -2, ALL, combined).since(V3),
-    write("SUNIONSTORE", -3, ALL, store).growing().since(V3),
+    write("SUNIONSTORE", -3, ALL, store).may_grow().since(V3),
 ];
 
 /// Redis' `set-max-intset-entries`. A set stays in numeric order until it exceeds this size or gets
@@ -52,7 +52,7 @@ impl Default for Set {
 }
 
 impl Kind for Set {
-    const FORMS: &'static [&'static str] = &["set", "set-large"];
+    const REPRESENTATIONS: &'static [&'static str] = &["set", "set-large"];
     const REQUEST: &'static str = "SADD";
 
     fn new(form: usize) -> Self {
@@ -330,7 +330,7 @@ fn smove(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn spop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = match args[2..] {
         [] => None,
-        [count] => Some(super::positive(count)?),
+        [count] => Some(super::parse_non_negative(count)?),
         _ => return Err(SYNTAX),
     };
     let Some(set) = keys.value::<Set>(args[1])? else {
@@ -471,8 +471,8 @@ fn sintercard(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let mut limit = 0;
     for option in options.chunks(2) {
         match option {
-            [word, len_max] if is(word, "LIMIT") => {
-                let len_max = number(len_max).ok().and_then(natural);
+            [word, len_max] if is_keyword(word, "LIMIT") => {
+                let len_max = number(len_max).ok().and_then(non_negative);
                 limit = len_max.ok_or("ERR LIMIT can't be negative")?;
             }
             _ => return Err(SYNTAX),

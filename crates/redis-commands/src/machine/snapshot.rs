@@ -74,7 +74,7 @@ pub struct Snapshot {
     wall_ahead_ms: i64,
     /// The `GONE` command, with the revisions of deleted keys.
     removals: Option<Calls>,
-    /// The command with the receipts of blocking pops.
+    /// The command with the receipts, which allow undelivered blocking pops to be undone.
     receipts: Option<Calls>,
     scripts: Vec<(u64, Arc<[u8]>)>,
     /// The state for converting a stream that spans several commands into backup requests.
@@ -377,7 +377,7 @@ fn requests(command: &Command, wall_ahead_ms: i64, streams: &mut Requests, out: 
         let [b"LOAD", key, kind, deadline, _revision, elements @ ..] = &call[..] else {
             continue;
         };
-        if Stream::FORMS[0].as_bytes() == *kind {
+        if Stream::REPRESENTATIONS[0].as_bytes() == *kind {
             streams.section(key, elements, wall_ahead_ms, |call| request(call, out));
         } else {
             let name = Elements::request(kind).unwrap_or("SET").as_bytes();

@@ -11,11 +11,11 @@ use super::notifications::classes::LIST;
 use super::set::Set;
 use super::table::{CommandSpec, ONE, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, V4, V5, is, natural, number};
+use super::{Args, Done, Error, SYNTAX, V3, V4, V5, is_keyword, non_negative, number};
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("SORT", -2, ONE, sort).growing().since(V3),
+    write("SORT", -2, ONE, sort).may_grow().since(V3),
     read("SORT_RO", -2, ONE, sort_ro).since(V3),
 ];
 
@@ -25,7 +25,7 @@ type Text<'a> = Cow<'a, [u8]>;
 
 /// The parsed options of `SORT`.
 #[derive(Clone, Debug)]
-struct Order<'a> {
+struct SortOptions<'a> {
     by: Option<&'a [u8]>,
     /// The `GET` patterns.
     get_patterns: Vec<&'a [u8]>,
@@ -35,7 +35,7 @@ struct Order<'a> {
     target: Option<&'a [u8]>,
 }
 
-impl<'a> Order<'a> {
+impl<'a> SortOptions<'a> {
     fn new(options: Args<'a>) -> Result<Self, Error> {
         let mut order = Self {
             by: None,
@@ -49,16 +49,16 @@ impl<'a> Order<'a> {
         while let Some(option) = options.next() {
             let mut next = || options.next().copied().ok_or(SYNTAX);
             match () {
-                () if is(option, "ASC") => order.is_descending = false,
-                () if is(option, "DESC") => order.is_descending = true,
-                () if is(option, "ALPHA") => order.is_alpha = true,
-                () if is(option, "LIMIT") => {
+                () if is_keyword(option, "ASC") => order.is_descending = false,
+                () if is_keyword(option, "DESC") => order.is_descending = true,
+                () if is_keyword(option, "ALPHA") => order.is_alpha = true,
+                () if is_keyword(option, "LIMIT") => {
                     let (start, count) = (next()?, next()?);
                     order.limit = Some((number(start)?, number(count)?));
                 }
-                () if is(option, "STORE") => order.target = Some(next()?),
-                () if is(option, "BY") => order.by = Some(next()?),
-                () if is(option, "GET") => order.get_patterns.push(next()?),
+                () if is_keyword(option, "STORE") => order.target = Some(next()?),
+                () if is_keyword(option, "BY") => order.by = Some(next()?),
+                () if is_keyword(option, "GET") => order.get_patterns.push(next()?),
                 () => return Err(SYNTAX),
             }
         }
@@ -103,7 +103,7 @@ impl<'a> Order<'a> {
             }
         }
         if let Some((start, count)) = self.limit {
-            let start = natural(start).unwrap_or(0).min(elements.len());
+            let start = non_negative(start).unwrap_or(0).min(elements.len());
             elements.drain(..start);
             elements.truncate(usize::try_from(count).unwrap_or(usize::MAX));
         }
@@ -168,7 +168,7 @@ fn look_up<'a>(
 fn sorted<'a>(
     keys: &'a Keyspace,
     key: &[u8],
-    order: &Order<'_>,
+    order: &SortOptions<'_>,
 ) -> Result<Vec<Option<Text<'a>>>, Error> {
     let mut elements = match keys.get(key) {
         Some(entry) => entry.sortable().ok_or(super::WRONG_TYPE)?,
@@ -185,7 +185,7 @@ fn sorted<'a>(
     }
     let is_in_script = keys.scripts.is_running && keys.rules() >= V5;
     if is_set && is_in_script && order.keeps_order() {
-        Order { by: None, is_alpha: true, ..order.clone() }.apply(keys, &mut elements)?;
+        SortOptions { by: None, is_alpha: true, ..order.clone() }.apply(keys, &mut elements)?;
     } else {
         order.apply(keys, &mut elements)?;
     }
@@ -203,7 +203,7 @@ fn sorted<'a>(
 }
 
 fn sort_ro(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let order = Order::new(&args[2..])?;
+    let order = SortOptions::new(&args[2..])?;
     if order.target.is_some() {
         return Err(SYNTAX);
     }
@@ -213,7 +213,7 @@ fn sort_ro(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn sort(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let order = Order::new(&args[2..])?;
+    let order = SortOptions::new(&args[2..])?;
     let Some(target) = order.target else {
         return sort_ro(keys, args, out);
     };

@@ -22,7 +22,7 @@ use super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
 use super::notifications::classes::STREAM;
 use super::table::{CommandSpec, NONE, ONE, SECOND, read as reader, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V4, is, number};
+use super::{Args, Done, Error, SYNTAX, V4, is_keyword, number};
 use crate::Replies;
 
 mod claim;
@@ -40,8 +40,8 @@ use trim::Trim;
 pub(super) use value::{Requests, Stream};
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("XACK", -4, ONE, groups::xack).since(V4).costing(2 * CHANGE),
-    write("XADD", -5, ONE, xadd).growing().since(V4),
+    write("XACK", -4, ONE, groups::xack).since(V4).with_argument_cost(2 * CHANGE),
+    write("XADD", -5, ONE, xadd).may_grow().since(V4),
     write("XAUTOCLAIM", -6, ONE, claim::xautoclaim).since(V4),
     write("XCLAIM", -6, ONE, claim::xclaim).since(V4),
     write("XDEL", -3, ONE, xdel).since(V4),
@@ -137,7 +137,7 @@ fn xadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
         let read = trim.option(&args[at..])?;
         if read > 0 {
             at += read;
-        } else if is(argument, "NOMKSTREAM") {
+        } else if is_keyword(argument, "NOMKSTREAM") {
             (must_exist, at) = (true, at + 1);
         } else {
             break IdSpec::parse(argument)?;
@@ -239,7 +239,7 @@ fn xrange(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (first, last) = (Id::first(first)?, Id::last(last)?);
     let (mut limit, mut options) = (usize::MAX, &args[4..]);
     while let [word, count, rest @ ..] = options
-        && is(word, "COUNT")
+        && is_keyword(word, "COUNT")
     {
         (limit, options) = (self::count(count)?, rest);
     }
@@ -286,11 +286,11 @@ fn xsetid(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (mut added, mut deleted, mut options) = (None, None, &args[3..]);
     while let [word, value, rest @ ..] = options {
         match () {
-            () if is(word, "ENTRIESADDED") => {
+            () if is_keyword(word, "ENTRIESADDED") => {
                 let count = u64::try_from(number(value)?);
                 added = Some(count.map_err(|_| "ERR entries_added must be positive")?);
             }
-            () if is(word, "MAXDELETEDID") => {
+            () if is_keyword(word, "MAXDELETEDID") => {
                 let id = Id::parse(value, 0)?;
                 if id > last {
                     return Err(

@@ -7,30 +7,31 @@ use super::meter::Meter;
 use super::notifications::classes::{GENERIC, STRING};
 use super::table::{ALL, CommandSpec, ONE, PAIRS, read, write};
 use super::{
-    Args, Done, Error, SYNTAX, TOO_LONG, V3, V5, VALUE_BYTES_MAX, WRONG_COUNT, is, natural, number,
+    Args, Done, Error, SYNTAX, TOO_LONG, V3, V5, VALUE_BYTES_MAX, WRONG_COUNT, is_keyword,
+    non_negative, number,
 };
 use crate::Replies;
 
 pub(super) const COMMANDS: &[CommandSpec] = &[
-    write("APPEND", 3, ONE, append).growing(),
-    write("DECR", 2, ONE, incr).growing(),
-    write("DECRBY", 3, ONE, incr).growing(),
+    write("APPEND", 3, ONE, append).may_grow(),
+    write("DECR", 2, ONE, incr).may_grow(),
+    write("DECRBY", 3, ONE, incr).may_grow(),
     read("GET", 2, ONE, get),
     write("GETDEL", 2, ONE, getdel),
     write("GETEX", -2, ONE, getex),
     read("GETRANGE", 4, ONE, getrange),
-    write("GETSET", 3, ONE, getset).growing(),
-    write("INCR", 2, ONE, incr).growing(),
-    write("INCRBY", 3, ONE, incr).growing(),
-    write("INCRBYFLOAT", 3, ONE, incrbyfloat).growing(),
+    write("GETSET", 3, ONE, getset).may_grow(),
+    write("INCR", 2, ONE, incr).may_grow(),
+    write("INCRBY", 3, ONE, incr).may_grow(),
+    write("INCRBYFLOAT", 3, ONE, incrbyfloat).may_grow(),
     read("MGET", -2, ALL, mget),
-    write("MSET", -3, PAIRS, mset).growing(),
-    write("MSETNX", -3, PAIRS, mset).growing(),
-    write("PSETEX", 4, ONE, setex).growing(),
-    write("SET", -3, ONE, set).growing(),
-    write("SETEX", 4, ONE, setex).growing(),
-    write("SETNX", 3, ONE, setnx).growing(),
-    write("SETRANGE", 4, ONE, setrange).growing(),
+    write("MSET", -3, PAIRS, mset).may_grow(),
+    write("MSETNX", -3, PAIRS, mset).may_grow(),
+    write("PSETEX", 4, ONE, setex).may_grow(),
+    write("SET", -3, ONE, set).may_grow(),
+    write("SETEX", 4, ONE, setex).may_grow(),
+    write("SETNX", 3, ONE, setnx).may_grow(),
+    write("SETRANGE", 4, ONE, setrange).may_grow(),
     read("STRLEN", 2, ONE, strlen),
     read("SUBSTR", 4, ONE, getrange).since(V3),
 ];
@@ -85,13 +86,13 @@ fn set(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let mut expiry = Expiry::default();
     let mut options = args[3..].iter();
     while let Some(option) = options.next() {
-        if is(option, "NX") && must_exist != Some(true) {
+        if is_keyword(option, "NX") && must_exist != Some(true) {
             must_exist = Some(false);
-        } else if is(option, "XX") && must_exist != Some(false) {
+        } else if is_keyword(option, "XX") && must_exist != Some(false) {
             must_exist = Some(true);
-        } else if is(option, "GET") {
+        } else if is_keyword(option, "GET") {
             wants_old = true;
-        } else if is(option, "KEEPTTL") && expiry.unit.is_none() {
+        } else if is_keyword(option, "KEEPTTL") && expiry.unit.is_none() {
             keeps_deadline = true;
         } else if !keeps_deadline {
             expiry.take(option, options.next(), keys)?;
@@ -137,10 +138,10 @@ struct Expiry<'a> {
 impl<'a> Expiry<'a> {
     fn new(option: &[u8], amount: &'a [u8]) -> Self {
         let unit = match () {
-            () if is(option, "EX") => Some((1_000, true)),
-            () if is(option, "PX") => Some((1, true)),
-            () if is(option, "EXAT") => Some((1_000, false)),
-            () if is(option, "PXAT") => Some((1, false)),
+            () if is_keyword(option, "EX") => Some((1_000, true)),
+            () if is_keyword(option, "PX") => Some((1, true)),
+            () if is_keyword(option, "EXAT") => Some((1_000, false)),
+            () if is_keyword(option, "PXAT") => Some((1, false)),
             () => None,
         };
         Self { unit, amount }
@@ -201,7 +202,7 @@ pub(super) fn deadline(
 
 /// `SETEX` and `PSETEX`.
 fn setex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let unit: &[u8] = if is(args[0], "SETEX") { b"EX" } else { b"PX" };
+    let unit: &[u8] = if is_keyword(args[0], "SETEX") { b"EX" } else { b"PX" };
     let deadline = Expiry::new(unit, args[2]).deadline(keys)?;
     keys.put_text(args[1], args[3], deadline);
     notify_set(keys, args[1], true);
@@ -236,7 +237,7 @@ fn getex(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (mut expiry, mut persists) = (Expiry::default(), false);
     let mut options = args[2..].iter();
     while let Some(option) = options.next() {
-        if is(option, "PERSIST") && expiry.unit.is_none() {
+        if is_keyword(option, "PERSIST") && expiry.unit.is_none() {
             persists = true;
         } else if persists {
             return Err(SYNTAX);
@@ -273,7 +274,7 @@ fn mset(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     if !pairs.remainder().is_empty() {
         return Err(WRONG_COUNT);
     }
-    let only_new = is(args[0], "MSETNX");
+    let only_new = is_keyword(args[0], "MSETNX");
     if only_new && pairs.clone().any(|pair| keys.get(pair[0]).is_some()) {
         out.integer(0);
         return Ok(());
@@ -304,7 +305,7 @@ fn append(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 }
 
 fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
-    let offset = natural(number(args[2])?).ok_or("ERR offset is out of range")?;
+    let offset = non_negative(number(args[2])?).ok_or("ERR offset is out of range")?;
     if args[3].is_empty() {
         return strlen(keys, &args[..2], out);
     }
@@ -329,7 +330,7 @@ fn setrange(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done 
 /// `INCR`, `DECR`, `INCRBY` and `DECRBY`.
 fn incr(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let amount = args.get(2).map_or(Ok(1), |amount| number(amount))?;
-    let is_negative = args[0].get(..4).is_some_and(|name| is(name, "DECR"));
+    let is_negative = args[0].get(..4).is_some_and(|name| is_keyword(name, "DECR"));
     if is_negative && amount == i64::MIN && keys.rules() >= V3 {
         return Err("ERR decrement would overflow");
     }
@@ -372,7 +373,7 @@ pub(super) fn charge_floats(old: Option<&[u8]>, amount: &[u8], meter: &Meter) ->
 /// Parses a floating-point number. The inner `None` means infinity.
 pub(super) fn float(text: &[u8]) -> Result<Option<Float>, Error> {
     let digits = text.strip_prefix(b"-").or(text.strip_prefix(b"+")).unwrap_or(text);
-    let is_infinite = is(digits, "INF") || is(digits, "INFINITY");
+    let is_infinite = is_keyword(digits, "INF") || is_keyword(digits, "INFINITY");
     if is_infinite { Ok(None) } else { Float::parse(text).map(Some).ok_or(NOT_A_FLOAT) }
 }
 

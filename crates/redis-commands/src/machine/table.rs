@@ -143,7 +143,7 @@ impl CommandSpec {
         }
     }
 
-    /// Whether it runs a script, which can use any command.
+    /// Whether the command runs a script, which can call any other command.
     #[doc(hidden)]
     pub fn runs_scripts(&self) -> bool {
         self.name.starts_with("EVAL") || self.name.starts_with("FCALL")
@@ -247,13 +247,13 @@ impl CommandSpec {
     }
 
     /// Marks a command that can need more memory.
-    pub(super) const fn growing(self) -> Self {
+    pub(super) const fn may_grow(self) -> Self {
         Self { grows: true, ..self }
     }
 
     /// Overrides the cost per argument, which defaults to `SEARCH` for reads and `CHANGE` for
     /// writes.
-    pub(super) const fn costing(self, argument_steps: u64) -> Self {
+    pub(super) const fn with_argument_cost(self, argument_steps: u64) -> Self {
         Self { argument_steps, ..self }
     }
 }

@@ -14,7 +14,7 @@
 use super::entry::{Admission, OUT_OF_MEMORY, call_metered};
 use super::keyspace::Keyspace;
 use super::table::find_command;
-use super::{Args, V5, call, natural, number};
+use super::{Args, V5, call, non_negative, number};
 use crate::Replies;
 
 /// The step limit of a transaction that runs scripts, as a multiple of one script's budget.
@@ -32,7 +32,7 @@ pub(super) struct Transaction<'a> {
 /// How many calls belong to an `EXEC`.
 pub(super) fn len(exec: Args<'_>) -> usize {
     let count = exec.get(1).and_then(|count| number(count).ok());
-    count.and_then(natural).unwrap_or(0)
+    count.and_then(non_negative).unwrap_or(0)
 }
 
 impl Transaction<'_> {

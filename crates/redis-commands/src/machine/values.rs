@@ -16,18 +16,18 @@ use super::zset::SortedSet;
 /// Clones must share their elements, because a snapshot holds a clone while the value changes.
 pub(super) trait Kind: Clone + Default {
     /// The names of its in-memory representations in snapshots. The first is the reply to `TYPE`.
-    const FORMS: &'static [&'static str];
+    const REPRESENTATIONS: &'static [&'static str];
     /// The Redis command that recreates the value from the arguments of [`part`](Self::part).
     const REQUEST: &'static str;
     /// Whether a key can have a value without elements.
     const CAN_BE_EMPTY: bool = false;
 
-    /// Creates an empty value, with the representation at this index of [`FORMS`](Self::FORMS).
+    /// Creates an empty value, with the representation at this index of [`Self::REPRESENTATIONS`].
     fn new(_form: usize) -> Self {
         Self::default()
     }
 
-    /// The index of the current representation in [`FORMS`](Self::FORMS).
+    /// The index of the current representation in [`Self::REPRESENTATIONS`].
     fn form(&self) -> usize {
         0
     }
@@ -110,7 +110,7 @@ macro_rules! kinds {
             /// Creates an empty value from the name of its representation.
             pub(super) fn new(form: &[u8]) -> Option<Self> {
                 let index_in = |forms: &[&str]| forms.iter().position(|name| name.as_bytes() == form);
-                $(if let Some(form) = index_in($kind::FORMS) {
+                $(if let Some(form) = index_in($kind::REPRESENTATIONS) {
                     return Some($kind::new(form).wrap());
                 })*
                 None
@@ -118,16 +118,16 @@ macro_rules! kinds {
 
             /// The name of the value's representation.
             pub(super) fn form(&self) -> &'static str {
-                match self { $(Self::$kind(value) => $kind::FORMS[value.form()]),* }
+                match self { $(Self::$kind(value) => $kind::REPRESENTATIONS[value.form()]),* }
             }
 
             pub(super) const fn type_name(&self) -> &'static str {
-                match self { $(Self::$kind(_) => $kind::FORMS[0]),* }
+                match self { $(Self::$kind(_) => $kind::REPRESENTATIONS[0]),* }
             }
 
             /// The Redis command that recreates a value with this representation.
             pub(super) fn request(form: &[u8]) -> Option<&'static str> {
-                $(if $kind::FORMS.iter().any(|name| name.as_bytes() == form) {
+                $(if $kind::REPRESENTATIONS.iter().any(|name| name.as_bytes() == form) {
                     return Some($kind::REQUEST);
                 })*
                 None
@@ -149,7 +149,7 @@ macro_rules! kinds {
                 match self { $(Self::$kind(value) => value.sortable()),* }
             }
 
-            /// The size that a copy is charged for. Unlike the weight, it excludes overheads.
+            /// The size that a copy is charged for. Unlike `weight_bytes`, it excludes overheads.
             pub(super) fn bytes(&self) -> usize {
                 match self { $(Self::$kind(value) => value.bytes()),* }
             }

@@ -439,7 +439,7 @@ impl Machine {
         demands(call).into_iter().find_map(|(key, demand)| {
             let elements = demand.supply(&self.keys, &key);
             let is_queued = self.keys.waits.clients.contains_key(&client);
-            // Trimming a stream assigns no turns, so it must not restart the wait for a missed one.
+            // Trimming a stream assigns no turns, so it must not restart the missed-turn timeout.
             let assigns_turns = is_queued && !demand.is_stream();
             let revision = assigns_turns.then(|| self.keys.revision(&key));
             (elements > 0).then_some(Offer { key, elements, revision })

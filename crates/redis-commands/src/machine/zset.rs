@@ -16,7 +16,10 @@ use super::notifications::classes::ZSET;
 use super::scan::{self, Scan};
 use super::table::{BUT_LAST, CommandSpec, NONE, ONE, TWO, read, write};
 use super::values::Kind;
-use super::{Args, Done, Error, SYNTAX, V3, V4, is, numbered_keys, parse_count, positive, random};
+use super::{
+    Args, Done, Error, SYNTAX, V3, V4, is_keyword, numbered_keys, parse_count, parse_non_negative,
+    random,
+};
 use crate::Replies;
 
 mod combine;
@@ -31,25 +34,25 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     write("BZMPOP", -5, NONE, bzmpop).since(V3),
     write("BZPOPMAX", -3, BUT_LAST, bzpop).since(V3),
     write("BZPOPMIN", -3, BUT_LAST, bzpop).since(V3),
-    write("GEOADD", -5, ONE, geo::geoadd).growing().since(V4),
-    read("GEODIST", -4, ONE, geo::geodist).since(V4).costing(2 * SEARCH),
-    read("GEOHASH", -2, ONE, geo::geohash).since(V4).costing(2 * SEARCH),
-    read("GEOPOS", -2, ONE, geo::geopos).since(V4).costing(6 * SEARCH),
-    write("GEORADIUS", -6, ONE, geo::store).growing().since(V4),
-    write("GEORADIUSBYMEMBER", -5, ONE, geo::store).growing().since(V4),
+    write("GEOADD", -5, ONE, geo::geoadd).may_grow().since(V4),
+    read("GEODIST", -4, ONE, geo::geodist).since(V4).with_argument_cost(2 * SEARCH),
+    read("GEOHASH", -2, ONE, geo::geohash).since(V4).with_argument_cost(2 * SEARCH),
+    read("GEOPOS", -2, ONE, geo::geopos).since(V4).with_argument_cost(6 * SEARCH),
+    write("GEORADIUS", -6, ONE, geo::store).may_grow().since(V4),
+    write("GEORADIUSBYMEMBER", -5, ONE, geo::store).may_grow().since(V4),
     read("GEORADIUSBYMEMBER_RO", -5, ONE, geo::search).since(V4),
     read("GEORADIUS_RO", -6, ONE, geo::search).since(V4),
     read("GEOSEARCH", -7, ONE, geo::search).since(V4),
-    write("GEOSEARCHSTORE", -8, TWO, geo::store).growing().since(V4),
-    write("ZADD", -4, ONE, zadd).growing().since(V3),
+    write("GEOSEARCHSTORE", -8, TWO, geo::store).may_grow().since(V4),
+    write("ZADD", -4, ONE, zadd).may_grow().since(V3),
     read("ZCARD", 2, ONE, zcard).since(V3),
     read("ZCOUNT", 4, ONE, ranges::zcount).since(V3),
     read("ZDIFF", -3, NONE, combine::reply).since(V3),
-    write("ZDIFFSTORE", -4, ONE, combine::store).growing().since(V3),
-    write("ZINCRBY", 4, ONE, zadd).growing().since(V3),
+    write("ZDIFFSTORE", -4, ONE, combine::store).may_grow().since(V3),
+    write("ZINCRBY", 4, ONE, zadd).may_grow().since(V3),
     read("ZINTER", -3, NONE, combine::reply).since(V3),
     read("ZINTERCARD", -3, NONE, combine::zintercard).since(V3),
-    write("ZINTERSTORE", -4, ONE, combine::store).growing().since(V3),
+    write("ZINTERSTORE", -4, ONE, combine::store).may_grow().since(V3),
     read("ZLEXCOUNT", 4, ONE, ranges::zcount).since(V3),
     write("ZMPOP", -4, NONE, zmpop).since(V3),
     read("ZMSCORE", -3, ONE, zmscore).since(V3),
@@ -59,20 +62,20 @@ pub(super) const COMMANDS: &[CommandSpec] = &[
     read("ZRANGE", -4, ONE, ranges::zrange).since(V3),
     read("ZRANGEBYLEX", -4, ONE, ranges::zrange).since(V3),
     read("ZRANGEBYSCORE", -4, ONE, ranges::zrange).since(V3),
-    write("ZRANGESTORE", -5, TWO, ranges::zrangestore).growing().since(V3),
-    read("ZRANK", 3, ONE, zrank).since(V3).costing(2 * SEARCH),
-    write("ZREM", -3, ONE, zrem).since(V3).costing(2 * CHANGE),
+    write("ZRANGESTORE", -5, TWO, ranges::zrangestore).may_grow().since(V3),
+    read("ZRANK", 3, ONE, zrank).since(V3).with_argument_cost(2 * SEARCH),
+    write("ZREM", -3, ONE, zrem).since(V3).with_argument_cost(2 * CHANGE),
     write("ZREMRANGEBYLEX", 4, ONE, ranges::zremrange).since(V3),
     write("ZREMRANGEBYRANK", 4, ONE, ranges::zremrange).since(V3),
     write("ZREMRANGEBYSCORE", 4, ONE, ranges::zremrange).since(V3),
     read("ZREVRANGE", -4, ONE, ranges::zrange).since(V3),
     read("ZREVRANGEBYLEX", -4, ONE, ranges::zrange).since(V3),
     read("ZREVRANGEBYSCORE", -4, ONE, ranges::zrange).since(V3),
-    read("ZREVRANK", 3, ONE, zrank).since(V3).costing(2 * SEARCH),
+    read("ZREVRANK", 3, ONE, zrank).since(V3).with_argument_cost(2 * SEARCH),
     read("ZSCAN", -3, ONE, zscan).since(V3),
     read("ZSCORE", 3, ONE, zscore).since(V3),
     read("ZUNION", -3, NONE, combine::reply).since(V3),
-    write("ZUNIONSTORE", -4, ONE, combine::store).growing().since(V3),
+    write("ZUNIONSTORE", -4, ONE, combine::store).may_grow().since(V3),
 ];
 
 const NOT_A_FLOAT: Error = "ERR value is not a valid float";
@@ -111,7 +114,7 @@ impl AddOptions {
 /// `ZADD` and `ZINCRBY`.
 fn zadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     const OPTIONS: [&str; 6] = ["NX", "XX", "GT", "LT", "CH", "INCR"];
-    let word = |argument: &&[u8]| OPTIONS.iter().position(|word| is(argument, word));
+    let word = |argument: &&[u8]| OPTIONS.iter().position(|word| is_keyword(argument, word));
     let (mut has, mut first) = ([false; OPTIONS.len()], 2);
     while let Some(word) = args.get(first).and_then(word) {
         (has[word], first) = (true, first + 1);
@@ -246,7 +249,7 @@ fn zrank(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn zpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = match args[2..] {
         [] => None,
-        [count] => Some(positive(count)?),
+        [count] => Some(parse_non_negative(count)?),
         _ => return Err(SYNTAX),
     };
     let popped = pop(keys, args[1], args[0] == b"ZPOPMIN", count.unwrap_or(1))?;
@@ -262,8 +265,8 @@ fn zpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
 fn zmpop(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (names, options) = numbered_keys(&args[1..])?;
     let is_min = match options.first() {
-        Some(side) if is(side, "MIN") => true,
-        Some(side) if is(side, "MAX") => false,
+        Some(side) if is_keyword(side, "MIN") => true,
+        Some(side) if is_keyword(side, "MAX") => false,
         _ => return Err(SYNTAX),
     };
     let count = parse_count(&options[1..])?;
@@ -309,7 +312,7 @@ fn zrandmember(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let count = random::count(count)?;
     let with_scores = match args[3..] {
         [] => false,
-        [word] if is(word, "WITHSCORES") => true,
+        [word] if is_keyword(word, "WITHSCORES") => true,
         _ => return Err(SYNTAX),
     };
     if with_scores && count.unsigned_abs() > i64::MAX as u64 / 2 {

@@ -88,7 +88,7 @@ fn assert(vm: &mut Vm<'_>, arguments: Arguments) -> Run<usize> {
     Ok(all.len())
 }
 
-/// Nothing is collected during a run.
+/// Does nothing, because there is no garbage collector.
 fn collectgarbage(vm: &mut Vm<'_>, _: Arguments) -> Run<usize> {
     vm.give(Value::Number(0.0))
 }

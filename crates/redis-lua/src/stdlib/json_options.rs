@@ -123,7 +123,7 @@ fn switch_argument(
     }))
 }
 
-/// Like [`switch`], for a depth.
+/// Like [`switch`], but for a nesting depth option.
 fn depth(
     vm: &mut Vm<'_>,
     arguments: Arguments,

@@ -6,7 +6,7 @@
 //! | `FAILOVER` or `FAILOVER node` | transfers leadership | no other voter is up to date, or the node is down or has diverged |
 //! | `MEET client peer` | assigns a node ID, and records the addresses in the log | |
 //! | `LEARN node` | adds a learner | the node was removed |
-//! | `LEARN node old` | the same, and removes `old` in the same change | also as `FORGET` |
+//! | `LEARN node old` | adds a learner and removes `old` in one change | `LEARN node` or `FORGET old` would be rejected |
 //! | `VOTE node` | promotes a learner to voter | it has not caught up |
 //! | `FORGET node` | removes a member | the remaining voters have no running majority |
 //!
@@ -23,7 +23,7 @@ use transport::{Bytes, Ends, NodeId, RequestId};
 use super::comparison::COMPARE;
 use crate::{Calls, CallsBuilder, Command, Endpoint, Event, Request};
 
-/// The ID of the request with which the environment admits nodes. Only one is open at a time.
+/// The request ID that the runtime uses to admit nodes. Only one such request is open at a time.
 const ADMISSION: RequestId = RequestId(u64::MAX - 17);
 
 /// The internal command that begins a handover.
@@ -87,7 +87,7 @@ pub(super) fn refused(calls: &Calls, refusal: Refusal) -> Option<Bytes> {
     Some(format!("-{code} {refusal}\r\n").as_str().into())
 }
 
-/// Completes `MEET` with the greatest node ID that is or was in use.
+/// Appends to a `MEET` command the greatest node ID that is or was in use.
 pub(super) fn meet(calls: &Calls, raft: &Raft<Command>) -> Option<Calls> {
     calls.first_name().filter(|name| *name == b"MEET")?;
     let call = calls.iter().next()?;

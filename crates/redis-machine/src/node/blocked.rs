@@ -62,7 +62,7 @@ pub(super) struct Blocked {
     scanned: Index,
     /// The time that is added to each turn, and when that extension expires.
     extension: (Duration, Time),
-    /// The time that the cluster has spent in long steps.
+    /// The time for which slow commands or other long steps have stalled the cluster.
     stalled: Duration,
     /// Requests for the replica.
     outbox: VecDeque<Request>,
@@ -262,7 +262,8 @@ impl Blocked {
             };
             self.returns.keep(wait.id, popped, now);
         } else if !is_first {
-            // The leader may have rejected it without an entry.
+            // The leader may have rejected the attempt without a log entry, so the client may still
+            // be queued.
             self.leave(number);
         }
         self.end(number, |id| Event::Done { id, replies });

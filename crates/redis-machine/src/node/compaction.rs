@@ -5,18 +5,18 @@
 //!
 //! | case | condition, since the last snapshot began |
 //! |---|---|
-//! | the store has shrunk | the weight is at most half of its peak, and [`SHRUNK_BYTES_MIN`] below it |
+//! | the store has shrunk | the weight (estimated memory usage) is at most half of its peak, and [`SHRUNK_BYTES_MIN`] below it |
 //! | the memory limit is near | the keys and the log exceed the limit by a tenth, and the log takes a sixteenth of it |
 //! | an operator requests it | [`Node::compact`] names an entry that the snapshot does not cover |
 //!
-//! The weight counts two snapshots, the complete one and the one that is being written. While it is
-//! written, the log grows by a fraction of its size, which the [pace](Compaction::applied) sets.
-//! Together with Raft's trailing entries and the buffers, that keeps a node near 1.5 times its
-//! limit.
+//! The weight includes two snapshots: the last complete one and the one being written. While a
+//! snapshot is written, the log grows by a fraction of the snapshot's size, set by the
+//! [pace](Compaction::applied). Including Raft's trailing entries and the buffers, a node stays
+//! near 1.5 times its memory limit.
 //!
 //! # Invariants
 //!
-//! - Each decision is local, and changes no result and no command of a snapshot.
+//! - Each decision is local, and affects neither command results nor the contents of a snapshot.
 //! - Starting a snapshot resets every condition, so a rejected snapshot is not retried immediately.
 
 use std::cell::Cell;
@@ -116,7 +116,8 @@ impl Compaction {
 
         let used = weight + KEY_BYTES * machine.keys_len();
         let headroom = limit_bytes.saturating_add(limit_bytes / 10).saturating_sub(used);
-        // The share grows with the weight, or snapshots would never pause above a lowered limit.
+        // The allowed log size grows with the weight. Otherwise a node would take snapshots
+        // continuously after its limit is lowered.
         let share = (limit_bytes.max(weight) / 16).max(LOG_BYTES_MIN);
         let is_near_limit = limit_bytes > 0 && self.log_bytes >= headroom.max(share);
 

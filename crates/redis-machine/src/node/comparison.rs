@@ -164,7 +164,7 @@ impl Node {
         if actions.compares && self.machine().rules().0 >= V5 {
             self.blocked.submit_own(calls());
         }
-        // A named successor makes the request harmless if it reaches the next leader.
+        // Naming the successor makes the transfer request harmless if it reaches the next leader.
         if actions.hands_over
             && let Some(successor) = actions.successor.or_else(|| self.routed.successor())
         {

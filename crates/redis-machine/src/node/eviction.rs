@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 use crate::{Eviction, Machine, find_command};
 
-/// The limits on the keys in one log entry: their number, and the size after which none is added.
+/// The limits on the keys chosen for one log entry: their count and their approximate total size.
 const CHOSEN_MAX: usize = 4_096;
 const CHOSEN_BYTES_MAX: usize = 1 << 18;
 /// The number of keys sampled per evicted key.
@@ -56,8 +56,8 @@ impl AccessTimes {
         mixed ^ mixed >> 31
     }
 
-    /// Chooses keys with a total weight of `wanted_bytes`, or as many as fit into one entry.
-    /// Returns them with their weight.
+    /// Chooses keys whose total weight (estimated memory usage) reaches `wanted_bytes`, or as many
+    /// as fit into one entry. Returns the keys and their total weight.
     pub(super) fn choose<'a>(
         &mut self,
         machine: &'a Machine,

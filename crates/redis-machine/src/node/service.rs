@@ -46,8 +46,8 @@ const TICK_MS: u64 = 10_000;
 /// version 5.
 const CLOCK_ERROR_MS: u64 = 1_000;
 
-/// The maximum lead of the log's wall clock from cluster version 5 on. It never lags, so that no
-/// key outlives its Unix expiry time.
+/// How far the wall clock recorded in the log may be ahead of the real one, from cluster version 5
+/// on. It is never behind, so that no key outlives its Unix expiry time.
 const CLOCK_LEAD_MAX_MS: i64 = 50;
 
 /// The maximum amount by which a TTL is overstated, or an idle time understated.
@@ -77,8 +77,9 @@ const fn ms(time: Time) -> u64 {
 
 /// How far the wall clock is ahead of log time, rounded up.
 ///
-/// The difference of two rounded times would change within each millisecond. A leader could then
-/// hold its requests for a correction that is never due when its timer fires.
+/// Rounding each time before subtracting would make the result fluctuate within a millisecond. A
+/// leader could then hold requests for a clock correction that is no longer due when its timer
+/// fires.
 const fn wall_offset_ms(now: Time, wall: Time) -> i64 {
     let behind_ns = now.as_nanos() as i128 - wall.as_nanos() as i128;
     -(behind_ns.div_euclid(1_000_000) as i64)
@@ -129,7 +130,7 @@ pub(super) struct Notifications {
 /// The timeout of an `EVICT`, not counting long steps. A leader change can lose its entry.
 const EVICTION_MAX: Duration = Duration::from_secs(1);
 
-/// An upper bound on the weight of a key, excluding its bytes.
+/// An upper bound on a key's weight (estimated memory usage), excluding its bytes.
 const KEY_BYTES: usize = 256;
 
 impl Service {
@@ -153,7 +154,7 @@ impl Service {
         self.machine.apply(index, command, replies.as_deref_mut());
         if command.calls.first_name() == Some(COMPARE.as_bytes()) && self.machine.rules().0 >= V5 {
             self.progress.get_mut().begin(index, || Scan::new(&self.machine));
-            // The machine has no such command: for it the entry only advances the time.
+            // The state machine has no `COMPARE` command, so the entry only advances its clock.
             replies.into_iter().for_each(|replies| *replies = index_reply(index).to_vec());
         }
 
@@ -199,8 +200,8 @@ impl Service {
         }
     }
 
-    /// The calls of the log entry for a request: `first`, and then the request as the leader
-    /// completes it for a blocking command or for `MEET`.
+    /// Builds the calls of a request's log entry: `first`, followed by the request. The leader
+    /// rewrites the request if it is a blocking command or `MEET`.
     fn entry(&self, calls: &Calls, first: &CallsBuilder, raft: &Raft<Command>) -> Calls {
         let blocking = self.machine.in_turn(calls);
         if !first.is_empty() {
@@ -225,7 +226,7 @@ impl Service {
         }
 
         let is_full = limit.bytes_max > 0 && weight > limit.bytes_max;
-        // The machine would reject them too, but the log would grow.
+        // The state machine would reject these commands too, but only after they had grown the log.
         if is_full
             && limit.eviction == Eviction::None
             && specs().all(|spec| spec.is_some_and(CommandSpec::grows))
@@ -256,8 +257,8 @@ impl Service {
         let wanted = 2 * excess + growth;
         let (keys, covered) = self.uses.borrow_mut().choose(&self.machine, limit.eviction, wanted);
 
-        // Without a backlog, a limit that was lowered would be reached at once, by evicting random
-        // keys.
+        // The backlog defers eviction to later entries. Without it, a lowered limit would be
+        // enforced at once by evicting random keys.
         let backlog = if covered < wanted { excess.saturating_sub(covered) } else { 0 };
         // The backlog must not grow while the limit is unchanged, or large writes would raise it.
         let (last_limit, last_backlog) = self.backlog.get();

@@ -318,7 +318,7 @@ impl Subscribers {
         }
     }
 
-    /// Ends the requests that no peer holds up, and sets the timer if anything is left to do.
+    /// Completes the requests that no longer wait for any peer, and sets the timer if work remains.
     fn end_step(&mut self, cx: &mut Context<'_, Node>) {
         while let Some(&(version, id)) = self.requests.front()
             && !self.senders.values().any(|sender| sender.holds_up(version))

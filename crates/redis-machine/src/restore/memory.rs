@@ -1,14 +1,14 @@
 //! Restore under a memory limit: a dry run decides whether the backup fits, and in which order to
 //! send its requests.
 //!
-//! A cluster checks its limit before each command or transaction, so its keys can exceed the limit
-//! by one of them, and so can its backup. A restore reaches the same state in the same way: it
-//! defers the requests that would exceed the limit to one last transaction.
+//! A cluster checks its limit before each command or transaction, so the last one can take it over
+//! the limit, and its backup then exceeds the limit too. A restore reaches that state in the same
+//! way: it defers the requests that would exceed the limit to one final transaction.
 //!
 //! | the backup | outcome |
 //! |---|---|
 //! | is within the limit | no request is deferred |
-//! | exceeds it by a tenth, or by the weight of one request | some are deferred |
+//! | exceeds it by at most a tenth, or by the weight (estimated memory usage) of one request | some are deferred |
 //! | comes from a cluster whose limit was not higher | some are deferred |
 //! | exceeds it otherwise, or the deferred requests exceed the size of a transaction | rejected |
 //!

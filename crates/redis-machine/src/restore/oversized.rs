@@ -16,7 +16,7 @@ const ARGUMENTS_MAX: usize = 1 << 20;
 
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// `ARGV` has the number of chunks of each argument.
+/// The script that assembles and executes a request. `ARGV` holds each argument's chunk count.
 const ASSEMBLE: &[u8] = b"local request = {}
 for i = 1, #ARGV do
   local chunks = redis.call('LPOP', KEYS[1], ARGV[i])

@@ -173,7 +173,7 @@ impl Shared {
             b"OBJECT" => subcommands::help("OBJECT", replies),
             b"SCRIPT" => subcommands::help("SCRIPT", replies),
             b"COMMAND" => introspection::command(call, replies),
-            b"CLUSTER" if call.len() == 2 && operator::is(call, "CLUSTER", "ID") => {
+            b"CLUSTER" if call.len() == 2 && operator::is_subcommand(call, "CLUSTER", "ID") => {
                 self.cluster_id(replies)
             }
             b"CLUSTER" => cluster::cluster(self, call, replies),

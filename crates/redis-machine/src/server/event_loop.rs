@@ -177,7 +177,8 @@ impl EventLoop {
                         Next::Idle
                     }
                     Ok(false) if connection.wants_input() => {
-                        // A pipe in memory does not grow while the loop runs.
+                        // Only TCP reads count, because an in-memory pipe receives no new data
+                        // while the loop runs.
                         reads += usize::from(matches!(connection.stream, Socket::Tcp(_)));
                         match connection.read(&mut self.scratch) {
                             Ok(()) => continue,

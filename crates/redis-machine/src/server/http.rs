@@ -20,7 +20,7 @@ use crate::{Comparison, Node, Verdict};
 pub(super) const ACCEPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Limits how long a slow client can delay the next request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long a request waits for a node that is in a long step.
+/// How long a request waits for a node that is in a long step, such as a slow command.
 pub(super) const STEP_WAIT_MAX: Duration = Duration::from_millis(200);
 const REQUEST_BYTES_MAX: usize = 4_096;
 

@@ -1,4 +1,5 @@
-//! Failure detection for `SENTINEL`: the announcements that each member has missed.
+//! Failure detection for `SENTINEL`: counts each member's missed address announcements, which serve
+//! as heartbeats.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! Held commands: those that wait for the end of `CLIENT PAUSE`, or of a long step of the node.
+//! Held commands: commands that wait until `CLIENT PAUSE` ends, or until the node is no longer
+//! busy.
 //!
 //! As in Redis, `PAUSE WRITE` holds the commands that may change data or publish a message, and an
 //! `EXEC` that contains one. A malformed command gets its error at once in any pause.

@@ -13,7 +13,7 @@ use runtime::{Runtime, Unavailable};
 use super::http::{ACCEPT_POLL_INTERVAL, STEP_WAIT_MAX, respond};
 use crate::Node;
 
-/// How long a readiness probe waits for a node that is in a long step.
+/// How long a readiness probe waits for a node that is in a long step, such as a slow command.
 const READY_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Responds to HTTP probes until it is dropped, for a node that waits for its peers or reads its
@@ -74,7 +74,8 @@ pub(super) fn readiness(node: &Node) -> Readiness {
     if node.is_diverged() { Readiness::Diverged } else { node.readiness() }
 }
 
-/// The probe ignores the other members: if one failure made all nodes unready, none would serve.
+/// The readiness probe. It ignores the state of other members, so that one failed node cannot make
+/// all nodes unready.
 pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
     let failure = match runtime.inspect_within(READY_WAIT_MAX, readiness) {
         Ok(Readiness::Diverged) => Some("the state has diverged from the majority"),

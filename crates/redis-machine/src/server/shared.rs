@@ -60,7 +60,7 @@ pub(super) struct Shared {
     pub(super) slow: SlowLog,
     /// The number of rejected connections at the last `CONFIG RESETSTAT`.
     pub(super) refused_before: u64,
-    /// The node's totals at that moment.
+    /// The node's totals at the last `CONFIG RESETSTAT`.
     pub(super) totals_before: Totals,
     pub(super) channels: Channels,
     pub(super) addresses: Addresses,

@@ -13,7 +13,7 @@ pub(super) enum Socket {
     Memory(Pipe),
 }
 
-/// Both directions of a connection in memory. Its two ends are clones.
+/// An in-memory duplex connection. The client and the server each hold a clone.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Pipe(Arc<Mutex<Buffers>>);
 

@@ -20,7 +20,7 @@ const BLOCK_BYTES: u64 = 4_096;
 const SHAPES_MAX: usize = 32;
 const SHAPE_BYTES_MAX: usize = 512;
 
-/// The fixed weight of a shape. Like all weights, it is the same on every platform.
+/// The fixed part of a shape's estimated memory usage. It is the same on every platform.
 const SHAPE_WEIGHT_BYTES: usize = 16;
 
 /// The entries of a stream, sorted by ID.
@@ -172,8 +172,8 @@ impl Entries {
         Entry { id, names, values: rest }
     }
 
-    /// Iterates over stored elements from index `first` until `bytes_max` is reached, over at least
-    /// one.
+    /// Iterates over stored elements from index `first` until `bytes_max` is reached, but yields at
+    /// least one.
     pub fn part(&self, first: usize, bytes_max: usize) -> impl Iterator<Item = &[u8]> {
         self.packed.part(first, bytes_max)
     }

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use super::id::{Id, read_ordered, write_ordered};
 use crate::packed::Packed;
 
-/// The fixed weight of a group. Like all weights, it is the same on every platform.
+/// The fixed part of a group's estimated memory usage. It is the same on every platform.
 const GROUP_WEIGHT_BYTES: usize = 184;
 
 /// A consumer group.
@@ -133,7 +133,7 @@ impl Group {
         self.consumers.iter().map(read_consumer)
     }
 
-    /// The names of the consumers by their numbers.
+    /// Returns a map from consumer number to name.
     pub fn names(&self) -> BTreeMap<u64, &[u8]> {
         self.consumers().map(|consumer| (consumer.number, consumer.name)).collect()
     }

@@ -1,4 +1,4 @@
-//! The pass before the first write of an import: estimates whether the keys fit under the memory
+//! Memory check before an import's first write: estimates whether the keys fit under the memory
 //! limit.
 //!
 //! The source reports the size of a collection in its own encoding, so the estimate can be too

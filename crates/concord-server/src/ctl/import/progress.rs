@@ -26,7 +26,8 @@ impl Progress {
         *self = Self { bar: ProgressBar::new(total), verb, last_line: Instant::now() };
     }
 
-    /// Counts finished keys. Zero shows that a large key is still in progress.
+    /// Adds to the count of finished keys. Call it with zero to keep reporting progress during a
+    /// large key.
     pub(super) fn advance(&mut self, keys: usize) {
         self.bar.inc(keys as u64);
         if self.bar.is_hidden() && self.last_line.elapsed() >= LINE_INTERVAL {

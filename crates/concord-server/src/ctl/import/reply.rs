@@ -7,12 +7,12 @@ use crate::ctl::retry;
 
 /// The `COUNT` of `SCAN`, and so about the number of keys in a batch.
 const BATCH_KEYS: &[u8] = b"1000";
-/// How much of a name a message shows.
+/// The maximum number of bytes of a key name that a message quotes.
 const QUOTED_BYTES_MAX: usize = 1_024;
 
 /// Why a key was not copied or verified.
 pub(super) enum Failure {
-    /// A problem of this key alone.
+    /// An error that affects only this key.
     Key(String),
     /// An error that affects all keys.
     Fatal(io::Error),
@@ -33,7 +33,7 @@ impl From<io::Error> for Failure {
 /// A connection with a queue of requests.
 pub(super) struct Server {
     client: Client,
-    /// The name of the source. `None`: this is the cluster.
+    /// The source's name, or `None` if this is the connection to the target cluster.
     source: Option<String>,
     requests: Vec<u8>,
     count: usize,
@@ -125,7 +125,7 @@ pub(super) type Page = (Option<Vec<u8>>, Vec<Vec<u8>>);
 
 /// Accessors. A reply of another type counts as empty.
 impl Reply {
-    /// Turns an error reply of the source into a problem of the key.
+    /// Turns an error reply from the source into a per-key failure.
     pub(super) fn accepted(self) -> Result<Self, Failure> {
         match self {
             Self::Error(text) => Err(Failure::Key(format!("the source replied: {text}"))),
@@ -169,7 +169,8 @@ impl Reply {
         if let Self::List(elements) = self { elements } else { &[] }
     }
 
-    /// A value in an array of alternating names and values. `None`: it is absent or nil.
+    /// Looks up a value in an array of alternating names and values. Returns `None` if it is absent
+    /// or nil.
     pub(super) fn field(&self, name: &str) -> Option<&[u8]> {
         self.list().chunks(2).find_map(|pair| match pair {
             [found, Self::Text(value)] if found.text() == name.as_bytes() => Some(&value[..]),

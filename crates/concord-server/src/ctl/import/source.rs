@@ -35,9 +35,9 @@ pub(super) enum Kind {
 pub(super) struct Key<'a> {
     pub(super) name: &'a [u8],
     pub(super) kind: Kind,
-    /// The bytes of a string, or the elements of another type.
+    /// The length: in bytes for a string, and in elements for other types.
     pub(super) len: u64,
-    /// In Unix time.
+    /// The expiry time, as a Unix time.
     pub(super) deadline_ms: Option<i64>,
     /// An estimate of the value's size.
     pub(super) bytes: Option<u64>,
@@ -56,9 +56,9 @@ pub(super) struct Source {
     pub(super) is_stale: bool,
     /// Remarks on data that the import does not cover.
     pub(super) notes: Vec<String>,
-    /// Whether it has `PEXPIRETIME`, as Redis has from 7.0 on.
+    /// Whether the server supports `PEXPIRETIME` (Redis 7.0 and later).
     has_deadlines: bool,
-    /// Whether fields of a hash can expire, as from Redis 7.4 and Valkey 9 on.
+    /// Whether hash fields can expire (Redis 7.4, Valkey 9 and later).
     has_field_deadlines: bool,
 }
 
@@ -251,7 +251,7 @@ impl Source {
 }
 
 impl<'a> Key<'a> {
-    /// `deadline` counts from `base_ms`.
+    /// Parses the replies with a key's type and deadline. `deadline` is relative to `base_ms`.
     fn new(
         name: &'a [u8],
         kind: Reply,
@@ -315,7 +315,7 @@ impl<'a> Key<'a> {
         self.len <= self.part_elements()
     }
 
-    /// About the size of the first part.
+    /// The approximate size of the first part.
     fn part_bytes(&self) -> u64 {
         match self.kind {
             Kind::String => self.len,
@@ -426,7 +426,7 @@ fn part_len(strings: &[Vec<u8>], width: usize) -> usize {
     (fitting.count() / width).max(1) * width
 }
 
-/// Checks the reply of `HPTTL`. A copy without the deadlines would keep such fields for ever.
+/// Checks the reply of `HPTTL`. A copy without the deadlines would keep such fields forever.
 fn check_fields(reply: Reply) -> Result<(), Failure> {
     if reply.accepted()?.list().iter().all(|ttl| ttl.number() == Some(-1)) {
         return Ok(());
@@ -439,7 +439,7 @@ fn index(cursor: &[u8]) -> u64 {
     index.map_or(0, i64::unsigned_abs)
 }
 
-/// Separates the problem of a key from a fatal error.
+/// Separates a per-key failure from a fatal error.
 fn problem<T>(outcome: Result<T, Failure>) -> io::Result<Result<T, String>> {
     match outcome {
         Ok(value) => Ok(Ok(value)),

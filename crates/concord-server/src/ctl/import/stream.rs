@@ -99,7 +99,7 @@ fn find_orphans(
     Ok(scan)
 }
 
-/// Reads a group. `name` is the name for the stream's writes.
+/// Reads a consumer group. `name` is the key to which the stream is written in the cluster.
 fn read_group(
     source: &mut Server,
     key: &Key<'_>,

@@ -21,7 +21,8 @@ use crate::ctl::client::Reply;
 /// A deadline that is computed from a time to live, as for Redis 6.2, is not exact.
 const DEADLINE_TOLERANCE_MS: u64 = 1_000;
 const QUEUED_MAX: usize = 4_096;
-/// The largest check. The server's parser allows 64 KiB beside a value, including the headers.
+/// The maximum size of a check request. The server's parser allows 64 KiB in addition to a value,
+/// including the headers.
 const CHECK_BYTES_MAX: usize = VALUE_BYTES_MAX + (60 << 10);
 
 #[derive(Clone, Copy, Eq, PartialEq)]
@@ -46,7 +47,7 @@ pub(super) enum Expected {
 struct Queued {
     /// The index of the key in its batch.
     key: usize,
-    /// The subject of a check, for the message.
+    /// The property that a check verifies, for the error message.
     subject: &'static str,
     expected: Expected,
 }
@@ -80,7 +81,7 @@ impl Target {
         }
     }
 
-    /// Starts a batch of keys, and drops what remains of a failed one.
+    /// Starts a batch of keys, and discards any requests left over from a failed batch.
     pub(super) fn start(&mut self, pass: Pass, keys: usize) {
         self.server.discard();
         self.queued.clear();
@@ -239,7 +240,7 @@ impl Target {
 }
 
 impl Expected {
-    /// Exactly this reply.
+    /// Creates a pattern that matches exactly this reply.
     pub(super) fn from(reply: &Reply) -> Self {
         match reply {
             Reply::List(elements) => Self::List(elements.iter().map(Self::from).collect()),
@@ -269,7 +270,7 @@ impl Expected {
         }
     }
 
-    /// About the size of the reply.
+    /// The approximate size of the reply.
     fn bytes(&self) -> usize {
         match self {
             Self::Text(text) | Self::Score(text) => bytes(&[text]),
@@ -286,8 +287,8 @@ fn results(mut replies: Vec<Reply>, len: usize) -> io::Result<Vec<Reply>> {
     let rejected = replies.into_iter().find(|reply| matches!(reply, Reply::Error(_)));
     match (rejected, last) {
         (None, Reply::List(results)) if results.len() == len => Ok(results),
-        // The script that assembles a huge element can exceed its budget, and would at each
-        // attempt.
+        // The script that assembles a huge element can exceed its budget, and a retry would fail in
+        // the same way.
         (None, Reply::Error(text)) if text.starts_with("EXECABORT") && !text.contains("OOM") => {
             Ok((0..len).map(|_| Reply::Error(text.clone())).collect())
         }

@@ -61,7 +61,7 @@ impl fmt::Display for Url {
     }
 }
 
-/// Replaces escapes such as `%40` (RFC 3986, section 2.1). `None`: the text is empty.
+/// Decodes escapes such as `%40` (RFC 3986, section 2.1). Returns `None` for an empty string.
 fn decode(text: &str) -> Result<Option<String>, &'static str> {
     const ESCAPE: &str = "its user or password has an invalid escape: write % as %25";
     let mut pieces = text.split('%');

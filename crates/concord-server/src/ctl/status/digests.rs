@@ -1,10 +1,11 @@
-//! The comparison of the nodes' states, as `INFO` reports it. Every node has the results of all.
+//! Comparison of the nodes' state digests, as reported by `INFO`. Every node reports the results
+//! for all nodes.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::time::{Duration, Instant};
 
-use super::{PAUSE, is};
+use super::{PAUSE, field_equals};
 use crate::ctl::client::{Client, info};
 
 /// How long to wait for the other nodes once the queried node has its digest, in addition to the
@@ -56,7 +57,7 @@ pub(super) fn is_comparable(
     own.is_none_or(|own| own.get(VERSION) == other.get(VERSION))
 }
 
-/// Begins a comparison, waits for these nodes to take part, and returns its entry.
+/// Starts a comparison, waits for these nodes to report, and returns its log index.
 pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
     let index = client.request_text(&["CLUSTER", "COMPARE"]).map_err(|error| {
         io::Error::other(format!(
@@ -71,7 +72,7 @@ pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
             |&node: &u32| Report::of(node, &info).is_some_and(|it| it.index >= index);
         let has_own =
             super::number(&info, "raft_node_id").is_some_and(|own| has_reported(&(own as u32)));
-        if !has_own && is(&info, "raft_digest_in_progress", "1") {
+        if !has_own && field_equals(&info, "raft_digest_in_progress", "1") {
             scan_time = begin.elapsed();
         }
         if nodes.iter().all(has_reported) || begin.elapsed() > 2 * scan_time + REPORT_MAX {
@@ -81,8 +82,8 @@ pub(super) fn compare(client: &mut Client, nodes: &[u32]) -> io::Result<u64> {
     }
 }
 
-/// The problem with a node's state, if any. `requested`: the entry of a comparison in which it had
-/// to take part.
+/// Describes the problem with a node's state, if any. `requested` is the log index of a comparison
+/// in which the node should have taken part.
 pub(super) fn problem(report: Option<&Report>, requested: Option<u64>) -> Option<String> {
     let (verdict, at) = report.map_or(("", 0), |it| (it.verdict.as_str(), it.verdict_index));
     match verdict {

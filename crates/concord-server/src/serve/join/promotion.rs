@@ -77,9 +77,10 @@ impl Promotion {
         }
     }
 
-    /// The contact, the other members, and this node, which knows the leader once it is a learner.
+    /// Returns the servers to try: the contact, the other members, and this node, which knows the
+    /// leader once it is a learner.
     fn servers(&self) -> Vec<String> {
-        // Without a cluster ID, nothing would show that a saved address has been reused.
+        // Without a cluster ID, this node could not detect that a saved address has been reused.
         let Topology { own, members, .. } = &self.topology;
         let others = members.iter().filter(|it| it.id() != own.id() && self.cluster_id.is_some());
         let known =

@@ -14,7 +14,7 @@ use crate::serve::topology::Topology;
 /// them.
 #[derive(Debug, Default)]
 pub(super) struct Saved {
-    /// Earlier releases drop it when the join is complete.
+    /// The address given to `--join`. Earlier releases drop it when the join is complete.
     pub(super) contact: Option<String>,
     /// The cluster that has allocated the node's ID. It is dropped when the join is complete,
     /// because `ctl fork` would make it stale.
@@ -28,7 +28,7 @@ pub(in crate::serve) fn file(data: &Path) -> PathBuf {
 }
 
 impl Saved {
-    /// `None`: there is no readable file. The parser of the options reports a damaged one.
+    /// Returns `None` if there is no readable file. The option parser reports a damaged file.
     pub(super) fn read(data: &Path) -> Option<Self> {
         let text = std::fs::read_to_string(file(data)).ok()?;
         let table = DeTable::parse(&text).ok()?.into_inner();

@@ -53,7 +53,8 @@ pub(in super::super) fn listpack(
 
 /// The length of the size field after an element (7 bits per byte), which allows reading backwards.
 ///
-/// At the boundaries Redis uses one more byte than necessary. Cluster version 3 does not expect it.
+/// At the size boundaries, Redis uses one more byte than necessary. Cluster version 3 does not
+/// expect that byte.
 fn back_len(size: usize, is_exact: bool) -> usize {
     let spare = usize::from(is_exact);
     match size {

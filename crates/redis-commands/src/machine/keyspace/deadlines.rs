@@ -10,7 +10,8 @@
 
 use super::{Entry, Keyspace};
 
-/// Milliseconds, with the kind in the highest bit. Compare two of them by [`Keyspace::due_ms`].
+/// A time in milliseconds, with the deadline's kind in the highest bit. Use [`Keyspace::due_ms`] to
+/// compare two deadlines.
 pub(in crate::machine) type Deadline = u64;
 
 /// Marks a wall deadline. The bit is free because commands compute times as `i64`.
@@ -45,7 +46,7 @@ impl Keyspace {
         self.earliest().map(|(due_ms, _)| due_ms)
     }
 
-    /// Whether a key that is present now is absent at this log time.
+    /// Whether any key that is present now will have expired by this log time.
     pub(in crate::machine) fn expires_by(&self, time_ms: u64) -> bool {
         if self.deadlines.is_empty() || time_ms <= self.now_ms {
             return false;

@@ -23,7 +23,7 @@ impl Machine {
         let mut found = Differences::default();
         found.field("the applied index", &self.applied, &expected.applied);
         found.field("the address book", &self.members, &expected.members);
-        found.field("the unfinished piece", &self.pieces, &expected.pieces);
+        found.field("the partly loaded snapshot command", &self.pieces, &expected.pieces);
         found.keyspace(&self.keys, &expected.keys);
         found.0
     }
@@ -49,8 +49,8 @@ impl Differences {
 
         self.field("the script cache", &actual.scripts.digests(), &expected.scripts.digests());
         self.field("the function registry", &actual.functions, &expected.functions);
-        self.field("the table of receipts", &actual.receipts, &expected.receipts);
-        self.field("the table of settings", &actual.settings, &expected.settings);
+        self.field("the receipt table", &actual.receipts, &expected.receipts);
+        self.field("the settings table", &actual.settings, &expected.settings);
         self.field("the log time", &actual.now_ms, &expected.now_ms);
         self.field("the wall clock's offset", &actual.wall_ahead_ms, &expected.wall_ahead_ms);
         self.field("the current revision", &actual.revision, &expected.revision);
@@ -59,7 +59,7 @@ impl Differences {
         // These are derived from the keys, so report them only if nothing else differs.
         if self.0.is_empty() {
             self.field("the number of keys", &actual.len, &expected.len);
-            self.field("the index of deadlines", &actual.deadlines, &expected.deadlines);
+            self.field("the deadline index", &actual.deadlines, &expected.deadlines);
             self.field("the weight", &actual.weight_bytes, &expected.weight_bytes);
         }
     }

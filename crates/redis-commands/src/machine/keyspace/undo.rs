@@ -106,8 +106,8 @@ impl Keyspace {
         self.receipts.voided.truncate(level.voided_receipts_len);
     }
 
-    /// The bytes that versions before 5 charge for. They depend on when this node took its
-    /// snapshot.
+    /// The copied bytes that cluster versions before 5 charge for. The count depends on when this
+    /// node took its snapshot.
     pub(in crate::machine) fn copied_bytes(&self) -> usize {
         self.undo.last().map_or(0, |level| level.copied_bytes)
     }

@@ -1,9 +1,9 @@
 //! Script budget: the steps and the memory that one `EVAL`, `FCALL`, `SCRIPT LOAD` or `FUNCTION`
 //! command may take.
 //!
-//! From cluster version 5 on, each command has its own budget: the setting `script-max-steps`, or
-//! what is left of its transaction's total if that is less. Before, all scripts of a log entry
-//! share [`legacy::STEPS_MAX`].
+//! From cluster version 5 on, each command has its own budget: the `script-max-steps` setting, or
+//! the remainder of its transaction's budget if that is less. In earlier versions, all scripts in a
+//! log entry share [`legacy::STEPS_MAX`].
 
 use redis_lua::{Allowance, Dialect, Run, Vm};
 

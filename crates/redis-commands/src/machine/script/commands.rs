@@ -4,7 +4,7 @@ use redis_lua::Host;
 
 use super::super::keyspace::Keyspace;
 use super::super::table::{Access, CommandSpec, find_command};
-use super::super::{Args, Error, OUT_OF_MEMORY, V5, call, is, number};
+use super::super::{Args, Error, OUT_OF_MEMORY, V5, call, is_keyword, number};
 use super::flags::Flags;
 use super::legacy;
 use crate::Replies;
@@ -21,8 +21,8 @@ const NOT_ALLOWED: Error = "ERR This Redis command is not allowed from script";
 pub(super) struct Commands<'a> {
     keys: &'a mut Keyspace,
     is_read_only: bool,
-    /// Whether commands that need memory are rejected. As in Redis, this ends with the first write,
-    /// so that no script stops halfway.
+    /// Whether commands that need memory are rejected. As in Redis, they are allowed after the
+    /// script's first write, so that no script stops halfway.
     rejects_growth: bool,
 }
 
@@ -74,7 +74,7 @@ impl<'a> Commands<'a> {
             return Ok(CALL_STEPS);
         }
 
-        // These go through the log here, but Redis does not count them as writes.
+        // This server replicates these commands, but Redis does not count them as writes.
         let is_write_in_redis = writes && !matches!(spec.name, "PUBLISH" | "SPUBLISH" | "PFCOUNT");
         self.rejects_growth &= !is_write_in_redis;
         let steps = if writes { CALL_STEPS + WRITE_STEPS } else { CALL_STEPS };
@@ -136,10 +136,10 @@ impl Host for Commands<'_> {
 fn has_block(mut options: Args<'_>) -> bool {
     loop {
         options = match options {
-            [word, _, ..] if is(word, "BLOCK") => return true,
-            [word, _, _, rest @ ..] if is(word, "GROUP") => rest,
-            [word, _, rest @ ..] if is(word, "COUNT") => rest,
-            [word, rest @ ..] if is(word, "NOACK") => rest,
+            [word, _, ..] if is_keyword(word, "BLOCK") => return true,
+            [word, _, _, rest @ ..] if is_keyword(word, "GROUP") => rest,
+            [word, _, rest @ ..] if is_keyword(word, "COUNT") => rest,
+            [word, rest @ ..] if is_keyword(word, "NOACK") => rest,
             _ => return false,
         };
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use redis_lua::{Function, Host, Registry, Run, Stop, Vm};
 
 use super::super::keyspace::Keyspace;
-use super::super::{Args, Done, SYNTAX, V5, dump, glob, is, number};
+use super::super::{Args, Done, SYNTAX, V5, dump, glob, is_keyword, number};
 use super::budget::{self, Budget, Failure, Limit};
 use super::flags::{self, Flags};
 use super::libraries::{Functions, Library, SOURCE_NAME};
@@ -141,8 +141,8 @@ pub(super) fn call(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
 
 pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     match &args[1..] {
-        [word, options @ .., text] if is(word, "LOAD") => {
-            if let Some(option) = options.iter().find(|option| !is(option, "REPLACE")) {
+        [word, options @ .., text] if is_keyword(word, "LOAD") => {
+            if let Some(option) = options.iter().find(|option| !is_keyword(option, "REPLACE")) {
                 let option = String::from_utf8_lossy(option);
                 out.error(&format!("ERR Unknown option given: {option}"));
                 return Ok(());
@@ -157,7 +157,7 @@ pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_
                 Ok(())
             });
         }
-        [word, name] if is(word, "DELETE") => {
+        [word, name] if is_keyword(word, "DELETE") => {
             let name = String::from_utf8_lossy(name);
             if !keys.functions.libraries.contains_key(&*name) {
                 return Err("ERR Library not found");
@@ -165,22 +165,24 @@ pub(super) fn function(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_
             keys.replace_library(&name, None);
             out.ok();
         }
-        [word, mode @ ..] if is(word, "FLUSH") && mode.len() < 2 => {
-            if !mode.iter().all(|mode| is(mode, "SYNC") || is(mode, "ASYNC")) {
+        [word, mode @ ..] if is_keyword(word, "FLUSH") && mode.len() < 2 => {
+            if !mode.iter().all(|mode| is_keyword(mode, "SYNC") || is_keyword(mode, "ASYNC")) {
                 return Err("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
             }
             keys.clear_libraries();
             out.ok();
         }
-        [word, options @ ..] if is(word, "LIST") => return list(keys, options, out),
-        [word] if is(word, "STATS") => stats(&keys.functions, out),
+        [word, options @ ..] if is_keyword(word, "LIST") => return list(keys, options, out),
+        [word] if is_keyword(word, "STATS") => stats(&keys.functions, out),
         // Functions run to completion, so none can be running now.
-        [word] if is(word, "KILL") => return Err("NOTBUSY No scripts in execution right now."),
-        [word] if is(word, "DUMP") => {
+        [word] if is_keyword(word, "KILL") => {
+            return Err("NOTBUSY No scripts in execution right now.");
+        }
+        [word] if is_keyword(word, "DUMP") => {
             let texts = keys.functions.libraries.values().map(|library| &*library.text);
             out.bulk(&dump::libraries(texts));
         }
-        [word, payload, policy @ ..] if is(word, "RESTORE") && policy.len() < 2 => {
+        [word, payload, policy @ ..] if is_keyword(word, "RESTORE") && policy.len() < 2 => {
             return restore(keys, payload, policy.first().copied().unwrap_or(b"APPEND"), out);
         }
         _ => return Err(SYNTAX),
@@ -196,7 +198,7 @@ fn add(keys: &mut Keyspace, name: &str, library: Library) -> Result<(), Failure>
 
 /// `FUNCTION RESTORE payload [FLUSH|APPEND|REPLACE]`. Restores the libraries atomically.
 fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies<'_>) -> Done {
-    if !["FLUSH", "APPEND", "REPLACE"].iter().any(|known| is(policy, known)) {
+    if !["FLUSH", "APPEND", "REPLACE"].iter().any(|known| is_keyword(policy, known)) {
         return Err(
             "ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.",
         );
@@ -204,12 +206,12 @@ fn restore(keys: &mut Keyspace, payload: &[u8], policy: &[u8], out: &mut Replies
     let texts = dump::read_libraries(payload)?;
     budget::within(keys, out, |keys, budget, out| {
         let checkpoint = keys.script_checkpoint();
-        if is(policy, "FLUSH") {
+        if is_keyword(policy, "FLUSH") {
             keys.clear_libraries();
         }
         let outcome = texts.iter().try_for_each(|text| {
             let (name, library) = compile(keys.rules(), budget, text)?;
-            if keys.functions.libraries.contains_key(&name) && !is(policy, "REPLACE") {
+            if keys.functions.libraries.contains_key(&name) && !is_keyword(policy, "REPLACE") {
                 // Unlike in `FUNCTION LOAD`, the name is not quoted.
                 return Err(format!("ERR Library {name} already exists").into());
             }
@@ -227,8 +229,8 @@ fn list(keys: &Keyspace, options: Args<'_>, out: &mut Replies<'_>) -> Done {
     let (mut pattern, mut has_code, mut rest) = (None, false, options.iter());
     while let Some(option) = rest.next() {
         match () {
-            () if is(option, "WITHCODE") && !has_code => has_code = true,
-            () if is(option, "LIBRARYNAME") && pattern.is_none() => {
+            () if is_keyword(option, "WITHCODE") && !has_code => has_code = true,
+            () if is_keyword(option, "LIBRARYNAME") && pattern.is_none() => {
                 pattern = Some(rest.next().ok_or("ERR library name argument was not given")?);
             }
             () => {

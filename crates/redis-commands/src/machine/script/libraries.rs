@@ -30,8 +30,8 @@ type Owner = (Box<str>, usize);
 pub(super) struct Library {
     pub(super) text: Arc<[u8]>,
     pub(super) functions: Vec<Function>,
-    /// The chunk for each [variant](super::form), compiled on first use.
-    chunks: [OnceLock<Option<Chunk>>; super::FORMS],
+    /// The chunk for each [variant](super::variant), compiled on first use.
+    chunks: [OnceLock<Option<Chunk>>; super::VARIANTS],
 }
 
 impl PartialEq for Library {
@@ -49,13 +49,13 @@ impl Library {
 
     /// Caches a chunk that was compiled at this cluster version.
     pub(super) fn with_chunk(self, chunk: Chunk, version: u32) -> Self {
-        self.chunks[super::form(version)].get_or_init(|| Some(chunk));
+        self.chunks[super::variant(version)].get_or_init(|| Some(chunk));
         self
     }
 
     pub(super) fn chunk(&self, version: u32) -> Option<&Chunk> {
         let compile = || super::compile_chunk(SOURCE_NAME, &self.text, version).ok();
-        self.chunks[super::form(version)].get_or_init(compile).as_ref()
+        self.chunks[super::variant(version)].get_or_init(compile).as_ref()
     }
 }
 

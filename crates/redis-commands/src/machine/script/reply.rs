@@ -27,7 +27,7 @@ pub(super) fn write(vm: &mut Vm<'_>, value: Value, out: &mut Replies<'_>, depth:
             out.bulk(vm.heap.bytes(text));
         }
         Value::Number(number) => out.integer(whole(number)),
-        Value::Bool(is) if vm.state.protocol > 2 => out.boolean(is),
+        Value::Bool(is_keyword) if vm.state.protocol > 2 => out.boolean(is_keyword),
         Value::Bool(true) => out.integer(1),
         Value::Table(_) if depth >= DEPTH_MAX => out.error("ERR reached lua stack limit"),
         Value::Table(table) => return write_table(vm, table, out, depth + 1),

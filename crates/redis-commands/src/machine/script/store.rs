@@ -64,8 +64,8 @@ struct Cache {
 #[derive(Debug)]
 struct Source {
     text: Arc<[u8]>,
-    /// The script for each [variant](super::form), compiled on first use.
-    compiled: [OnceLock<Option<Script>>; super::FORMS],
+    /// The script for each [variant](super::variant), compiled on first use.
+    compiled: [OnceLock<Option<Script>>; super::VARIANTS],
 }
 
 #[derive(Clone, Debug)]
@@ -265,7 +265,7 @@ impl Source {
     }
 
     fn compiled(&self, version: u32) -> &OnceLock<Option<Script>> {
-        &self.compiled[super::form(version)]
+        &self.compiled[super::variant(version)]
     }
 }
 

@@ -4,7 +4,7 @@ use redis_types::stream::group::Pending;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH, VISIT};
-use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
+use super::super::{Args, Done, Error, SYNTAX, is_keyword, non_negative, number};
 use super::{DELIVERY_STEPS, Id, Stream, groups, notify, wall_ms, write_entry};
 use crate::Replies;
 
@@ -37,29 +37,29 @@ impl Claim {
         };
         let (now_ms, wall) = (keys.now_ms(), wall_ms(keys));
         match args {
-            [word, rest @ ..] if is(word, "FORCE") => {
+            [word, rest @ ..] if is_keyword(word, "FORCE") => {
                 self.is_forced = true;
                 Ok(rest)
             }
-            [word, rest @ ..] if is(word, "JUSTID") => {
+            [word, rest @ ..] if is_keyword(word, "JUSTID") => {
                 self.only_ids = true;
                 Ok(rest)
             }
-            [word, value, rest @ ..] if is(word, "IDLE") => {
+            [word, value, rest @ ..] if is_keyword(word, "IDLE") => {
                 let idle = u64::try_from(read(value, "IDLE")?).unwrap_or(0);
                 self.delivered_ms = Some(now_ms.saturating_sub(idle));
                 Ok(rest)
             }
-            [word, value, rest @ ..] if is(word, "TIME") => {
+            [word, value, rest @ ..] if is_keyword(word, "TIME") => {
                 let time = u64::try_from(read(value, "TIME")?).unwrap_or(u64::MAX);
                 self.delivered_ms = Some(now_ms.saturating_sub(wall.saturating_sub(time)));
                 Ok(rest)
             }
-            [word, value, rest @ ..] if is(word, "RETRYCOUNT") => {
+            [word, value, rest @ ..] if is_keyword(word, "RETRYCOUNT") => {
                 self.deliveries = u64::try_from(read(value, "RETRYCOUNT")?).ok();
                 Ok(rest)
             }
-            [word, value, rest @ ..] if is(word, "LASTID") => {
+            [word, value, rest @ ..] if is_keyword(word, "LASTID") => {
                 self.last = Id::parse(value, 0)?;
                 Ok(rest)
             }
@@ -181,15 +181,15 @@ pub(super) fn xautoclaim(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<
     let (mut count, mut options) = (100, &args[6..]);
     while let Some((word, rest)) = options.split_first() {
         options = match rest {
-            [limit, rest @ ..] if is(word, "COUNT") => {
+            [limit, rest @ ..] if is_keyword(word, "COUNT") => {
                 let limit = number(limit).ok();
                 count = limit
                     .filter(|limit| (1..=COUNT_MAX).contains(limit))
-                    .and_then(natural)
+                    .and_then(non_negative)
                     .ok_or("ERR COUNT must be > 0")?;
                 rest
             }
-            rest if is(word, "JUSTID") => {
+            rest if is_keyword(word, "JUSTID") => {
                 claim.only_ids = true;
                 rest
             }

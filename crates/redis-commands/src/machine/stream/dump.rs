@@ -22,7 +22,7 @@ use super::{Entry, Id, Stream};
 const TYPE_REDIS_5: u8 = 15;
 const TYPE_REDIS_7: u8 = 19;
 
-pub(in super::super) const FORMS: [u8; 2] = [TYPE_REDIS_5, TYPE_REDIS_7];
+pub(in super::super) const RDB_TYPES: [u8; 2] = [TYPE_REDIS_5, TYPE_REDIS_7];
 
 /// The RDB version that introduced type 19.
 pub(in super::super) const VERSION: u16 = 10;

@@ -4,7 +4,7 @@ use redis_types::stream::group::{Group, Pending};
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{CHANGE, Meter, REPLY, SEARCH, VISIT};
-use super::super::{Args, Done, SYNTAX, V5, is, number};
+use super::super::{Args, Done, SYNTAX, V5, is_keyword, number};
 use super::{Id, Stream, count, notify};
 use crate::Replies;
 
@@ -45,7 +45,7 @@ pub(super) fn subcommand(
     out: &mut Replies<'_>,
 ) -> Option<&'static str> {
     let command = String::from_utf8_lossy(args[0]);
-    let Some(&(name, arity)) = known.iter().find(|(name, _)| is(args[1], name)) else {
+    let Some(&(name, arity)) = known.iter().find(|(name, _)| is_keyword(args[1], name)) else {
         let word = String::from_utf8_lossy(args[1]);
         out.error(&format!("ERR unknown subcommand '{word}'. Try {command} HELP."));
         return None;
@@ -81,11 +81,11 @@ impl Options {
         let (mut options, mut left) = (Self::default(), &args[5..]);
         while let Some((word, rest)) = left.split_first() {
             left = match rest {
-                rest if name == "CREATE" && is(word, "MKSTREAM") => {
+                rest if name == "CREATE" && is_keyword(word, "MKSTREAM") => {
                     options.makes_stream = true;
                     rest
                 }
-                [count, rest @ ..] if is(word, "ENTRIESREAD") => {
+                [count, rest @ ..] if is_keyword(word, "ENTRIESREAD") => {
                     let count = number(count)?;
                     if count < -1 {
                         return Err("ERR value for ENTRIESREAD must be positive or -1".into());
@@ -244,7 +244,7 @@ pub(super) fn xpending(keys: &Keyspace, args: Args<'_>, out: &mut Replies<'_>) -
             return Ok(());
         }
         _ if !(6..=9).contains(&args.len()) => return Err(SYNTAX),
-        [word, idle, rest @ ..] if is(word, "IDLE") => (number(idle)?, rest),
+        [word, idle, rest @ ..] if is_keyword(word, "IDLE") => (number(idle)?, rest),
         rest => (0, rest),
     };
     let &[first, last, limit, ref rest @ ..] = rest else { return Err(SYNTAX) };

@@ -6,7 +6,7 @@ use redis_types::stream::group::Group;
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, REPLY, SEARCH};
 use super::super::values::Kind;
-use super::super::{Args, Done, is};
+use super::super::{Args, Done, is_keyword};
 use super::groups::{help, subcommand, wrong_options};
 use super::{Id, Stream, count, write_entry};
 use crate::Replies;
@@ -80,8 +80,10 @@ fn optional(name: &str, number: Option<u64>, out: &mut Replies<'_>) {
 fn info(keys: &Keyspace, stream: &Stream, args: Args<'_>, out: &mut Replies<'_>) -> Done {
     let limit = match &args[3..] {
         [] => None,
-        [full] if is(full, "FULL") => Some(DEFAULT_COUNT),
-        [full, word, value] if is(full, "FULL") && is(word, "COUNT") => Some(count(value)?),
+        [full] if is_keyword(full, "FULL") => Some(DEFAULT_COUNT),
+        [full, word, value] if is_keyword(full, "FULL") && is_keyword(word, "COUNT") => {
+            Some(count(value)?)
+        }
         _ => {
             out.error(&wrong_options(args));
             return Ok(());

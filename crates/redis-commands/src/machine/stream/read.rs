@@ -8,7 +8,7 @@ use redis_types::stream::group::Pending;
 
 use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH};
-use super::super::{Args, Done, Error, SYNTAX, is, number};
+use super::super::{Args, Done, Error, SYNTAX, is_keyword, number};
 use super::{DELIVERY_STEPS, Id, Stream, count, notify, write_entry};
 use crate::Replies;
 
@@ -37,10 +37,10 @@ fn index_after(option: &str, call: &[&[u8]]) -> Option<usize> {
     let mut at = 1;
     while let Some(word) = call.get(at) {
         at += match () {
-            () if is(word, option) => return Some(at + 1),
-            () if is(word, "STREAMS") => return None,
-            () if is(word, "GROUP") => 3,
-            () if is(word, "BLOCK") || is(word, "COUNT") => 2,
+            () if is_keyword(word, option) => return Some(at + 1),
+            () if is_keyword(word, "STREAMS") => return None,
+            () if is_keyword(word, "GROUP") => 3,
+            () if is_keyword(word, "BLOCK") || is_keyword(word, "COUNT") => 2,
             () => 1,
         };
     }
@@ -59,7 +59,7 @@ impl<'a> Query<'a> {
         let mut rest = &args[1..];
         while let [word, options @ ..] = rest {
             rest = match options {
-                [time, rest @ ..] if is(word, "BLOCK") => {
+                [time, rest @ ..] if is_keyword(word, "BLOCK") => {
                     match number(time) {
                         Ok(0..) => {}
                         Ok(_) => return Err("ERR timeout is negative".into()),
@@ -69,25 +69,25 @@ impl<'a> Query<'a> {
                     }
                     rest
                 }
-                [limit, rest @ ..] if is(word, "COUNT") => {
+                [limit, rest @ ..] if is_keyword(word, "COUNT") => {
                     query.count = count(limit)?;
                     rest
                 }
-                [_, ..] if is(word, "STREAMS") => {
+                [_, ..] if is_keyword(word, "STREAMS") => {
                     if !options.len().is_multiple_of(2) {
                         return Err("ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.".into());
                     }
                     (query.keys, query.ids) = options.split_at(options.len() / 2);
                     break;
                 }
-                [group, consumer, rest @ ..] if is(word, "GROUP") => {
+                [group, consumer, rest @ ..] if is_keyword(word, "GROUP") => {
                     if !is_group {
                         return Err(only("GROUP"));
                     }
                     query.group = Some((group, consumer));
                     rest
                 }
-                rest if is(word, "NOACK") => {
+                rest if is_keyword(word, "NOACK") => {
                     if !is_group {
                         return Err(only("NOACK"));
                     }

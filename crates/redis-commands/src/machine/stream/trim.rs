@@ -1,7 +1,7 @@
 //! The options `MAXLEN` and `MINID` of `XADD` and `XTRIM`.
 
 use super::super::values::Kind;
-use super::super::{Args, Error, is, natural, number};
+use super::super::{Args, Error, is_keyword, non_negative, number};
 use super::{Id, Stream};
 
 /// The trimming options parsed so far.
@@ -27,9 +27,9 @@ impl Trim {
     /// Parses one trimming option, and returns the number of arguments consumed: 0 for other
     /// options.
     pub(super) fn option(&mut self, args: Args<'_>) -> Result<usize, Error> {
-        let is_len = is(args[0], "MAXLEN");
+        let is_len = is_keyword(args[0], "MAXLEN");
         match args {
-            [word, _, ..] if is_len || is(word, "MINID") => {
+            [word, _, ..] if is_len || is_keyword(word, "MINID") => {
                 if self.keep.is_some() {
                     return Err(
                         "ERR syntax error, MAXLEN and MINID options at the same time are not compatible",
@@ -39,15 +39,15 @@ impl Trim {
                 self.is_approximate = has_operator && args[1] == b"~";
                 let threshold = args[1 + usize::from(has_operator)];
                 self.keep = Some(if is_len {
-                    let len = natural(number(threshold)?);
+                    let len = non_negative(number(threshold)?);
                     Keep::Last(len.ok_or("ERR The MAXLEN argument must be >= 0.")?)
                 } else {
                     Keep::From(Id::parse(threshold, 0)?)
                 });
                 Ok(2 + usize::from(has_operator))
             }
-            [word, limit, ..] if is(word, "LIMIT") => {
-                let limit = natural(number(limit)?);
+            [word, limit, ..] if is_keyword(word, "LIMIT") => {
+                let limit = non_negative(number(limit)?);
                 self.limit = Some(limit.ok_or("ERR The LIMIT argument must be >= 0.")?);
                 Ok(2)
             }

@@ -35,7 +35,7 @@ pub(in super::super) struct Stream {
 }
 
 impl Kind for Stream {
-    const FORMS: &'static [&'static str] = &["stream"];
+    const REPRESENTATIONS: &'static [&'static str] = &["stream"];
     const REQUEST: &'static str = "XADD";
     const CAN_BE_EMPTY: bool = true;
 

@@ -1,7 +1,7 @@
 //! Counting of key lookups for `keyspace_hits` and `keyspace_misses`.
 
 use super::super::keyspace::Keyspace;
-use super::super::{Args, is};
+use super::super::{Args, is_keyword};
 use super::{Access, CommandSpec, ONE};
 
 impl Keyspace {
@@ -26,7 +26,7 @@ impl Keyspace {
                 _ => count_from(0),
             };
         }
-        let has = |first: usize, word| call[first..].iter().any(|option| is(option, word));
+        let has = |first: usize, word| call[first..].iter().any(|option| is_keyword(option, word));
         match spec.name {
             "SET" if has(3, "GET") => count(call[1]),
             "BITFIELD" if !has(2, "SET") && !has(2, "INCRBY") => count(call[1]),

@@ -8,7 +8,7 @@ use super::super::notifications::classes::ZSET;
 use super::super::set::Set;
 use super::super::sort::charge_sorting;
 use super::super::values::Kind as _;
-use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
+use super::super::{Args, Done, Error, SYNTAX, is_keyword, non_negative, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -74,7 +74,7 @@ impl<'a> Call<'a> {
         first: usize,
         out: &mut Replies<'_>,
     ) -> Result<Option<Self>, Error> {
-        let count = natural(number(args[first])?).unwrap_or(0);
+        let count = non_negative(number(args[first])?).unwrap_or(0);
         if count == 0 {
             let name = String::from_utf8_lossy(args[0]).to_lowercase();
             out.error(&format!("ERR at least 1 input key is needed for '{name}' command"));
@@ -176,25 +176,25 @@ impl Options {
         let mut args = args.iter();
         while let Some(word) = args.next() {
             match () {
-                () if has_weights && args.len() >= keys_len && is(word, "WEIGHTS") => {
+                () if has_weights && args.len() >= keys_len && is_keyword(word, "WEIGHTS") => {
                     let weights = args.by_ref().take(keys_len).map(|weight| score::parse(weight));
                     let weights = weights.collect::<Option<_>>();
                     options.weights = weights.ok_or("ERR weight value is not a float")?;
                 }
-                () if has_weights && args.len() > 0 && is(word, "AGGREGATE") => {
+                () if has_weights && args.len() > 0 && is_keyword(word, "AGGREGATE") => {
                     options.aggregate = match args.next() {
-                        Some(word) if is(word, "SUM") => sum,
-                        Some(word) if is(word, "MIN") => |a, b| if b < a { b } else { a },
-                        Some(word) if is(word, "MAX") => |a, b| if b > a { b } else { a },
+                        Some(word) if is_keyword(word, "SUM") => sum,
+                        Some(word) if is_keyword(word, "MIN") => |a, b| if b < a { b } else { a },
+                        Some(word) if is_keyword(word, "MAX") => |a, b| if b > a { b } else { a },
                         _ => return Err(SYNTAX),
                     };
                 }
-                () if !is_counted && !is_stored && is(word, "WITHSCORES") => {
+                () if !is_counted && !is_stored && is_keyword(word, "WITHSCORES") => {
                     options.with_scores = true;
                 }
-                () if is_counted && args.len() > 0 && is(word, "LIMIT") => {
+                () if is_counted && args.len() > 0 && is_keyword(word, "LIMIT") => {
                     let limit = args.next().and_then(|limit| number(limit).ok());
-                    let limit = limit.and_then(natural);
+                    let limit = limit.and_then(non_negative);
                     let limit = limit.ok_or("ERR LIMIT can't be negative")?;
                     options.limit = if limit == 0 { usize::MAX } else { limit };
                 }

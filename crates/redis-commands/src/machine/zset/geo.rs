@@ -6,7 +6,7 @@ use super::super::keyspace::Keyspace;
 use super::super::meter::{Meter, SEARCH};
 use super::super::notifications::classes::ZSET;
 use super::super::sort::charge_sorting;
-use super::super::{Args, Done, Error, SYNTAX, is, natural, number};
+use super::super::{Args, Done, Error, SYNTAX, is_keyword, non_negative, number};
 use super::{AddOptions, NOT_A_FLOAT, SortedSet, put, score};
 use crate::Replies;
 
@@ -26,7 +26,7 @@ fn parse_point(longitude: &[u8], latitude: &[u8]) -> Result<Place, String> {
 /// Parses a unit, and returns its length in metres.
 fn unit(word: &[u8]) -> Result<f64, Error> {
     const UNITS: [(&str, f64); 4] = [("m", 1.0), ("km", 1_000.0), ("ft", 0.3048), ("mi", 1_609.34)];
-    let known = UNITS.iter().find(|(name, _)| is(word, name));
+    let known = UNITS.iter().find(|(name, _)| is_keyword(word, name));
     known.map(|unit| unit.1).ok_or("ERR unsupported unit provided. please use M, KM, FT, MI")
 }
 
@@ -35,7 +35,7 @@ pub(super) fn geoadd(keys: &mut Keyspace, args: Args<'_>, out: &mut Replies<'_>)
     const OPTIONS: [&str; 3] = ["NX", "XX", "CH"];
     let (mut has, mut first) = ([false; OPTIONS.len()], 2);
     while let Some(word) =
-        args.get(first).and_then(|it| OPTIONS.iter().position(|word| is(it, word)))
+        args.get(first).and_then(|it| OPTIONS.iter().position(|word| is_keyword(it, word)))
     {
         (has[word], first) = (true, first + 1);
     }
@@ -133,8 +133,8 @@ struct Search<'a> {
     stores_distances: bool,
 }
 
-/// A member that was found: its distance in metres, and its score.
-struct Found<'a> {
+/// A search result: a member, its distance in metres, and its score.
+struct SearchHit<'a> {
     member: &'a [u8],
     metres: f64,
     score: f64,
@@ -187,28 +187,30 @@ impl<'a> Search<'a> {
     fn option(&mut self, name: &[u8], args: Args<'a>) -> Result<Option<Args<'a>>, Error> {
         const WITH: [&str; 3] = ["WITHDIST", "WITHHASH", "WITHCOORD"];
         let (word, rest) = (args[0], &args[1..]);
-        if let Some(at) = WITH.iter().position(|with| is(word, with)) {
+        if let Some(at) = WITH.iter().position(|with| is_keyword(word, with)) {
             self.with[at] = true;
             return Ok(Some(rest));
         }
         match () {
-            () if is(word, "ANY") => self.takes_any = true,
-            () if is(word, "ASC") => self.order = Order::Nearest,
-            () if is(word, "DESC") => self.order = Order::Farthest,
-            () if name == b"GEOSEARCHSTORE" && is(word, "STOREDIST") => {
+            () if is_keyword(word, "ANY") => self.takes_any = true,
+            () if is_keyword(word, "ASC") => self.order = Order::Nearest,
+            () if is_keyword(word, "DESC") => self.order = Order::Farthest,
+            () if name == b"GEOSEARCHSTORE" && is_keyword(word, "STOREDIST") => {
                 self.stores_distances = true
             }
             () => {
                 let [value, rest @ ..] = rest else { return Ok(None) };
                 let can_store = matches!(name, b"GEORADIUS" | b"GEORADIUSBYMEMBER");
                 match () {
-                    () if is(word, "COUNT") => {
-                        let count = natural(number(value)?).filter(|&count| count > 0);
+                    () if is_keyword(word, "COUNT") => {
+                        let count = non_negative(number(value)?).filter(|&count| count > 0);
                         self.count = Some(count.ok_or("ERR COUNT must be > 0")?);
                     }
-                    () if can_store && (is(word, "STORE") || is(word, "STOREDIST")) => {
+                    () if can_store
+                        && (is_keyword(word, "STORE") || is_keyword(word, "STOREDIST")) =>
+                    {
                         self.target = Some(value);
-                        self.stores_distances = is(word, "STOREDIST");
+                        self.stores_distances = is_keyword(word, "STOREDIST");
                     }
                     () => return Ok(None),
                 }
@@ -228,25 +230,27 @@ impl<'a> Search<'a> {
     ) -> Result<Args<'a>, String> {
         let is_circle = matches!(self.shape, Some((Shape::Circle { .. }, _)));
         match args {
-            [word, member, rest @ ..] if is(word, "FROMMEMBER") && !*has_center => {
+            [word, member, rest @ ..] if is_keyword(word, "FROMMEMBER") && !*has_center => {
                 if set.is_some() {
                     self.center = Some(find(set, member).ok_or(NO_MEMBER)?);
                 }
                 *has_center = true;
                 Ok(rest)
             }
-            [word, longitude, latitude, rest @ ..] if is(word, "FROMLONLAT") && !*has_center => {
+            [word, longitude, latitude, rest @ ..]
+                if is_keyword(word, "FROMLONLAT") && !*has_center =>
+            {
                 (self.center, *has_center) = (Some(parse_point(longitude, latitude)?), true);
                 Ok(rest)
             }
             [word, radius, unit, rest @ ..]
-                if is(word, "BYRADIUS") && (!*has_shape || is_circle) =>
+                if is_keyword(word, "BYRADIUS") && (!*has_shape || is_circle) =>
             {
                 (self.shape, *has_shape) = (Some(circle(radius, unit)?), true);
                 Ok(rest)
             }
             [word, width, height, unit_name, rest @ ..]
-                if is(word, "BYBOX") && (!*has_shape || !is_circle) =>
+                if is_keyword(word, "BYBOX") && (!*has_shape || !is_circle) =>
             {
                 let width = score::parse(width).ok_or("ERR need numeric width")?;
                 let height = score::parse(height).ok_or("ERR need numeric height")?;
@@ -288,7 +292,11 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn run<'b>(&self, set: Option<&'b SortedSet>, meter: &Meter) -> Result<Vec<Found<'b>>, Error> {
+    fn run<'b>(
+        &self,
+        set: Option<&'b SortedSet>,
+        meter: &Meter,
+    ) -> Result<Vec<SearchHit<'b>>, Error> {
         let mut found = Vec::new();
         let (Some(set), Some(center), Some((shape, _))) = (set, self.center, self.shape) else {
             return Ok(found);
@@ -304,7 +312,7 @@ impl<'a> Search<'a> {
                 }
                 meter.charge(DISTANCE_STEPS)?;
                 let metres = shape.distance(center, Place::from_score(score));
-                found.extend(metres.map(|metres| Found { member, metres, score }));
+                found.extend(metres.map(|metres| SearchHit { member, metres, score }));
             }
         }
 
@@ -378,7 +386,7 @@ fn reply(
     let parts = search.with.iter().filter(|&&with| with).count();
     meter.each(found.len() * (parts + usize::from(with_coordinates)), NUMBER_STEPS)?;
     out.array(found.len());
-    for Found { member, metres, score } in found {
+    for SearchHit { member, metres, score } in found {
         if parts > 0 {
             out.array(parts + 1);
         }

@@ -11,7 +11,7 @@ use super::super::meter::{SEARCH, VISIT};
 use super::super::notifications::classes::ZSET;
 use super::super::strings;
 use super::super::values::Kind;
-use super::super::{Args, Done, Error, SYNTAX, V5, is, number};
+use super::super::{Args, Done, Error, SYNTAX, V5, is_keyword, number};
 use super::{SortedSet, score, scored};
 use crate::Replies;
 
@@ -121,14 +121,18 @@ impl<'a> Query<'a> {
         let mut options = options.iter();
         while let Some(option) = options.next() {
             match () {
-                () if name != b"ZRANGESTORE" && is(option, "WITHSCORES") => with_scores = true,
-                () if is(option, "LIMIT") && options.len() >= 2 => {
+                () if name != b"ZRANGESTORE" && is_keyword(option, "WITHSCORES") => {
+                    with_scores = true
+                }
+                () if is_keyword(option, "LIMIT") && options.len() >= 2 => {
                     let mut next = || options.next().map_or(Err(SYNTAX), |count| number(count));
                     limit = Some((next()?, next()?));
                 }
-                () if is_general && !is_reversed && is(option, "REV") => is_reversed = true,
-                () if is_general && by == By::Rank && is(option, "BYSCORE") => by = By::Score,
-                () if is_general && by == By::Rank && is(option, "BYLEX") => by = By::Lex,
+                () if is_general && !is_reversed && is_keyword(option, "REV") => is_reversed = true,
+                () if is_general && by == By::Rank && is_keyword(option, "BYSCORE") => {
+                    by = By::Score
+                }
+                () if is_general && by == By::Rank && is_keyword(option, "BYLEX") => by = By::Lex,
                 () => return Err(SYNTAX),
             }
         }

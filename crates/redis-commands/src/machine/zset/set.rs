@@ -34,7 +34,7 @@ const SMALL_LEN: usize = 128;
 const SMALL_BYTES: usize = 64;
 
 impl Kind for SortedSet {
-    const FORMS: &'static [&'static str] = &["zset", "zset-indexed"];
+    const REPRESENTATIONS: &'static [&'static str] = &["zset", "zset-indexed"];
     const REQUEST: &'static str = "ZADD";
 
     fn new(form: usize) -> Self {

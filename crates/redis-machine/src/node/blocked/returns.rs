@@ -20,14 +20,15 @@ const NOT_IN_VERSION: &[u8] = b"-ERR not a command of the log\r\n";
 /// The delay before a return is retried.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The result of a wait.
+/// The result of a blocking pop.
 #[derive(Debug)]
 pub(super) struct Popped {
     pub(super) number: u64,
     pub(super) command: Calls,
     pub(super) reply: Bytes,
-    /// `false` once the leader has replied that the cluster version has no receipts. This node's
-    /// own state may be too stale to decide that.
+    /// Whether the pop has a receipt: a replicated record that allows it to be undone. Set to
+    /// `false` once the leader replies that the cluster version does not support receipts. This
+    /// node's own state may be too stale to decide that.
     pub(super) has_receipt: bool,
 }
 

@@ -26,14 +26,15 @@ struct Filter {
 
 impl Filter {
     fn accepts(&self, connection: &Connection) -> bool {
-        let is = |wanted: &Option<String>, found: std::io::Result<std::net::SocketAddr>| {
-            wanted.as_ref().is_none_or(|wanted| found.is_ok_and(|it| it.to_string() == *wanted))
-        };
+        let matches_address =
+            |wanted: &Option<String>, found: std::io::Result<std::net::SocketAddr>| {
+                wanted.as_ref().is_none_or(|wanted| found.is_ok_and(|it| it.to_string() == *wanted))
+            };
         !self.matches_nothing
             && self.ids.as_ref().is_none_or(|ids| ids.contains(&connection.id))
             && self.kind.is_none_or(|wanted| wanted == kind(connection))
-            && is(&self.address, connection.peer_address())
-            && is(&self.own_address, connection.local_address())
+            && matches_address(&self.address, connection.peer_address())
+            && matches_address(&self.own_address, connection.local_address())
     }
 
     /// Reads one option with its value.
@@ -78,7 +79,8 @@ impl Clients<'_> {
     pub(in crate::server) fn introspect(&mut self, caller: usize, call: &[&[u8]]) {
         if call[0].eq_ignore_ascii_case(b"INFO") {
             self.shared.rate.measure(self.shared.commands, Instant::now());
-            // Without a pause, a held command only waits for a step of the node.
+            // Unless `CLIENT PAUSE` is active, a held command is only waiting for a busy node, and
+            // does not count as blocked.
             let counts =
                 |it: &&Connection| is_blocked(it) && (!it.is_held || self.shared.pause.is_some());
             let blocked = self.connections.iter().flatten().filter(counts).count();

@@ -42,8 +42,8 @@ impl Shared {
         Some(Next::Submit { calls: calls.finish(connection.protocol), is_read })
     }
 
-    /// Appends the call that a valid `CONFIG` needs from the cluster, if any. Pass its reply to
-    /// [`Self::finish_config`].
+    /// Appends the `SETTINGS` call that the cluster must execute for a valid `CONFIG` command, if
+    /// one is needed. Pass its reply to [`Self::finish_config`].
     pub(super) fn replicate_config(
         &self,
         call: &[&[u8]],

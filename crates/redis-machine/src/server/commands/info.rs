@@ -29,8 +29,11 @@ pub(super) fn text(shared: &Shared, blocked: usize, names: &[&[u8]]) -> String {
         let title = title.trim_start_matches("# ").as_bytes();
         let is_default = title != b"Commandstats";
         let is_named = |name: &&[u8]| {
-            let is = |word: &[u8]| word.eq_ignore_ascii_case(name);
-            is(title) || is(b"all") || is(b"everything") || is_default && is(b"default")
+            let is_requested = |word: &[u8]| word.eq_ignore_ascii_case(name);
+            is_requested(title)
+                || is_requested(b"all")
+                || is_requested(b"everything")
+                || is_default && is_requested(b"default")
         };
         names.is_empty() && is_default || names.iter().any(is_named)
     };
@@ -240,7 +243,8 @@ fn server(shared: &Shared, text: &mut String) -> fmt::Result {
     )
 }
 
-/// `used_memory` is what `maxmemory` limits: the memory that the keys may need.
+/// Writes the memory section. `used_memory` is the keys' estimated memory usage, which `maxmemory`
+/// limits.
 fn memory(limit: Memory, used: usize, text: &mut String) -> fmt::Result {
     let (used, max) = (used as u64, limit.bytes_max as u64);
     write!(text, "# Memory\r\nused_memory:{used}\r\nused_memory_human:{}\r\n", human(used))?;

@@ -46,12 +46,12 @@ fn look_up(name: &[u8], replies: &mut Replies<'_>) {
 
 /// `COMMAND LIST`. As in Redis, the list includes subcommands.
 fn list(filter: &[&[u8]], replies: &mut Replies<'_>) {
-    let is = |word: &[u8], name: &str| word.eq_ignore_ascii_case(name.as_bytes());
+    let is_keyword = |word: &[u8], name: &str| word.eq_ignore_ascii_case(name.as_bytes());
     let (kind, wanted) = match filter {
         [] => ("PATTERN", "*".to_owned()),
-        [by, kind, wanted] if is(by, "FILTERBY") => {
+        [by, kind, wanted] if is_keyword(by, "FILTERBY") => {
             let kinds = ["ACLCAT", "MODULE", "PATTERN"];
-            let kind = kinds.into_iter().find(|name| is(kind, name));
+            let kind = kinds.into_iter().find(|name| is_keyword(kind, name));
             (kind.unwrap_or_default(), String::from_utf8_lossy(wanted).to_lowercase())
         }
         _ => ("", String::new()),

@@ -32,7 +32,7 @@ impl Shared {
         }
     }
 
-    /// The memory that the keys may need, and their number.
+    /// Returns the keys' estimated memory usage, and the key count.
     fn weight(&self) -> (i64, i64) {
         let query = |node: &crate::Node| {
             (node.machine().weight_bytes() as i64, node.machine().keys_len() as i64)

@@ -24,10 +24,10 @@ const BUSY: &str = "TRYAGAIN the node is busy";
 
 /// Whether a call is an operator command that needs access to its connection.
 pub(super) fn is_for_connection(call: &[&[u8]]) -> bool {
-    ["RELAY", "POSITION", "SNAPSHOT"].iter().any(|word| is(call, "CLUSTER", word))
+    ["RELAY", "POSITION", "SNAPSHOT"].iter().any(|word| is_subcommand(call, "CLUSTER", word))
 }
 
-pub(super) fn is(call: &[&[u8]], name: &str, subcommand: &str) -> bool {
+pub(super) fn is_subcommand(call: &[&[u8]], name: &str, subcommand: &str) -> bool {
     matches!(call, [first, second, ..]
         if first.eq_ignore_ascii_case(name.as_bytes()) && second.eq_ignore_ascii_case(subcommand.as_bytes()))
 }
@@ -105,9 +105,10 @@ impl Shared {
         self.runtime.inspect_within(INSPECTION_MAX, |_| ()).is_ok()
     }
 
-    /// Whether a connection on probation may execute this call. If not, it is closed.
+    /// Whether a connection on probation (above the client limit, and not yet identified as `ctl`)
+    /// may execute this call. If not, the connection is closed.
     pub(super) fn passes_probation(&mut self, call: &[&[u8]], connection: &mut Connection) -> bool {
-        if is(call, "CLIENT", "SETNAME") && call[2..] == [OPERATOR] {
+        if is_subcommand(call, "CLIENT", "SETNAME") && call[2..] == [OPERATOR] {
             connection.is_on_probation = !connection.is_authenticated;
         } else if !call[0].eq_ignore_ascii_case(b"AUTH") {
             self.record_rejected_client();

@@ -6,8 +6,8 @@
 //! the announcements that each node sends every second. Every node accepts writes, so a client that
 //! stays connected to a former leader is still served.
 //!
-//! No replica is listed: every node reports the role `master`, and clients reject a replica that
-//! does.
+//! No replicas are listed, because every node reports the role `master`, and clients reject a
+//! replica with that role.
 //!
 //! Every master name refers to this cluster. `SENTINEL MASTERS` calls it `mymaster`, like the Redis
 //! documentation. A leader change is published on `+switch-master`.
@@ -66,8 +66,8 @@ fn others(shared: &Shared) -> Vec<Member> {
     members
 }
 
-/// This node, and the members that are not down. A leader may be silent during a long step: Raft
-/// replaces one that hangs.
+/// Returns this node and the members that are not down. A silent leader is not treated as down: it
+/// may be executing a slow command, and Raft replaces a leader that hangs.
 fn reachable(shared: &Shared) -> Vec<NodeId> {
     let links = shared.runtime.status().map_or(Vec::new(), |status| status.links);
     let is_up = |id: &NodeId| links.iter().any(|link| link.peer == *id && link.down.is_none());

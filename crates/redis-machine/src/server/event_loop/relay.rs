@@ -77,7 +77,8 @@ impl EventLoop {
             return Some("TRYAGAIN too many commands are being relayed".into());
         }
 
-        // If the node is busy, skip the link check. The note is queued until the node is free.
+        // If the node is busy, skip the link check. The relay message is queued until the node is
+        // free.
         let links = self.shared.runtime.status_within(INSPECTION_MAX).ok()?.links;
         let reason = match links.iter().find(|link| link.peer == node) {
             Some(link) => link.down.as_deref()?,
@@ -132,7 +133,7 @@ impl EventLoop {
         let mut calls = CallsBuilder::default();
         calls.push([verb, node.0.to_string().as_bytes(), ticket.to_string().as_bytes()]);
         calls.push(body.iter().copied());
-        // If the node does not accept the note, the command times out.
+        // If the node does not accept the relay message, the command times out.
         let _ = self.shared.runtime.request(Request {
             id: RELAY,
             calls: calls.finish(2),

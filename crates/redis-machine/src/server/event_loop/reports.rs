@@ -24,8 +24,8 @@ impl EventLoop {
         }
     }
 
-    /// Resumes the connections that waited for the open report. Only one report is open at a time,
-    /// so the node rejects it only when exiting.
+    /// Resumes the connections that waited for the in-flight subscriber count report. Only one
+    /// report is in flight at a time, so the node rejects it only when exiting.
     pub(super) fn end_report(&mut self) {
         for id in self.shared.channels.reports.open.take().unwrap_or_default() {
             if let Some(slot) = self.slot_of(id)

@@ -18,7 +18,7 @@ use crate::server::subscriptions::Kind;
 use crate::server::warning::Warning;
 use crate::{Event, News, Refusal};
 
-/// The replies of a leader of an earlier release to a command that it does not support.
+/// The errors with which a leader running an earlier release rejects an unsupported command.
 const UNSUPPORTED_REPLIES: [&[u8]; 2] =
     [b"-ERR not a command of the log\r\n", b"-ERR not a command that reads\r\n"];
 
@@ -266,8 +266,8 @@ impl EventLoop {
             let Some(connection) = &mut self.connections[slot] else { continue };
             channels::write(kind, &name, news, &mut connection.replies());
             if connection.unread_len() > SUBSCRIBER_BYTES_MAX {
-                // Flush before enforcing the limit. Stop waiting for the report, so that an
-                // unresponsive peer cannot cause a disconnect.
+                // Flush before enforcing the limit. Stop waiting for peers to acknowledge the
+                // subscriber counts, so that an unresponsive peer cannot cause a disconnect.
                 connection.awaits_report = false;
                 let _ = connection.write();
             }

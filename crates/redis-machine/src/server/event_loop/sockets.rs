@@ -142,7 +142,8 @@ impl EventLoop {
             .and_then(|()| stream.set_nodelay(true));
         let tls = self.shared.settings.tls.as_ref();
         let stream = ready.and_then(|()| Stream::accept(stream, tls)).and_then(|stream| {
-            // A user timeout would also reset a live client whose receive window stays closed.
+            // `TCP_USER_TIMEOUT` is not used, because it would also reset a live client whose
+            // receive window stays closed.
             stream.keep_alive(KEEPALIVE_TIMEOUT)?;
             Ok(stream)
         });
