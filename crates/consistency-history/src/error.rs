@@ -6,8 +6,8 @@ use crate::{Consistency, OperationId, ProcessId};
 
 /// The reason why an input, a recorded event or a witness was rejected.
 ///
-/// Lines and columns count from 1. A column counts characters. In a history that was not read from
-/// a file, an event's number serves as its line.
+/// Lines and columns are 1-based, and columns are measured in characters. In a history that was not
+/// read from a file, an event's number serves as its line.
 ///
 /// ```
 /// # use consistency_history as consistency;
@@ -165,7 +165,7 @@ pub enum Error {
         found: String,
     },
     /// `Object::named`: no model has this name.
-    #[error("no model is called {name}")]
+    #[error("unknown model {name}")]
     UnknownModel {
         /// The name.
         name: String,
@@ -214,7 +214,7 @@ pub enum Error {
     },
     /// `replay`: the operation had returned before an operation placed ahead of it was called.
     #[error(
-        "the witness places operation {operation} after one that was called when it had returned"
+        "the witness places operation {operation} after one that was called after it had returned"
     )]
     WitnessOrder {
         /// The operation placed too late.

@@ -5,17 +5,17 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::hash::{Hash, Hasher};
 
 /// Multiply-and-rotate hash, 64 bits. An attacker who knows it can construct values with colliding
-/// hashes. So tables of external values have a bound: the budget of the search, or
+/// hashes. So the work on untrusted values is bounded, by the search budget or by
 /// [`Interner::intern_bounded`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Mixer(u64);
 
-const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
+const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
 
 impl Mixer {
     #[inline]
     pub const fn add(&mut self, word: u64) {
-        self.0 = (self.0.rotate_left(23) ^ word).wrapping_mul(SPREAD);
+        self.0 = (self.0.rotate_left(23) ^ word).wrapping_mul(MULTIPLIER);
     }
 }
 
@@ -49,7 +49,7 @@ impl Hasher for Mixer {
 
     #[inline]
     fn finish(&self) -> u64 {
-        (self.0 ^ (self.0 >> 32)).wrapping_mul(SPREAD)
+        (self.0 ^ (self.0 >> 32)).wrapping_mul(MULTIPLIER)
     }
 }
 
@@ -204,7 +204,7 @@ impl<T: Eq + Hash> Interner<T> {
         }
     }
 
-    /// As [`Interner::intern`], for external values: each costs O(log n), however the values were
+    /// As [`Interner::intern`], for untrusted values: each costs O(log n), however the values were
     /// chosen. Those with colliding hashes are stored in an ordered map. Use either this method or
     /// `intern` on one interner, never both.
     ///
@@ -327,9 +327,9 @@ mod tests {
     }
 
     fn unmix(hash: u64) -> u64 {
-        let mut inverse = SPREAD;
+        let mut inverse = MULTIPLIER;
         for _ in 0..5 {
-            inverse = inverse.wrapping_mul(2_u64.wrapping_sub(SPREAD.wrapping_mul(inverse)));
+            inverse = inverse.wrapping_mul(2_u64.wrapping_sub(MULTIPLIER.wrapping_mul(inverse)));
         }
         let folded = hash.wrapping_mul(inverse);
         (folded ^ (folded >> 32)).wrapping_mul(inverse)

@@ -104,7 +104,7 @@ pub enum NotCheckable {
     },
     /// No read was invoked after all writes had completed, so convergence cannot be checked.
     #[error(
-        "no read was called after the writes had ended, so nothing shows whether the replicas agree"
+        "no read was called after the writes had ended, so it is unknown whether the replicas agree"
     )]
     NeverQuiet,
     /// The model covers only reads and writes, and this operation is something else.
@@ -513,7 +513,7 @@ impl Edge {
     pub fn in_words(&self, name: &dyn Fn(OperationId) -> String) -> String {
         let (source, target) = (name(self.source), name(self.target));
         let why = match &self.reason {
-            Reason::Session => format!("{source} and {target} are of one session, in this order"),
+            Reason::Session => format!("{source} and {target} ran in one session, in this order"),
             Reason::RealTime => format!("{source} had returned before {target} was called"),
             Reason::ReadsFrom { key, value } => {
                 format!("{source} wrote {value} to {key}, which {target} read")

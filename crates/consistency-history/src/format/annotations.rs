@@ -23,7 +23,7 @@ const CHARACTERS_MAX: usize = 120;
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Annotations {
     faults: Vec<FaultEvent>,
-    /// The runs of each process, in file order.
+    /// For each process, its runs of consecutive events at one node, in file order.
     runs: BTreeMap<ProcessId, Vec<Run>>,
     runs_count: usize,
     staged: Option<Staged>,
@@ -81,12 +81,12 @@ impl Annotations {
         function: &str,
         value: &str,
     ) {
-        let (function, value) = (shortened(function), shortened(value));
+        let (function, value) = (truncate(function), truncate(value));
         self.staged = Some(Staged::Fault(FaultEvent { line, time_ns, function, value }));
     }
 
     pub(super) fn stage_node(&mut self, line: u64, process: ProcessId, node: &str) {
-        let run = Run { first_line: line, last_line: line, node: shortened(node) };
+        let run = Run { first_line: line, last_line: line, node: truncate(node) };
         self.staged = Some(Staged::Node(process, run));
     }
 
@@ -108,7 +108,7 @@ impl Annotations {
     }
 }
 
-fn shortened(text: &str) -> String {
+fn truncate(text: &str) -> String {
     let mut characters = text.chars();
     let mut short: String = characters.by_ref().take(CHARACTERS_MAX).collect();
     short.extend(characters.next().map(|_| '…'));

@@ -21,13 +21,14 @@ pub(super) struct Context {
     /// The location of the first client name.
     pub(super) first_client: Location,
     /// The process ID of each named client.
-    numbers: BTreeMap<String, u64>,
+    client_ids: BTreeMap<String, u64>,
     /// Whether any client was identified by number.
     pub(super) has_numbers: bool,
     /// Whether any transaction invocation was read.
     pub(super) has_calls: bool,
-    /// Whether each line is a whole operation. Determined by the first event.
-    pub(super) are_whole: Option<bool>,
+    /// Whether each line holds both the start and the end of an operation. Determined by the first
+    /// event.
+    pub(super) is_operation_per_line: Option<bool>,
     /// Whether timestamps are decimal seconds. Determined by the first non-zero timestamp.
     pub(super) is_in_seconds: Option<bool>,
     /// Faults and nodes, if they are collected.
@@ -42,10 +43,10 @@ impl Default for Context {
             other_fields: Vec::new(),
             clients: Vec::new(),
             first_client: Location::START,
-            numbers: BTreeMap::new(),
+            client_ids: BTreeMap::new(),
             has_numbers: false,
             has_calls: false,
-            are_whole: None,
+            is_operation_per_line: None,
             is_in_seconds: None,
             annotations: None,
         }
@@ -64,16 +65,18 @@ impl Context {
 
     /// Whether the fields of events need no conversion, so that the fast path can be used.
     pub(super) fn is_plain(&self) -> bool {
-        self.clients.is_empty() && self.are_whole != Some(true) && self.is_in_seconds != Some(true)
+        self.clients.is_empty()
+            && self.is_operation_per_line != Some(true)
+            && self.is_in_seconds != Some(true)
     }
 
     /// The process ID of the client with this name. Assigns one if the name is new.
     pub(super) fn client(&mut self, name: &str) -> u64 {
-        if let Some(number) = self.numbers.get(name) {
+        if let Some(number) = self.client_ids.get(name) {
             return *number;
         }
         let number = self.clients.len() as u64;
-        self.numbers.insert(name.into(), number);
+        self.client_ids.insert(name.into(), number);
         self.clients.push(name.into());
         number
     }

@@ -47,7 +47,7 @@ impl Location {
 pub(super) struct Cursor<'a> {
     text: &'a str,
     offset: usize,
-    /// Everything before this offset is final, even if the element that follows is incomplete.
+    /// The input before this offset is never parsed again, even if the next element is incomplete.
     final_offset: usize,
     location: Location,
     /// Lines are counted lazily. They have been counted up to this offset.
@@ -82,7 +82,7 @@ impl<'a> Cursor<'a> {
         self.offset
     }
 
-    /// Marks everything before the cursor as final.
+    /// Marks the input before the cursor as consumed, so that a retry does not parse it again.
     #[inline]
     pub(super) const fn mark_final(&mut self) {
         self.final_offset = self.offset;
@@ -250,7 +250,7 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// The beginning of this text, as an error quotes it.
+/// Returns the prefix of `after` to quote in an error message.
 pub(super) fn quote(after: &str) -> String {
     let Some(first) = after.chars().next() else {
         return "the end".to_string();

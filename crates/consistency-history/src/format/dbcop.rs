@@ -97,7 +97,7 @@ fn after_field(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<(), E
     }
 
     if !progress.has_data {
-        return Err(cursor.error_here("a field data"));
+        return Err(cursor.error_here("a data field"));
     }
     cursor.expect(b'}', ", or }")
 }

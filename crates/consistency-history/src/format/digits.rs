@@ -5,9 +5,9 @@
 
 const ZEROS: u64 = u64::from_ne_bytes([b'0'; 8]);
 /// Adding this to a byte greater than 9 sets its highest bit.
-const TO_HIGHEST: u64 = u64::from_ne_bytes([0x76; 8]);
-const HIGHEST: u64 = u64::from_ne_bytes([0x80; 8]);
-const POWERS: [u64; 8] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000];
+const NON_DIGIT_BIAS: u64 = u64::from_ne_bytes([0x76; 8]);
+const HIGH_BITS: u64 = u64::from_ne_bytes([0x80; 8]);
+const POWERS_OF_TEN: [u64; 8] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000];
 /// Any number with this many digits fits in 64 bits.
 const DIGITS_MAX: usize = 18;
 
@@ -18,14 +18,14 @@ pub(super) fn number(bytes: &[u8]) -> Option<(i64, usize)> {
     // Most numbers have fewer than sixteen digits and no sign.
     if let Some(chunk) = bytes.first_chunk() {
         let both = u128::from_le_bytes(*chunk);
-        let (first, count) = leading(both as u64);
+        let (first, count) = parse_leading_digits(both as u64);
         if (1..8).contains(&count) && (count == 1 || !begins_with_zero(both)) {
             return Some((first as i64, count));
         }
 
         if count == 8 && !begins_with_zero(both) {
-            let (second, more) = leading((both >> 64) as u64);
-            if let Some(power) = POWERS.get(more).filter(|_| more < 8) {
+            let (second, more) = parse_leading_digits((both >> 64) as u64);
+            if let Some(power) = POWERS_OF_TEN.get(more).filter(|_| more < 8) {
                 let sum = first.wrapping_mul(*power).wrapping_add(second);
                 return Some((sum as i64, count.wrapping_add(more)));
             }
@@ -59,9 +59,9 @@ fn number_slow(bytes: &[u8]) -> Option<(i64, usize)> {
 
 /// Parses the leading digits of eight little-endian bytes. Returns their value and their count.
 #[inline]
-const fn leading(bytes: u64) -> (u64, usize) {
+const fn parse_leading_digits(bytes: u64) -> (u64, usize) {
     let digits = bytes ^ ZEROS;
-    let others = (digits.wrapping_add(TO_HIGHEST) | digits) & HIGHEST;
+    let others = (digits.wrapping_add(NON_DIGIT_BIAS) | digits) & HIGH_BITS;
     let count = others.trailing_zeros() / 8;
     if count == 0 {
         return (0, 0);

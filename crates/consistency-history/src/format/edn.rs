@@ -22,7 +22,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// The text between two events, if another one may follow.
+    /// The separator between events, or `None` if no event can follow.
     pub(super) const fn separator(&self) -> Option<Separator> {
         if self.is_closed || !self.has_begun {
             return None;
@@ -31,7 +31,7 @@ impl Progress {
     }
 }
 
-/// Finds the next event; false at the end.
+/// Advances to the next event. Returns false at the end of the input.
 pub(super) fn find_event(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Result<bool, Error> {
     cursor.take_while(is_space);
     cursor.mark_final();
@@ -68,7 +68,7 @@ pub(super) fn find_event(cursor: &mut Cursor<'_>, progress: &mut Progress) -> Re
     Ok(true)
 }
 
-/// The map of an event, with any tags before it.
+/// Parses an event map into `fields`, skipping any tags before it.
 pub(super) fn event<'a>(cursor: &mut Cursor<'a>, fields: &mut Fields<'a>) -> Result<(), Error> {
     let offset = cursor.offset();
     fields.offset = offset;
@@ -81,7 +81,7 @@ pub(super) fn event<'a>(cursor: &mut Cursor<'a>, fields: &mut Fields<'a>) -> Res
         }
     }
     value(cursor, 0)?;
-    Err(cursor.error(offset, "a map of an event"))
+    Err(cursor.error(offset, "an event map"))
 }
 
 fn entries<'a>(cursor: &mut Cursor<'a>, fields: &mut Fields<'a>) -> Result<(), Error> {
@@ -214,7 +214,7 @@ fn metadata(cursor: &mut Cursor<'_>, depth: usize) -> Result<(), Error> {
     space(cursor, depth)
 }
 
-/// The values between an opening bracket, which is next, and `close`.
+/// Parses the values from the opening bracket at the cursor up to `close`.
 fn values<'a>(cursor: &mut Cursor<'a>, close: u8, depth: usize) -> Result<Vec<Node<'a>>, Error> {
     cursor.bump();
     let mut nodes = Vec::new();

@@ -35,17 +35,18 @@ pub(super) struct Fields<'a> {
     result: Option<Node<'a>>,
     /// Porcupine's name for `result`.
     output: Option<Node<'a>>,
-    /// The start and end times of a whole operation, in JSON.
+    /// The start and end times of a *whole operation*: a JSON line that holds both the invocation
+    /// and the completion.
     pub(super) start: Option<Node<'a>>,
     pub(super) end: Option<Node<'a>>,
     /// The field `node`, which only [`Annotations`](super::Annotations) use.
     pub(super) server: Option<Node<'a>>,
     /// The names of the first unknown fields.
-    others: [&'a str; OTHERS_MAX],
+    unknown_names: [&'a str; UNKNOWN_FIELDS_MAX],
 }
 
 /// The maximum number of unknown fields recorded per event.
-const OTHERS_MAX: usize = 16;
+const UNKNOWN_FIELDS_MAX: usize = 16;
 
 impl<'a> Fields<'a> {
     /// Creates an empty set of fields.
@@ -67,7 +68,7 @@ impl<'a> Fields<'a> {
             start: None,
             end: None,
             server: None,
-            others: [""; OTHERS_MAX],
+            unknown_names: [""; UNKNOWN_FIELDS_MAX],
         }
     }
 
@@ -76,7 +77,7 @@ impl<'a> Fields<'a> {
         if name == "node" {
             self.server = Some(value);
         }
-        if let Some(free) = self.others.iter_mut().find(|other| other.is_empty()) {
+        if let Some(free) = self.unknown_names.iter_mut().find(|other| other.is_empty()) {
             *free = name;
         }
     }
@@ -122,7 +123,7 @@ impl<'a> Fields<'a> {
             (&self.final_flag, "final?"),
         ];
         let known = known.into_iter().filter_map(|(field, name)| field.as_ref().map(|_| name));
-        known.chain(self.others.iter().copied().filter(|name| !name.is_empty()))
+        known.chain(self.unknown_names.iter().copied().filter(|name| !name.is_empty()))
     }
 
     /// The error for a missing required field. It lists the fields that are present.
@@ -137,7 +138,7 @@ impl<'a> Fields<'a> {
 
     /// Records the names of the fields that are ignored in this event.
     fn record_ignored(&self, is_json: bool, is_whole: bool, context: &mut Context) {
-        context.record_unknown_fields(&self.others);
+        context.record_unknown_fields(&self.unknown_names);
 
         let uses_result = self.used_result(is_json, is_whole).is_some();
         let is_used = |name| match name {
@@ -247,7 +248,8 @@ pub(super) fn to_item(
         }
     }
 
-    let is_whole = is_json && *context.are_whole.get_or_insert_with(|| whole::is_whole(fields));
+    let is_whole =
+        is_json && *context.is_operation_per_line.get_or_insert_with(|| whole::is_whole(fields));
     fields.record_ignored(is_json, is_whole, context);
     if is_whole {
         return whole::to_item(cursor, fields, line, process, is_transaction, context);
@@ -305,13 +307,13 @@ fn process_of(
     process: &Node<'_>,
     context: &mut Context,
 ) -> Result<ProcessId, Error> {
-    let number = process.natural().or_else(|| process.name()?.parse().ok());
+    let number = process.unsigned().or_else(|| process.name()?.parse().ok());
     match (number, process.name()) {
         // If only one name preceded the first number, report the name as the mistake.
         (Some(_), _) if !context.clients.is_empty() => match context.clients.as_slice() {
             [name] => {
                 let expected =
-                    "a process number from 0, as in later events (or a name in each event)";
+                    "a non-negative process number, as in later events (or a name in each event)";
                 Err(cursor::error(context.first_client, expected, format!("{name:?}")))
             }
             _ => Err(cursor.error(process.offset, "the name of a client, as before")),
@@ -326,7 +328,7 @@ fn process_of(
             }
             Ok(ProcessId(context.client(name)))
         }
-        _ => Err(cursor.error(process.offset, "a process number from 0")),
+        _ => Err(cursor.error(process.offset, "a non-negative process number")),
     }
 }
 
@@ -407,7 +409,7 @@ fn stage_fault(cursor: &Cursor<'_>, fields: &Fields<'_>, line: u64, context: &mu
     }
 }
 
-/// A value for display: a name without quotes, and nothing for nil.
+/// Formats a value for display. Names are unquoted, and nil is the empty string.
 fn text_of(cursor: &Cursor<'_>, node: &Node<'_>, texts: &mut StringCache) -> String {
     match (node.name(), &node.tree) {
         (Some(name), _) => name.into(),

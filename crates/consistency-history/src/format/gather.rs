@@ -21,7 +21,7 @@ use crate::{
 };
 
 #[derive(Debug)]
-struct Open {
+struct OpenTransaction {
     id: OperationId,
     line: u64,
     process: ProcessId,
@@ -34,9 +34,9 @@ pub(super) struct Assembler {
     /// Whether a wrong number of steps is an [`Error::StepsDiffer`].
     counts_steps: bool,
     builder: Builder,
-    open: IndexedMap<ProcessId, Open>,
-    unnamed: Option<Open>,
-    unnamed_count: u64,
+    open: IndexedMap<ProcessId, OpenTransaction>,
+    anonymous: Option<OpenTransaction>,
+    anonymous_count: u64,
     position: u64,
     clock: TimestampCheck,
     /// Whether the first event was a completion without a call.
@@ -51,8 +51,8 @@ impl Assembler {
             counts_steps,
             builder: Builder::new(),
             open: IndexedMap::new(),
-            unnamed: None,
-            unnamed_count: 0,
+            anonymous: None,
+            anonymous_count: 0,
             position: 0,
             clock: TimestampCheck::default(),
             has_no_calls: false,
@@ -75,7 +75,7 @@ impl Assembler {
 
         let open = match event.process {
             Some(process) => self.open.remove(&process),
-            None => self.unnamed.take(),
+            None => self.anonymous.take(),
         };
         let Some(open) = open else {
             return self.without_call(event, at);
@@ -111,7 +111,7 @@ impl Assembler {
             return Ok(());
         }
 
-        let process = event.process.unwrap_or(ProcessId(self.unnamed_count));
+        let process = event.process.unwrap_or(ProcessId(self.anonymous_count));
         self.has_no_calls |= self.builder.is_empty();
         if !self.has_no_calls {
             let line = event.line;
@@ -119,7 +119,7 @@ impl Assembler {
         }
 
         if event.process.is_none() {
-            self.unnamed_count = self.unnamed_count.saturating_add(1);
+            self.anonymous_count = self.anonymous_count.saturating_add(1);
         }
         let call =
             Moment { position: self.last.insert(process, at.position).unwrap_or(0), time_ns: None };
@@ -142,7 +142,7 @@ impl Assembler {
 
         let before = match event.process {
             Some(process) => self.open.get(&process),
-            None => self.unnamed.as_ref(),
+            None => self.anonymous.as_ref(),
         };
         if let Some(before) = before {
             return Err(Error::ProcessBusy {
@@ -152,15 +152,20 @@ impl Assembler {
             });
         }
 
-        let process = event.process.unwrap_or(ProcessId(self.unnamed_count));
+        let process = event.process.unwrap_or(ProcessId(self.anonymous_count));
         let id = self.builder.invoke(process, at);
         self.builder.record_line(event.line);
-        let open = Open { id, line: event.line, process, plan: event.steps.unwrap_or_default() };
+        let open = OpenTransaction {
+            id,
+            line: event.line,
+            process,
+            plan: event.steps.unwrap_or_default(),
+        };
         match event.process {
             Some(process) => drop(self.open.insert(process, open)),
             None => {
-                self.unnamed = Some(open);
-                self.unnamed_count = self.unnamed_count.saturating_add(1);
+                self.anonymous = Some(open);
+                self.anonymous_count = self.anonymous_count.saturating_add(1);
             }
         }
         Ok(())
@@ -171,7 +176,7 @@ impl Assembler {
             self.clock.needs_sorting(layout).map_err(|line| Error::TimeFalls { line })?;
 
         let open = core::mem::take(&mut self.open).into_values();
-        for open in open.chain(self.unnamed.take()) {
+        for open in open.chain(self.anonymous.take()) {
             let ending = Ending::Indeterminate;
             self.builder.complete(open.id, ending, None, open.plan)?;
         }

@@ -18,7 +18,7 @@ pub(super) enum Item {
     Nothing,
     /// An event or a line that is skipped and counted.
     Skipped,
-    /// An event of a single operation, with its line and its marks.
+    /// An event of a single operation, with its line and its flags.
     Event(u64, Event, Marks),
     /// An event of a transaction.
     TransactionEvent(TransactionEvent),

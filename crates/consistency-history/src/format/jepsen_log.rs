@@ -124,7 +124,7 @@ pub(super) fn line(
         Some(head) if head.has_process() => event(cursor, head, context)?,
         Some(head) if head.is_tabbed => {
             let offset = cursor.offset().saturating_add(head.process_offset);
-            return Err(cursor.error(offset, "a process number from 0"));
+            return Err(cursor.error(offset, "a non-negative process number"));
         }
         _ if text.trim().is_empty() => Item::Nothing,
         _ => Item::Skipped,

@@ -24,7 +24,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    /// The text between two events, if another one may follow.
+    /// The separator between events, or `None` if no event can follow.
     pub(super) const fn separator(&self) -> Option<Separator> {
         match self {
             Self { is_closed: true, .. } | Self { has_begun: false, .. } => None,

@@ -28,7 +28,7 @@ pub(super) enum Tree<'a> {
     Int(i64),
     /// An integer that fits only in an unsigned 64-bit type. It is valid as a process or a
     /// timestamp.
-    Natural(u64),
+    Unsigned(u64),
     /// A number that is not a 64-bit integer, a character, or a bare symbol. Only skipped fields
     /// may contain it.
     Opaque,
@@ -89,7 +89,8 @@ impl Node<'_> {
                 }
                 _ => map(cursor, texts, entries.iter().map(|(key, value)| (key, value)))?,
             },
-            Tree::Natural(_) | Tree::Opaque => match integral(cursor.word_at(self.offset)) {
+            Tree::Unsigned(_) | Tree::Opaque => match float_as_integer(cursor.word_at(self.offset))
+            {
                 Some(number) => Value::Int(number),
                 None => return Err(cursor.error(self.offset, expected)),
             },
@@ -123,10 +124,10 @@ impl Node<'_> {
     }
 
     /// This node as a non-negative integer.
-    pub(super) fn natural(&self) -> Option<u64> {
+    pub(super) fn unsigned(&self) -> Option<u64> {
         match self.tree {
             Tree::Int(number) => u64::try_from(number).ok(),
-            Tree::Natural(number) => Some(number),
+            Tree::Unsigned(number) => Some(number),
             _ => None,
         }
     }
@@ -176,7 +177,7 @@ impl Node<'_> {
     }
 }
 
-/// The map of these entries. Each key may occur once.
+/// Builds a map from these entries. Duplicate keys are an error.
 fn map<'n, 'a: 'n>(
     cursor: &Cursor<'_>,
     texts: &mut StringCache,
@@ -203,7 +204,7 @@ pub(super) struct StringCache {
 
 /// Longer strings rarely repeat.
 const SHARED_BYTES_MAX: usize = 64;
-const SEEN_BITS: u32 = 10;
+const SLOT_BITS: u32 = 10;
 
 impl StringCache {
     pub(super) fn value(&mut self, text: &str) -> Value {
@@ -216,7 +217,7 @@ impl StringCache {
         }
 
         if self.seen.is_empty() {
-            self.seen.resize(1 << SEEN_BITS, None);
+            self.seen.resize(1 << SLOT_BITS, None);
         }
 
         let slot = slot_of(text.as_bytes());
@@ -240,7 +241,7 @@ fn slot_of(bytes: &[u8]) -> usize {
         .wrapping_add(word(last))
         .wrapping_add(bytes.len() as u64)
         .wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    (mixed >> (64 - SEEN_BITS)) as usize
+    (mixed >> (64 - SLOT_BITS)) as usize
 }
 
 fn read_hex(hex: &str) -> Option<Value> {
@@ -257,16 +258,16 @@ fn read_hex(hex: &str) -> Option<Value> {
     Some(Value::from_bytes(&bytes?))
 }
 
-/// The number with these digits: a 64-bit integer, or opaque.
+/// Parses a number. One that is not a 64-bit integer becomes [`Tree::Opaque`].
 pub(super) fn number(digits: &str) -> Tree<'static> {
     if let Ok(number) = digits.parse() {
         return Tree::Int(number);
     }
-    digits.parse().map_or(Tree::Opaque, Tree::Natural)
+    digits.parse().map_or(Tree::Opaque, Tree::Unsigned)
 }
 
 /// The integer that a float such as `1.0` stands for, if no other integer rounds to the same float.
-fn integral(word: &str) -> Option<i64> {
+fn float_as_integer(word: &str) -> Option<i64> {
     let (integer_part, fraction) = word.split_once('.')?;
     let is_zero = !fraction.is_empty() && fraction.bytes().all(|digit| digit == b'0');
     integer_part.parse().ok().filter(|number: &i64| is_zero && number.unsigned_abs() < 1 << 53)

@@ -22,16 +22,16 @@ pub(super) fn line(cursor: &mut Cursor<'_>) -> Result<Item, Error> {
     cursor.bump();
 
     cursor.expect(b'(', "(")?;
-    let key = natural(cursor, "a key, a non-negative integer")?;
+    let key = unsigned(cursor, "a key, a non-negative integer")?;
     cursor.expect(b',', ",")?;
-    let value = natural(cursor, "a value, a non-negative integer")?;
+    let value = unsigned(cursor, "a value, a non-negative integer")?;
     cursor.expect(b',', ",")?;
-    let session = natural(cursor, "a session, a non-negative integer")?;
+    let session = unsigned(cursor, "a session, a non-negative integer")?;
     cursor.expect(b',', ",")?;
     let transaction = if cursor.peek() == Some(b'-') {
         aborted(cursor)?
     } else {
-        natural(cursor, "a transaction, an integer of at least -1")?
+        unsigned(cursor, "a transaction, an integer of at least -1")?
     };
     cursor.expect(b')', ")")?;
 
@@ -61,7 +61,7 @@ fn aborted(cursor: &mut Cursor<'_>) -> Result<i64, Error> {
     }
 }
 
-fn natural(cursor: &mut Cursor<'_>, expected: &'static str) -> Result<i64, Error> {
+fn unsigned(cursor: &mut Cursor<'_>, expected: &'static str) -> Result<i64, Error> {
     let start = cursor.offset();
     let digits = cursor.take_while(|byte| byte.is_ascii_digit());
     digits.parse().map_err(|_| cursor.error(start, expected))

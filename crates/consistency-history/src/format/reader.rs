@@ -242,7 +242,7 @@ impl RecordedReader {
     /// Whether each line is a whole operation, with its start and its end.
     #[must_use]
     pub fn has_whole_operations(&self) -> bool {
-        self.chunks.state.context.are_whole == Some(true)
+        self.chunks.state.context.is_operation_per_line == Some(true)
     }
 
     /// Orders events by line and ignores their timestamps. Use it if the clocks of the clients are
@@ -332,19 +332,19 @@ struct Chunks {
     state: State,
     buffer: Vec<u8>,
     /// The remaining retry budget, in bytes.
-    credit: usize,
+    retry_budget: usize,
     failure: Option<Error>,
 }
 
 impl Chunks {
     fn new(format: Format) -> Self {
-        Self { state: State::new(format), buffer: Vec::new(), credit: 0, failure: None }
+        Self { state: State::new(format), buffer: Vec::new(), retry_budget: 0, failure: None }
     }
 
     fn feed(&mut self, bytes: &[u8], sink: &mut dyn Sink) -> Result<(), Error> {
         for chunk in bytes.chunks(CHUNK_BYTES) {
             let earned = chunk.len().saturating_mul(RETRY_FACTOR);
-            self.credit = self.credit.saturating_add(earned);
+            self.retry_budget = self.retry_budget.saturating_add(earned);
 
             // The incomplete element usually ends with its line. The rest of the chunk can then be
             // parsed without copying.
@@ -363,7 +363,7 @@ impl Chunks {
                 let used = self.run(rest, false, sink)?;
                 let unused = rest.get(used..).unwrap_or_default();
                 self.buffer.extend_from_slice(unused);
-                self.credit = self.credit.saturating_sub(unused.len());
+                self.retry_budget = self.retry_budget.saturating_sub(unused.len());
                 continue;
             }
 
@@ -372,7 +372,7 @@ impl Chunks {
             self.buffer.extend_from_slice(rest);
             let waiting = self.buffer.len().saturating_sub(rest.len());
             let is_long = waiting > EAGER_BYTES && waiting <= self.state.element_bytes_max;
-            if !is_long || self.credit >= waiting {
+            if !is_long || self.retry_budget >= waiting {
                 self.advance(false, sink)?;
             }
         }
@@ -389,7 +389,7 @@ impl Chunks {
         let used = self.run(&buffer, is_last, sink)?;
         self.buffer = buffer;
         self.buffer.drain(..used.min(self.buffer.len()));
-        self.credit = self.credit.saturating_sub(self.buffer.len());
+        self.retry_budget = self.retry_budget.saturating_sub(self.buffer.len());
         Ok(())
     }
 
@@ -423,7 +423,7 @@ struct State {
     longest_element: usize,
 }
 
-/// The state that an unsuccessful attempt must leave unchanged.
+/// The parser state that is rolled back when an element turns out to be incomplete.
 #[derive(Clone, Copy, Debug, Default)]
 struct Progress {
     last_index: Option<i64>,
@@ -450,7 +450,7 @@ impl State {
     }
 
     const fn summary(&self) -> FileSummary {
-        let layout = match self.context.are_whole {
+        let layout = match self.context.is_operation_per_line {
             _ if self.is_in_order => Layout::Indexed,
             Some(true) => Layout::WholeOperations,
             _ if self.progress.last_index.is_some() => Layout::Indexed,
@@ -595,8 +595,8 @@ impl State {
     }
 }
 
-/// The valid text at the start of these bytes, and the first invalid byte after it. A character
-/// that may only be incomplete is left for later.
+/// Returns the longest valid UTF-8 prefix, and a description of the first invalid byte. A character
+/// that is cut off by the end of the chunk is not an error.
 fn valid(bytes: &[u8], is_last: bool) -> (&str, Option<String>) {
     let error = match core::str::from_utf8(bytes) {
         Ok(text) => return (text, None),

@@ -182,7 +182,7 @@ impl Collector {
             {
                 let is_bare = part.kind == EventKind::Ok && part.steps.is_none();
                 let kind = if is_bare { EventKind::Info } else { part.kind };
-                let marks = if is_bare { Marks::BARE } else { Marks::NONE };
+                let marks = if is_bare { Marks::NO_VALUE } else { Marks::NONE };
                 events.push(part.line, Event { kind, ..completion_of(&part) }, marks)
             }
             (Self::Operations(..), Item::TransactionEvent(part)) => {
@@ -244,7 +244,7 @@ fn completion_of(part: &TransactionEvent) -> Event {
 /// or an empty transaction.
 fn without_steps(line: u64, event: &Event, marks: Marks) -> Result<TransactionEvent, Error> {
     let is_empty = event.value == Value::list([]);
-    let is_bare = marks.contains(Marks::BARE);
+    let is_bare = marks.contains(Marks::NO_VALUE);
     if !is_empty && !is_bare && !matches!(event.kind, EventKind::Fail | EventKind::Info) {
         return Err(Error::NotTransaction { line });
     }

@@ -118,7 +118,7 @@ impl<'a> Scanner<'a> {
         self.is_at_end_of_value().then_some(number)
     }
 
-    /// Whether the next byte ends a number or a word in both notations.
+    /// Whether the next byte ends a number or a word in both JSON and EDN.
     #[inline]
     fn is_at_end_of_value(&self) -> bool {
         matches!(self.peek(), Some(b',' | b'}' | b']' | b' '))

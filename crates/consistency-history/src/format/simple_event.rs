@@ -9,7 +9,7 @@ use crate::{
     Error, Event, EventKind, ProcessId, Value,
     history::{
         Marks,
-        table::{Draft, EventTable},
+        table::{EncodedEvent, EventTable},
     },
 };
 
@@ -73,7 +73,7 @@ impl<'a> SimpleEvent<'a> {
     /// As [`EventTable::push`].
     #[inline]
     pub(super) fn add_to(&self, table: &mut EventTable) -> Result<(), Error> {
-        let draft = Draft {
+        let encoded = EncodedEvent {
             process: self.process,
             kind: self.kind,
             function: table.function_named(self.function),
@@ -88,9 +88,9 @@ impl<'a> SimpleEvent<'a> {
             time_ns: self.time_ns,
         };
 
-        table.push_draft(self.line, draft)?;
+        table.push_encoded(self.line, encoded)?;
         if self.is_bare() {
-            table.mark_last(Marks::BARE);
+            table.mark_last(Marks::NO_VALUE);
         }
         Ok(())
     }

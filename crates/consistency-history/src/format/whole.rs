@@ -35,20 +35,20 @@ pub(super) fn to_item(
 ) -> Result<Item, Error> {
     let (Some(start), Some(end)) = (&fields.start, &fields.end) else {
         return Err(
-            fields.missing(cursor, "an operation with a start and an end, as the first one")
+            fields.missing(cursor, "an operation with a start and an end, like the first one")
         );
     };
-    let Some(called) = time_ns(cursor, start, context)? else {
-        return Err(cursor.error(start.offset, "the time of the call"));
+    let Some(start_ns) = time_ns(cursor, start, context)? else {
+        return Err(cursor.error(start.offset, "a start time"));
     };
-    let ended = time_ns(cursor, end, context)?;
-    if ended.is_some_and(|ended| ended < called) {
+    let end_ns = time_ns(cursor, end, context)?;
+    if end_ns.is_some_and(|end_ns| end_ns < start_ns) {
         return Err(cursor.error(end.offset, "an end that is not before the start"));
     }
 
     let has_error = fields.error.as_ref().is_some_and(|error| !matches!(error.tree, Tree::Nil));
     let kind = match &fields.kind {
-        None if ended.is_none() || has_error => EventKind::Info,
+        None if end_ns.is_none() || has_error => EventKind::Info,
         None => EventKind::Ok,
         Some(kind) => {
             let named = kind.name().and_then(EventKind::from_name);
@@ -60,11 +60,11 @@ pub(super) fn to_item(
     };
 
     // An operation without an end time stays open until the end of the file.
-    let ended = match (ended, kind) {
+    let end_ns = match (end_ns, kind) {
         (None, EventKind::Ok | EventKind::Fail) => {
-            return Err(cursor.error(end.offset, "the time of the end"));
+            return Err(cursor.error(end.offset, "an end time"));
         }
-        (ended, _) => ended.unwrap_or(called),
+        (end_ns, _) => end_ns.unwrap_or(start_ns),
     };
 
     let result = fields.used_result(true, true);
@@ -83,8 +83,8 @@ pub(super) fn to_item(
                 time_ns: Some(time_ns),
             }))
         };
-        let call = part(EventKind::Invoke, called, context)?;
-        return Ok(Item::Both(Box::new([call, part(kind, ended, context)?])));
+        let call = part(EventKind::Invoke, start_ns, context)?;
+        return Ok(Item::Both(Box::new([call, part(kind, end_ns, context)?])));
     }
 
     let Some(name) = fields.function.as_ref().and_then(Node::name) else {
@@ -115,9 +115,9 @@ pub(super) fn to_item(
         key,
         value: argument,
         error: None,
-        time_ns: Some(called),
+        time_ns: Some(start_ns),
     };
-    let end = Event { kind, value: output, error, time_ns: Some(ended), ..call.clone() };
+    let end = Event { kind, value: output, error, time_ns: Some(end_ns), ..call.clone() };
     let end = Item::event(line, end, has_value, fields.is_final());
     Ok(Item::Both(Box::new([Item::event(line, call, true, false), end])))
 }
@@ -135,7 +135,7 @@ pub(super) fn time_ns(
     }
 
     let invalid = || cursor.error(node.offset, "nanoseconds, a non-negative integer");
-    let (time_ns, is_in_seconds) = match (node.natural(), &node.tree) {
+    let (time_ns, is_in_seconds) = match (node.unsigned(), &node.tree) {
         (Some(nanoseconds), _) => (nanoseconds, false),
         (None, Tree::Opaque) => (seconds(cursor.word_at(node.offset)).ok_or_else(invalid)?, true),
         (None, Tree::Text(text)) => match text.parse() {
@@ -148,7 +148,7 @@ pub(super) fn time_ns(
     match context.is_in_seconds {
         Some(known) if known != is_in_seconds && time_ns != 0 => Err(cursor.error(
             node.offset,
-            "a time in the unit of the others: all have a decimal point, or none",
+            "a time in the same unit as the others: either all have a decimal point, or none",
         )),
         None if time_ns != 0 => {
             context.is_in_seconds = Some(is_in_seconds);

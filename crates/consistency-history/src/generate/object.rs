@@ -65,9 +65,9 @@ impl ValueSource {
         i64::try_from(below).unwrap_or(0).saturating_add(1)
     }
 
-    /// A distance from 1 to [`NEAR`]. Small ones are more frequent.
+    /// A distance from 1 to [`DISTANCE_MAX`]. Small ones are more frequent.
     fn step_back(rng: &mut Rng) -> i64 {
-        let width = rng.below(NEAR).saturating_add(1);
+        let width = rng.below(DISTANCE_MAX).saturating_add(1);
         i64::try_from(rng.below(width)).unwrap_or(0).saturating_add(1)
     }
 
@@ -79,7 +79,7 @@ impl ValueSource {
 }
 
 /// The largest distance between values of concurrent operations.
-const NEAR: usize = 8;
+const DISTANCE_MAX: usize = 8;
 
 #[derive(Default)]
 pub(super) struct RegisterObject {
@@ -141,8 +141,8 @@ impl Object for SetObject {
     fn next_input(&mut self, rng: &mut Rng, settings: &Settings) -> SetInput {
         match rng.below(4) {
             0 => SetInput::add(self.source.next(rng, settings)),
-            1 => SetInput::remove(self.source.recent(rng, NEAR)),
-            _ => SetInput::contains(self.source.recent(rng, NEAR)),
+            1 => SetInput::remove(self.source.recent(rng, DISTANCE_MAX)),
+            _ => SetInput::contains(self.source.recent(rng, DISTANCE_MAX)),
         }
     }
 

@@ -153,12 +153,13 @@ impl History {
     }
 }
 
-/// The equal timestamps of a history of whole operations.
+/// Records the events that share a timestamp (a *tick*), in a history with one operation per line.
 #[derive(Default)]
 struct Ticks {
     /// The timestamps with events of several processes.
     shared: BTreeSet<Option<u64>>,
-    /// By timestamp, the first process with a tie between a drain and another operation.
+    /// For each timestamp, the first process that has a *tie* there between a drain and another
+    /// operation: one completes at the timestamp at which the other is invoked.
     drainers: BTreeMap<Option<u64>, ProcessId>,
 }
 
@@ -188,9 +189,10 @@ impl Ticks {
 
     /// The positions of the expanded events, each of which replaces an event of `history`.
     ///
-    /// Takes on separate processes form no ties, so only positions can preserve their client's
-    /// order. Positions can do that for one process per tick: its events lie between the
-    /// invocations and the completions of all other processes.
+    /// If the takes of a drain are assigned to separate processes, program order no longer relates
+    /// them to their client's other operations, so the positions must. This works for one process
+    /// per tick: its events are placed after the invocations and before the completions of all
+    /// other processes.
     fn positions(&self, history: &History, ranked: &[RankedEvent]) -> Positions {
         let mut indices: Vec<usize> = ranked.iter().map(|(index, ..)| *index as usize).collect();
         indices.sort_unstable();

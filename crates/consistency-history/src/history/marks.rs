@@ -3,7 +3,7 @@
 //! | mark | in the file | effect |
 //! |---|---|---|
 //! | [`Marks::FINAL`] | `final?` is true | the system was given time to settle before this operation |
-//! | [`Marks::BARE`] | an `ok` without a value | if the function is called for its result, the event becomes an `info` |
+//! | [`Marks::NO_VALUE`] | an `ok` without a value | if the function is called for its result, the event becomes an `info` |
 //!
 //! A value of nil is a recorded result. Only a missing value is unknown.
 
@@ -21,7 +21,7 @@ pub(crate) struct Marks(pub(super) u32);
 impl Marks {
     pub(crate) const NONE: Self = Self(0);
     pub(crate) const FINAL: Self = Self(1);
-    pub(crate) const BARE: Self = Self(2);
+    pub(crate) const NO_VALUE: Self = Self(2);
     pub(super) const ALL: Self = Self(3);
 
     /// Computes the marks of a parsed event. An `ok` whose result is missing becomes an `info`.
@@ -30,7 +30,7 @@ impl Marks {
         if is_bare && has_result(event.function.name()) {
             event.kind = EventKind::Info;
         }
-        Self(if is_bare { Self::BARE.0 } else { 0 } | if is_final { Self::FINAL.0 } else { 0 })
+        Self(if is_bare { Self::NO_VALUE.0 } else { 0 } | if is_final { Self::FINAL.0 } else { 0 })
     }
 
     pub(crate) const fn contains(self, mark: Self) -> bool {
@@ -129,7 +129,7 @@ impl History {
         let table = &self.table;
         let oks = || (0..table.len()).filter(|index| table.kind(*index) == Some(EventKind::Ok));
         let mut bare: Vec<usize> =
-            oks().filter(|index| table.marks(*index).contains(Marks::BARE)).collect();
+            oks().filter(|index| table.marks(*index).contains(Marks::NO_VALUE)).collect();
         if bare.is_empty() {
             return;
         }
@@ -144,7 +144,7 @@ impl History {
         });
 
         for index in bare {
-            self.table.leave_open(index);
+            self.table.mark_indeterminate(index);
         }
         self.event_cache = OnceBox::new();
     }
@@ -168,8 +168,8 @@ impl History {
                 && self.table.kind(index) == Some(EventKind::Ok)
                 && self.table.function_of(index).is_some_and(Function::has_result)
             {
-                self.table.leave_open(index);
-                self.table.mark(index, Marks::BARE);
+                self.table.mark_indeterminate(index);
+                self.table.mark(index, Marks::NO_VALUE);
             }
         }
         self.event_cache = OnceBox::new();
@@ -180,7 +180,7 @@ impl History {
         let has_polls =
             || self.table.function_of(end).is_some_and(|it| matches!(it.name(), "poll" | "txn"));
         match self.table.kind(end) {
-            Some(EventKind::Info) => self.table.marks(end).contains(Marks::BARE),
+            Some(EventKind::Info) => self.table.marks(end).contains(Marks::NO_VALUE),
             Some(EventKind::Ok) if has_polls() => {
                 self.table.event(end).is_some_and(|event| has_bare_poll(&event.value))
             }

@@ -1,9 +1,9 @@
 //! The positions of events that are ordered by timestamp.
 //!
-//! A *tick* is the set of events with one timestamp. Within it, the operations of different
-//! processes are concurrent. In concatenated logs of separate events, so are those of one process:
-//! all invocations precede all completions. With whole operations, each process keeps its own
-//! order, and a tick has three sections:
+//! A *tick* is the set of events with one timestamp. Within a tick, the operations of different
+//! processes are concurrent. In concatenated event logs, the operations of one process are
+//! concurrent too: all invocations precede all completions. In a file with one operation per line,
+//! each process keeps its program order, and a tick has three sections:
 //!
 //! 1. the first event of each process, if that is an invocation;
 //! 2. the *ties*: a completion, and the next invocation of the same process;
@@ -23,7 +23,7 @@ use crate::order::{Arrange, set_of};
 
 /// An event with a timestamp.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Timed {
+pub(crate) struct TimedEvent {
     pub(crate) time_ns: u64,
     pub(crate) process: ProcessId,
     /// Its index in the file.
@@ -54,7 +54,7 @@ pub(super) enum Section {
 impl Positions {
     /// Sorts the events of a file, so that those of each process are in their own order. The result
     /// refers to them by their new indices. O(n log n).
-    pub(crate) fn sort(timed: &mut [Timed], layout: Layout) -> Self {
+    pub(crate) fn sort(timed: &mut [TimedEvent], layout: Layout) -> Self {
         timed.sort_unstable_by_key(|event| (event.time_ns, event.process, event.number));
 
         let mut events: Vec<u32> = Vec::with_capacity(timed.len());
@@ -108,16 +108,17 @@ impl Positions {
 
 /// Sorts a tick, which is grouped by process, into the order of the file. Returns the indices of
 /// the completions that another event of their process follows.
-fn sort_logs(tick: &mut [Timed]) -> impl Iterator<Item = u32> {
+fn sort_logs(tick: &mut [TimedEvent]) -> impl Iterator<Item = u32> {
     let pairs = tick.windows(2).filter(|pair| pair[0].is_end && pair[0].process == pair[1].process);
     let followed = set_of(pairs.map(|pair| pair[0].number));
     tick.arrange_by_key(|event| event.number);
     (0..).zip(tick).filter_map(move |(index, it)| followed.contains(&it.number).then_some(index))
 }
 
-/// Sorts a tick, which is grouped by process, into its sections. They keep the order of the file,
-/// which is often the true one and so guides a search. Returns the number of processes with ties.
-fn sort_tick(tick: &mut [Timed]) -> usize {
+/// Sorts a tick, which is grouped by process, into its sections. Each section stays in file order,
+/// which is often the real order and so is a good first guess for the search. Returns the number of
+/// processes with ties.
+fn sort_tick(tick: &mut [TimedEvent]) -> usize {
     let mut sorted = Vec::with_capacity(tick.len());
     let mut tied_count = 0;
     for own in tick.chunk_by_mut(|one, other| one.process == other.process) {
@@ -156,14 +157,14 @@ mod tests {
 
     /// The numbers of the events of one tick, by position. An event is a process and `is_end`.
     fn by_position(events: &[(u64, bool)]) -> Vec<u32> {
-        let timed = (0..).zip(events).map(|(number, &(process, is_end))| Timed {
+        let timed = (0..).zip(events).map(|(number, &(process, is_end))| TimedEvent {
             time_ns: 5,
             process: ProcessId(process),
             number,
             is_end,
             spans_ticks: false,
         });
-        let mut timed: Vec<Timed> = timed.collect();
+        let mut timed: Vec<TimedEvent> = timed.collect();
         let positions = Positions::sort(&mut timed, Layout::WholeOperations);
         positions.events.iter().map(|event| timed[*event as usize].number).collect()
     }

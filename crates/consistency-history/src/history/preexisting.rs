@@ -113,7 +113,8 @@ impl History {
                     if takes_no_argument(&event.function)
                         && !matches!(event.value, Value::Nil | Value::List(_)) =>
                 {
-                    // In a tie, a later put of the same process has an earlier position.
+                    // At equal timestamps, a later put of the same process can have an earlier
+                    // position.
                     let are_later =
                         |it: &Puts| it.process == Some(event.process) && it.first > index;
                     if puts.get(&(event.key, event.value)).is_none_or(are_later) {

@@ -307,7 +307,7 @@ impl History {
     }
 
     /// Whether each process keeps its own order at equal timestamps, even where the positions of
-    /// its operations overlap. That is the rule for whole operations.
+    /// its operations overlap. This applies to files with one operation per line.
     #[doc(hidden)]
     pub fn keeps_ties(&self) -> bool {
         self.sorted.as_ref().is_some_and(|sorted| sorted.layout == Layout::WholeOperations)
@@ -376,7 +376,8 @@ impl History {
     }
 
     fn moment(&self, index: usize, event: &Event) -> Moment {
-        // Checkers see only operations, and would mistake equal timestamps for a tie.
+        // Checkers see only operations, and would assume that two operations of a process with
+        // equal timestamps ran one after the other.
         let overlaps = self.sorted.as_ref().is_some_and(|it| it.overlaps_next_call(index));
         let time_ns = event.time_ns.map(|time_ns| time_ns.saturating_add(overlaps.into()));
         Moment { position: self.position(index), time_ns }

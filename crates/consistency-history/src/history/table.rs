@@ -15,7 +15,7 @@ use crate::{Error, Event, EventKind, Function, ProcessId, Value};
 
 #[derive(Clone, Copy, Debug)]
 struct Row {
-    /// [`WIDE`] for a number that needs more bits.
+    /// The process ID, or [`WIDE`] if it needs more bits and is stored in the side table.
     process: u32,
     /// From the lowest bit: the kind (2), whether it has a time (1), whether it has an error (1),
     /// the marks (2), the function (26).
@@ -56,9 +56,9 @@ pub(crate) struct EventTable {
     wide: Vec<(u32, ProcessId)>,
 }
 
-/// An event whose key and value are in the table.
+/// An event whose key and value are already encoded.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Draft {
+pub(crate) struct EncodedEvent {
     pub(crate) process: ProcessId,
     pub(crate) kind: EventKind,
     /// A number returned by [`EventTable::function`] or [`EventTable::function_named`].
@@ -92,7 +92,7 @@ impl EventTable {
             self.errors.push((self.rows.len() as u32, error));
         }
 
-        let draft = Draft {
+        let encoded = EncodedEvent {
             process: event.process,
             kind: event.kind,
             function: self.function(event.function),
@@ -100,7 +100,7 @@ impl EventTable {
             value: self.values.add(event.value),
             time_ns: event.time_ns,
         };
-        self.push_draft(line, draft)?;
+        self.push_encoded(line, encoded)?;
 
         if error != Code::NIL
             && let Some(row) = self.rows.last_mut()
@@ -115,30 +115,30 @@ impl EventTable {
     /// # Errors
     /// [`Error::TooManyEvents`], with this line.
     #[inline(always)]
-    pub(crate) fn push_draft(&mut self, line: u64, draft: Draft) -> Result<(), Error> {
+    pub(crate) fn push_encoded(&mut self, line: u64, encoded: EncodedEvent) -> Result<(), Error> {
         let index = self.rows.len();
         if index >= ROWS_MAX || self.values.is_full() || self.functions.len() > FUNCTIONS_MAX {
             return Err(Error::TooManyEvents { line });
         }
 
-        let process = u32::try_from(draft.process.0).unwrap_or(WIDE);
+        let process = u32::try_from(encoded.process.0).unwrap_or(WIDE);
         if process == WIDE {
-            self.wide.push((index as u32, draft.process));
+            self.wide.push((index as u32, encoded.process));
         }
 
-        let has_time = if draft.time_ns.is_some() { HAS_TIME } else { 0 };
+        let has_time = if encoded.time_ns.is_some() { HAS_TIME } else { 0 };
         if has_time != 0 && self.times.is_empty() {
             self.times.resize(index, 0);
         }
         if has_time != 0 || !self.times.is_empty() {
-            self.times.push(draft.time_ns.unwrap_or(0));
+            self.times.push(encoded.time_ns.unwrap_or(0));
         }
 
         self.rows.push(Row {
             process,
-            head: draft.kind as u32 | has_time | draft.function << FUNCTION_SHIFT,
-            key: draft.key,
-            value: draft.value,
+            head: encoded.kind as u32 | has_time | encoded.function << FUNCTION_SHIFT,
+            key: encoded.key,
+            value: encoded.value,
         });
         Ok(())
     }
@@ -310,7 +310,7 @@ impl EventTable {
     }
 
     /// Makes the event at this index an `info`.
-    pub(crate) fn leave_open(&mut self, index: usize) {
+    pub(crate) fn mark_indeterminate(&mut self, index: usize) {
         if let Some(row) = self.rows.get_mut(index) {
             row.head = row.head & !0b11 | EventKind::Info as u32;
         }

@@ -1,16 +1,17 @@
 //! Ordering by timestamp, for whole operations and for the concatenated logs of several recorders.
 //!
-//! Whole operations are always sorted, because their lines cannot show which were concurrent. For
-//! separate events, file order is real-time order if they have an index, or if timestamps never
-//! decrease. Otherwise they are sorted too, and the file is rejected if one has no timestamp.
-//! [`positions`](super::positions) has the rule for equal timestamps.
+//! A *whole operation* has its start and end times on one line. Such files are always sorted,
+//! because line order cannot show which operations were concurrent. For separate events, file order
+//! is real-time order if they have an index, or if timestamps never decrease. Otherwise they are
+//! sorted too, and the file is rejected if an event has no timestamp. See
+//! [`positions`](super::positions) for the handling of equal timestamps.
 
 use alloc::vec::Vec;
 
 use super::{
     EventKind, History, Lines,
     calls::with_calls,
-    positions::{Positions, Timed},
+    positions::{Positions, TimedEvent},
     table::EventTable,
 };
 use crate::Error;
@@ -60,7 +61,7 @@ impl TimestampCheck {
 }
 
 impl History {
-    /// The history of the events of a file.
+    /// Builds a history from the events of a file, sorting them if necessary.
     pub(crate) fn from_file(
         table: EventTable,
         lines: Lines,
@@ -110,9 +111,9 @@ impl History {
             let partner = (layout == Layout::WholeOperations).then_some(index ^ 1);
             let spans_ticks = partner.is_some_and(|partner| table.time_ns(partner) != time_ns);
             let time_ns = time_ns.unwrap_or(0);
-            Timed { time_ns, process, number: index as u32, is_end, spans_ticks }
+            TimedEvent { time_ns, process, number: index as u32, is_end, spans_ticks }
         });
-        let mut timed: Vec<Timed> = timed.collect();
+        let mut timed: Vec<TimedEvent> = timed.collect();
         let positions = Positions::sort(&mut timed, layout);
         let indices: Vec<usize> = timed.iter().map(|event| event.number as usize).collect();
         drop(timed);

@@ -27,7 +27,7 @@ impl Code {
     pub(crate) const FALSE: Self = Self(1 << 2);
     pub(crate) const TRUE: Self = Self(2 << 2);
     /// The number of reserved codes: nil, false and true.
-    const FIXED: usize = 3;
+    const RESERVED: usize = 3;
     const PAIR: u32 = 0b10;
 
     pub(crate) const fn of_bool(value: bool) -> Self {
@@ -201,7 +201,7 @@ impl Values {
             Code::FALSE => Value::Bool(false),
             Code::TRUE => Value::Bool(true),
             _ => {
-                let value = self.values.get(code.index().wrapping_sub(Code::FIXED));
+                let value = self.values.get(code.index().wrapping_sub(Code::RESERVED));
                 value.cloned().unwrap_or_default()
             }
         }
@@ -251,12 +251,12 @@ impl Values {
     }
 
     fn is_text(&self, code: Code, text: &str) -> bool {
-        let value = self.values.get(code.index().wrapping_sub(Code::FIXED));
+        let value = self.values.get(code.index().wrapping_sub(Code::RESERVED));
         matches!(value, Some(Value::Text(known)) if **known == *text)
     }
 
     fn insert(&mut self, value: Value) -> Code {
-        let Some(code) = Code::of_index(self.values.len().saturating_add(Code::FIXED), 0) else {
+        let Some(code) = Code::of_index(self.values.len().saturating_add(Code::RESERVED), 0) else {
             self.is_full = true;
             return Code::NIL;
         };

@@ -102,8 +102,8 @@ impl Bank {
         Some((self.initial.range(..account).count(), *self.initial.get(account)?))
     }
 
-    /// The tally of a read. `None` if the read has the wrong accounts or total, or a forbidden
-    /// overdraft.
+    /// Converts the balances of a read to a [`Tally`]. Returns `None` if the read has the wrong
+    /// accounts or total, or a forbidden overdraft.
     fn tally_of_read(&self, balances: &[(Value, i64)]) -> Option<Tally> {
         let shown =
             map_of(balances.iter().map(|(account, balance)| (account, i128::from(*balance))));
@@ -232,7 +232,7 @@ impl Notation for Bank {
                 let (Some(source), Some(target), Some(Value::Int(amount @ 0..))) =
                     (part("from"), part("to"), part("amount"))
                 else {
-                    return Err("a map of from, to and an amount from 0");
+                    return Err("a map with from, to and a non-negative amount");
                 };
 
                 let (source, target) = (self.account(source), self.account(target));

@@ -155,7 +155,9 @@ impl Notation for Counter {
 
     fn read_ok(&self, input: &CounterInput, ok: &Event) -> Result<CounterOutput, &'static str> {
         match (input.call, &ok.value) {
-            (CounterCall::Add(_), Value::Bool(false)) => Err("no answer, or that it was added"),
+            (CounterCall::Add(_), Value::Bool(false)) => {
+                Err("no result, or an acknowledgement of the add")
+            }
             (CounterCall::Add(_), _) => Ok(CounterOutput::Done),
             (CounterCall::Read, Value::Int(number)) => Ok(CounterOutput::Value(*number)),
             (CounterCall::Read, _) => Err("an integer"),

@@ -42,11 +42,11 @@ pub enum InUse {
 
 /// The pre-existing values that may remain.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Earlier {
+enum Preexisting {
     /// None remain.
-    Gone,
+    Exhausted,
     /// Some may remain. For a priority queue, the value is their upper bound.
-    Left(Option<Value>),
+    Remaining(Option<Value>),
 }
 
 /// One possible state of an [`InUse`] object.
@@ -62,74 +62,81 @@ enum Earlier {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Held {
     /// The values inserted during the history.
-    own: Contents,
-    earlier: Earlier,
+    inserted: Contents,
+    preexisting: Preexisting,
     /// For an unordered queue, the number of indeterminate takes. Each may have removed one value.
-    unknown: usize,
+    indeterminate_takes: usize,
 }
 
 impl Held {
-    fn with(&self, own: Contents) -> Self {
-        Self { own, ..self.clone() }
+    fn with(&self, inserted: Contents) -> Self {
+        Self { inserted, ..self.clone() }
     }
 
-    fn without_earlier(&self, own: Contents) -> Self {
-        Self { own, earlier: Earlier::Gone, unknown: self.unknown }
+    fn without_preexisting(&self, inserted: Contents) -> Self {
+        Self {
+            inserted,
+            preexisting: Preexisting::Exhausted,
+            indeterminate_takes: self.indeterminate_takes,
+        }
     }
 }
 
 impl InUse {
-    fn put(self, own: &Contents, value: &Value) -> Contents {
+    fn put(self, inserted: &Contents, value: &Value) -> Contents {
         match self {
-            Self::Queue | Self::Stack => own.push_back(value),
-            Self::PriorityQueue | Self::UnorderedQueue => own.insert(value),
+            Self::Queue | Self::Stack => inserted.push_back(value),
+            Self::PriorityQueue | Self::UnorderedQueue => inserted.insert(value),
         }
     }
 
     /// Appends to `next` every state that can result from taking `value`.
     fn take(self, held: &Held, value: &Value, next: &mut Vec<Held>) {
-        let Held { own, earlier, .. } = held;
-        match (self, earlier) {
+        let Held { inserted, preexisting, .. } = held;
+        match (self, preexisting) {
             (Self::Queue, _) => {
                 // Values inserted during the history come after all pre-existing ones.
-                if own.front() == Some(value) {
-                    next.extend(own.pop_front().map(|own| held.without_earlier(own)));
+                if inserted.front() == Some(value) {
+                    next.extend(inserted.pop_front().map(|rest| held.without_preexisting(rest)));
                 }
-                if *earlier != Earlier::Gone {
+                if *preexisting != Preexisting::Exhausted {
                     next.push(held.clone());
                 }
             }
-            (Self::Stack, _) => match own.back() {
-                Some(top) if top == value => next.extend(own.pop_back().map(|own| held.with(own))),
-                None if *earlier != Earlier::Gone => next.push(held.clone()),
+            (Self::Stack, _) => match inserted.back() {
+                Some(top) if top == value => {
+                    next.extend(inserted.pop_back().map(|rest| held.with(rest)));
+                }
+                None if *preexisting != Preexisting::Exhausted => next.push(held.clone()),
                 _ => {}
             },
-            (Self::PriorityQueue, Earlier::Gone) => {
-                if own.back() == Some(value) {
-                    next.extend(own.remove(value).map(|own| held.with(own)));
+            (Self::PriorityQueue, Preexisting::Exhausted) => {
+                if inserted.back() == Some(value) {
+                    next.extend(inserted.remove(value).map(|rest| held.with(rest)));
                 }
             }
-            (Self::PriorityQueue, Earlier::Left(bound)) => {
+            (Self::PriorityQueue, Preexisting::Remaining(bound)) => {
                 // A remaining pre-existing value was present at every take, so it cannot exceed any
                 // value taken.
                 let is_below = bound.as_ref().is_none_or(|bound| value <= bound);
                 let new_bound = if is_below { value } else { bound.as_ref().unwrap_or(value) };
-                let earlier = Earlier::Left(Some(new_bound.clone()));
+                let preexisting = Preexisting::Remaining(Some(new_bound.clone()));
 
-                let own_left = (own.back() == Some(value)).then(|| own.remove(value)).flatten();
-                let is_greatest = own.back().is_none_or(|top| top <= value);
-                let same = (is_below && is_greatest).then(|| own.clone());
-                next.extend(own_left.into_iter().chain(same).map(|own| Held {
-                    own,
-                    earlier: earlier.clone(),
-                    unknown: held.unknown,
+                let own_left =
+                    (inserted.back() == Some(value)).then(|| inserted.remove(value)).flatten();
+                let is_greatest = inserted.back().is_none_or(|top| top <= value);
+                let same = (is_below && is_greatest).then(|| inserted.clone());
+                next.extend(own_left.into_iter().chain(same).map(|inserted| Held {
+                    inserted,
+                    preexisting: preexisting.clone(),
+                    indeterminate_takes: held.indeterminate_takes,
                 }));
             }
             // Prefer an inserted value to an equal pre-existing one: fewer values then remain to be
             // accounted for.
-            (Self::UnorderedQueue, _) => match own.remove(value) {
-                Some(own) => next.push(held.with(own)),
-                None if *earlier != Earlier::Gone => next.push(held.clone()),
+            (Self::UnorderedQueue, _) => match inserted.remove(value) {
+                Some(inserted) => next.push(held.with(inserted)),
+                None if *preexisting != Preexisting::Exhausted => next.push(held.clone()),
                 None => {}
             },
         }
@@ -137,21 +144,26 @@ impl InUse {
 
     /// Appends to `next` every state that can result from an indeterminate take.
     fn take_any(self, held: &Held, next: &mut Vec<Held>) {
-        let own = &held.own;
+        let inserted = &held.inserted;
         match self {
             Self::UnorderedQueue => {
-                next.push(Held { unknown: held.unknown.saturating_add(1), ..held.clone() });
+                next.push(Held {
+                    indeterminate_takes: held.indeterminate_takes.saturating_add(1),
+                    ..held.clone()
+                });
                 return;
             }
-            Self::Queue => next.extend(own.pop_front().map(|own| held.without_earlier(own))),
-            Self::Stack => next.extend(own.pop_back().map(|own| held.with(own))),
+            Self::Queue => {
+                next.extend(inserted.pop_front().map(|rest| held.without_preexisting(rest)));
+            }
+            Self::Stack => next.extend(inserted.pop_back().map(|rest| held.with(rest))),
             Self::PriorityQueue => {
-                let rest = own.back().and_then(|top| own.remove(top));
-                next.extend(rest.map(|own| held.with(own)));
+                let rest = inserted.back().and_then(|top| inserted.remove(top));
+                next.extend(rest.map(|rest| held.with(rest)));
             }
         }
 
-        if held.earlier != Earlier::Gone || own.is_empty() {
+        if held.preexisting != Preexisting::Exhausted || inserted.is_empty() {
             next.push(held.clone());
         }
     }
@@ -169,7 +181,11 @@ impl Model for InUse {
     }
 
     fn initial(&self, _: &Option<Value>) -> Vec<Held> {
-        vec![Held { own: Contents::new(), earlier: Earlier::Left(None), unknown: 0 }]
+        vec![Held {
+            inserted: Contents::new(),
+            preexisting: Preexisting::Remaining(None),
+            indeterminate_takes: 0,
+        }]
     }
 
     fn step(
@@ -182,15 +198,21 @@ impl Model for InUse {
         for held in states {
             match (&input.call, output) {
                 (PoolCall::Put(value), None | Some(PoolOutput::Done)) => {
-                    next.push(held.with(self.put(&held.own, value)));
+                    next.push(held.with(self.put(&held.inserted, value)));
                 }
                 (PoolCall::Take, None) => self.take_any(held, &mut next),
                 (PoolCall::Take, Some(PoolOutput::Taken(value))) => {
                     self.take(held, value, &mut next);
                 }
-                (PoolCall::Take, Some(PoolOutput::Empty)) if held.own.len() <= held.unknown => {
-                    let earlier = Earlier::Gone;
-                    next.push(Held { own: Contents::new(), earlier, unknown: 0 });
+                (PoolCall::Take, Some(PoolOutput::Empty))
+                    if held.inserted.len() <= held.indeterminate_takes =>
+                {
+                    let preexisting = Preexisting::Exhausted;
+                    next.push(Held {
+                        inserted: Contents::new(),
+                        preexisting,
+                        indeterminate_takes: 0,
+                    });
                 }
                 _ => {}
             }
@@ -206,8 +228,9 @@ impl Model for InUse {
     }
 
     fn state_bytes(&self, states: &Vec<Held>) -> usize {
-        let own = states.iter().map(|held| held.own.bytes().saturating_add(size_of::<Held>()));
-        own.fold(0, usize::saturating_add)
+        let inserted =
+            states.iter().map(|held| held.inserted.bytes().saturating_add(size_of::<Held>()));
+        inserted.fold(0, usize::saturating_add)
     }
 }
 
@@ -257,9 +280,9 @@ impl Notation for InUse {
 
     /// Shows the values inserted during the history. Any others are unknown.
     fn write_state(&self, states: &Vec<Held>) -> String {
-        let all_gone = states.iter().all(|held| held.earlier == Earlier::Gone);
-        let own = states.iter().min_by_key(|held| held.own.len());
-        let own = own.map_or_else(String::new, |held| held.own.to_string());
-        if all_gone { own } else { format!("{own} and perhaps values from before") }
+        let all_gone = states.iter().all(|held| held.preexisting == Preexisting::Exhausted);
+        let inserted = states.iter().min_by_key(|held| held.inserted.len());
+        let inserted = inserted.map_or_else(String::new, |held| held.inserted.to_string());
+        if all_gone { inserted } else { format!("{inserted} and perhaps values from before") }
     }
 }

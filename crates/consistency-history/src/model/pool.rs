@@ -194,8 +194,8 @@ impl<P: Pool> Notation for P {
         })
     }
 
-    /// A full object rejects a value. The value may also be `false` itself, which the `ok` then
-    /// repeats.
+    /// A put returns `false` if the object is full. The exception is a put of the value `false`,
+    /// whose `ok` merely echoes its argument.
     fn can_refuse(&self, input: &PoolInput) -> bool {
         matches!(&input.call, PoolCall::Put(value) if *value != Value::Bool(false))
     }

@@ -37,8 +37,8 @@ impl<M> Whole<M> {
     }
 }
 
-/// The states of all objects of a [`Whole`] that are not in their initial state. Clones share them.
-/// States that differ in one object share the others.
+/// The state of a [`Whole`]: the states of all objects that have left their initial state.
+/// Unchanged objects are shared between copies.
 #[derive(Clone, PartialEq, Eq)]
 pub struct WholeState<K, S> {
     /// The sum of the hashes of all objects. A step changes one of them.

@@ -9,7 +9,7 @@ use crate::{
     Error, Event, EventKind, Function, History, NotCheckable, OperationId, Value,
     history::{
         Lines,
-        positions::{Positions, Timed},
+        positions::{Positions, TimedEvent},
         table::EventTable,
         time_order::Layout,
     },
@@ -131,7 +131,7 @@ impl Transactions {
     /// Sorts the transactions by timestamp. Every event must have one.
     pub(crate) fn sort_by_time(&mut self, layout: Layout) {
         self.layout = layout;
-        let mut timed: Vec<Timed> = Vec::new();
+        let mut timed: Vec<TimedEvent> = Vec::new();
         for header in self.headers() {
             let process = self.process(header.session);
             let call_ns = header.call.time_ns.unwrap_or(0);
@@ -139,7 +139,7 @@ impl Transactions {
             let spans_ticks = call_ns != end_ns;
             for (time_ns, is_end) in [(call_ns, false), (end_ns, true)] {
                 let number = timed.len() as u32;
-                timed.push(Timed { time_ns, process, number, is_end, spans_ticks });
+                timed.push(TimedEvent { time_ns, process, number, is_end, spans_ticks });
             }
         }
 

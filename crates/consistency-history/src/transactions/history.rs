@@ -99,15 +99,15 @@ impl MicroOperation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum MicroKind {
-    /// `value` is the element's number.
+    /// `value` is the interned ID of the element.
     Append,
     /// `value` is a length: the list read is that prefix of the key's spine.
     ReadPrefix,
     /// `value` is an index into the lists that are not a prefix of their spine.
     ReadStrange,
-    /// `value` is the value's number.
+    /// `value` is the interned ID of the written value.
     Write,
-    /// `value` is the value's number; [`Transactions::NIL`] is "never written".
+    /// `value` is the interned ID of the result; [`Transactions::NIL`] is "never written".
     Read,
     /// A read with an unknown result.
     ReadUnheard,
@@ -211,7 +211,7 @@ pub struct Transaction {
 }
 
 impl Transactions {
-    /// The number of the value "never written".
+    /// The interned ID that stands for "never written".
     #[doc(hidden)]
     pub const NIL: u32 = 0;
 
@@ -267,8 +267,8 @@ impl Transactions {
         !matches!(self.layout, Layout::Indexed)
     }
 
-    /// Whether one session called `later` at the timestamp at which `earlier` committed, and that
-    /// orders them although their positions overlap. In concatenated logs it does not.
+    /// Whether `earlier` precedes `later` although their positions overlap: the same session called
+    /// `later` at the timestamp at which `earlier` committed. Always false for concatenated logs.
     #[doc(hidden)]
     pub fn is_tie(&self, earlier: &Header, later: &Header) -> bool {
         self.layout != Layout::Events
@@ -389,7 +389,7 @@ impl Transactions {
         &self.micros
     }
 
-    /// The number of a value; a new one if the history does not contain it.
+    /// Interns a value and returns its ID.
     #[doc(hidden)]
     pub fn number_of(&mut self, value: Value) -> u32 {
         self.values.intern_bounded(value)

@@ -7,47 +7,47 @@ use super::{Ending, Header, Micro, MicroKind, Transactions};
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{Anomaly, Consistency, Value};
 
-/// The earliest invocation of a writing transaction.
-struct Writes {
+/// The position at which the first writing transaction was invoked.
+struct FirstWrites {
     /// By key and value.
-    of_values: IndexedMap<(u32, u32), u64>,
+    by_value: IndexedMap<(u32, u32), u64>,
     /// By key.
-    of_keys: IndexedMap<u32, u64>,
+    by_key: IndexedMap<u32, u64>,
 }
 
-impl Writes {
+impl FirstWrites {
     fn of(history: &Transactions) -> Self {
-        let (mut of_values, mut of_keys) = (IndexedMap::new(), IndexedMap::new());
+        let (mut by_value, mut by_key) = (IndexedMap::new(), IndexedMap::new());
         for (index, header) in history.headers.iter().enumerate() {
             let call = header.call.position;
             for micro in history.micros_of(index).iter().filter(|micro| micro.is_write()) {
-                of_values.entry((micro.key, micro.value)).or_insert(call);
-                of_keys.entry(micro.key).or_insert(call);
+                by_value.entry((micro.key, micro.value)).or_insert(call);
+                by_key.entry(micro.key).or_insert(call);
             }
         }
-        Self { of_values, of_keys }
+        Self { by_value, by_key }
     }
 
     fn contains(&self, key: u32, value: u32) -> bool {
-        self.of_values.contains_key(&(key, value))
+        self.by_value.contains_key(&(key, value))
     }
 
     /// Whether a read that ended at `end` saw a value that no transaction had begun to write.
     fn are_after(&self, read: Micro, end: u64) -> bool {
-        self.of_values.get(&(read.key, read.value)).is_none_or(|call| end < *call)
+        self.by_value.get(&(read.key, read.value)).is_none_or(|call| end < *call)
     }
 
     fn have_not_begun(&self, key: u32, end: u64) -> bool {
-        self.of_keys.get(&key).is_some_and(|call| end < *call)
+        self.by_key.get(&key).is_some_and(|call| end < *call)
     }
 }
 
 /// For each key and value, the position at which all its writes had returned, or `u64::MAX` if one
 /// may still take effect.
-type Returned = IndexedMap<(u32, u32), u64>;
+type ReturnPositions = IndexedMap<(u32, u32), u64>;
 
-fn returned<'a>(writes: impl Iterator<Item = (&'a Header, Micro)>) -> Returned {
-    let mut returned = Returned::new();
+fn returned<'a>(writes: impl Iterator<Item = (&'a Header, Micro)>) -> ReturnPositions {
+    let mut returned = ReturnPositions::new();
     for (header, write) in writes {
         let end = returned.entry((write.key, write.value)).or_default();
         *end = header.end_position.max(*end);
@@ -99,7 +99,7 @@ impl Transactions {
     /// ```
     #[must_use]
     pub fn with_initial_unknown(mut self) -> Self {
-        let writes = Writes::of(&self);
+        let writes = FirstWrites::of(&self);
         let mut initial: Vec<Option<u32>> = vec![None; self.keys.len()];
         let mut initial_len: Vec<u32> = vec![0; self.keys.len()];
         // Lists only grow, so a list that is ever read as empty began empty.
@@ -255,7 +255,7 @@ impl Transactions {
             }
         }
 
-        // Spines reveal the order of appends, so clear them too.
+        // The longest list read of a key (its spine) reveals the append order, so clear it too.
         for (spine, key) in certain.spines.iter_mut().zip(0..) {
             if is_ambiguous(key) {
                 spine.clear();
@@ -271,7 +271,7 @@ impl Transactions {
         read: Micro,
         header: &Header,
         level: Consistency,
-        returned: &Returned,
+        returned: &ReturnPositions,
     ) -> bool {
         let has_time = level == Consistency::StrictSerializable;
         // Under real-time order, a read after a write sees that write or a later one.

@@ -10,7 +10,7 @@ use crate::{OperationId, Value};
 /// The parts of reads that were removed because they are initial values.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Originals {
-    /// The index of a read of a register, and the number of its value.
+    /// Pairs of a register read's index and the interned ID of its result.
     values: Vec<(u32, u32)>,
     /// The indices of the list reads whose initial elements were removed.
     shortened: Vec<u32>,
