@@ -42,16 +42,16 @@ use super::{
 };
 use crate::order::Arrange;
 use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, UnknownReason};
-use cycles::{Cycles, Form};
+use cycles::{CycleClass, Cycles};
 
 /// The maximum number of anomalies reported per name.
 const PER_NAME_MAX: usize = 3;
 
-/// The maximum number of arcs visited per form of cycle.
+/// The maximum number of arcs visited per cycle class.
 const STEPS_MAX: u64 = 5_000_000;
 
 /// The maximum number of transactions in an anomaly that is checked level by level.
-const TRIED_MAX: usize = 2_000;
+const CLASSIFY_SIZE_MAX: usize = 2_000;
 
 /// An anomaly, and the weakest isolation level that it violates.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +60,7 @@ pub struct FoundAnomaly {
     /// The evidence. Its `is_minimal` refers to `excludes`.
     pub anomaly: Anomaly,
     /// The weakest level that these transactions alone violate. They violate every level that
-    /// implies it. `None` for an anomaly too large to try.
+    /// implies it. `None` for an anomaly too large to check level by level.
     pub excludes: Option<Consistency>,
 }
 
@@ -68,7 +68,8 @@ pub struct FoundAnomaly {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Found {
-    /// At most three of each name. Those that exclude the weakest levels are first.
+    /// At most three anomalies of each type, sorted so that violations of the weakest levels come
+    /// first.
     pub anomalies: Vec<FoundAnomaly>,
     /// The reason why cycles could not be examined, if there is one.
     pub not_checkable: Option<NotCheckable>,
@@ -80,7 +81,7 @@ pub struct Found {
 ///
 /// An empty result does not prove that a level holds; use [`check`] for that. For registers, the
 /// cycles are those of the version order that serializability would force. O(history) for each
-/// anomaly, and bounded effort for each form of cycle.
+/// anomaly, and bounded effort for each cycle class.
 ///
 /// ```
 /// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
@@ -197,8 +198,8 @@ impl Collector<'_> {
             }
 
             let mut cycles = Cycles::new(constraints, &graph, &components);
-            for form in Form::ALL {
-                let paths = shortest(&mut cycles, &graph, &components, form, keep_going)?;
+            for class in CycleClass::ALL {
+                let paths = shortest(&mut cycles, &graph, &components, class, keep_going)?;
                 for path in paths {
                     let anomaly = explain::of_cycle(facts, constraints, &graph, &path);
                     if self.wants(anomaly.rule.name) && !self.is_known(&anomaly) {
@@ -236,9 +237,9 @@ impl Collector<'_> {
         let count = self.counts.entry(anomaly.rule.name).or_default();
         *count = count.saturating_add(1);
         let mut excludes = None;
-        if anomaly.operations.len() <= TRIED_MAX {
+        if anomaly.operations.len() <= CLASSIFY_SIZE_MAX {
             let wider = with_writers(self.history, &anomaly.operations);
-            // A smaller core may violate another level first.
+            // A smaller set of transactions may have a different weakest violated level.
             let cores = [anomaly.operations.clone(), wider].map(|core| {
                 let level = self.weakest(&core, keep_going);
                 let index = LEVELS.iter().position(|known| Some(*known) == level);
@@ -285,12 +286,12 @@ impl Collector<'_> {
     }
 }
 
-/// A few short cycles of this form, the shortest first.
+/// Finds a few short cycles of this class, shortest first.
 fn shortest(
     cycles: &mut Cycles<'_, '_, '_>,
     graph: &Graph,
     components: &[Vec<u32>],
-    form: Form,
+    class: CycleClass,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Result<Vec<Vec<Arc>>, Stop> {
     let mut paths: Vec<Vec<Arc>> = Vec::new();
@@ -298,12 +299,12 @@ fn shortest(
     'components: for component in components {
         for node in component {
             for first in
-                graph.out(*node).filter(|arc| cycles.is_first(*arc, form)).collect::<Vec<_>>()
+                graph.out(*node).filter(|arc| cycles.is_first(*arc, class)).collect::<Vec<_>>()
             {
                 if !keep_going() {
                     return Err(Stop::Unknown(UnknownReason::Interrupted));
                 }
-                paths.extend(cycles.through(first, form));
+                paths.extend(cycles.through(first, class));
                 paths.arrange_by_key(Vec::len);
                 paths.truncate(8 * PER_NAME_MAX);
                 if cycles.steps.wrapping_sub(steps_before) > STEPS_MAX {

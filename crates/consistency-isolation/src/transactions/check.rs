@@ -97,11 +97,11 @@ fn check_with_initial_values(
 
 /// The maximum number of transactions for which the whole history is checked again without
 /// sessions.
-const SHORT_MAX: usize = 256;
-/// The effort limit of a second check, in calls of `keep_going`.
+const FULL_RECHECK_MAX: usize = 256;
+/// The work limit when a violation is checked again, in calls of `keep_going`.
 const POLLS_MAX: u32 = 1_000;
 
-/// The memory limit of a second check.
+/// The memory limit when a violation is checked again.
 const BYTES_MAX: usize = 1 << 26;
 
 /// Decides a level without session order, by running `level`, its session variant, with each
@@ -126,10 +126,10 @@ fn check_without_sessions(
     };
 
     let sessionless = history.without_sessions();
-    if history.len() <= SHORT_MAX {
+    if history.len() <= FULL_RECHECK_MAX {
         let small = Limits { bytes_max: limits.bytes_max.min(BYTES_MAX), ..*limits };
         let quick =
-            decide_and_shrink(&sessionless, level, &small, &mut at_most(POLLS_MAX, keep_going));
+            decide_and_shrink(&sessionless, level, &small, &mut limit_polls(POLLS_MAX, keep_going));
         if !matches!(quick, Judgement::Unknown(_)) {
             return quick;
         }
@@ -162,15 +162,15 @@ fn decide_and_shrink(
             Judgement::Violated(shrink(history, level, anomaly, limits, keep_going))
         }
         Err(Stop::Unknown(UnknownReason::NoOrderFound)) => {
-            try_snapshot_isolation(history, level, limits, &mut at_most(POLLS_MAX, keep_going))
+            try_snapshot_isolation(history, level, limits, &mut limit_polls(POLLS_MAX, keep_going))
         }
         Err(stop) => stop.into(),
     }
 }
 
 /// Falls back to snapshot isolation when parallel snapshot isolation finds neither an order nor a
-/// cycle. An order for the stronger level is a witness for both. A violation of it is small, and
-/// may violate the weaker level too.
+/// cycle. A commit order for snapshot isolation, the stronger level, is a witness for both. A
+/// counterexample to it is small, and may violate the weaker level too.
 fn try_snapshot_isolation(
     history: &Transactions,
     level: Consistency,
@@ -217,7 +217,7 @@ pub(super) fn decide(
     }
 }
 
-fn at_most(mut polls: u32, keep_going: &mut dyn FnMut() -> bool) -> impl FnMut() -> bool {
+fn limit_polls(mut polls: u32, keep_going: &mut dyn FnMut() -> bool) -> impl FnMut() -> bool {
     move || {
         polls = polls.saturating_sub(1);
         polls > 0 && keep_going()

@@ -104,7 +104,8 @@ pub fn generate(plan: &Plan) -> Transactions {
     generator.finish()
 }
 
-/// Reduces random words by remainder. `Rng::below` would change the history of each seed.
+/// An RNG that draws bounded numbers by modulo. Switching to `Rng::below` would change the history
+/// that each seed generates.
 struct Random(Rng);
 
 impl Random {
@@ -132,7 +133,7 @@ struct Draft {
     steps_end: u32,
 }
 
-/// A committed version. Its value is its number among all values written to the key, from one.
+/// A committed version. The n-th write to a key writes the value n.
 #[derive(Clone, Copy)]
 struct Version {
     moment: u32,

@@ -12,7 +12,7 @@ pub(crate) const LOST_UPDATE: Rule = Phenomenon::LostUpdate.rule(ExtraOrder::Not
 pub const INTERNAL: Rule =
     Rule { name: "internal", about: "a transaction does not see its own last write" };
 pub(crate) const FUTURE_READ: Rule =
-    Rule { name: "future-read", about: "a transaction reads what it writes itself only later" };
+    Rule { name: "future-read", about: "a transaction reads one of its own later writes" };
 pub(crate) const THIN_AIR: Rule =
     Rule { name: "thin-air-read", about: "a transaction reads a value that nobody wrote" };
 pub(crate) const ABORTED_READ: Rule =
@@ -40,7 +40,7 @@ pub(crate) const NON_MONOTONIC: Rule = Rule {
 };
 pub(crate) const FRACTURED: Rule = Rule {
     name: "fractured-read",
-    about: "a transaction sees one write of another transaction, and beside it an older version than another of its writes",
+    about: "a transaction sees one write of another transaction, but misses another of its writes",
 };
 pub(crate) const STALE: Rule = Rule {
     name: "stale-session-read",
@@ -50,7 +50,5 @@ pub(crate) const CAUSAL: Rule = Rule {
     name: "causal-violation",
     about: "a transaction reads an older version than one in its causal past",
 };
-pub(crate) const CONFLICT: Rule = Rule {
-    name: "commit-order-cycle",
-    about: "readers need the writes they saw committed in orders that contradict each other",
-};
+pub(crate) const CONFLICT: Rule =
+    Rule { name: "commit-order-cycle", about: "the reads require contradictory commit orders" };

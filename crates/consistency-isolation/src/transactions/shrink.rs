@@ -18,7 +18,7 @@ use crate::{Anomaly, Consistency, Limits, OperationId, UnknownReason};
 const CORE_MAX: usize = 20_000;
 
 /// The maximum size of a core that is checked at weaker levels.
-const NAMED_MAX: usize = 2_000;
+const CLASSIFY_SIZE_MAX: usize = 2_000;
 
 /// The levels from weakest to strongest, first without session order and then with it.
 pub(super) const LEVELS: [Consistency; 18] = [
@@ -54,8 +54,8 @@ pub(super) fn shrink(
     let mut shrinker = Shrinker { level, limits, keep_going, steps_left: limits.shrink_steps_max };
 
     // The anomaly's own transactions may not reproduce it, so try increasingly large sets.
-    type Wider = fn(&Transactions, &[OperationId]) -> Vec<OperationId>;
-    let wider: [Wider; 3] = [|_, core| core.to_vec(), with_writers, all_transactions];
+    type Expansion = fn(&Transactions, &[OperationId]) -> Vec<OperationId>;
+    let wider: [Expansion; 3] = [|_, core| core.to_vec(), with_writers, all_transactions];
     for widen in wider {
         let core = widen(history, &anomaly.operations);
         if core.len() > CORE_MAX || shrinker.steps_left == 0 {
@@ -144,7 +144,7 @@ impl Shrinker<'_> {
 
     /// Names and explains the anomaly at the weakest level that it violates.
     fn classify(&mut self, history: &Transactions, found: Box<Anomaly>) -> Box<Anomaly> {
-        if found.operations.len() > NAMED_MAX || self.steps_left == 0 {
+        if found.operations.len() > CLASSIFY_SIZE_MAX || self.steps_left == 0 {
             return found;
         }
 
@@ -154,7 +154,7 @@ impl Shrinker<'_> {
             let session_level = level.with_sessions();
             let core = if session_level == level { &core } else { &sessionless };
             let result = decide(core, session_level, self.limits, self.keep_going);
-            // An exhausted search has no edges, so it explains nothing.
+            // A violation found by exhaustive search has no dependency edges to explain it.
             if let Err(Stop::Violated(mut named)) = result
                 && !named.edges.is_empty()
             {

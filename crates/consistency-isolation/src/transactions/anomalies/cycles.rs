@@ -1,10 +1,11 @@
-//! Search for dependency cycles of a given form: breadth first over pairs of a node and an
+//! Search for dependency cycles of a given class: breadth first over pairs of a node and an
 //! automaton state.
 //!
-//! The search starts from each arc that a cycle of the form must contain: a *wr* for G1c, an *rw*
-//! for G-single and the remaining forms. It looks for the shortest path from the arc's target back
-//! to its source that the form allows. A path may already contain a second rw, and may just have
-//! passed one, so each node is visited in up to four states.
+//! The search starts from each arc that a cycle of the class must contain: a *wr* (read dependency)
+//! for G1c, an *rw* (anti-dependency) for G-single and the remaining classes. It looks for the
+//! shortest path from the arc's target back to its source that the class allows. The automaton
+//! tracks whether the path contains a second rw, and whether its last arc was an rw, so each node
+//! is visited in up to four states.
 
 use alloc::{vec, vec::Vec};
 
@@ -16,7 +17,7 @@ use crate::transactions::{
 
 /// The edges that a cycle may and must contain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum CycleClass {
     /// Only ww.
     Writes,
     /// At least one wr; the other edges are ww or wr.
@@ -29,7 +30,7 @@ pub(super) enum Form {
     Several,
 }
 
-impl Form {
+impl CycleClass {
     pub(super) const ALL: [Self; 5] =
         [Self::Writes, Self::Flow, Self::Single, Self::Nonadjacent, Self::Several];
 
@@ -46,7 +47,7 @@ impl Form {
         kind == self.first() || (kind == Kind::Follows && self.first() == Kind::Misses)
     }
 
-    /// The state after one more arc, or `None` if the form forbids it.
+    /// The state after one more arc, or `None` if the class forbids it.
     fn step(self, state: u8, kind: Kind) -> Option<u8> {
         let carried = state & HAS_SECOND_RW;
         match kind {
@@ -116,23 +117,23 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
         }
     }
 
-    /// Whether a cycle of this form may begin with this arc.
-    pub(super) fn is_first(&self, arc: Arc, form: Form) -> bool {
+    /// Whether a cycle of this class may begin with this arc.
+    pub(super) fn is_first(&self, arc: Arc, class: CycleClass) -> bool {
         self.constraints.nodes.transaction(arc.source).is_some()
-            && form.begins_with(Kind::of(self.constraints.label(arc)))
+            && class.begins_with(Kind::of(self.constraints.label(arc)))
             && at(&self.component_of, arc.source) == at(&self.component_of, arc.target)
             && at(&self.component_of, arc.source) != NONE
     }
 
-    /// A shortest cycle of the form that begins with this arc and visits no transaction twice.
-    pub(super) fn through(&mut self, first: Arc, form: Form) -> Option<Vec<Arc>> {
+    /// A shortest cycle of the class that begins with this arc and visits no transaction twice.
+    pub(super) fn through(&mut self, first: Arc, class: CycleClass) -> Option<Vec<Arc>> {
         let nodes = self.constraints.nodes;
         let component = at(&self.component_of, first.source);
         self.search = self.search.wrapping_add(1);
         self.queue.clear();
         self.parents.clear();
 
-        let state = if form.first() == Kind::Misses { AFTER_RW } else { 0 };
+        let state = if class.first() == Kind::Misses { AFTER_RW } else { 0 };
         self.queue.push((first.target, state));
         self.parents.push((NONE, first));
 
@@ -144,15 +145,16 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
                     continue;
                 }
 
-                // An arc out of a hub continues the arc that led there.
+                // A path through an auxiliary node (a hub) counts as one arc, of the kind that
+                // entered the hub.
                 let kind = Kind::of(self.constraints.label(arc));
                 let state = match nodes.transaction(node) {
-                    Some(_) => form.step(state, kind),
+                    Some(_) => class.step(state, kind),
                     None => Some(state),
                 };
                 let Some(state) = state else { continue };
                 let is_end = arc.target == first.source;
-                if is_end && !form.is_accepting(state) {
+                if is_end && !class.is_accepting(state) {
                     continue;
                 }
 

@@ -116,7 +116,7 @@ impl Finding {
                 format!("the transaction read {first} from {key}, and later {seen}")
             }
             FindingKind::FutureRead => {
-                format!("the transaction read {value} from {key} before it wrote that itself")
+                format!("the transaction read {value} from {key} before writing that value itself")
             }
             FindingKind::ThinAir => {
                 format!("the transaction read {value} from {key}, which nobody ever wrote there")

@@ -15,7 +15,7 @@ const INTERMEDIATE: u32 = NONE - 1;
 /// The writer of a value of the current key.
 #[derive(Clone, Copy, Debug)]
 struct Owner {
-    /// The key plus one.
+    /// The key that this entry is valid for, plus one.
     stamp: u32,
     entry: u32,
     is_duplicate: bool,
@@ -109,8 +109,8 @@ impl KeyAnalyzer {
                 None if is_initial => continue,
                 None => FindingKind::ThinAir,
                 Some(entry) if is_aborted(history, entry.writer) => {
-                    // Its value may be the initial one. Then the read does not need the aborted
-                    // write.
+                    // If the value may also be the initial value, the read need not have seen the
+                    // aborted write.
                     if is_initial {
                         continue;
                     }
@@ -267,8 +267,8 @@ impl KeyAnalyzer {
     ) -> Result<(), NotCheckable> {
         let history = facts.history;
         let spine = history.spine(key);
-        // Most reads are prefixes of the spine, so compute once how far it agrees with the longest
-        // list.
+        // Most reads are stored as prefixes of one shared list, the key's spine, so compute once
+        // how far the spine agrees with the longest list.
         let common = if is_non_prefix(history, longest) {
             let pairs = spine.iter().zip(list);
             pairs.take_while(|(left, right)| left == right).count()

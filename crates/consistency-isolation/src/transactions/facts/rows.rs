@@ -25,7 +25,7 @@ impl<T: Copy> Rows<T> {
             add_one(&mut starts, row);
         }
 
-        // Each count becomes the beginning of its row. Filling a row moves that to the row's end.
+        // Turn the counts into start offsets. Filling a row advances its offset to the row's end.
         let mut sum = 0_u32;
         for start in &mut starts {
             let count = *start;

@@ -18,8 +18,8 @@ pub(crate) struct ExternalRead {
     pub(crate) reader: u32,
     /// The index of the read within its transaction.
     pub(crate) step: u32,
-    /// For a list, the number of elements from other transactions. For a register, the number of
-    /// the value.
+    /// For a list, the number of elements from other transactions. For a register, the interned ID
+    /// of the value.
     pub(crate) seen: u32,
     /// The version: an index among the key's writers, [`NONE`] for the initial state. It is set
     /// when the key is processed.
@@ -29,7 +29,7 @@ pub(crate) struct ExternalRead {
 /// The operations of the current transaction on one key so far.
 #[derive(Clone, Copy, Debug)]
 struct KeyState {
-    /// The transaction plus one.
+    /// The transaction that this state is valid for, plus one.
     stamp: u32,
     /// The last append, or [`NONE`]. With a snapshot, only appends since the last read count.
     pending: u32,
@@ -62,8 +62,8 @@ impl<'a> Scan<'a> {
         }
     }
 
-    /// Scans one transaction. Linear in its steps and in the lengths of its reads that are not a
-    /// prefix of the key's spine.
+    /// Scans one transaction. The time is linear in its steps, plus the length of each list read
+    /// that is not stored as a prefix of the key's shared list (its spine).
     pub(super) fn transaction(&mut self, number: u32, is_list: &[bool]) {
         let history = self.history;
         let header = history.headers().get(number as usize);

@@ -124,8 +124,8 @@ pub(crate) struct Constraints<'f, 'a> {
     pub(crate) forced: Vec<Forced>,
 }
 
-/// The maximum number of arcs visited to find the dependencies of forced arcs. Any remaining forced
-/// arc is assumed to depend on everything.
+/// The maximum number of arcs visited to find what the *forced* arcs, those derived by saturation,
+/// depend on. Beyond the limit, a forced arc is assumed to depend on every kind of edge.
 const INHERIT_STEPS_MAX: usize = 5_000_000;
 
 impl<'f, 'a> Constraints<'f, 'a> {
@@ -422,8 +422,9 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// Under snapshot isolation such a reader has committed before the other unordered writers
-    /// start. Two such readers already form a cycle, so the others need no arcs.
+    /// Under snapshot isolation, a reader of the last version that also writes the key commits
+    /// before the other unordered writers start. Two such readers already form a cycle, so further
+    /// ones need no arcs.
     fn order_readers_first(&mut self, key: u32) {
         let facts = self.facts;
         let (first, second, kind) = self.unordered_readers(key);
@@ -436,9 +437,10 @@ impl<'f, 'a> Constraints<'f, 'a> {
         }
     }
 
-    /// A reader of the last version that is an unordered writer itself misses all others, and must
-    /// not miss itself. Two such readers miss each other, which is a cycle, so at most one of them
-    /// matters.
+    /// Adds the rw arcs to unordered writers, for levels with one node per transaction. A reader of
+    /// the last version that is itself an unordered writer needs an arc to every other such writer,
+    /// but not to itself. Two such readers already form a cycle, so at most one needs this
+    /// treatment.
     fn add_unordered_unsplit(&mut self, key: u32) {
         let facts = self.facts;
         let unordered = facts.unordered(key);

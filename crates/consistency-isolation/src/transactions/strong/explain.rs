@@ -58,8 +58,8 @@ pub(crate) fn of_cycle(
     let mut steps = steps(constraints, arcs);
     resolve_follows(facts, &mut steps);
 
-    let (lemmas, known) = (Vec::new(), IndexedSet::new());
-    let mut explainer = Explainer { facts, constraints, graph, lemmas, known };
+    let (lemmas, explained) = (Vec::new(), IndexedSet::new());
+    let mut explainer = Explainer { facts, constraints, graph, lemmas, explained };
     let edges: Vec<Edge> = steps.iter().map(|step| explainer.edge(*step)).collect();
     let rule = if constraints.nodes.is_split() {
         name_with_snapshots(&steps, steps.iter().filter(|step| explainer.replaces(**step)).count())
@@ -72,8 +72,8 @@ pub(crate) fn of_cycle(
     Anomaly::of(rule, explanation)
 }
 
-/// The steps between transactions along a cycle of nodes. A path through hubs is one step, of the
-/// first arc's kind.
+/// Converts a cycle of nodes to steps between transactions. A path through auxiliary nodes (hubs)
+/// becomes one step, of the first arc's kind.
 fn steps(constraints: &Constraints<'_, '_>, arcs: &[Arc]) -> Vec<Step> {
     let nodes = constraints.nodes;
     let begin = arcs.iter().position(|arc| nodes.transaction(arc.source).is_some()).unwrap_or(0);
@@ -154,8 +154,8 @@ struct Explainer<'e, 'f, 'a> {
     graph: &'e Graph,
     /// The supporting edges from which those of the cycle are derived.
     lemmas: Vec<Edge>,
-    /// The forced arcs that have already been explained.
-    known: IndexedSet<u32>,
+    /// The forced arcs (those derived by saturation) that have already been explained.
+    explained: IndexedSet<u32>,
 }
 
 impl Explainer<'_, '_, '_> {
@@ -221,8 +221,8 @@ impl Explainer<'_, '_, '_> {
 
         for step in &steps {
             if let Some(inner) = step.forced
-                && self.known.len() < LEMMAS_MAX
-                && self.known.insert(inner.arc)
+                && self.explained.len() < LEMMAS_MAX
+                && self.explained.insert(inner.arc)
             {
                 let lemma = self.edge(*step);
                 self.lemmas.push(lemma);

@@ -84,8 +84,8 @@ pub(crate) fn phenomenon(steps: &[Step]) -> Phenomenon {
         0 if is_forced => Phenomenon::SingleAntidependency,
         0 if reads_from => Phenomenon::InformationFlow,
         0 => Phenomenon::WriteCycle,
-        // Both read one version and both replace it. One misses the other, which is overwritten or
-        // misses it too.
+        // Both transactions read the same version and overwrite it. One edge is rw, and the other
+        // is ww or rw.
         1 | 2
             if has_two_edges
                 && is_one_key
@@ -124,7 +124,7 @@ impl Phenomenon {
                 "two writers of one key, one of which replaces the other's write without having seen it"
             }
             Self::SingleAntidependency => {
-                "a cycle of dependencies and one missed write: a write missed that comes before its reader"
+                "a cycle of dependencies and one missed write: a reader misses a write that precedes it"
             }
             Self::LongFork => "two readers that see two writes in different orders",
             Self::NonadjacentAntidependencies => {

@@ -1,5 +1,5 @@
-//! Saturation (Biswas and Enea 2019): derives forced orders between the writers of open keys, up to
-//! a fixed point.
+//! Saturation (Biswas and Enea 2019): derives the ordering constraints between the writers of
+//! *open* keys, whose version order is unknown, up to a fixed point.
 //!
 //! For a read of x from w1 and another writer w2 of x:
 //! 1. when w2 is in the reader's snapshot, w2's version is older than w1's;
@@ -9,10 +9,10 @@
 //! before w2's. Under snapshot isolation two writers of a key do not overlap: if w1 starts before
 //! w2 commits, then w1 commits before w2 starts.
 //!
-//! For each node, the known order is one number per chain: the length of the chain prefix whose
-//! commits precede the node (and the index from which commits follow it). In each chain only the
-//! last earlier writer and the first later one matter. O(nodes x chains) memory, and as much time
-//! per round.
+//! Transactions are partitioned into totally ordered *chains*, mostly sessions. For each node and
+//! chain, the known order is stored as two indices: the end of the prefix that commits before the
+//! node, and the start of the suffix that commits after it. In each chain only the last earlier
+//! writer and the first later one matter. Memory and the time per round are O(nodes x chains).
 
 use alloc::{vec, vec::Vec};
 

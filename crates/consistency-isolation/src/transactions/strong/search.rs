@@ -1,5 +1,5 @@
-//! Backtracking search for the version order of open keys (Biswas and Enea 2019, section 4, with
-//! starts and commits).
+//! Backtracking search for the version order of *open* keys, those whose order the reads do not
+//! determine (Biswas and Enea 2019, section 4, with separate start and commit nodes).
 //!
 //! Nodes are placed one by one, each after all its predecessors in the constraints. Two more rules
 //! apply:
@@ -214,7 +214,7 @@ impl<'s, 'a> Search<'s, 'a> {
         }
     }
 
-    /// The nodes that may be next. The one that committed first is last.
+    /// The nodes that can be placed next, with the earliest commit at the end.
     fn candidates(&self) -> Vec<u32> {
         let nodes = (0..self.positions.len()).filter_map(|chain| self.next_of(chain));
         let mut candidates: Vec<u32> = nodes.filter(|node| self.can_place(*node)).collect();
@@ -359,8 +359,8 @@ impl<'s, 'a> Search<'s, 'a> {
         }
     }
 
-    /// Updates the successors of a placed node. A hub without remaining predecessors is released
-    /// too.
+    /// Updates the successors of a placed node. An auxiliary node (a hub) without remaining
+    /// predecessors is released too.
     fn release(&mut self, node: u32) {
         let mut released = vec![node];
         while let Some(node) = released.pop() {

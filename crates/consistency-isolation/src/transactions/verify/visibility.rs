@@ -145,8 +145,8 @@ impl Visibility<'_> {
         Ok(())
     }
 
-    /// Prefix consistency, snapshot isolation and serializability: a read sees all up to the
-    /// horizon of its reader.
+    /// Prefix consistency, snapshot isolation and serializability: a read sees every transaction in
+    /// its reader's snapshot.
     pub(super) fn sees_snapshot(&self, snapshot: Snapshot) -> Result<(), Error> {
         let returned =
             if snapshot == Snapshot::Fresh { self.latest_by_return() } else { Vec::new() };
@@ -224,8 +224,8 @@ impl Visibility<'_> {
         Ok(false)
     }
 
-    /// The returns in ascending order, each with the last position of a transaction that has
-    /// returned by then.
+    /// The return times in ascending order, each with the highest commit-order position among the
+    /// transactions that have returned by then.
     fn latest_by_return(&self) -> Vec<(u64, usize)> {
         let returns = self.order.iter().map(|(position, it)| (it.header.end_position, position));
         let mut returns: Vec<(u64, usize)> = returns.collect();

@@ -19,7 +19,7 @@ pub(super) struct Read {
     step: u32,
 }
 
-/// The version of `key` by `later` follows the one by `earlier`, as a list shows.
+/// A version order edge revealed by a list read: `later` appended to `key` after `earlier`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
     pub(super) key: u32,

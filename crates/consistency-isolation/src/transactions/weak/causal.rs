@@ -337,8 +337,8 @@ impl Columns<'_> {
         }
 
         self.first = first;
-        // A predecessor may come after the reader in the order, and must not show counters of the
-        // previous pass.
+        // Reset the counters: a predecessor that comes after the reader in the order would
+        // otherwise still hold those of the previous pass.
         self.counters.fill(0);
     }
 }

@@ -7,7 +7,7 @@ use super::{
     access::{AccessSets, INITIAL},
     arcs::{add, base_arcs},
     causal, explain,
-    parallel::{self, Found},
+    parallel::{self, SearchResult},
     saturate,
 };
 use crate::{
@@ -62,8 +62,8 @@ pub(crate) fn decide(
     drop(forced);
     if level == Consistency::StrongSessionParallelSnapshotIsolation {
         arcs = match parallel::order(history, &access, arcs, budget)? {
-            Found::Order(order) => return Ok(committed(&access, order)),
-            Found::Cycle(arcs, found) => {
+            SearchResult::Order(order) => return Ok(committed(&access, order)),
+            SearchResult::Cycle(arcs, found) => {
                 causes = found;
                 arcs
             }

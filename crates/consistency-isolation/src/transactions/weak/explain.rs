@@ -48,9 +48,10 @@ struct Explainer<'a> {
     graph: &'a Graph,
     causes: &'a [Cause],
     observations: Vec<Observation>,
-    /// The supporting edges from which those of the cycle are derived. `known` has their arcs.
+    /// The supporting edges from which the cycle's edges are derived. `lemma_arcs` holds their
+    /// arcs.
     lemmas: Vec<Edge>,
-    known: BTreeSet<Arc>,
+    lemma_arcs: BTreeSet<Arc>,
     needs_session: bool,
 }
 
@@ -145,7 +146,7 @@ impl<'a> Explainer<'a> {
             causes,
             observations: Vec::new(),
             lemmas: Vec::new(),
-            known: BTreeSet::new(),
+            lemma_arcs: BTreeSet::new(),
             needs_session: false,
         })
     }
@@ -335,7 +336,7 @@ impl<'a> Explainer<'a> {
         let path = self.path((read_from, arc.target), arc, budget)?;
         // Explain why the write is later than the version read.
         for step in path.iter().filter(|step| step.label % KINDS != FORCED) {
-            if self.known.len() < LEMMAS_MAX && self.known.insert(*step) {
+            if self.lemma_arcs.len() < LEMMAS_MAX && self.lemma_arcs.insert(*step) {
                 let lemma = self.edge(*step, budget)?;
                 self.lemmas.push(lemma);
             }
@@ -374,7 +375,7 @@ impl<'a> Explainer<'a> {
         for arc in &path {
             self.needs_session |= arc.label % KINDS == SESSION;
             let is_forced = arc.label % KINDS == FORCED;
-            if is_forced && self.known.len() < LEMMAS_MAX && self.known.insert(*arc) {
+            if is_forced && self.lemma_arcs.len() < LEMMAS_MAX && self.lemma_arcs.insert(*arc) {
                 let lemma = self.edge(*arc, budget)?;
                 self.lemmas.push(lemma);
             }

@@ -36,7 +36,7 @@ use crate::{
 const ROUNDS_MAX: usize = 64;
 
 /// A commit order, or certain arcs that contain a cycle, with the causes of the derived arcs.
-pub(super) enum Found {
+pub(super) enum SearchResult {
     Order(Vec<u32>),
     Cycle(Vec<Arc>, Vec<Cause>),
 }
@@ -48,19 +48,19 @@ pub(super) fn order(
     access: &AccessSets,
     mut certain: Vec<Arc>,
     budget: &mut Budget<'_>,
-) -> Result<Found, Stop> {
+) -> Result<SearchResult, Stop> {
     let mut causes: Vec<Cause> = Vec::new();
     let mut guesses: Vec<Arc> = Vec::new();
     if let Some(both) = lost_update(access) {
         certain.extend(both.map(|conflict| conflict.certain(&mut causes)));
-        return Ok(Found::Cycle(certain, causes));
+        return Ok(SearchResult::Cycle(certain, causes));
     }
 
     for _ in 0..ROUNDS_MAX {
         budget.spend(certain.len().saturating_add(guesses.len()))?;
         let graph = Graph::new(history.len(), &certain);
         if graph.order().is_none() {
-            return Ok(Found::Cycle(certain, causes));
+            return Ok(SearchResult::Cycle(certain, causes));
         }
 
         let both: Vec<Arc> = certain.iter().chain(&guesses).copied().collect();
@@ -70,7 +70,7 @@ pub(super) fn order(
         let conflicts =
             VersionOrder::new(history, access, &order).conflicts(access, &graph, budget)?;
         if conflicts.is_empty() {
-            return Ok(Found::Order(order));
+            return Ok(SearchResult::Order(order));
         }
 
         let before = both.len();
@@ -78,7 +78,7 @@ pub(super) fn order(
             match conflict.certainty {
                 Certainty::Contradiction => {
                     certain.push(conflict.certain(&mut causes));
-                    return Ok(Found::Cycle(certain, causes));
+                    return Ok(SearchResult::Cycle(certain, causes));
                 }
                 Certainty::Certain => certain.push(conflict.certain(&mut causes)),
                 Certainty::Guess => {
