@@ -131,9 +131,9 @@ pub fn convergence_of_last_reads(
 enum Reads {
     /// Those called at this position or later.
     From(u64),
-    /// Those that follow every write.
+    /// Reads called after every write has returned.
     Quiet,
-    /// The last quiet one of each key and process.
+    /// Like `Quiet`, but only each process's last read of each key.
     Last,
 }
 

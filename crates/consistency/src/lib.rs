@@ -71,7 +71,7 @@ mod visibility;
 
 mod workload;
 
-// The paths of earlier releases.
+// Re-exports that keep the import paths of earlier releases working.
 #[doc(hidden)]
 pub use classification::{
     MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all_beside,

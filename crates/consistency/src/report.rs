@@ -34,7 +34,7 @@ pub use object::describe;
 use crate::history::{Annotations, OperationId};
 use crate::verdict::{Anomaly, Consistency};
 use diagram::{Arrow, Bar, Order};
-use text::grouped;
+use text::format_count;
 
 /// The maximum number of lines per section in the text. The HTML report shows all of them.
 const LINES_MAX: usize = 30;
@@ -228,7 +228,7 @@ impl Report {
         let mut lines: Vec<String> = beginning.iter().map(|id| line(*id)).collect();
         let more = ids.len().saturating_sub(beginning.len());
         if more > 0 {
-            lines.push(format!("… and {} more", grouped(more)));
+            lines.push(format!("… and {} more", format_count(more)));
         }
 
         let sentence = "A valid order begins with:".into();
@@ -253,7 +253,7 @@ impl Report {
         let smallest = if anomaly.is_minimal {
             "Without any one of these, the rest would hold."
         } else {
-            "These are enough; perhaps fewer would be."
+            "These suffice, but the set may not be minimal."
         };
         let lines = anomaly.operations.iter().map(|id| line(*id)).collect();
         self.section(EVIDENCE, [smallest.into()], lines);
@@ -297,7 +297,7 @@ impl Section {
         }
         let more = self.lines.len().saturating_sub(LINES_MAX);
         if more > 0 {
-            let _ = writeln!(text, "    … and {} more", grouped(more));
+            let _ = writeln!(text, "    … and {} more", format_count(more));
         }
     }
 }

@@ -219,15 +219,15 @@ impl Bounds {
         let mut k = lowest.max(self.lower);
         while k < self.upper {
             match search::order_within(&self.piece, k, steps_left, keep_going) {
-                search::Found::Order(order) => {
+                search::SearchResult::Order(order) => {
                     self.order = order;
                     self.upper = k;
                 }
-                search::Found::None => {
+                search::SearchResult::None => {
                     k = k.saturating_add(1);
                     self.lower = k;
                 }
-                search::Found::GaveUp => return,
+                search::SearchResult::GaveUp => return,
             }
         }
     }

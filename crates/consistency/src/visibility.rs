@@ -268,7 +268,7 @@ struct Read<'a> {
     process: ProcessId,
     call: Moment,
     end: Moment,
-    /// The timestamp of the call, if only that orders it among the calls of other processes.
+    /// The call's timestamp, if the history orders calls of different processes only by timestamp.
     tick: Option<u64>,
     values: &'a [Value],
     is_final: bool,
@@ -283,11 +283,12 @@ struct Timelines<'a> {
     /// The elements that every final read so far had to contain, and did.
     required: Option<Vec<u32>>,
     reads_count: u32,
-    /// The tick of the last read, and the processes whose last read has it too.
+    /// The timestamp of the last read. `last_readers` holds the processes whose last read shares
+    /// it.
     last_tick: Option<u64>,
     last_readers: IndexedMap<ProcessId, OperationId>,
-    /// The acknowledged adds of each process, with their elements. Final reads remove those that
-    /// earlier reads need not be checked for.
+    /// The acknowledged adds of each process, with their elements. Checking a final read removes
+    /// the adds that no longer need to be checked against earlier reads.
     own_adds: IndexedMap<ProcessId, Vec<(OperationId, usize)>>,
 }
 

@@ -12,8 +12,8 @@ mod untyped;
 
 use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-pub(crate) use untyped::Plain;
-use untyped::PlainOperation;
+pub(crate) use untyped::UntypedModel;
+use untyped::UntypedOperation;
 
 use crate::history::OperationId;
 use crate::{Error, History};
@@ -32,7 +32,7 @@ use crate::{Error, History};
 /// "#;
 /// let found = Workload::PnCounter.check(&parse(text, Format::JsonLines)?)?;
 /// assert_eq!(found.holds(), Some(false));
-/// assert_eq!(found.faults[0].about, "the last read of process 1 answered 2, and the adds allow 0, 3");
+/// assert_eq!(found.faults[0].about, "the last read of process 1 returned 2, but the possible totals are 0, 3");
 /// # Ok::<(), consistency::Error>(())
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -65,7 +65,7 @@ pub struct Faults {
     pub undecided: usize,
     /// The number of violations, by their names in the original checker.
     pub counts: BTreeMap<&'static str, usize>,
-    /// The first violations of each name.
+    /// The first few violations of each kind, with descriptions.
     pub faults: Vec<Fault>,
 }
 
@@ -103,7 +103,7 @@ impl Workload {
     /// # Errors
     /// [`Error::Notation`] for an event that does not belong to the workload.
     pub fn check(self, history: &History) -> Result<Faults, Error> {
-        let operations = history.operations(&Plain(self))?;
+        let operations = history.operations(&UntypedModel(self))?;
         let mut found = Faults::default();
         match self {
             Self::Echo => echo::check(&operations, &mut found),

@@ -453,8 +453,8 @@ impl Graph {
     }
 }
 
-/// For each indeterminate write that took effect, one reader. These readers lead to a committed
-/// operation.
+/// Maps each indeterminate write that took effect to one of its readers. Following the map
+/// repeatedly ends at a committed operation.
 fn readers_of_indeterminate(nodes: &[Node]) -> BTreeMap<u32, u32> {
     let mut readers = BTreeMap::new();
     for (mut reader, _) in (0..).zip(nodes).filter(|(_, node)| !node.is_indeterminate) {
@@ -595,7 +595,7 @@ impl Writers {
         let is_initial = micro.value == Transactions::NIL;
         let found = self.find(micro.key, micro.value);
         match found.and_then(|it| self.writes.get(it)) {
-            // The value was the key's initial one, so a write of it is the second write.
+            // The value is also the key's initial value, which counts as a first write of it.
             Some(it) if it.is_duplicate || is_initial => Err(NotCheckable::WrittenTwice {
                 key: history.key(micro.key),
                 value: history.value(micro.value),

@@ -25,7 +25,7 @@ pub(super) const CYCLIC_CF: Rule = Rule {
 };
 pub(super) const WRITE_HB_INIT_READ: Rule = Rule {
     name: "write-hb-init-read",
-    about: "a process reads that a key was never written, though its own reads put a write of it before",
+    about: "a process reads that a key was never written, though its own reads imply an earlier write of it",
 };
 pub(super) const CYCLIC_HB: Rule = Rule {
     name: "cyclic-hb",

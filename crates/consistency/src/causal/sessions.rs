@@ -11,8 +11,8 @@
 //! - monotonic reads: for each key and each writer, the greatest reach of the versions read;
 //! - monotonic writes: for each writer, the greatest reach of the versions read, over all keys.
 //!
-//! A branch (an indeterminate compare-and-set) is checked where it leaves its session, and is not
-//! remembered.
+//! A branch (an indeterminate compare-and-set) is checked against the earlier operations of its
+//! session, but does not constrain the later ones.
 
 use alloc::{vec, vec::Vec};
 
@@ -123,7 +123,7 @@ struct Sessions<'a> {
 
 impl Sessions<'_> {
     /// Whether the later operations of its session follow this one.
-    fn is_remembered(&self, node: u32) -> bool {
+    fn precedes_later_operations(&self, node: u32) -> bool {
         !self.graph.nodes[node as usize].is_branch()
     }
 
@@ -139,7 +139,8 @@ impl Sessions<'_> {
             }
         }
 
-        if let Some(key) = self.graph.written(node).filter(|_| self.is_remembered(node)) {
+        if let Some(key) = self.graph.written(node).filter(|_| self.precedes_later_operations(node))
+        {
             let seen = Seen { reach: 0, version: node, reader: node };
             self.per_key.set(key, seen);
         }
@@ -168,7 +169,7 @@ impl Sessions<'_> {
             return Err(self.violation(rule, source, seen.version, &path, node));
         }
 
-        if source != INITIAL && self.is_remembered(node) {
+        if source != INITIAL && self.precedes_later_operations(node) {
             let (session, reach) = reach(self.graph, source);
             let seen = Seen { reach, version: source, reader: node };
             self.per_key.set(key, seen);
@@ -185,7 +186,7 @@ impl Sessions<'_> {
             return Ok(());
         };
 
-        if source != INITIAL && self.is_remembered(node) {
+        if source != INITIAL && self.precedes_later_operations(node) {
             let (session, reach) = reach(self.graph, source);
             if self.per_session.get(session).is_none_or(|it| it.reach < reach) {
                 let seen = Seen { reach, version: source, reader: node };

@@ -73,8 +73,8 @@ impl<'a> Shrinker<'a> {
         }
     }
 
-    /// Checks the subgraph of `kept`. Returns the support of its violation, if it has one, or
-    /// `None` if the budget is exhausted.
+    /// Checks the subgraph of `kept`. The inner error holds the nodes that prove a violation.
+    /// Returns `None` if the budget is exhausted.
     fn check_subgraph(&mut self, kept: &[u32]) -> Option<Result<(), Vec<u32>>> {
         self.steps_left = self.steps_left.checked_sub(kept.len() as u64)?;
         let graph = self.graph.keep(kept);

@@ -173,9 +173,9 @@ pub(super) fn shortest_cycle(
     shortest.unwrap_or_default()
 }
 
-/// The edges between chains on one cycle, computed from how far the walk got in each chain. A chain
-/// stops before a node with an unwalked source, and the source's chain stops at or before that
-/// source.
+/// Finds the edges between chains on one cycle, after a topological traversal got stuck. `walked`
+/// holds the number of visited nodes in each chain. A stuck chain waits for an unvisited node,
+/// whose own chain is also stuck, so following these waits leads to a cycle.
 pub(super) fn stuck_cycle(graph: &Graph, walked: &[u32], incoming: &mut Incoming<'_>) -> Vec<Link> {
     let front = |chain: u32| {
         let at = walked.get(chain as usize).copied().unwrap_or(0);

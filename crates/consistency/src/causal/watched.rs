@@ -1,5 +1,6 @@
-//! Memory bound for the CC and CCv checkers: tracks the versions whose covering writes may still be
-//! queried.
+//! Memory bound for the causal consistency and causal convergence checkers. A write *covers* the
+//! versions that it directly overwrites in causal order; this module tracks the versions for which
+//! that relation is still needed.
 //!
 //! With many sessions and few keys, a write covers hundreds of concurrent versions, and few of them
 //! are read again. A version is *watched* from its write until its last reader and `margin` further
@@ -18,11 +19,12 @@ pub(super) struct Watch {
 }
 
 pub(super) struct Watched {
-    /// The watched versions of each key, without "never written", and the index of each version
-    /// there.
+    /// The watched versions of each key, excluding the initial one. `indices` holds each version's
+    /// index in its list.
     lists: Vec<Vec<Watch>>,
     indices: Vec<u32>,
-    /// For each version the number of its unvisited readers, plus one for the margin.
+    /// The reference count of each version: one per unvisited reader, plus one until `margin`
+    /// further writes have been visited.
     ref_counts: Vec<u32>,
 }
 
@@ -39,7 +41,8 @@ impl Watched {
         }
     }
 
-    /// Starts watching a version, and takes the reference for the margin.
+    /// Starts watching a version. It holds one extra reference until `margin` further writes have
+    /// been visited.
     pub(super) fn add(&mut self, key: u32, watch: Watch) {
         let list = &mut self.lists[key as usize];
         self.ref_counts[watch.version as usize] += 1;

@@ -3,8 +3,9 @@
 //! For one key, the relation "certainly newer" is causality *within the operations on that key*:
 //! the earlier writes and reads of a session are older than its later writes. So each key is walked
 //! on its own. The walk yields
-//! - which writes directly cover which (as in [`visibility`](super::visibility)): a version is
-//!   older than v exactly when a version that covers it is v or older than v;
+//! - which writes *cover*, that is directly overwrite, each version (as in
+//!   [`visibility`](super::visibility)): a version is older than v exactly when a version that
+//!   covers it is v or older than v;
 //! - for each session t and each of its reads of the key, the clock of all versions that t had read
 //!   of the key by then.
 //!
@@ -74,7 +75,8 @@ pub(super) fn check(
     Ok(Ok(Certificate::ReadByRead))
 }
 
-/// For each session, how far its reads reach into the chains of the other sessions.
+/// For each pair of sessions, the *reach*: the latest position in the writer's session that the
+/// reading session depends on through the writes it has read.
 struct ReachIndex {
     /// The start offset of each session in `entries`.
     first: Vec<usize>,
@@ -277,8 +279,7 @@ impl<'a> KeyChecker<'a> {
             let missed = match local {
                 None => required.first(),
                 Some(local) => {
-                    // The key's number in its own graph does not matter for a version that was
-                    // written.
+                    // The key argument is used only for the initial version, so 0 will do.
                     self.newer(self.local.version(0, local as u32), required)
                 }
             };
@@ -302,8 +303,8 @@ impl<'a> KeyChecker<'a> {
         reads.get(reads.partition_point(|it| !covers(it)))
     }
 
-    /// `node` saw `source`. `missed` had read a newer version before `entry.write`, and this
-    /// session has read `entry.write`.
+    /// Builds the violation in which `node` read from `source`, although its session had read
+    /// `entry.write`, whose own session had earlier read a newer version in `missed`.
     fn violation(&self, node: u32, source: u32, missed: u32, entry: &ReachEntry) -> Violation {
         let link = |source: u32, target: u32, kind: LinkKind| Link { source, target, kind };
         let Some(version) = self.graph.writer(missed) else {

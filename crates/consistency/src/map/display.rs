@@ -15,7 +15,7 @@ use crate::properties::Staleness;
 use crate::verdict::{Anomaly, Consistency, Judgement};
 
 /// The maximum number of operations listed for an anomaly. The rest are only counted.
-const NAMED_MAX: usize = 8;
+const LISTED_MAX: usize = 8;
 
 /// Formats the operations of an anomaly.
 type FormatOperations<'a> = &'a dyn Fn(&[OperationId]) -> String;
@@ -24,7 +24,7 @@ impl fmt::Display for ModelMap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.write(f, &|operations| {
             let names = operations.iter().map(ToString::to_string);
-            listed("operations", names.collect())
+            format_list("operations", names.collect())
         })
     }
 }
@@ -39,7 +39,7 @@ impl ModelMap {
                 Some(line) => line.to_string(),
                 None => format!("of operation {id}"),
             });
-            listed("lines", names.collect())
+            format_list("lines", names.collect())
         });
         text
     }
@@ -130,10 +130,10 @@ fn proof(proof: &Proof, level: Consistency) -> String {
         Proof::OrderOfEachKey(orders) => one_order_each(orders.len(), "object"),
         Proof::Order(order) => {
             let noun = if level.is_transactional() { "committed transaction" } else { "operation" };
-            format!("one order of {}", counted(order.len(), noun))
+            format!("one order of {}", pluralize(order.len(), noun))
         }
         Proof::Causal(Certificate::Order(order)) => {
-            format!("one order of {}", counted(order.len(), "operation"))
+            format!("one order of {}", pluralize(order.len(), "operation"))
         }
         Proof::Causal(Certificate::Views(views)) => {
             let processes: BTreeSet<_> = views.iter().map(|(process, _)| process).collect();
@@ -166,10 +166,10 @@ fn staleness_line(
     ["staleness".into(), verdict, explanation]
 }
 
-/// Joins the first [`NAMED_MAX`] names, and counts the rest.
-fn listed(noun: &str, mut names: Vec<String>) -> String {
-    if let Some(more @ 1..) = names.len().checked_sub(NAMED_MAX) {
-        names.truncate(NAMED_MAX);
+/// Joins the first [`LISTED_MAX`] names, and counts the rest.
+fn format_list(noun: &str, mut names: Vec<String>) -> String {
+    if let Some(more @ 1..) = names.len().checked_sub(LISTED_MAX) {
+        names.truncate(LISTED_MAX);
         names.push(format!("and {more} more"));
     }
     format!("{noun} {}", names.join(", "))
@@ -178,11 +178,11 @@ fn listed(noun: &str, mut names: Vec<String>) -> String {
 fn one_order_each(count: usize, noun: &str) -> String {
     match count {
         1 => format!("an order for the only {noun}"),
-        _ => format!("an order for each of {}", counted(count, noun)),
+        _ => format!("an order for each of {}", pluralize(count, noun)),
     }
 }
 
-fn counted(count: usize, noun: &str) -> String {
+fn pluralize(count: usize, noun: &str) -> String {
     match (count, noun) {
         (1, _) => format!("1 {noun}"),
         (_, "process") => format!("{count} processes"),

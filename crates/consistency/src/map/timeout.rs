@@ -38,19 +38,19 @@ pub trait Timeout {
     /// parts count as one.
     fn share(&mut self, parts: usize);
 
-    /// Whether the share of the current check has time left.
+    /// Whether the current check has time left.
     fn keep_going(&mut self) -> bool;
 }
 
-/// A deadline that cannot be divided: each share is all that remains.
+/// A [`Timeout`] that is not divided: each check may use all of the remaining time.
 pub(super) struct Undivided<'a> {
     keep_going: &'a mut dyn FnMut() -> bool,
-    is_over: bool,
+    is_expired: bool,
 }
 
 impl<'a> Undivided<'a> {
     pub(super) fn new(keep_going: &'a mut dyn FnMut() -> bool) -> Self {
-        Self { keep_going, is_over: false }
+        Self { keep_going, is_expired: false }
     }
 }
 
@@ -58,7 +58,7 @@ impl Timeout for Undivided<'_> {
     fn share(&mut self, _: usize) {}
 
     fn keep_going(&mut self) -> bool {
-        self.is_over = self.is_over || !(self.keep_going)();
-        !self.is_over
+        self.is_expired = self.is_expired || !(self.keep_going)();
+        !self.is_expired
     }
 }

@@ -12,12 +12,12 @@ use crate::{Model, Value};
 
 /// Converts a model's key to and from the key of an [`Object`], which is `None` for a model without
 /// keys.
-trait KeyForm {
+trait ConvertKey {
     fn into_any(self) -> Option<Value>;
     fn from_any(key: &Option<Value>) -> Self;
 }
 
-impl KeyForm for Option<Value> {
+impl ConvertKey for Option<Value> {
     fn into_any(self) -> Self {
         self
     }
@@ -27,7 +27,7 @@ impl KeyForm for Option<Value> {
     }
 }
 
-impl KeyForm for Value {
+impl ConvertKey for Value {
     fn into_any(self) -> Option<Value> {
         Some(self)
     }
@@ -37,7 +37,7 @@ impl KeyForm for Value {
     }
 }
 
-impl KeyForm for () {
+impl ConvertKey for () {
     fn into_any(self) -> Option<Value> {
         None
     }
@@ -147,7 +147,7 @@ macro_rules! objects {
 
             fn initial(&self, key: &Option<Value>) -> ObjectState {
                 match self {
-                    $(Self::$name(model) => ObjectState::$name(model.initial(&KeyForm::from_any(key))),)*
+                    $(Self::$name(model) => ObjectState::$name(model.initial(&ConvertKey::from_any(key))),)*
                 }
             }
 

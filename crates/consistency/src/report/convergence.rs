@@ -9,7 +9,7 @@ use alloc::{
 
 use super::diagram::Mark;
 use super::object::View;
-use super::text::{grouped, letter};
+use super::text::{format_count, letter};
 use super::{EVIDENCE, Finding, Report};
 use crate::history::{Operation, OperationId};
 use crate::model::Notation;
@@ -99,7 +99,7 @@ impl Report {
 fn format_key_count(count: usize) -> String {
     match count {
         1 => "1 key".into(),
-        count => format!("{} keys", grouped(count)),
+        count => format!("{} keys", format_count(count)),
     }
 }
 

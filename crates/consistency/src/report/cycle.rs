@@ -21,26 +21,26 @@ const BOX_HEIGHT: usize = 46;
 const GAP: usize = 150;
 /// The width of a drawing that fits a window. Longer cycles are wider.
 const WIDTH: usize = 1_300;
-const ROW: usize = 140;
+const ROW_HEIGHT: usize = 140;
 const MARGIN: usize = 24;
 /// The space for a label to the left of the first column.
-const LEFT: usize = 160;
+const LEFT_MARGIN: usize = 160;
 /// The width of two characters of the text in a box.
 const TWO_CHARS_WIDTH: usize = 15;
 /// The number of characters of a label that fit between two boxes, and the height of its lines.
 const LABEL_CHARS: usize = 19;
-const LINE: usize = 15;
+const LINE_HEIGHT: usize = 15;
 
 /// The key and the value that an edge concerns, a short line each.
 pub(super) fn subject(reason: &Reason) -> Vec<String> {
-    let one = |word: &str, value: &Value| shortened(&format!("{word} {value}"), LABEL_CHARS);
+    let one = |word: &str, value: &Value| truncate(&format!("{word} {value}"), LABEL_CHARS);
     // Space that the shorter value does not need goes to the other. Neither is cut off entirely.
     let two = |before: &str, first: &Value, between: &str, second: &Value| {
         let available = LABEL_CHARS - before.len() - between.chars().count();
         let (first, second) = (format!("{first}"), format!("{second}"));
         let first =
-            shortened(&first, available.saturating_sub(second.chars().count()).max(available / 2));
-        let second = shortened(&second, available - first.chars().count());
+            truncate(&first, available.saturating_sub(second.chars().count()).max(available / 2));
+        let second = truncate(&second, available - first.chars().count());
         format!("{before}{first}{between}{second}")
     };
 
@@ -87,8 +87,8 @@ pub(super) fn drawing(arrows: &[Arrow], bars: &[Bar], annotations: &Annotations)
     let captions: Vec<Caption> =
         arrows.iter().map(|arrow| Caption::of(arrow.source, bars, annotations)).collect();
     let ring = Ring::of(&captions);
-    let width = LEFT + LEFT + (ring.columns() - 1) * ring.column() + ring.box_width;
-    let height = MARGIN + ROW + BOX_HEIGHT + MARGIN;
+    let width = LEFT_MARGIN + LEFT_MARGIN + (ring.columns() - 1) * ring.column() + ring.box_width;
+    let height = MARGIN + ROW_HEIGHT + BOX_HEIGHT + MARGIN;
 
     let mut svg = format!(
         "<svg class=\"cycle\" role=\"img\" aria-label=\"The cycle of {count} operations; its arrows are the sentences \
@@ -139,7 +139,8 @@ impl Ring {
         let columns = count.div_ceil(2);
         let longest = captions.iter().map(|it| it.text.chars().count()).max();
         let wanted = longest.unwrap_or(0).saturating_add(3) * TWO_CHARS_WIDTH / 2;
-        let available = WIDTH.saturating_sub(LEFT + LEFT + (columns - 1) * GAP) / columns.max(1);
+        let available =
+            WIDTH.saturating_sub(LEFT_MARGIN + LEFT_MARGIN + (columns - 1) * GAP) / columns.max(1);
         let box_width = wanted.min(available).max(BOX_WIDTH_MIN);
         Self { count, box_width }
     }
@@ -156,10 +157,10 @@ impl Ring {
     /// The upper left corner of a box.
     const fn corner(&self, index: usize) -> (usize, usize) {
         if index < self.columns() {
-            (LEFT + index * self.column(), MARGIN)
+            (LEFT_MARGIN + index * self.column(), MARGIN)
         } else {
             let back = (2 * self.columns()).saturating_sub(index + 1);
-            (LEFT + back * self.column(), MARGIN + ROW)
+            (LEFT_MARGIN + back * self.column(), MARGIN + ROW_HEIGHT)
         }
     }
 }
@@ -205,7 +206,7 @@ impl Ring {
         let (x, y) = (usize::midpoint(from.0, to.0), usize::midpoint(from_y, to_y));
         let is_left = (count == 2 && is_down) || (count != 2 && !is_down);
         // To the left of a slanted arrow, the label is below it.
-        let y = y - LINE;
+        let y = y - LINE_HEIGHT;
         let below = if from.0 == to.0 { 4 } else { 20 };
         let (label, anchor) =
             if is_left { ((x - 10, y + below), "end") } else { ((x + 10, y + 4), "start") };
@@ -237,7 +238,7 @@ fn draw_arrow(svg: &mut String, index: usize, shape: Shape, arrow: &Arrow) {
             svg,
             "<text class=\"subject\" x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\">{}</text>",
             label.0,
-            top + line * LINE,
+            top + line * LINE_HEIGHT,
             escaped(text),
         );
     }
@@ -264,7 +265,7 @@ impl Caption {
                 None if bar.is_update => bar.call_text.clone(),
                 None => format!("{} → {}", bar.call_text, bar.end_text),
             };
-            let node = bar.node(annotations).map(|node| format!(", {}", shortened(node, 8)));
+            let node = bar.node(annotations).map(|node| format!(", {}", truncate(node, 8)));
             (format!("process {}{}", bar.process, node.unwrap_or_default()), text)
         });
         Self { name, process, text }
@@ -287,12 +288,12 @@ fn draw_node(svg: &mut String, (x, y): (usize, usize), width: usize, caption: &C
         escaped(process),
         x + 10,
         y + 36,
-        escaped(&shortened(text, (width - 20) * 2 / TWO_CHARS_WIDTH)),
+        escaped(&truncate(text, (width - 20) * 2 / TWO_CHARS_WIDTH)),
     );
 }
 
 /// Truncates a text to at most `chars_max` characters.
-fn shortened(text: &str, chars_max: usize) -> String {
+fn truncate(text: &str, chars_max: usize) -> String {
     if text.chars().count() <= chars_max {
         return text.into();
     }

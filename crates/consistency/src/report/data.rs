@@ -18,10 +18,10 @@ use objects::write_json_text;
 const ROWS_MAX: usize = 64;
 
 /// A fault with its ends on the time axis.
-pub(super) type Placed<'a> = (&'a Interval<'a>, [AxisPoint; 2]);
+pub(super) type PlacedFault<'a> = (&'a Interval<'a>, [AxisPoint; 2]);
 
 /// Serializes the timeline for the report's script.
-pub(super) fn json(report: &Report, layout: &Layout, faults: &[Placed<'_>]) -> String {
+pub(super) fn json(report: &Report, layout: &Layout, faults: &[PlacedFault<'_>]) -> String {
     let mut out = String::from("{\"lanes\":[");
     list(&mut out, &layout.lanes, |out, lane| {
         let _ = write!(out, "[{},{},{}]", text(&lane.name), lane.first_row, lane.rows);
@@ -191,7 +191,11 @@ impl Layout {
     }
 
     /// The faults that overlap these bars, with their positions on the axis.
-    pub(super) fn place<'a>(&self, bars: &[Bar], faults: &'a [Interval<'a>]) -> Vec<Placed<'a>> {
+    pub(super) fn place<'a>(
+        &self,
+        bars: &[Bar],
+        faults: &'a [Interval<'a>],
+    ) -> Vec<PlacedFault<'a>> {
         if faults.is_empty() {
             return Vec::new();
         }

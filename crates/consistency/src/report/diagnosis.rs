@@ -31,7 +31,7 @@ use crate::value::in_words;
 use crate::verdict::Violation;
 
 /// Evidence with more operations than this is replaced by the operations of the diagnosis.
-pub(super) const SHORT_MAX: usize = 10;
+pub(super) const EVIDENCE_MAX: usize = 10;
 /// A key with more operations than this is searched only for values that were never written.
 const STEPS_MAX: usize = 100_000;
 /// The maximum number of values from the evidence that are searched for among all operations.
@@ -83,7 +83,7 @@ pub(super) fn diagnose<M: Notation>(
         })
     };
     let is_wanted = |id: OperationId| {
-        violation.operations.len() > SHORT_MAX || violation.operations.contains(&id)
+        violation.operations.len() > EVIDENCE_MAX || violation.operations.contains(&id)
     };
     overwritten(view, &steps, &is_initial, &is_wanted)
         .or_else(|| swap::diagnose(view, &violation.operations, &steps, &is_initial))
@@ -189,7 +189,7 @@ fn never_written<M: Notation>(
     let (value, reader) =
         readers.into_iter().find(|(value, _)| seen.get(value).is_some_and(|it| !it.is_written))?;
     let Seen { failed, other_type, .. } = seen.remove(&value)?;
-    let verb = if shape == Shape::Register { "wrote" } else { "put in" };
+    let verb = if shape == Shape::Register { "wrote" } else { "inserted" };
     let value_text = in_words(&value);
     let failed = failed.map(OperationId);
     let sentence = match (failed, other_type) {
@@ -208,7 +208,7 @@ fn never_written<M: Notation>(
 /// Describes a value whose only write failed.
 fn failed_write_sentence(location: &str, verb: &str, value_text: &str) -> String {
     format!(
-        "Only {location} {verb} {value_text}, and it says that it had no effect. If it timed out, its end is info and not fail: it may \
+        "Only {location} {verb} {value_text}, but it is recorded as having no effect. If it timed out, record it as info, not fail: it may \
          have happened."
     )
 }

@@ -1,9 +1,11 @@
-//! Fault intervals of a history: pairs the events of the nemesis, and places them on the time axis.
+//! Fault intervals of a history: pairs the events of the nemesis (Jepsen's fault injector), and
+//! places them on the time axis.
 //!
-//! History formats do not say which event ends a fault, so events are paired by Jepsen's naming
-//! conventions (see [`ends`]). Jepsen records each action twice, as its invocation and completion;
-//! a repeated function therefore extends the same interval, unless it names another target that a
-//! later event names too. An event that fits no convention is an instant.
+//! History formats do not record which event ends a fault, so events are paired by Jepsen's naming
+//! conventions (see [`ends_fault`]). Jepsen records each action twice, as its invocation and
+//! completion, so a repeated function extends the current interval. The exception is a repeat with
+//! a different target that a later event also names: it starts a new interval. An event that fits
+//! no convention becomes an interval of zero length.
 
 use alloc::{format, string::String, vec::Vec};
 
@@ -25,13 +27,13 @@ pub(super) struct Interval<'a> {
 }
 
 /// Whether a fault with this function lasts until another event ends it.
-fn begins(function: &str) -> bool {
+fn begins_fault(function: &str) -> bool {
     function.starts_with("start-")
         || matches!(function, "start" | "kill" | "crash" | "pause" | "partition" | "isolate")
 }
 
 /// Whether `event` ends the fault that began with `first`.
-fn ends(first: &FaultEvent, event: &FaultEvent) -> bool {
+fn ends_fault(first: &FaultEvent, event: &FaultEvent) -> bool {
     match (first.function.as_str(), event.function.as_str()) {
         ("start", "stop")
         | ("kill" | "crash", "start" | "restart")
@@ -47,7 +49,7 @@ fn ends(first: &FaultEvent, event: &FaultEvent) -> bool {
 
 /// Whether `event` ends the fault that began with `first`, and both name the same target.
 fn ends_by_name(first: &FaultEvent, event: &FaultEvent) -> bool {
-    ends(first, event) && !first.value.is_empty() && first.value == event.value
+    ends_fault(first, event) && !first.value.is_empty() && first.value == event.value
 }
 
 /// Groups the events into intervals, ordered by their first events.
@@ -57,19 +59,19 @@ pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
     let (mut unended, mut previous) = (Vec::<usize>::new(), None);
     for (position, event) in events.iter().enumerate() {
         let first = |index: &usize| intervals.get(*index).map(|interval| interval.first);
-        let find = |ends: fn(&FaultEvent, &FaultEvent) -> bool| {
-            unended.iter().rposition(|it| first(it).is_some_and(|first| ends(first, event)))
+        let find = |ends_fault: fn(&FaultEvent, &FaultEvent) -> bool| {
+            unended.iter().rposition(|it| first(it).is_some_and(|first| ends_fault(first, event)))
         };
-        let ended = find(ends_by_name).or_else(|| find(ends));
+        let ended = find(ends_by_name).or_else(|| find(ends_fault));
 
         let mut later = events.iter().skip(position + 1).take(LOOKAHEAD);
         let has_own_end = later.any(|later| ends_by_name(event, later));
         let repeats = |index: &usize| {
             intervals.get(*index).is_some_and(|it| {
                 let last = it.last();
-                // Two instants with different values are two faults.
+                // Instantaneous events with different values are separate faults.
                 let is_same = last.value.is_empty() || last.value == event.value;
-                let is_completion = begins(&it.first.function) && !has_own_end;
+                let is_completion = begins_fault(&it.first.function) && !has_own_end;
                 last.function == event.function && (is_same || is_completion)
             })
         };
@@ -82,7 +84,7 @@ pub(super) fn intervals(events: &[FaultEvent]) -> Vec<Interval<'_>> {
             continue;
         }
 
-        let is_open = begins(&event.function);
+        let is_open = begins_fault(&event.function);
         if is_open || event.function == "stop" {
             unended.push(intervals.len());
         }
@@ -128,7 +130,7 @@ impl Interval<'_> {
     }
 }
 
-/// A point between two events of the operations.
+/// A point on the time axis, between two client events.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub(super) struct AxisPoint {
     /// The number of events before it.

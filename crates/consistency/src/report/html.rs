@@ -3,9 +3,9 @@
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
-use super::data::{self, Layout, Placed};
+use super::data::{self, Layout, PlacedFault};
 use super::diagram::Mark;
-use super::text::grouped;
+use super::text::format_count;
 use super::{Report, cycle, faults};
 use crate::report::page::{Page, escaped};
 
@@ -116,10 +116,10 @@ impl Report {
     }
 
     /// A paragraph that names the faults that overlap an operation of the evidence, if any do.
-    fn faults_during_evidence(&self, layout: &Layout, faults: &[Placed<'_>]) -> String {
+    fn faults_during_evidence(&self, layout: &Layout, faults: &[PlacedFault<'_>]) -> String {
         let evidence = self.bars.iter().filter(|bar| matches!(bar.mark, Mark::Core(_)));
         let evidence: Vec<[usize; 2]> = evidence.map(|bar| layout.ranks_of(bar)).collect();
-        let overlaps = |(_, [from, to]): &&Placed<'_>| {
+        let overlaps = |(_, [from, to]): &&PlacedFault<'_>| {
             evidence.iter().any(|[start, end]| from.events <= *end && to.events > *start)
         };
 
@@ -137,10 +137,10 @@ impl Report {
 fn write_timeline(out: &mut String, report: &Report) {
     let (shown, count, noun) = (report.bars.len(), report.bars_count, report.noun);
     let caption = if shown < count {
-        let (shown, count) = (grouped(shown), grouped(count));
+        let (shown, count) = (format_count(shown), format_count(count));
         format!("{shown} of {count} {noun}: those around the evidence.")
     } else {
-        format!("All {} {noun}.", grouped(count))
+        format!("All {} {noun}.", format_count(count))
     };
     let axis = if report.is_timed {
         "Time runs to the right. Each process has a lane, and each bar spans from invocation to completion."

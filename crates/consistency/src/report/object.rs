@@ -9,7 +9,7 @@ use alloc::{
 use core::fmt::Write as _;
 
 use super::diagram::{Bar, Mark, Order, Outcome, shown};
-use super::text::{grouped, headline_subject, letter};
+use super::text::{format_count, headline_subject, letter};
 use super::{EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis};
 use crate::history::{Completion, Operation, OperationId};
 use crate::model::{Notation, Shape};
@@ -206,7 +206,7 @@ impl Report {
         members: &dyn Fn(&M::Key) -> Vec<usize>,
     ) -> Self {
         let view = View::new(model, history, lines);
-        let count = grouped(history.count());
+        let count = format_count(history.count());
         let mut marks = BTreeMap::new();
         let mut report = match verdict {
             Verdict::Holds(order) => {
@@ -231,12 +231,12 @@ impl Report {
                         0 | 1 => "A valid order begins with:".into(),
                         keys => format!(
                             "Each of the {} keys has a valid order. That of the first key begins with:",
-                            grouped(keys)
+                            format_count(keys)
                         ),
                     };
                     let mut lines = view.lines(beginning);
                     if more > 0 {
-                        lines.push(format!("… and {} more", grouped(more)));
+                        lines.push(format!("… and {} more", format_count(more)));
                     }
                     report.section("The order", [sentence], lines);
                 }
@@ -340,7 +340,7 @@ fn not_linearizable(count: usize) -> String {
         1 => "Not linearizable: the result of the operation is impossible.".into(),
         _ => format!(
             "Not linearizable: no order of the {} operations respects real time and explains these results.",
-            grouped(count)
+            format_count(count)
         ),
     }
 }
@@ -374,7 +374,7 @@ impl<M: Notation> View<'_, M> {
         if let Some(diagnosis) = diagnosis::diagnose(self, violation, members) {
             report.because = Some(diagnosis.sentence.clone());
             sentences.push(diagnosis.sentence);
-            if core.len() > diagnosis::SHORT_MAX || self.model.shape() == Some(Shape::Distinct) {
+            if core.len() > diagnosis::EVIDENCE_MAX || self.model.shape() == Some(Shape::Distinct) {
                 core.clear();
             } else {
                 sentences.push(set);
@@ -478,6 +478,6 @@ pub(super) fn shortened(value: String) -> String {
 fn operations(count: usize) -> String {
     match count {
         1 => "1 operation".into(),
-        count => format!("{} operations", grouped(count)),
+        count => format!("{} operations", format_count(count)),
     }
 }

@@ -46,7 +46,8 @@ pub(super) fn steps(transaction: &Transaction) -> String {
     steps.join(", ")
 }
 
-/// The steps that the argument uses, and `…` for the others; `None` if it uses none.
+/// Formats the steps that the edges in `argument` refer to, with `…` for the others. Returns `None`
+/// if they refer to no step.
 pub(super) fn used_steps(
     history: &Transactions,
     id: OperationId,
@@ -67,7 +68,7 @@ pub(super) fn used_steps(
     Some(used.join(", "))
 }
 
-/// The parts of one transaction that an argument refers to.
+/// The parts of one transaction that an explanation refers to.
 #[derive(Default)]
 struct Uses {
     keys: IndexedSet<Value>,
@@ -133,7 +134,8 @@ fn step(step: &MicroOperation, is_named: &dyn Fn(&Value) -> bool) -> String {
     }
 }
 
-/// The result of a read. A list shows its last elements, and those that `is_named`.
+/// Formats the result of a read. A list is abbreviated to its last elements and those for which
+/// `is_named` returns true.
 pub(super) fn result(read: &MicroOperation, is_named: &dyn Fn(&Value) -> bool) -> String {
     let values = match read {
         MicroOperation::Read { value: Some(value), .. } => return value.to_string(),

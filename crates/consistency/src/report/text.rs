@@ -6,7 +6,7 @@ use alloc::{format, string::String, vec};
 pub(super) fn headline_subject(count: usize, noun: &str) -> String {
     match count {
         1 => format!("The {noun} is"),
-        count => format!("The {} {noun}s are", grouped(count)),
+        count => format!("The {} {noun}s are", format_count(count)),
     }
 }
 
@@ -27,7 +27,7 @@ pub(super) fn letter(index: usize) -> String {
 }
 
 /// Formats a number with thousands separators: `1,234,567`.
-pub(super) fn grouped(number: usize) -> String {
+pub(super) fn format_count(number: usize) -> String {
     let digits = format!("{number}");
     let mut text = String::with_capacity(digits.len().saturating_mul(2));
     for (index, digit) in digits.chars().enumerate() {
@@ -54,7 +54,7 @@ mod tests {
 
     #[test]
     fn thousands_are_grouped() {
-        let texts: Vec<String> = [0, 12, 123, 1_234, 123_456, 1_234_567].map(grouped).into();
+        let texts: Vec<String> = [0, 12, 123, 1_234, 123_456, 1_234_567].map(format_count).into();
         assert_eq!(texts, ["0", "12", "123", "1,234", "123,456", "1,234,567"]);
     }
 }

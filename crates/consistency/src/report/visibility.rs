@@ -9,7 +9,7 @@ use alloc::{
 
 use super::diagram::Mark;
 use super::object::View;
-use super::text::{grouped, letter};
+use super::text::{format_count, letter};
 use super::{EVIDENCE, Finding, Report, diagnosis};
 use crate::history::Operation;
 use crate::model::{Set, SetInput, SetOutput};
@@ -44,7 +44,7 @@ impl Report {
                 (Finding::Holds, headline)
             }
             (None, _) => {
-                let headline = "No element was ever read, so nothing shows whether they last.";
+                let headline = "No element was ever read, so lost elements cannot be detected.";
                 (Finding::Unknown, headline.into())
             }
             (Some(false), 0) if found.unexpected.is_empty() => {
@@ -88,7 +88,7 @@ impl Report {
                     Some(format!("Process {process} lacks {} in {location}.", element.value))
                 }),
                 list_values("Read, though no operation tried to add them", unexpected),
-                in_another_type(found),
+                describe_type_mismatch(found),
                 list_values("Twice in one read", repeats),
                 (!found.repeated.is_empty()).then(|| DUPLICATES_NOTE.into()),
             ];
@@ -96,8 +96,7 @@ impl Report {
         }
 
         if let Some(delays) = found.delays_ns(QUANTILES.map(|(_, percent)| percent)) {
-            let sentence =
-                "From the moment at which an element was known to the last read that missed it.";
+            let sentence = "Measured from when an element was first acknowledged or read until the last read that missed it.";
             let lines = QUANTILES.iter().zip(delays).map(|((name, _), delay_ns)| {
                 format!("{name:<18}{:>12.3} ms", delay_ns as f64 / 1e6)
             });
@@ -111,18 +110,17 @@ impl Report {
 }
 
 /// The reported quantiles: a label and a percentage each.
-const QUANTILES: [(&str, usize); 4] =
-    [("half of them", 50), ("95 %", 95), ("99 %", 99), ("all", 100)];
+const QUANTILES: [(&str, usize); 4] = [("50 %", 50), ("95 %", 95), ("99 %", 99), ("all", 100)];
 
 fn format_ratio(part: usize, all: usize) -> String {
-    format!("{} of {}", grouped(part), grouped(all))
+    format!("{} of {}", format_count(part), format_count(all))
 }
 
 const DUPLICATES_NOTE: &str =
     "A set has each element once. Maelstrom and Jepsen's set-full let this pass.";
 
 /// Describes an element that was added with one type and read with another.
-fn in_another_type(found: &Visibility) -> Option<String> {
+fn describe_type_mismatch(found: &Visibility) -> Option<String> {
     let added = set_of(found.elements.iter().map(|element| &element.value));
     found.unexpected.iter().find_map(|(_, read)| {
         let twin = read.in_another_type().filter(|twin| added.contains(twin))?;
@@ -140,6 +138,6 @@ fn list_values(heading: &str, values: impl Iterator<Item = String>) -> Option<St
     match (values.len(), more) {
         (0, _) => None,
         (_, 0) => Some(format!("{heading}: {shown}.")),
-        (_, more) => Some(format!("{heading}: {shown} and {} more.", grouped(more))),
+        (_, more) => Some(format!("{heading}: {shown} and {} more.", format_count(more))),
     }
 }

@@ -4,12 +4,12 @@ use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 
 use super::diagram::Mark;
 use super::object::View;
-use super::text::{grouped, letter};
+use super::text::{format_count, letter};
 use super::{EVIDENCE, Finding, Report};
 use crate::History;
 use crate::properties::{Faults, Workload};
 use crate::source::Typed;
-use crate::workload::Plain;
+use crate::workload::UntypedModel;
 
 impl Report {
     /// A report on the result of [`Workload::check`].
@@ -17,13 +17,13 @@ impl Report {
     pub fn workload(title: &str, history: &History, workload: Workload, found: &Faults) -> Self {
         let (finding, headline) = match found.holds() {
             Some(true) => {
-                let headline = format!("No violation in {} responses.", grouped(found.judged));
+                let headline = format!("No violation in {} responses.", format_count(found.judged));
                 (Finding::Holds, headline)
             }
             None if found.undecided > 0 => {
                 let headline = format!(
                     "Polls without a recorded result may have returned the acknowledged messages that no other poll did: {}.",
-                    grouped(found.undecided)
+                    format_count(found.undecided)
                 );
                 (Finding::Unknown, headline)
             }
@@ -33,14 +33,14 @@ impl Report {
             }
             Some(false) => {
                 let counts = found.counts.iter();
-                let counts = counts.map(|(name, count)| format!("{} {name}", grouped(*count)));
+                let counts = counts.map(|(name, count)| format!("{} {name}", format_count(*count)));
                 let headline = format!("Faults: {}.", counts.collect::<Vec<_>>().join(", "));
                 (Finding::Violated, headline)
             }
         };
 
         let mut report = Self::new(title, finding, headline);
-        let model = Plain(workload);
+        let model = UntypedModel(workload);
         let typed = Typed { model: &model, history };
         let lines = |position| history.line(position);
         let view = View::new(&model, &typed, &lines);

@@ -68,7 +68,7 @@ struct Read {
     cluster: u32,
 }
 
-/// The clusters of one key. After cutting they are sorted by their first ends.
+/// The clusters of one key. Once split into independent pieces, they are sorted by `first_end`.
 #[derive(Debug)]
 pub(super) struct Clusters {
     pub(super) key: u32,
@@ -83,7 +83,7 @@ impl Cluster {
         self.first_end < self.last_call
     }
 
-    /// The left end of its zone.
+    /// The start of the cluster's *zone*, the interval between `first_end` and `last_call`.
     pub(super) fn low(&self) -> u32 {
         self.first_end.min(self.last_call)
     }
@@ -123,7 +123,8 @@ impl Clusters {
             }
         }
 
-        // For each first end, the last index among the clusters that have ended by then.
+        // For each `first_end`, the highest index in the write order among the clusters whose
+        // `first_end` is no later.
         let mut by_end: Vec<(u32, u32)> = self
             .clusters
             .iter()

@@ -1,6 +1,7 @@
-//! Backtracking search for a k-atomic order of one piece (see [`super::zones`]).
+//! Backtracking search for a k-atomic order of one *piece*, an independent part of a key's history
+//! (see [`super::zones`]). Each *member* of a piece is a write with the reads of its value.
 //!
-//! Members are numbered in the order of their first ends, so a member with an urgent constraint is
+//! Members are numbered in the order of their first returns, so a member with an urgent constraint is
 //! always among the first unplaced ones. A placed member with `within` = p requires the first p
 //! members to be placed within the next d slots. A state consists of the placed members and the
 //! open requirements. Equal states have equal continuations, so each is tried once.
@@ -15,7 +16,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 use super::zones::Piece;
 
 /// The result of the search.
-pub(super) enum Found {
+pub(super) enum SearchResult {
     /// An order with this staleness or less, as clusters.
     Order(Vec<u32>),
     /// No such order exists.
@@ -43,7 +44,7 @@ pub(super) fn order_within(
     k: usize,
     steps_left: &mut usize,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Found {
+) -> SearchResult {
     let search = Search::new(piece, k);
     let mut seen = BTreeSet::new();
     // The placed members, each with the index in this list of the previous one.
@@ -53,7 +54,7 @@ pub(super) fn order_within(
 
     while let Some((state, from)) = open.pop() {
         if state.next as usize >= piece.members.len() {
-            return Found::Order(piece.named(&path_to(&trail, from)));
+            return SearchResult::Order(piece.named(&path_to(&trail, from)));
         }
 
         let choices = search.choices(&state);
@@ -64,12 +65,12 @@ pub(super) fn order_within(
             if steps_since_poll >= STEPS_PER_POLL {
                 steps_since_poll = 0;
                 if !keep_going() {
-                    return Found::GaveUp;
+                    return SearchResult::GaveUp;
                 }
             }
             match steps_left.checked_sub(cost) {
                 Some(left) => *steps_left = left,
-                None => return Found::GaveUp,
+                None => return SearchResult::GaveUp,
             }
 
             let Some(after) = search.place(&state, member) else {
@@ -81,7 +82,7 @@ pub(super) fn order_within(
             }
         }
     }
-    Found::None
+    SearchResult::None
 }
 
 fn path_to(trail: &[(u32, usize)], mut at: usize) -> Vec<u32> {

@@ -1,8 +1,8 @@
 //! Staleness of a key with *ties*: consecutive operations of one process whose positions overlap,
 //! because their timestamps are equal.
 //!
-//! Zones ignore ties, so their lower bound remains valid, but their order may not. A backtracking
-//! search then places single operations:
+//! The algorithm in [`super::zones`] ignores ties. Its lower bound remains valid, but its witness
+//! may violate program order. In that case a backtracking search places single operations:
 //!
 //! - a read is placed as soon as its write and its predecessors are, since waiting never helps;
 //! - a write may be placed only if the version k writes before it has no unplaced read;
@@ -24,7 +24,7 @@ const STEPS_PER_OPERATION: usize = 256;
 /// Corrects `found` if its order violates the program order of a tie.
 ///
 /// # Errors
-/// With the ties, a read precedes its write.
+/// The anomaly, if program order forces a read to precede the write of its value.
 pub(super) fn correct(
     history: &Transactions,
     clusters: &Clusters,
@@ -74,7 +74,7 @@ struct Node {
     is_write: bool,
     call: u64,
     end: u64,
-    /// The node that a tie puts directly before it, and those directly after it.
+    /// The node's direct predecessor in a tie. `next` holds its direct successors.
     previous: Option<usize>,
     next: Vec<usize>,
 }
@@ -125,7 +125,7 @@ struct Search<'a> {
     order: Vec<usize>,
     /// The unplaced nodes, by end.
     ends: BTreeSet<(u64, usize)>,
-    /// The unplaced nodes that wait for no tie.
+    /// The unplaced nodes that have no unplaced predecessor in a tie.
     heads: BTreeSet<usize>,
     /// The clusters whose write is placed, in order, and the index of each cluster among them.
     versions: Vec<usize>,

@@ -49,13 +49,13 @@ pub(super) struct Piece {
 
 /// The number of writes that certainly lie between this member's write and its last read.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Certain {
+pub(super) struct InterveningWrites {
     member: u32,
     pub(super) count: usize,
 }
 
 /// The largest piece that is shrunk. Shrinking tries each member once.
-const SHRUNK_MAX: usize = 64;
+const SHRINK_SIZE_MAX: usize = 64;
 
 /// The pieces of these clusters, in order. O(n log n).
 pub(super) fn cut(clusters: &Clusters, numbers: impl Iterator<Item = u32>) -> Vec<Piece> {
@@ -158,8 +158,8 @@ impl Piece {
     }
 }
 
-/// An order of a piece, as clusters, and its staleness. It is the least staleness if that is 1
-/// or 2.
+/// Returns the best cluster order found for a piece, and its staleness. The order is optimal if the
+/// staleness is 1 or 2.
 pub(super) fn best_order(clusters: &Clusters, piece: &Piece) -> (Vec<u32>, usize) {
     let by_end: Vec<u32> = (0..piece.len()).collect();
     let mut best: Option<(usize, Vec<u32>)> = None;
@@ -185,7 +185,7 @@ pub(super) fn best_order(clusters: &Clusters, piece: &Piece) -> (Vec<u32>, usize
         offer(by_low);
     }
 
-    // The order by first ends always respects real time.
+    // Sorting by `first_end` always respects real time.
     offer(by_end.clone());
     let (staleness, order) = best.unwrap_or((by_end.len().max(1), by_end));
     (piece.named(&order), staleness)
@@ -219,7 +219,7 @@ fn two_atomic_candidates(clusters: &Clusters, piece: &Piece) -> Vec<Vec<u32>> {
 /// The member with the most writes that certainly lie between its write and its last read. A write
 /// certainly follows another when an operation of the other's cluster returned before it was
 /// called. O(m log m).
-pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
+pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<InterveningWrites> {
     let known = || piece.members.iter().filter_map(|it| clusters.get(*it));
     let mut calls: Vec<u32> = known().map(|it| it.call).collect();
     calls.sort_unstable();
@@ -228,7 +228,7 @@ pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
 
     let mut counts = FenwickTree(vec![0; calls.len().saturating_add(1)]);
     let mut added = 0;
-    let mut best: Option<Certain> = None;
+    let mut best: Option<InterveningWrites> = None;
     for member in by_within {
         let within = piece.within.get(member as usize).copied().unwrap_or(0);
         while added < within {
@@ -241,7 +241,7 @@ pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
         let early = counts.below(calls.partition_point(|call| *call <= end));
         let count = (added as usize).saturating_sub(early);
         if best.is_none_or(|it| it.count < count) {
-            best = Some(Certain { member, count });
+            best = Some(InterveningWrites { member, count });
         }
     }
     best
@@ -251,7 +251,7 @@ pub(super) fn certain(clusters: &Clusters, piece: &Piece) -> Option<Certain> {
 pub(super) fn between(
     clusters: &Clusters,
     piece: &Piece,
-    certain: Certain,
+    certain: InterveningWrites,
 ) -> Option<StaleEvidence> {
     let stale = piece.cluster(clusters, certain.member)?;
     let within = piece.within.get(certain.member as usize).copied()?;
@@ -281,7 +281,7 @@ pub(super) fn conflict(clusters: &Clusters, piece: &Piece) -> Vec<u32> {
 /// Clusters of a piece that have no order for k = 2. For a small piece they are as few as possible.
 pub(super) fn shrink(clusters: &Clusters, piece: &Piece) -> Vec<u32> {
     let mut kept = piece.members.clone();
-    if kept.len() > SHRUNK_MAX {
+    if kept.len() > SHRINK_SIZE_MAX {
         return kept;
     }
     for member in &piece.members {

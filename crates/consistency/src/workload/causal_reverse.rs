@@ -6,7 +6,7 @@
 
 use alloc::{format, vec::Vec};
 
-use super::{Faults, PlainOperation};
+use super::{Faults, UntypedOperation};
 use crate::Value;
 use crate::history::{Completion, Function, OperationId, ProcessId};
 use crate::indexed::{IndexedMap, IndexedSet};
@@ -21,12 +21,13 @@ struct Writes<'a> {
     returned: Vec<(u64, &'a Value, usize)>,
     /// The last return of each process so far.
     last: IndexedMap<ProcessId, (u64, &'a Value, usize)>,
-    /// By operation: the previous return of its process, if equal timestamps put it after the call.
+    /// For each write, the previous write of the same process, if their positions overlap because
+    /// of equal timestamps.
     tied: IndexedMap<usize, (u64, &'a Value, usize)>,
 }
 
 /// O(n log n) for n operations and values read.
-pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut Faults) {
+pub(super) fn check(operations: &[UntypedOperation], keeps_ties: bool, found: &mut Faults) {
     let mut keys: IndexedMap<&Option<Value>, Writes<'_>> = IndexedMap::new();
     for (index, operation) in operations.iter().enumerate() {
         if operation.input.function == Function::Read {
@@ -84,7 +85,7 @@ pub(super) fn check(operations: &[PlainOperation], keeps_ties: bool, found: &mut
         found.add("causal-reverse", &evidence, || {
             let newer = operations.get(*later).map_or(&Value::Nil, |it| &it.input.value);
             let others = if others == 0 { "".into() } else { format!(" and {others} more") };
-            format!("a read has {newer} and not {value}{others}, whose write had returned before {newer} was written")
+            format!("a read contains {newer} but not {value}{others}, whose write had returned before {newer} was written")
         });
     }
 }

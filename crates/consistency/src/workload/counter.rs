@@ -10,7 +10,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Faults, PlainOperation};
+use super::{Faults, UntypedOperation};
 use crate::Value;
 use crate::history::{Completion, Function, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
@@ -29,16 +29,16 @@ struct Adds {
     acknowledged: i128,
     /// The amounts of the indeterminate adds.
     indeterminate: Vec<i64>,
-    /// The position of the last end of an add.
+    /// The position at which the last add completed.
     last_end: u64,
     /// The process and the index of that add.
     last: Option<(ProcessId, usize)>,
-    /// The last end of an add of any other process.
+    /// The position at which the last add of any other process completed.
     others_end: Option<u64>,
 }
 
 impl Adds {
-    fn ended(&mut self, process: ProcessId, index: usize, end: u64) {
+    fn record_completion(&mut self, process: ProcessId, index: usize, end: u64) {
         if self.last.is_some_and(|(last, _)| last != process) {
             self.others_end = self.others_end.max(Some(end.min(self.last_end)));
         }
@@ -49,7 +49,7 @@ impl Adds {
     }
 
     /// Whether a read follows the adds of its process by program order, and all others in time.
-    fn precede_own(&self, read: &PlainOperation, index: usize) -> bool {
+    fn precede_own(&self, read: &UntypedOperation, index: usize) -> bool {
         self.last.is_some_and(|(process, add)| process == read.process && add < index)
             && self.others_end < Some(read.call.position)
     }
@@ -61,7 +61,7 @@ impl Adds {
 /// The rule of Maelstrom's `pn-counter` and `g-counter` (`workload/pn_counter.clj`). Maelstrom
 /// marks these reads as final. Without such marks, the last operation of each process counts.
 pub(super) fn last_reads(
-    operations: &[PlainOperation],
+    operations: &[UntypedOperation],
     finals: &[OperationId],
     keeps_ties: bool,
     found: &mut Faults,
@@ -87,7 +87,7 @@ pub(super) fn last_reads(
             }
         };
         let end = end.unwrap_or(&operation.call).position;
-        adds.ended(operation.process, index, end);
+        adds.record_completion(operation.process, index, end);
     }
 
     let mut sums: IndexedMap<&Option<Value>, Sums> = IndexedMap::new();
@@ -118,7 +118,7 @@ pub(super) fn last_reads(
             found.add("final-read", &[OperationId(index)], || {
                 let process = operation.process;
                 let allowed = sums.describe();
-                format!("the last read of process {process} answered {read}, and the adds allow {allowed}")
+                format!("the last read of process {process} returned {read}, but the possible totals are {allowed}")
             });
         }
     }
@@ -129,7 +129,7 @@ pub(super) fn last_reads(
 ///
 /// This is the rule of Jepsen's `checker/counter`, which supports only positive amounts. Here a
 /// negative amount counts towards the opposite bound.
-pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mut Faults) {
+pub(super) fn bounds(operations: &[UntypedOperation], keeps_ties: bool, found: &mut Faults) {
     let mut moments: Vec<(u64, bool, usize)> =
         Vec::with_capacity(operations.len().saturating_mul(2));
     for (index, operation) in operations.iter().enumerate() {
@@ -186,7 +186,9 @@ pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mu
                 if !(low..=high).contains(&read) {
                     found.add("out-of-bounds", &[OperationId(index)], || {
                         let (process, allowed) = (operation.process, between(low, high));
-                        format!("process {process} read {read}, and the adds allow {allowed}")
+                        format!(
+                            "process {process} read {read}, but the possible totals are {allowed}"
+                        )
                     });
                 }
             }
@@ -198,15 +200,15 @@ pub(super) fn bounds(operations: &[PlainOperation], keeps_ties: bool, found: &mu
 #[derive(Default)]
 struct Totals {
     called: Sum,
-    /// Those that were called, and have returned successfully or will.
+    /// The adds invoked so far that succeed, now or later.
     successful: Sum,
     returned: Sum,
 }
 
-/// The adds at the call of a read.
+/// The add totals at the moment when a read was invoked.
 #[derive(Default)]
 struct OpenRead {
-    /// Those that it must include.
+    /// The sum of the adds that the read must include.
     before: Sum,
     own_called: Sum,
 }
@@ -231,7 +233,7 @@ impl Sum {
     }
 }
 
-fn added(operation: &PlainOperation) -> Option<i64> {
+fn added(operation: &UntypedOperation) -> Option<i64> {
     match (&operation.input.function, &operation.input.value) {
         (Function::Add, Value::Int(number)) => Some(*number),
         _ => None,
@@ -239,7 +241,7 @@ fn added(operation: &PlainOperation) -> Option<i64> {
 }
 
 /// The value that a read returned.
-fn value_read(operation: &PlainOperation) -> Option<i128> {
+fn value_read(operation: &UntypedOperation) -> Option<i128> {
     match (&operation.input.function, operation.completion.output()) {
         (Function::Read, Some(Value::Int(number))) => Some((*number).into()),
         _ => None,

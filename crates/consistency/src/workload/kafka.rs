@@ -26,17 +26,17 @@
 
 use alloc::{collections::BTreeMap, format, vec::Vec};
 
-use super::{Faults, PlainOperation};
+use super::{Faults, UntypedOperation};
 use crate::Value;
 use crate::history::{Completion, OperationId, ProcessId};
 use crate::indexed::{IndexedMap, IndexedSet};
 
-const SEND: &str = "a list of steps [send key message]";
-const SENT: &str = "a list of steps [send key [offset message]]";
-const POLL: &str = "a list of steps [poll]";
-const POLLED: &str = "a list of steps [poll {key [[offset message]]}]";
-const STEPS: &str = "a list of steps [send key message] and [poll]";
-const COMPLETED: &str =
+const EXPECTED_SEND: &str = "a list of steps [send key message]";
+const EXPECTED_SEND_OK: &str = "a list of steps [send key [offset message]]";
+const EXPECTED_POLL: &str = "a list of steps [poll]";
+const EXPECTED_POLL_OK: &str = "a list of steps [poll {key [[offset message]]}]";
+const EXPECTED_TXN: &str = "a list of steps [send key message] and [poll]";
+const EXPECTED_TXN_OK: &str =
     "a list of steps [send key [offset message]] and [poll {key [[offset message]]}]";
 
 /// Checks the notation of a call.
@@ -44,13 +44,13 @@ pub(super) fn read_call(function: &str, value: &Value) -> Result<(), &'static st
     let has =
         |word: &str| steps(value).is_some_and(|steps| steps.iter().all(|it| is_step(it, word)));
     match function {
-        "send" if !has("send") => Err(SEND),
-        "poll" if !has("poll") => Err(POLL),
+        "send" if !has("send") => Err(EXPECTED_SEND),
+        "poll" if !has("poll") => Err(EXPECTED_POLL),
         "txn" => {
             let are_known = steps(value).is_some_and(|all| {
                 all.iter().all(|step| is_step(step, "send") || is_step(step, "poll"))
             });
-            are_known.then_some(()).ok_or(STEPS)
+            are_known.then_some(()).ok_or(EXPECTED_TXN)
         }
         "send" | "poll" | "assign" | "subscribe" | "crash" | "debug-topic-partitions" => Ok(()),
         _ => Err("send, poll, txn, assign, subscribe or crash"),
@@ -61,9 +61,9 @@ pub(super) fn read_call(function: &str, value: &Value) -> Result<(), &'static st
 pub(super) fn read_ok(function: &str, value: &Value) -> Result<(), &'static str> {
     let steps = steps(value).unwrap_or_default();
     match function {
-        "send" if !steps.iter().all(|step| sent(step).is_some()) => Err(SENT),
-        "poll" if !steps.iter().all(|step| polled(step).is_some()) => Err(POLLED),
-        "txn" if !steps.iter().all(is_completed) => Err(COMPLETED),
+        "send" if !steps.iter().all(|step| parse_send(step).is_some()) => Err(EXPECTED_SEND_OK),
+        "poll" if !steps.iter().all(|step| parse_poll(step).is_some()) => Err(EXPECTED_POLL_OK),
+        "txn" if !steps.iter().all(is_completed) => Err(EXPECTED_TXN_OK),
         _ => Ok(()),
     }
 }
@@ -85,7 +85,7 @@ fn is_step(step: &Value, word: &str) -> bool {
 }
 
 fn is_completed(step: &Value) -> bool {
-    if is_step(step, "send") { sent(step).is_some() } else { polled(step).is_some() }
+    if is_step(step, "send") { parse_send(step).is_some() } else { parse_poll(step).is_some() }
 }
 
 /// An offset, if it is known, and its message.
@@ -100,7 +100,7 @@ fn entry(value: &Value) -> Option<Entry<'_>> {
 }
 
 /// The key, offset and message of a completed send. The response may omit the offset.
-fn sent(step: &Value) -> Option<(&Value, Entry<'_>)> {
+fn parse_send(step: &Value) -> Option<(&Value, Entry<'_>)> {
     match list(step)? {
         [_, key, message @ (Value::Int(_) | Value::Text(_))] => Some((key, (None, message))),
         [_, key, value] => Some((key, entry(value)?)),
@@ -109,7 +109,7 @@ fn sent(step: &Value) -> Option<(&Value, Entry<'_>)> {
 }
 
 /// The keys and messages of a completed poll.
-fn polled(step: &Value) -> Option<Vec<(&Value, Vec<Entry<'_>>)>> {
+fn parse_poll(step: &Value) -> Option<Vec<(&Value, Vec<Entry<'_>>)>> {
     let keys = match list(step)? {
         [_, Value::Map(keys)] => keys,
         [_] | [_, Value::Nil] => return Some(Vec::new()),
@@ -167,7 +167,11 @@ impl<'a> Log<'a> {
 }
 
 /// `unrecorded` are the operations without a recorded result, ascending.
-pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], found: &mut Faults) {
+pub(super) fn check(
+    operations: &[UntypedOperation],
+    unrecorded: &[OperationId],
+    found: &mut Faults,
+) {
     let mut logs: IndexedMap<Value, Log<'_>> = IndexedMap::new();
     let mut has_subscribed = false;
     for (index, operation) in operations.iter().enumerate() {
@@ -212,30 +216,30 @@ pub(super) fn check(operations: &[PlainOperation], unrecorded: &[OperationId], f
     check_order(operations, &logs, has_subscribed, unrecorded, found);
 }
 
-fn has_poll(operation: &PlainOperation) -> bool {
+fn has_poll(operation: &UntypedOperation) -> bool {
     steps(&operation.input.value).unwrap_or_default().iter().any(|step| is_step(step, "poll"))
 }
 
-fn end_position(operation: &PlainOperation) -> Option<u64> {
+fn end_position(operation: &UntypedOperation) -> Option<u64> {
     match &operation.completion {
         Completion::Ok { at, .. } | Completion::Fail { at } => Some(at.position),
         Completion::Info { at } => at.map(|at| at.position),
     }
 }
 
-fn has_failed(operations: &[PlainOperation], id: OperationId) -> bool {
+fn has_failed(operations: &[UntypedOperation], id: OperationId) -> bool {
     let operation = operations.get(id.0);
     operation.is_some_and(|it| matches!(it.completion, Completion::Fail { .. }))
 }
 
 /// Each key in an operation's response, with its messages and whether they were polled.
-fn responses(operation: &PlainOperation) -> Vec<(&Value, Vec<Entry<'_>>, bool)> {
+fn responses(operation: &UntypedOperation) -> Vec<(&Value, Vec<Entry<'_>>, bool)> {
     let mut responses = Vec::new();
     for step in operation.completion.output().and_then(steps).unwrap_or_default() {
         if is_step(step, "send") {
-            responses.extend(sent(step).map(|(key, entry)| (key, [entry].into(), false)));
+            responses.extend(parse_send(step).map(|(key, entry)| (key, [entry].into(), false)));
         } else if is_step(step, "poll") {
-            let polled = polled(step).unwrap_or_default().into_iter();
+            let polled = parse_poll(step).unwrap_or_default().into_iter();
             responses.extend(polled.map(|(key, entries)| (key, entries, true)));
         }
     }
@@ -269,7 +273,7 @@ fn check_offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
 fn check_messages(
     key: &Value,
     log: &Log<'_>,
-    operations: &[PlainOperation],
+    operations: &[UntypedOperation],
     unrecorded_until: Option<u64>,
     found: &mut Faults,
 ) {
@@ -309,13 +313,13 @@ fn check_messages(
         found.judged = found.judged.saturating_add(1);
         let Some(send) = log.sends.get(message) else {
             found.add("unexpected", &[*poll], || {
-                format!("message {message} of key {key} was polled, and no operation sent it")
+                format!("message {message} of key {key} was polled, but no operation sent it")
             });
             continue;
         };
         if has_failed(operations, *send) {
             found.add("G1a", &[*send, *poll], || {
-                format!("message {message} of key {key} was polled, and its send had failed")
+                format!("message {message} of key {key} was polled, but its send had failed")
             });
         }
         let sent = operations.get(send.0);
@@ -328,17 +332,17 @@ fn check_messages(
 }
 
 /// The last message of a key that a process sent or polled.
-type Last<'a> = BTreeMap<(Value, bool), (Option<&'a Value>, OperationId)>;
+type LastMessages<'a> = BTreeMap<(Value, bool), (Option<&'a Value>, OperationId)>;
 
 /// Checks that producers and consumers continue from their previous offsets.
 fn check_order(
-    operations: &[PlainOperation],
+    operations: &[UntypedOperation],
     logs: &IndexedMap<Value, Log<'_>>,
     has_subscribed: bool,
     unrecorded: &[OperationId],
     found: &mut Faults,
 ) {
-    let mut processes: IndexedMap<ProcessId, Last<'_>> = IndexedMap::new();
+    let mut processes: IndexedMap<ProcessId, LastMessages<'_>> = IndexedMap::new();
     // The last poll without a recorded result of each process.
     let mut unrecorded_poll: IndexedMap<ProcessId, OperationId> = IndexedMap::new();
     for (index, operation) in operations.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! Verifier for CC and CCv: replays the order with a vector clock for each session.
+//! Verifier for causal consistency (CC) and causal convergence (CCv): replays the order with a
+//! vector clock for each session.
 //!
 //! The clock of an operation is its causal past. A read is wrong if its past has
 //! - any write of its key, although it returned "never written";
@@ -42,7 +43,7 @@ pub(super) fn replay(
     placed.has_all(records, |_, _| true)
 }
 
-/// An operation, and the session under which clocks count it.
+/// An operation, and the vector clock component that tracks it.
 #[derive(Clone, Copy)]
 struct Stamp {
     session: u32,
@@ -86,7 +87,8 @@ struct Entry {
     clock: Option<Rc<Clock>>,
     /// For a placed write: its index in [`Key::writes`].
     index: Option<u32>,
-    /// CC: writes of its key that causally follow it. Every such write is or follows one of them.
+    /// For CC, writes of the same key that causally follow this one. Any other such write follows
+    /// one of these.
     newer: Vec<Stamp>,
 }
 

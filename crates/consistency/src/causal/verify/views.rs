@@ -1,4 +1,5 @@
-//! Verifier for CM and PRAM: replays the view of each process against a key-value store.
+//! Verifier for causal memory (CM) and PRAM: replays each process's *view*, the order in which it
+//! sees the operations, against a key-value store.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 
@@ -23,7 +24,8 @@ pub(super) enum Respects {
 struct Owner {
     /// The committed operations of this session.
     session: usize,
-    /// If it is set: this indeterminate compare-and-set, and only the operations before it.
+    /// If set, the view explains only this indeterminate compare-and-set (a *branch*) and the
+    /// session's operations before it.
     branch: Option<usize>,
 }
 
@@ -43,8 +45,8 @@ pub(super) fn replay(
     views: &[(ProcessId, Vec<OperationId>)],
     respects: Respects,
 ) -> Result<(), Error> {
-    // The first view of a process is that of its session. The view of a branch ends with the
-    // branch.
+    // The first view listed for a process covers its committed operations. A branch's view is
+    // identified by its last operation, which is the branch itself.
     let mut of_process = BTreeMap::new();
     let mut ending_with = BTreeMap::new();
     for (process, order) in views {

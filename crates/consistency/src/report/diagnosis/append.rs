@@ -7,7 +7,7 @@
 
 use alloc::{collections::BTreeSet, format, string::String, sync::Arc, vec, vec::Vec};
 
-use super::{Diagnosis, SHORT_MAX, capitalized, failed_write_sentence};
+use super::{Diagnosis, EVIDENCE_MAX, capitalized, failed_write_sentence};
 use crate::Value;
 use crate::history::{Completion, Function, OperationId};
 use crate::model::Notation;
@@ -77,14 +77,14 @@ pub(super) fn diagnose<M: Notation>(
 }
 
 /// An operation with the string that it appended or read.
-struct Timed {
+struct StringOperation {
     id: OperationId,
     call: u64,
     end: u64,
     text: Arc<str>,
 }
 
-/// The contradiction among the appends of a key and the reads of the evidence.
+/// Finds a contradiction between the appends to a key and the reads in the counterexample.
 pub(super) fn out_of_order<M: Notation>(
     view: &View<'_, M>,
     violation: &Violation<M::Key>,
@@ -95,15 +95,15 @@ pub(super) fn out_of_order<M: Notation>(
         let operation = view.history.operation(id.0)?;
         let (call, end) = (operation.call.position, operation.return_position());
         let timed = |value: Value| match value {
-            Value::Text(text) => Some(Timed { id, call, end, text }),
-            Value::Nil => Some(Timed { id, call, end, text: "".into() }),
+            Value::Text(text) => Some(StringOperation { id, call, end, text }),
+            Value::Nil => Some(StringOperation { id, call, end, text: "".into() }),
             _ => None,
         };
         match (view.model.write_call(&operation.input), &operation.completion) {
             (_, Completion::Fail { .. }) => {}
             ((Function::Append, _, piece), _) => appends.push(timed(piece)?),
             ((Function::Get, ..), Completion::Ok { output, .. }) => {
-                if reads.len() < SHORT_MAX && violation.operations.contains(&id) {
+                if reads.len() < EVIDENCE_MAX && violation.operations.contains(&id) {
                     reads.push(timed(view.model.write_output(&operation.input, output).1)?);
                 }
             }
@@ -114,7 +114,7 @@ pub(super) fn out_of_order<M: Notation>(
 
     // Whether the string can only have grown from the call of one operation to the return of
     // another.
-    let has_only_grown = |one: &Timed, other: &Timed| {
+    let has_only_grown = |one: &StringOperation, other: &StringOperation| {
         let (from, to) = (one.call.min(other.call), one.end.max(other.end));
         resets.iter().all(|(call, end)| *end < from || *call > to)
     };
@@ -139,7 +139,7 @@ pub(super) fn out_of_order<M: Notation>(
             let is_extended = other.text.starts_with(&*read.text);
             if !is_extended && (read.end < other.call || !read.text.starts_with(&*other.text)) {
                 let sentence = format!(
-                    "{location} saw {}, and {} saw {}, which does not continue it.",
+                    "{location} saw {}, and {} saw {}, which does not extend it.",
                     quoted(&read.text),
                     view.location(other.id),
                     quoted(&other.text)
@@ -154,7 +154,7 @@ pub(super) fn out_of_order<M: Notation>(
         );
         if is_empty
             && resets.is_empty()
-            && let Some((sentence, mut operations)) = misplaced(view, read, &appends)
+            && let Some((sentence, mut operations)) = find_misplaced_piece(view, read, &appends)
         {
             operations.push(read.id);
             return diagnosis(format!("{location} has {sentence}."), &operations);
@@ -166,19 +166,19 @@ pub(super) fn out_of_order<M: Notation>(
 /// Finds a piece of a read that occurs twice, before its append, or out of real-time order, and
 /// returns the appends involved. Returns `None` if one piece is a prefix of another, because the
 /// decomposition may then be ambiguous.
-fn misplaced<M: Notation>(
+fn find_misplaced_piece<M: Notation>(
     view: &View<'_, M>,
-    read: &Timed,
-    appends: &[Timed],
+    read: &StringOperation,
+    appends: &[StringOperation],
 ) -> Option<(String, Vec<OperationId>)> {
-    let mut sorted: Vec<&Timed> = appends.iter().collect();
+    let mut sorted: Vec<&StringOperation> = appends.iter().collect();
     sorted.arrange_by(|one, other| one.text.cmp(&other.text));
     if sorted.windows(2).any(|pair| pair[1].text.starts_with(&*pair[0].text)) {
         return None;
     }
 
     let mut seen = BTreeSet::new();
-    let mut last_called: Option<&Timed> = None;
+    let mut last_called: Option<&StringOperation> = None;
     let mut rest = &*read.text;
     while !rest.is_empty() {
         let append = *sorted[..sorted.partition_point(|it| *it.text <= *rest)].last()?;

@@ -7,7 +7,7 @@
 
 use alloc::{format, vec::Vec};
 
-use super::{Diagnosis, SHORT_MAX, STEPS_MAX, capitalized, returns_value};
+use super::{Diagnosis, EVIDENCE_MAX, STEPS_MAX, capitalized, returns_value};
 use crate::Value;
 use crate::history::{Completion, Function, OperationId};
 use crate::model::{Notation, Shape};
@@ -63,7 +63,7 @@ pub(super) fn diagnose<M: Notation>(
     shape: Shape,
     members: &[usize],
 ) -> Option<Diagnosis> {
-    if violation.operations.len() > SHORT_MAX || members.len() > STEPS_MAX {
+    if violation.operations.len() > EVIDENCE_MAX || members.len() > STEPS_MAX {
         return None;
     }
 
@@ -83,7 +83,7 @@ pub(super) fn diagnose<M: Notation>(
         {
             let [one, other] = [first, later].map(|step| view.location(step.id));
             let sentence = format!(
-                "{one} and {other} both gave {}, which was put in once.",
+                "{one} and {other} both returned {}, which was inserted once.",
                 in_words(response)
             );
             let operations = [first.id, later.id].into();
@@ -109,12 +109,12 @@ pub(super) fn diagnose<M: Notation>(
                     (view.location(later.id), view.location(put.id), in_words(value));
                 let sentence = match later.function {
                     Function::Read => {
-                        format!("{later_at} misses {value}, which {put_at} had put in.")
+                        format!("{later_at} misses {value}, which {put_at} had inserted.")
                     }
                     _ => {
                         let taken = in_words(response);
                         format!(
-                            "{later_at} gave {taken} while {value}, which {put_at} had put in before, was still there."
+                            "{later_at} returned {taken} while {value}, which {put_at} had inserted earlier, was still there."
                         )
                     }
                 };

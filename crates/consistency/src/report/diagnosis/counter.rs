@@ -94,7 +94,8 @@ fn out_of_range<M: Notation>(
 
     let allowed = if low == high { format!("{low}") } else { format!("{low} to {high}") };
     let read = view.location(*id);
-    let sentence = format!("{read} answered {value}, and the adds until then allow {allowed}.");
+    let sentence =
+        format!("{read} returned {value}, but the adds until then allow only {allowed}.");
     Some(Diagnosis { sentence: capitalized(&sentence), operations: [*id].into() })
 }
 
@@ -113,7 +114,7 @@ fn decreasing_read<M: Notation>(view: &View<'_, M>, reads: &[Read]) -> Option<Di
         (known > value).then(|| {
             let [earlier_at, read] = [earlier, id].map(|id| view.location(*id));
             let sentence = format!(
-                "{earlier_at} answered {known}, and {read}, called after it, {value}; no add is negative."
+                "{earlier_at} returned {known}, and {read}, called after it, returned {value}; no add is negative."
             );
             let operations = [*earlier, *id].into();
             Diagnosis { sentence: capitalized(&sentence), operations }

@@ -38,10 +38,10 @@ pub(super) fn diagnose<M: Notation>(view: &View<'_, M>, members: &[usize]) -> Op
         Diagnosis { sentence, operations: both.map(OperationId).into() }
     };
     let twice = pair(&acquires, &releases);
-    let twice = twice.map(|both| diagnosis(both, "got the lock, and no release was open"));
+    let twice = twice.map(|both| diagnosis(both, "acquired the lock, with no release"));
     twice.or_else(|| {
         let both = pair(&releases, &acquires)?;
-        Some(diagnosis(both, "released the lock, and no acquire was open"))
+        Some(diagnosis(both, "released the lock, with no acquire"))
     })
 }
 

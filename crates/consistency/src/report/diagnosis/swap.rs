@@ -19,7 +19,7 @@ pub(super) fn diagnose<M: Notation>(
     let is_swap =
         |step: &&Step| step.saw.is_some() && step.wrote.is_some() && step.saw != step.wrote;
     let swaps = steps.iter().filter(is_swap).filter(|step| evidence.contains(&step.id));
-    let swaps: Vec<&Step> = swaps.take(super::SHORT_MAX).collect();
+    let swaps: Vec<&Step> = swaps.take(super::EVIDENCE_MAX).collect();
 
     swaps.iter().find_map(|swap| {
         let writes = steps.iter().filter(|step| step.wrote == swap.saw).count();

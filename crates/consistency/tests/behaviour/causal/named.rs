@@ -50,9 +50,9 @@ fn cycle_is_explained_edge_by_edge() {
     assert_eq!(
         sorted,
         [
-            "O0 and O1 are of one session, in this order, so O0 comes before O1",
+            "O0 and O1 ran in one session, in this order, so O0 comes before O1",
             "O1 wrote 1 to \"y\", which O2 read, so O1 comes before O2",
-            "O2 and O3 are of one session, in this order, so O2 comes before O3",
+            "O2 and O3 ran in one session, in this order, so O2 comes before O3",
             "O3 wrote 1 to \"x\", which O0 read, so O3 comes before O0",
         ]
     );

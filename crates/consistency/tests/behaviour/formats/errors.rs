@@ -10,8 +10,8 @@ const CASES: [(&str, Format, &str); 45] = [
     ("{\"proces\":0}", Format::JsonLines, "1:1 an event with a process; the fields proces"),
     ("\n[1]", Format::JsonLines, "2:2 {; 1"),
     ("{\"type\":\"ok\",\"type\":\"ok\"}", Format::JsonLines, "1:14 each field once; \"type\""),
-    ("{\"process\":\"\"}", Format::JsonLines, "1:12 a process number from 0; \"\""),
-    ("{\"process\":-1}", Format::JsonLines, "1:12 a process number from 0; -1"),
+    ("{\"process\":\"\"}", Format::JsonLines, "1:12 a non-negative process number; \"\""),
+    ("{\"process\":-1}", Format::JsonLines, "1:12 a non-negative process number; -1"),
     ("{\"f\":\"é\u{1}\"}", Format::JsonLines, "1:8 an escaped control character; \u{1}"),
     ("{\"f\":\"\\ud800\"}", Format::JsonLines, "1:7 a character; \\ud800"),
     (
@@ -35,7 +35,7 @@ const CASES: [(&str, Format, &str); 45] = [
         Format::JepsenEdn,
         "1:39 nothing after the vector of events; x",
     ),
-    ("[\n :oops]", Format::JepsenEdn, "2:2 a map of an event; :oops"),
+    ("[\n :oops]", Format::JepsenEdn, "2:2 an event map; :oops"),
     ("{:process 0 :f :read}", Format::JepsenEdn, "1:1 an event with a type; the fields process, f"),
     (
         "{:process 0 :type :ok}",
@@ -48,7 +48,7 @@ const CASES: [(&str, Format, &str); 45] = [
         "2:39 an index greater than the one before; 4",
     ),
     ("[{\"process\":0,\"type\":\"ok\",\"f\":\"read\"} {}]", Format::JsonLines, "1:39 , or ]; {"),
-    ("zero\t:invoke\t:read\tnil", Format::JepsenLog, "1:1 a process number from 0; zero"),
+    ("zero\t:invoke\t:read\tnil", Format::JepsenLog, "1:1 a non-negative process number; zero"),
     ("0\t:invoke\t:cas\t[1\n2]", Format::JepsenLog, "1:16 a value that ends on its line; [1"),
     (
         "only prose",
@@ -72,7 +72,7 @@ const CASES: [(&str, Format, &str); 45] = [
     ("write 1 2", Format::Sessions, "1:1 r key value, w key value, ----- or =====; write"),
     ("-=-", Format::Sessions, "1:2 the end of the line; =-"),
     ("\"data\"", Format::DbcopJson, "1:1 an object with data, or a list of sessions; \"data\""),
-    ("{\"info\":1}", Format::DbcopJson, "1:10 a field data; }"),
+    ("{\"info\":1}", Format::DbcopJson, "1:10 a data field; }"),
     ("{\"data\":[],\"data\":[]}", Format::DbcopJson, "1:12 each field once; \"data\""),
     ("[[]] []", Format::DbcopJson, "1:6 nothing after the history; ["),
     ("[[{}]]", Format::DbcopJson, "1:3 a transaction with events and committed; {"),

@@ -181,7 +181,7 @@ fn diagnosis_names_failed_append_that_took_effect() {
     let read = |value| [(1, "invoke", "get", "nil"), (1, "ok", "get", value)];
     let events = [appended("ok", "\"a\""), appended("fail", "\"b\""), appended("ok", "\"c\"")];
     let (text, _) = evidence_of_events("kv", &[&events.concat()[..], &read("\"abc\"")].concat());
-    let expected = "Only the append in line 3 wrote \"b\", and it says that it had no effect.";
+    let expected = "Only the append in line 3 wrote \"b\", but it is recorded as having no effect.";
     assert!(text.contains(expected) && text.contains("info"), "{text}");
 
     // The successful appends explain every piece, and only their order is wrong.
@@ -201,7 +201,7 @@ fn lock_and_counter_violations_are_diagnosed() {
     let twice = [1, 2].map(|it| [(it, "invoke", "acquire", "nil"), (it, "ok", "acquire", "nil")]);
     events.extend(twice.concat());
     let (text, count) = evidence_of_events("mutex", &events);
-    let expected = "The acquire in line 161 and the acquire in line 163 both got the lock, and no release was open between them.";
+    let expected = "The acquire in line 161 and the acquire in line 163 both acquired the lock, with no release between them.";
     assert!(count == 2 && text.contains(expected), "{count}: {text}");
 
     // There is a release between the acquires, although by the wrong process.
@@ -218,11 +218,11 @@ fn lock_and_counter_violations_are_diagnosed() {
     let late = (3, "invoke", "add", "2");
     let read = |response| [late, (1, "invoke", "read", "nil"), (1, "ok", "read", response)];
     let (text, count) = evidence_of_events("counter", &[&events[..], &read("39")].concat());
-    let expected = "The read in line 82 answered 39, and the adds until then allow 40 to 42.";
+    let expected = "The read in line 82 returned 39, but the adds until then allow only 40 to 42.";
     assert!(count == 1 && text.contains(expected), "{count}: {text}");
     let back = [&events[..], &read("42"), &[(1, "invoke", "read", "nil"), (1, "ok", "read", "40")]];
     let (text, count) = evidence_of_events("counter", &back.concat());
-    assert!(count == 2 && text.contains("answered 42, and the read in line 84"), "{count}: {text}");
+    assert!(count == 2 && text.contains("returned 42, and the read in line 84"), "{count}: {text}");
 }
 
 #[test]
@@ -231,22 +231,22 @@ fn missing_and_duplicate_elements_are_diagnosed() {
         (
             "set",
             &[("add", "3", "3"), ("read", "nil", "[]")],
-            "The read in line 3 misses 3, which the add in line 1 had put in.",
+            "The read in line 3 misses 3, which the add in line 1 had inserted.",
         ),
         (
             "queue",
             &[("enqueue", "2", "2"), ("enqueue", "3", "3"), ("dequeue", "nil", "3")],
-            "The dequeue in line 5 gave 3 while 2, which the enqueue in line 1 had put in before, was still there.",
+            "The dequeue in line 5 returned 3 while 2, which the enqueue in line 1 had inserted earlier, was still there.",
         ),
         (
             "queue",
             &[("enqueue", "2", "2"), ("dequeue", "nil", "2"), ("dequeue", "nil", "2")],
-            "The dequeue in line 3 and the dequeue in line 5 both gave 2, which was put in once.",
+            "The dequeue in line 3 and the dequeue in line 5 both returned 2, which was inserted once.",
         ),
         (
             "unordered-queue",
             &[("enqueue", "2", "2"), ("dequeue", "nil", "2"), ("dequeue", "nil", "2")],
-            "The dequeue in line 3 and the dequeue in line 5 both gave 2, which was put in once.",
+            "The dequeue in line 3 and the dequeue in line 5 both returned 2, which was inserted once.",
         ),
     ];
 

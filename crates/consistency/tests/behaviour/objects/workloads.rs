@@ -69,8 +69,9 @@ fn final_counter_reads_must_equal_sum() {
     for wrong in [3, 7, 11, 102, 112, -1] {
         let found = found([2, wrong]);
         assert_eq!(found.holds(), Some(false), "{wrong}");
-        let about =
-            format!("the last read of process 1 answered {wrong}, and the adds allow 2, 12");
+        let about = format!(
+            "the last read of process 1 returned {wrong}, but the possible totals are 2, 12"
+        );
         assert_eq!(found.faults[0].about, about);
     }
 }
@@ -109,7 +110,7 @@ fn counter_read_must_lie_within_bounds() {
     };
     assert!(names(Workload::CounterBounds, &negative("-3")).is_empty());
     let below = found(Workload::CounterBounds, &negative("-4"));
-    let about = "process 1 read -4, and the adds allow -3 to 2";
+    let about = "process 1 read -4, but the possible totals are -3 to 2";
     assert_eq!((below.faults[0].name, &*below.faults[0].about), ("out-of-bounds", about));
 }
 
@@ -233,5 +234,5 @@ fn causal_reverse_requires_earlier_writes() {
 
     let text = writes + &done(4, "read", "nil", "[2]");
     let about = &found(Workload::CausalReverse, &text).faults[0].about;
-    assert_eq!(about, "a read has 2 and not 1, whose write had returned before 2 was written");
+    assert_eq!(about, "a read contains 2 but not 1, whose write had returned before 2 was written");
 }

@@ -212,7 +212,7 @@ fn explanation_reports_unread_append_as_missing() {
     assert_eq!(
         sentences("0 ax2 | 1 ry1 ax1 | 0 wy1 | 2 lx1"),
         [
-            "T0 and T2 are of one session, in this order, so T0 comes before T2",
+            "T0 and T2 ran in one session, in this order, so T0 comes before T2",
             "T2 wrote 1 to \"y\", which T1 read, so T2 comes before T1",
             "T3 read \"x\" up to the 1 that T1 appended, without the 2 that T0 appended, so T1 comes before T0",
         ]
