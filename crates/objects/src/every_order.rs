@@ -65,7 +65,7 @@ pub fn check_every_order<M: Model>(
     }
 }
 
-/// Not generic, so that the sort is compiled once.
+/// Sorts operations by call position. Not generic, so that the sort is compiled once.
 fn in_order_of_calls(mut calls: Vec<(u64, OperationId)>) -> Vec<OperationId> {
     calls.sort_unstable();
     calls.into_iter().map(|(_, id)| id).collect()
@@ -95,10 +95,10 @@ struct Search<'a, M: Model> {
     candidates: Vec<Candidate<'a, M>>,
     states: BTreeMap<M::Key, M::State>,
     order: Vec<OperationId>,
-    /// The order with the most known operations so far, and their number.
+    /// The order that explains the most results so far. `placed_max` is that number of results.
     longest: Vec<OperationId>,
     placed_max: usize,
-    /// The known operations that real-time order allowed after `longest`.
+    /// The operations with known results that real-time order allowed after `longest`.
     blocked: Vec<OperationId>,
 }
 
