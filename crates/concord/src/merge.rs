@@ -87,9 +87,7 @@ impl Collected {
             _ => self.add_campaign(read(text)?)?,
         }
         if self.history.is_some() && !self.campaigns.is_empty() {
-            return Err(
-                "a shard of a campaign and one of a history have no common result".to_owned()
-            );
+            return Err("a campaign shard and a history shard cannot be merged".to_owned());
         }
         Ok(())
     }

@@ -102,9 +102,7 @@ impl Command {
             (Some(file), _) => Plan::open(file)?,
             (None, Some(plan)) => plan,
             (None, None) => {
-                return Err(BadInput::new(
-                    "give a plan, or a small question: --expr, or --n (see --help)",
-                ));
+                return Err(BadInput::new("give a plan file, --expr or --n (see --help)"));
             }
         };
         let page = self.report.as_deref();

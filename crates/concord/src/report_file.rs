@@ -22,7 +22,7 @@ impl ReportFile {
         if let Ok(target) = path.canonicalize() {
             let is_target = |input: &Path| input.canonicalize().is_ok_and(|input| input == target);
             if inputs.into_iter().any(is_target) {
-                let message = "the report would replace this file, which is read: name another";
+                let message = "the report would replace this input file: choose another path";
                 return Err(BadInput::at(path.display(), message));
             }
         }
@@ -31,7 +31,7 @@ impl ReportFile {
             Ok(found) if found.is_file() || found.is_dir() => {
                 drop(OpenOptions::new().append(true).open(path).map_err(failed)?);
             }
-            // Opening and closing a named pipe would end the input of its reader.
+            // Do not open a named pipe here: closing it would signal end-of-file to its reader.
             Ok(_) => {}
             // Another command may be writing this path, so only a temporary file is tried.
             Err(_) => drop(Output::create(path, Readers::Anyone).map_err(failed)?),

@@ -29,7 +29,7 @@ impl ShardSpec {
 
     /// Whether the key with this hash belongs to this shard.
     pub(crate) fn has(self, hash: u32) -> bool {
-        // The hashes of similar keys are similar in their low bits: the product spreads them.
+        // Hashes of similar keys have similar low bits, so multiply to spread them over the shards.
         let spread = u64::from(hash).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
         (spread * self.count) >> 32 == self.number - 1
     }
@@ -60,7 +60,7 @@ impl FromStr for ShardSpec {
             Some((number, count)) if (1..=count).contains(&number) && count <= SHARDS_MAX => {
                 Ok(Self { number, count })
             }
-            _ => Err("expected a shard and their number, as in 3/40".to_owned()),
+            _ => Err("expected a shard number and the shard count, as in 3/40".to_owned()),
         }
     }
 }

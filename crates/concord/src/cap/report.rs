@@ -33,7 +33,8 @@ struct Tally {
 }
 
 impl Tally {
-    /// One line for each kind of witness that occurred.
+    /// Returns one line for each kind of witness (an unanswered operation, or a non-linearizable
+    /// history) that occurred.
     fn reasons(&self, operations: [&str; 2]) -> Vec<String> {
         let unavailable = [self.updates_unavailable, self.observes_unavailable];
         let unanswered = operations.iter().zip(unavailable);
@@ -62,8 +63,8 @@ impl Tally {
 }
 
 impl Report {
-    /// The theorem predicts a witness for every split and for no control. Any other result means a
-    /// bug in the adversary.
+    /// Returns the verdict. The CAP theorem predicts a witness for every network split, and none
+    /// for a control experiment. Any other result means a bug in the adversary.
     pub(super) fn ending(&self) -> Ending {
         let tally = self.tally();
         let refuted_controls = self.results.controls.iter().any(|row| row.found.is_witness());
@@ -208,7 +209,7 @@ impl Report {
         for control in &self.results.controls {
             say!("  {control}");
         }
-        say!("\n{}: behind every cell", self.name);
+        say!("\n{}: the responses behind each table cell", self.name);
         for trial in &self.results.trials {
             say!("  {}: {}", trial.shape, trial.text);
         }
@@ -251,7 +252,7 @@ impl Report {
         } else if splits().any(is_none) {
             "unanswered on some side of a split (PC)"
         } else if splits().any(is_stale) {
-            "answered on both sides, unseen across (PA)"
+            "answered on both sides, not visible across the split (PA)"
         } else {
             "answered on both sides of every split (PA)"
         };

@@ -24,7 +24,7 @@ const LEGEND: &str = "sees -: no update and observation were both answered\n\
                       lagging: updates are seen late\n\
                       stale: they are missed for as long as the partition lasts";
 
-/// All protocols in one table: a row for each operation, family of shapes and kind of side.
+/// Prints all protocols in one table, with a row per operation, partition type and partition side.
 pub(super) fn print_table(reports: &[Report], nodes: u32) {
     let head = ["protocol", "operation", "shape", "clients", "availability", "latency", "sees"];
     print_row(head);
@@ -63,8 +63,8 @@ fn print_row([protocol, operation, shape, clients, availability, latency, sees]:
 
 type Range = Option<(Latency, Latency)>;
 
-fn widest(one: Range, other: Range) -> Range {
-    match (one, other) {
+fn widest(left: Range, right: Range) -> Range {
+    match (left, right) {
         (Some((least, most)), Some((less, more))) => Some((least.min(less), most.max(more))),
         (range, None) | (None, range) => range,
     }

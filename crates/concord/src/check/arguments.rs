@@ -84,7 +84,7 @@ Other properties:
                        latest writes; violated if no k suffices
 
 Consistency models of transactions:
-  strict-serializable          a serial order within real time (default)
+  strict-serializable          serializable in real-time order (default)
   strong-session-serializable  one with session order (default without times)
   serializable                 a serial order
   repeatable-read              the same, except for predicate reads
@@ -163,7 +163,7 @@ pub(crate) struct Check {
     /// Allow negative balances in a bank.
     #[arg(long)]
     overdraft: bool,
-    /// Where an event has its key: in the field `key`, or in a value of the form [key value], as in
+    /// Where an event's key is stored: in the field `key`, or in a value of the form [key value], as in
     /// Jepsen's independent workloads.
     #[arg(long, value_name = "PLACE", value_enum, default_value_t = Keys::Auto)]
     keys: Keys,
@@ -262,11 +262,11 @@ fn parse_format(name: &str) -> Result<Format, String> {
 }
 
 pub(crate) fn positive_seconds(text: &str) -> Result<f64, String> {
-    let seconds: f64 = text.parse().map_err(|_| "a number of seconds".to_owned())?;
+    let seconds: f64 = text.parse().map_err(|_| "expected a number of seconds".to_owned())?;
     // About 30 years: longer than any check, and well within the range of `Duration`.
     if seconds > 0.0 && seconds <= 1e9 {
         Ok(seconds)
     } else {
-        Err("a number of seconds above 0 and at most 1e9".to_owned())
+        Err("expected a number of seconds above 0 and at most 1e9".to_owned())
     }
 }

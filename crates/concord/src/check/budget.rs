@@ -26,9 +26,9 @@ const BUDGET_GROWTH: u64 = 8;
 /// The round in which a key runs alone, after all others.
 const SOLO_ROUND: u8 = u8::MAX;
 
-/// The last check of a key.
+/// The result of the most recent attempt to check a key.
 pub(super) struct Attempt {
-    /// The round of that check. Earlier rounds did not decide the key.
+    /// The round in which the attempt ran. Earlier rounds did not decide the key.
     pub(super) round: u8,
     pub(super) checked: Checked<Option<Value>>,
 }
@@ -53,7 +53,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// Starts the clock.
+    /// Creates a budget whose time limit starts now.
     pub(super) fn new(seconds: f64, memory: Memory, jobs: Option<u16>) -> Result<Self, BadInput> {
         let jobs = jobs.or(memory.ceiling.limits_addresses().then_some(1));
         let pool =
@@ -108,7 +108,7 @@ impl Budget {
         now < deadline && self.watchdog.allows(now)
     }
 
-    /// Describes the limit that was reached in terms of the command line.
+    /// Describes the limit that was reached, as the user set it on the command line.
     pub(super) fn reason(&self, reason: UnknownReason) -> String {
         match reason {
             UnknownReason::Interrupted if self.watchdog.has_stopped() => self.memory.reason(),
@@ -141,7 +141,7 @@ impl Budget {
 
     /// Runs single-threaded checks that share the time limit.
     pub(super) fn run_shared<T>(&self, checks: impl FnOnce(&Limits, &mut dyn Timeout) -> T) -> T {
-        let mut shares = Shares { budget: self, end_of_share: self.deadline };
+        let mut shares = TimeSlices { budget: self, slice_deadline: self.deadline };
         self.run_single(|limits, _| checks(limits, &mut shares))
     }
 
@@ -210,7 +210,7 @@ impl Budget {
             None => {
                 let has_more = share.bytes_max < self.search_bytes();
                 for (index, result) in results.iter_mut().enumerate() {
-                    if has_more && is_short_of_memory(&result.checked.verdict) {
+                    if has_more && is_out_of_memory(&result.checked.verdict) {
                         let checked = check_alone(index);
                         let round = SOLO_ROUND;
                         *result = Attempt { round, checked };
@@ -256,20 +256,20 @@ impl Budget {
 }
 
 /// The time until a deadline, divided among several checks.
-struct Shares<'a> {
+struct TimeSlices<'a> {
     budget: &'a Budget,
-    end_of_share: Instant,
+    slice_deadline: Instant,
 }
 
-impl Timeout for Shares<'_> {
+impl Timeout for TimeSlices<'_> {
     fn share(&mut self, parts: usize) {
         let now = Instant::now();
         let parts = u32::try_from(parts.max(1)).unwrap_or(u32::MAX);
-        self.end_of_share = now + self.budget.deadline.saturating_duration_since(now) / parts;
+        self.slice_deadline = now + self.budget.deadline.saturating_duration_since(now) / parts;
     }
 
     fn keep_going(&mut self) -> bool {
-        self.budget.may_continue_until(self.end_of_share)
+        self.budget.may_continue_until(self.slice_deadline)
     }
 }
 
@@ -285,7 +285,7 @@ const fn is_interrupted<K>(verdict: &Verdict<K>) -> bool {
     matches!(verdict, Verdict::Unknown { reason: UnknownReason::Interrupted, .. })
 }
 
-const fn is_short_of_memory<K>(verdict: &Verdict<K>) -> bool {
+const fn is_out_of_memory<K>(verdict: &Verdict<K>) -> bool {
     matches!(verdict, Verdict::Unknown { reason: UnknownReason::MemoryBound, .. })
 }
 

@@ -5,7 +5,7 @@ use consistency::history::KeyPlace;
 
 use super::models::ModelName;
 
-/// Where an event has its key.
+/// Where an event's key is stored.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Keys {
     /// Detect it from the invocations.
@@ -25,7 +25,7 @@ pub(super) enum NilReads {
     Unknown,
 }
 
-/// The source of the order of events.
+/// How the event order is determined.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Order {
     /// The lines; the timestamps if they decrease from one line to the next. Whole operations
@@ -36,7 +36,8 @@ pub(super) enum Order {
 }
 
 impl Keys {
-    /// Whether the values contain the key. `detect` detects that from the invocations.
+    /// Whether values have the form `[key value]`. For `Auto`, calls `detect` to infer this from
+    /// the invocations.
     pub(super) fn are_in_values(self, model: ModelName, detect: impl FnOnce() -> KeyPlace) -> bool {
         match self {
             Self::Field => false,

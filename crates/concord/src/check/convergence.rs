@@ -41,7 +41,7 @@ pub(super) fn decide(
             let since = final_reads.iter().map(|read| read.since).max();
             let line = since.and_then(|since| lines(operations[since.0].call.position));
             let line = line.map_or_else(String::new, |line| format!(" since line {line}"));
-            note = Some(format!("they agree{line}; until then some answers were older"));
+            note = Some(format!("the replicas have agreed{line}; some earlier reads were stale"));
         }
     }
     let seconds = start.elapsed().as_secs_f64();

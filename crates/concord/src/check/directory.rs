@@ -29,8 +29,8 @@ const LISTED_MAX: usize = 10;
 /// The history files of a Jepsen run, in order of preference.
 const HISTORIES: [&str; 3] = ["history.edn", "history.edn.gz", LOG];
 
-/// The history as a log. It has no times and no `final?`, but Maelstrom writes the results of its
-/// last polls only there.
+/// The history in log format. It has no timestamps and no `final?` field, but it is the only file
+/// to which Maelstrom writes the results of its final polls.
 const LOG: &str = "history.txt";
 
 /// The other entries of a run. Most of them repeat its history, or parts of it.
@@ -75,7 +75,7 @@ fn scan_directory(root: &Path, format: Option<Format>) -> Result<Vec<Candidate>,
 
     // In a plain directory of histories, any other file is an error instead of being skipped.
     if search.runs == 0
-        && let Some(others) = search.skipped.get_mut(&Cause::NoHistory)
+        && let Some(others) = search.skipped.get_mut(&SkipReason::NoHistory)
     {
         let (direct, deeper): (Vec<_>, Vec<_>) =
             others.drain(..).partition(|path| path.parent() == Some(root));
@@ -95,7 +95,7 @@ fn scan_directory(root: &Path, format: Option<Format>) -> Result<Vec<Candidate>,
 
 /// The reason why an entry is skipped.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
-enum Cause {
+enum SkipReason {
     NoHistory,
     TooDeep,
     /// A link to a directory, such as Jepsen's `latest`, may repeat a run or form a loop.
@@ -104,7 +104,7 @@ enum Cause {
     PartOfRun,
 }
 
-impl Cause {
+impl SkipReason {
     const fn name(self) -> &'static str {
         match self {
             Self::NoHistory => "not a history",
@@ -124,7 +124,7 @@ struct Search<'a> {
     /// The number of Jepsen runs among the files found.
     runs: usize,
     found: Vec<Candidate>,
-    skipped: BTreeMap<Cause, Vec<PathBuf>>,
+    skipped: BTreeMap<SkipReason, Vec<PathBuf>>,
 }
 
 impl Search<'_> {
@@ -145,15 +145,15 @@ impl Search<'_> {
                 self.runs += 1;
             } else if is_run && HISTORIES.iter().chain(&OTHER_RUN_FILES).any(|known| *known == name)
             {
-                self.skip(Cause::PartOfRun, path);
+                self.skip(SkipReason::PartOfRun, path);
             } else if name.starts_with('.') {
-                self.skip(Cause::Hidden, path);
+                self.skip(SkipReason::Hidden, path);
             } else if !path.is_dir() {
                 self.add_file(path, is_in_run || is_run);
             } else if entry.file_type().map_err(failed)?.is_symlink() {
-                self.skip(Cause::Link, path);
+                self.skip(SkipReason::Link, path);
             } else if depth == DEPTH_MAX {
-                self.skip(Cause::TooDeep, path);
+                self.skip(SkipReason::TooDeep, path);
             } else {
                 self.visit(&path, depth + 1, is_in_run || is_run)?;
             }
@@ -171,11 +171,11 @@ impl Search<'_> {
         if !is_special && (has_history_extension || input::is_history(&path, self.format)) {
             self.found.push(Candidate { path, log: None });
         } else {
-            self.skip(Cause::NoHistory, path);
+            self.skip(SkipReason::NoHistory, path);
         }
     }
 
-    fn skip(&mut self, cause: Cause, path: PathBuf) {
+    fn skip(&mut self, cause: SkipReason, path: PathBuf) {
         self.skipped.entry(cause).or_default().push(path);
     }
 
@@ -186,10 +186,11 @@ impl Search<'_> {
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 
-    fn list(&self, cause: Cause, paths: &[PathBuf]) -> String {
+    fn list(&self, cause: SkipReason, paths: &[PathBuf]) -> String {
         let name = |path: &PathBuf| {
             // Every run has the same files.
-            let base = path.parent().filter(|_| cause == Cause::PartOfRun).unwrap_or(self.root);
+            let base =
+                path.parent().filter(|_| cause == SkipReason::PartOfRun).unwrap_or(self.root);
             let relative = path.strip_prefix(base).unwrap_or(path);
             (relative.components().count(), relative.display().to_string())
         };

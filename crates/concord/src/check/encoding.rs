@@ -76,15 +76,15 @@ impl<R: Read> Decoded<R> {
             return Err(invalid_utf16("it ends within a character"));
         }
 
-        let text =
-            String::from_utf16(&units).map_err(|_| invalid_utf16("it has half a character"))?;
+        let text = String::from_utf16(&units)
+            .map_err(|_| invalid_utf16("it has an unpaired surrogate"))?;
         self.text = Cursor::new(text.into_bytes());
         Ok(())
     }
 }
 
 fn invalid_utf16(why: &str) -> Error {
-    Error::new(ErrorKind::InvalidData, format!("the text is UTF-16, and {why}"))
+    Error::new(ErrorKind::InvalidData, format!("the text is UTF-16, but {why}"))
 }
 
 impl<R: Read> Read for Decoded<R> {

@@ -97,7 +97,8 @@ fn decide_content(
                 return Ok(unchecked(options, title, 0, reason));
             }
             if options.model.is_some_and(ModelName::is_transactional_workload) {
-                let message = "it is a workload of transactions, and these are single operations";
+                let message =
+                    "this is a transactional workload, but the history has single operations";
                 return Err(BadInput::at("--model", message));
             }
             return check_operations(context, history);
@@ -141,7 +142,7 @@ fn check_transactions(
     }
     if let Some(model) = options.model {
         assumed.push(if model.is_transactional_workload() {
-            "the steps show the kind of these transactions, so they need no --model".to_owned()
+            "the workload is detected from the transactions, so they need no --model".to_owned()
         } else {
             let model = model.name();
             format!("these are transactions, checked for their isolation and not as a {model}")
@@ -172,11 +173,11 @@ fn check_transactions(
             finding
         }
         other @ (Property::Convergence | Property::Staleness) => {
-            let message = "is about single operations, and these are transactions";
+            let message = "applies to single operations, but the history has transactions";
             return Err(BadInput::new(format!("{} {message}", other.name())));
         }
         Property::One(level) => {
-            let message = "applies to single operations, and these are transactions";
+            let message = "applies to single operations, but the history has transactions";
             return Err(BadInput::new(format!("{level} {message}")));
         }
     };
@@ -210,7 +211,7 @@ fn check_operations(context: Context<'_>, mut history: History) -> Result<Findin
     let property = options.consistency.unwrap_or(property);
     let mut suggested = None;
     if matches!(property, Property::One(level) if level.is_transactional()) {
-        let message = "applies to transactions, and these are single operations";
+        let message = "applies to transactions, but the history has single operations";
         return Err(BadInput::new(format!("{} {message}", property.name())));
     }
 

@@ -21,7 +21,7 @@ pub(super) struct Finding {
     /// The unit of `operations`, in the singular.
     pub(super) noun: &'static str,
     pub(super) consistency: &'static str,
-    /// Replaces `consistency` in the text output, where that would read as a verdict.
+    /// Replaces `consistency` in the text output, if that name could be mistaken for a verdict.
     pub(super) property_label: Option<&'static str>,
     pub(super) operations: usize,
     pub(super) seconds: f64,
@@ -35,12 +35,11 @@ pub(super) struct Finding {
     pub(super) functions: Option<Functions>,
     /// The lower and the upper bound of k-atomicity.
     pub(super) staleness: Option<[usize; 2]>,
-    /// Further facts for a reader of the verdict.
+    /// Additional notes that are printed with the verdict.
     pub(super) notes: Vec<String>,
-    /// The operations or transactions of the evidence.
+    /// The operations or transactions in the counterexample.
     pub(super) core: Vec<OperationId>,
-    /// For a history that holds, the lines of its operations in an order that explains it, key by
-    /// key.
+    /// For a history that holds: a valid order of each key's operations, as line numbers.
     pub(super) order: Vec<Vec<Option<u64>>>,
     /// The flag under which the history would hold.
     pub(super) hint: Option<String>,
@@ -164,7 +163,8 @@ pub(super) struct ModelVerdicts {
     pub(super) models: BTreeMap<&'static str, &'static str>,
 }
 
-/// A witness that fails verification means a bug in the checker, so nothing was decided.
+/// The reason for an unknown verdict when a witness fails verification, which indicates a bug in
+/// the checker.
 pub(super) fn invalid_witness_reason(error: &consistency::Error) -> String {
     format!("the checker's witness does not replay: {error}")
 }

@@ -1,7 +1,7 @@
 //! Estimates of the memory that a check needs besides its history and its search.
 //!
-//! The figures are peaks measured on a 64-bit machine, rounded up. They are charged before the data
-//! is built, because building it cannot be interrupted.
+//! The figures are peaks measured on a 64-bit machine, rounded up. They are charged against the
+//! memory limit before the data is built, because building it cannot be interrupted.
 
 use consistency::history::{Operation, RecordedReader};
 use consistency::model::{ObjectInput, ObjectOutput};
@@ -33,9 +33,10 @@ pub(super) fn of_report(operations: usize) -> usize {
     operations.min(BARS_MAX) * BAR_BYTES
 }
 
-/// The memory that a model needs for every property. `history_bytes` is the memory of the history.
+/// The memory that a model needs regardless of the checked property. `history_bytes` is the size of
+/// the history.
 pub(super) fn of_model(model: ModelName, operations: usize, history_bytes: usize) -> usize {
-    // These copy the lists and maps that reads return.
+    // These models copy the lists and maps that reads return.
     let copies_results = matches!(
         model,
         ModelName::Set
@@ -71,8 +72,8 @@ pub(super) const fn of_causal_verifier(operations: usize) -> usize {
     operations * 150
 }
 
-/// The memory for checking transactions. It includes a copy of the history, which a hint or a level
-/// without sessions needs.
+/// The memory for checking transactions. It includes a copy of the history, which is needed to try
+/// a hint or to check an isolation level that ignores sessions.
 pub(super) fn of_transactions(history: &Transactions, history_bytes: usize) -> usize {
     history_bytes + history.len() * 100 + history.steps_count() * 50 + history.keys_count() * 100
 }

@@ -1,8 +1,8 @@
 //! Unknown initial state (`--initial unknown`), for objects that were used before the history.
 //!
 //! The reads of a register may not determine its initial value. A violation is reported only if it
-//! exists for every initial state of the registers in the evidence. Otherwise another initial state
-//! gives the verdict.
+//! exists for every initial state of the registers in the counterexample. Otherwise the history is
+//! checked again with another initial state.
 
 use consistency::History;
 use consistency::classification::Source;
@@ -24,7 +24,8 @@ const INITIAL_STATES_MAX: usize = 64;
 /// How often all models are rechecked with an initial state that satisfies more of them.
 const RECHECKS_MAX: usize = 2;
 
-/// The object in a plausible initial state, and its history without preexisting values.
+/// Infers a plausible initial state. Returns the object in that state, and the history with the
+/// preexisting values removed.
 pub(super) fn infer(
     name: ModelName,
     model: Object,
@@ -144,8 +145,8 @@ fn decide_all(job: Job<'_>, model: Object) -> Result<(Object, Finding), BadInput
 }
 
 /// Checks a queue or a stack twice. The fast check drops the values that certainly preexisted, and
-/// assumes that each inserted value is new. So its violations count only if `in_use`, which assumes
-/// nothing, confirms them.
+/// assumes that each inserted value is new. So a violation counts only if it is confirmed with
+/// `in_use`, a model that assumes nothing about the initial contents.
 fn decide_queue(
     job: Job<'_>,
     model: Object,
@@ -179,7 +180,7 @@ fn decide_queue(
         return Ok((in_use, found));
     }
     if finding.verdict == Ending::Violated {
-        let reason = "It holds only if a value that was put in had been there before too, and no answer shows whether it had. Put in \
+        let reason = "It holds only if an inserted value was also present initially, which no result confirms. Insert \
                       new values, or begin with an empty object.";
         finding.mark_unknown(reason, "Initial state");
     }
@@ -187,7 +188,7 @@ fn decide_queue(
 }
 
 fn inconclusive(mut finding: Finding) -> Finding {
-    let reason = "The reads do not show how the objects began, and they may have begun in too many ways to try. Name the value \
+    let reason = "The reads do not determine the initial state, and there are too many possible states to try. Name the value \
                   with --initial.";
     finding.mark_unknown(reason, "Initial state");
     finding

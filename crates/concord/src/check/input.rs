@@ -55,7 +55,7 @@ pub(super) fn prefer_log(input: &mut Input, log: &Path, options: &Options, bytes
         Ok(Some(other)) if has_more(&other) => {
             *input = other;
             input.assumed.push(format!(
-                "the lines are those of {}, which has results that this file lacks",
+                "line numbers refer to {}, which has results that this file lacks",
                 log.display()
             ));
         }
@@ -75,7 +75,7 @@ fn has_nil_for_missing(history: &Recorded, log: &Recorded) -> bool {
     ends.any(|end| end.kind == EventKind::Ok && end.value == Value::Nil)
 }
 
-/// The number of operations, and of those without a recorded result.
+/// Returns the total number of operations, and the number without a recorded result.
 fn counts(recorded: &Recorded) -> (usize, usize) {
     match recorded {
         Recorded::Operations(history) => {
@@ -90,7 +90,7 @@ fn counts(recorded: &Recorded) -> (usize, usize) {
 type Source = Box<dyn Read>;
 
 /// A file whose first chunk was read.
-struct Opened {
+struct OpenedFile {
     /// The first chunk, as UTF-8.
     head: Vec<u8>,
     rest: Source,
@@ -100,7 +100,7 @@ struct Opened {
     has_bare_returns: bool,
 }
 
-impl Opened {
+impl OpenedFile {
     fn new(path: &Path) -> std::io::Result<Self> {
         let read_head = |source: &mut Source| {
             let mut head = Vec::new();
@@ -124,7 +124,7 @@ impl Opened {
 /// Whether the file begins with an operation of a history. Its format alone does not show that: a
 /// server's log may be JSON Lines too.
 pub(super) fn is_history(path: &Path, format: Option<Format>) -> bool {
-    let Ok(Opened { head, .. }) = Opened::new(path) else {
+    let Ok(OpenedFile { head, .. }) = OpenedFile::new(path) else {
         return false;
     };
     if preamble(&head, format).is_some() {
@@ -152,8 +152,8 @@ pub(super) fn read(
 ) -> Result<Option<Input>, BadInput> {
     let path_text = path.display();
     let at = |error: std::io::Error| BadInput::at(&path_text, error);
-    let Opened { head: mut chunk, rest: mut source, bytes, has_bare_returns } =
-        Opened::new(path).map_err(at)?;
+    let OpenedFile { head: mut chunk, rest: mut source, bytes, has_bare_returns } =
+        OpenedFile::new(path).map_err(at)?;
     let bar = progress(bytes);
     let mut read = chunk.len();
     if read == 0 {
@@ -334,7 +334,7 @@ fn unknown_format(head: &[u8]) -> String {
     let formats: Vec<&str> = Format::ALL.iter().map(|format| format.name()).collect();
     let formats = formats.join(", ");
     if is_table(head) {
-        return format!("this is a table (CSV), and a history is one of {formats}");
+        return format!("this is a table (CSV), but the supported formats are {formats}");
     }
     let line = head.trim_ascii_start().split(|byte| *byte == b'\n').next().unwrap_or_default();
     let line: String = String::from_utf8_lossy(line).chars().take(40).collect();

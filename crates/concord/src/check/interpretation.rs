@@ -40,7 +40,7 @@ pub(super) fn normalize(
     }
     if matches!(model, ModelName::Mutex | ModelName::OwnedMutex) && history.refuse_nil_acquires() {
         let refused =
-            "an acquire that answered null did not get the lock, since others answered true";
+            "an acquire that returned null did not get the lock, since others returned true";
         assumed.push(refused.to_owned());
     }
     if options.nil_reads == NilReads::Unknown {
@@ -121,7 +121,7 @@ pub(super) fn alternatives(
     let has_nil = observed_values.iter().any(|(_, value)| *value == Value::Nil);
     let has_nil = has_nil && !history.has_success(|it| *it == Function::Delete);
     if has_nil {
-        let because = "a read of the evidence answered nil";
+        let because = "a read in the evidence returned nil";
         alternatives.push(Alternative::new(
             "--nil-reads unknown",
             because,
@@ -137,7 +137,7 @@ pub(super) fn alternatives(
         if let Some(value) = early.flatten()
             && let Some(text) = as_argument(&value)
         {
-            let because = "a value of the evidence was seen before any operation wrote it";
+            let because = "a value in the evidence was seen before any operation wrote it";
             alternatives.push(Alternative::new(
                 format!("--initial {text}"),
                 because,
@@ -148,20 +148,20 @@ pub(super) fn alternatives(
     };
 
     if let Some(text) = as_argument(&value).filter(|_| name.is_register_like()) {
-        let because = "no operation wrote the value that a read of the evidence saw";
+        let because = "no operation wrote the value that a read in the evidence returned";
         let initial = Assumption::Initial(value);
         alternatives.push(Alternative::new(format!("--initial {text}"), because, initial.clone()));
         if has_nil {
             alternatives.push(Alternative {
                 flag: format!("--nil-reads unknown --initial {text}"),
-                because: "reads of the evidence saw nil, and a value that no operation wrote",
+                because: "reads in the evidence returned nil, and a value that no operation wrote",
                 assumptions: vec![Assumption::NilIsUnknown, initial],
             });
         }
     }
 
     let because =
-        "values were read that no operation put there, as if the object had been in use before";
+        "values were read that no operation wrote, as if the object had been in use before";
     alternatives.push(Alternative::new(
         format!("--initial {UNKNOWN}"),
         because,
@@ -170,8 +170,8 @@ pub(super) fn alternatives(
     alternatives
 }
 
-/// The keys and values that the operations of the evidence observed. A read of a whole set yields
-/// one pair per element.
+/// The keys and values observed by the operations in the counterexample. A read of a whole set
+/// yields one pair per element.
 fn observed_values(
     name: ModelName,
     history: &History,
@@ -194,7 +194,7 @@ fn observed_values(
     observed_values
 }
 
-/// One of these values that no operation wrote.
+/// Finds an observed value that no operation wrote.
 fn unwritten_value(
     history: &History,
     mut observed_values: BTreeSet<(Option<Value>, Value)>,
@@ -218,7 +218,7 @@ fn unwritten_value(
     observed_values.into_iter().next().map(|(_, value)| value)
 }
 
-/// A value that the evidence saw, and that some operation saw before its first write was called.
+/// Finds a value in the counterexample that was read before its first write was invoked.
 fn seen_before_written(history: &History, core: &[OperationId]) -> Option<Value> {
     #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
     struct Moment {

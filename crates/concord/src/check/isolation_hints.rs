@@ -46,7 +46,7 @@ pub(super) fn hint(
         ForeignValue::Aborted { value, line } => {
             let line = line.map_or_else(String::new, |line| format!(" in line {line}"));
             Some(format!(
-                "only a transaction that failed{line} wrote {value}; if it timed out, its end is info and not fail: it may have \
+                "only a transaction that failed{line} wrote {value}; if it timed out, record it as info instead of fail: it may have \
                  committed"
             ))
         }
@@ -68,7 +68,7 @@ pub(super) fn hint(
     }
 }
 
-/// A value of the evidence that no committed transaction wrote.
+/// A value in the counterexample that no committed transaction wrote.
 enum ForeignValue {
     OfAnotherType { read: Value, written: Value },
     Aborted { value: Value, line: Option<u64> },
@@ -128,8 +128,8 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
     })
 }
 
-/// A note on the session variant of this level. The tools that write these formats use the level's
-/// name for that variant.
+/// A note with the verdict for the strong-session variant of `level`. Plume, DBCop and IsoVista use
+/// the plain level name for that variant.
 pub(super) fn sessions(
     history: &Transactions,
     level: Consistency,
@@ -154,14 +154,15 @@ pub(super) fn sessions(
         _ => "was not decided",
     };
     Some(format!(
-        "Plume, DBCop and IsoVista also keep the order of sessions by this name, and that {verdict}: {intended}"
+        "Plume, DBCop and IsoVista use this name for the level that also preserves session order, which {verdict}: {intended}"
     ))
 }
 
 /// The note for a history that has snapshot isolation but not repeatable read.
 const POSTGRESQL: &str = "snapshot-isolation holds, and that is what PostgreSQL means by REPEATABLE READ; repeatable-read here is Adya's";
 
-/// The time limit of the check for that note, in seconds. It grows if the main check was slow.
+/// The time limit, in seconds, of the extra check for the [`POSTGRESQL`] note. It is extended if
+/// the main check was slow.
 const POSTGRESQL_SECONDS: f64 = 10.0;
 
 /// The note on a violation of repeatable read that PostgreSQL's level of this name allows.
@@ -194,7 +195,11 @@ pub(super) fn notes_for_all_levels(map: &ModelMap) -> Vec<String> {
     }
     if !holds(Consistency::StrictSerializable) {
         let timed = Consistency::REAL_TIME_FORMS.into_iter().find(|level| holds(*level));
-        notes.extend(timed.map(|level| format!("the strongest level within real time is {level}")));
+        notes.extend(
+            timed.map(|level| {
+                format!("the strongest level that respects real-time order is {level}")
+            }),
+        );
     }
     notes
 }

@@ -74,7 +74,7 @@ pub(super) fn finding(
     finding
 }
 
-/// A row of the table, with the limit that was reached in terms of the command line.
+/// Rewrites a table row to name the command-line limit that was reached.
 fn with_limit(row: &str, budget: &Budget) -> String {
     for reason in [UnknownReason::Interrupted, UnknownReason::MemoryBound] {
         if let Some(head) = row.strip_suffix(&reason.to_string()) {

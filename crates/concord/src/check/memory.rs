@@ -16,7 +16,7 @@ const SEARCH_BYTES: usize = 1 << 30;
 const EVENT_GROWTH: usize = 48;
 const EVENT_BYTES_MIN: usize = 1 << 20;
 
-/// The watchdog ignores lower limits, which the program alone may exceed.
+/// The lowest limit that the watchdog enforces. The program's own footprint may exceed a lower one.
 const WATCHED_BYTES_MIN: u64 = 100 << 20;
 /// The interval between two measurements.
 const POLL_MICROSECONDS: u64 = 2_000;
@@ -24,9 +24,9 @@ const POLL_MICROSECONDS: u64 = 2_000;
 /// The memory limits for one file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Memory {
-    /// For the history and the search together.
+    /// The limit for the history and the search together.
     pub(super) bytes_max: usize,
-    /// For the search alone.
+    /// The limit for the search alone.
     pub(super) search_bytes_max: usize,
     pub(super) ceiling: MemoryLimit,
 }
@@ -63,7 +63,7 @@ pub(super) fn event_bytes_max(bytes_max: usize) -> usize {
 pub(super) struct Watchdog {
     ceiling: MemoryLimit,
     start: Instant,
-    /// In microseconds since the start.
+    /// The time of the next measurement, in microseconds since `start`.
     next_poll: AtomicU64,
     has_stopped: AtomicBool,
 }
@@ -78,7 +78,7 @@ impl Watchdog {
         }
     }
 
-    /// Whether a search may continue. After returning `false` once, it always does.
+    /// Whether a search may continue. Once this returns `false`, all later calls return `false`.
     pub(super) fn allows(&self, now: Instant) -> bool {
         let elapsed = now.saturating_duration_since(self.start).as_micros() as u64;
         if elapsed >= self.next_poll.load(Ordering::Relaxed) {

@@ -145,8 +145,8 @@ impl ModelName {
             Self::Mutex | Self::OwnedMutex => &[Function::Acquire, Function::Release],
             Self::Bank => &[Function::Transfer, Function::Read],
             Self::ListAppend => &[],
-            // These are never detected: their results differ in meaning from those of a register or
-            // store.
+            // These models are never auto-detected, because their results mean something different
+            // from those of a register or key-value store.
             Self::Map | Self::CausalReverse | Self::UniqueIds | Self::Kafka | Self::Echo => &[],
         }
     }
@@ -253,7 +253,7 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
             let any = format!("Name it with --model: {}", named(all));
             let advice = match fitting {
                 [] if reads_return_lists => {
-                    format!(", and reads answer with lists of what was written. {any}")
+                    format!(", and reads return lists of the written values. {any}")
                 }
                 [] => format!("{}. {any}", equivalent_model_hint(&used).unwrap_or_default()),
                 several => format!(", which fit {}. Name it with --model", named(several)),

@@ -19,10 +19,10 @@ use super::options::Property;
 use super::{convergence, footprint, map, shard, staleness};
 use crate::exit::BadInput;
 
-/// The maximum number of operations for which a session guarantee is verified. It has no
-/// certificate, so the verifier applies the definition to each read, in quadratic time and without
-/// a deadline.
-const READ_BY_READ_MAX: usize = 3_000;
+/// The maximum history length for which a session guarantee is independently verified. Such a
+/// guarantee has no certificate, so the verifier applies the definition to each read, in quadratic
+/// time and without a deadline.
+const VERIFIED_OPERATIONS_MAX: usize = 3_000;
 
 impl Job<'_> {
     /// Checks the history against this object model.
@@ -79,11 +79,11 @@ impl Job<'_> {
                 Ok(staleness::decide(self, model, operations, model.reads_and_writes(operations)))
             }
             Property::Staleness => Err(BadInput::new(
-                "staleness is about reads and writes; for an eventually consistent set, use --model set-full",
+                "staleness applies to reads and writes; for an eventually consistent set, use --model set-full",
             )),
             Property::Convergence => {
                 let flat = model.reads_and_writes(operations).map_err(|_| {
-                    BadInput::new("convergence is about reads and writes; for an eventually consistent set, use --model set-full")
+                    BadInput::new("convergence applies to reads and writes; for an eventually consistent set, use --model set-full")
                 })?;
                 let lines = |position| self.history.line(position);
                 Ok(convergence::decide(self.title, model, operations, &flat, self.budget, &lines))
@@ -107,7 +107,7 @@ impl Job<'_> {
         let judgement =
             budget.run_single(|limits, keep_going| causal::check(flat, level, limits, keep_going));
         if let Judgement::Holds(certificate) = &judgement
-            && (*certificate != Certificate::ReadByRead || flat.len() <= READ_BY_READ_MAX)
+            && (*certificate != Certificate::ReadByRead || flat.len() <= VERIFIED_OPERATIONS_MAX)
             && let Err(error) = causal::verify(flat, level, certificate)
         {
             let failure = Some(invalid_witness_reason(&error));

@@ -17,7 +17,7 @@ use super::options::{Options, Property};
 use crate::exit::BadInput;
 use crate::share::ShardSpec;
 
-/// A part of a file: the operations of some keys.
+/// One shard of a history file: the operations on a subset of its keys.
 pub(super) struct Part {
     pub(super) share: ShardSpec,
     model: ModelName,
@@ -72,7 +72,7 @@ pub(super) fn of(options: &Options, files: usize) -> Result<Option<Part>, BadInp
         ModelName::ListAppend => reject(TRANSACTIONS),
         ModelName::Bank => reject("a bank is one object, since a read shows all accounts"),
         ModelName::MultiRegister => {
-            reject("a multi-register is one object, since a txn takes several keys at one moment")
+            reject("a multi-register is one object, since a txn accesses several keys atomically")
         }
         ModelName::SetFull => reject("set-full measures the delays of all elements together"),
         _ if model.workload().is_some() => reject("the rules of a workload need the whole history"),
@@ -202,10 +202,11 @@ impl Part {
         self.share.has(crc.sum())
     }
 
-    /// A drain may have taken any value that no other operation took.
+    /// Rejects a history with a drain operation. Its result depends on all shards, because it may
+    /// have removed any value that no other operation removed.
     fn reject_drains(&self) -> Result<(), BadInput> {
         if self.stats.has_drains && self.model.take().is_some() {
-            let message = "the history has a drain, which is read from all other operations";
+            let message = "the history has a drain, whose result depends on all other operations";
             return Err(BadInput::at("--shard", message));
         }
         Ok(())

@@ -97,8 +97,8 @@ fn parse_ending<'de, D: serde::Deserializer<'de>>(from: D) -> Result<Ending, D::
 }
 
 impl Shard {
-    /// The rank of this shard's deciding key among all shards: its violated key, or its first
-    /// undecided one.
+    /// The round and key that determine this shard's verdict: its violated key, or else its first
+    /// undecided key. Merging orders the shards by this pair.
     fn deciding(&self) -> Option<(u8, &Option<Value>)> {
         let keys = self.shard.keys.iter();
         match self.verdict {
@@ -110,7 +110,8 @@ impl Shard {
         }
     }
 
-    /// A decided run is preferred to an undecided one, which had less time or memory.
+    /// Compares two runs of the same shard. A run with a verdict is preferred to one that ran out
+    /// of time or memory.
     fn is_better_than(&self, other: &Self) -> bool {
         let rank = |shard: &Self| (shard.verdict == Ending::Unknown, shard.seconds.to_bits());
         rank(self) < rank(other)
@@ -166,7 +167,7 @@ impl Shards {
         }
         if field.options != first.options {
             return Err(format!(
-                "it was checked with other options than the shards before it: {}, and not {}",
+                "it was checked with different options than the earlier shards: {}, and not {}",
                 field.options, first.options
             ));
         }

@@ -30,7 +30,7 @@ const WRITES: [&str; 15] = [
     "send",
 ];
 
-/// The outcomes of the functions of a history, by name.
+/// The outcome counts of each function (`read`, `write` and so on) in a history, keyed by name.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub(super) struct Functions(BTreeMap<String, Outcomes>);
 
@@ -47,8 +47,8 @@ impl Functions {
         self
     }
 
-    /// Whether writes were attempted, and each of them failed. A `txn` that may have taken effect
-    /// may have written.
+    /// Whether writes were attempted and all of them failed. A `txn` that may have taken effect
+    /// counts as a possible write.
     pub(super) fn have_all_writes_failed(&self) -> bool {
         let is_write = |name: &String| WRITES.contains(&name.as_str());
         let mut writes = self.0.iter().filter(|(name, _)| is_write(name) || *name == "txn");
@@ -90,10 +90,10 @@ pub(super) fn unrecorded(name: &str, count: u64, first_line: Option<u64>) -> Opt
     let line = first_line.filter(|_| count > 0)?;
     Some(match count - 1 {
         0 => format!(
-            "the {name} in line {line} has no recorded answer, so its result constrains nothing"
+            "the {name} in line {line} has no recorded result, so its result constrains nothing"
         ),
         more => format!(
-            "the {name} in line {line} has no recorded answer, nor have {more} more, so their results constrain nothing"
+            "the {name} in line {line} has no recorded result, nor have {more} more, so their results constrain nothing"
         ),
     })
 }

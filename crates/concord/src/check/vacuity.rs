@@ -70,8 +70,8 @@ pub(super) fn of_transactions(finding: &mut Finding, history: &Transactions) {
     of_steps(finding, history);
 }
 
-/// Makes *holds* unknown if every transaction that writes aborted, or if no read has a recorded
-/// result. Notes the reads without one.
+/// Changes *holds* to *unknown* if every writing transaction aborted, or if no read has a recorded
+/// result. Adds a note about reads without a result.
 pub(super) fn of_steps(finding: &mut Finding, history: &Transactions) {
     if finding.verdict == Ending::Holds {
         let mut writers =
@@ -96,7 +96,8 @@ fn has_a_result(history: &Transactions) -> bool {
     committed(history).any(|it| it.steps.iter().any(has_read))
 }
 
-/// Whether a result is missing. In a file without invocations, the steps are missing with it.
+/// Whether a transaction's result is missing. In a file without invocations, its reads and writes
+/// are then missing too.
 fn lacks_a_result(history: &Transactions) -> bool {
     let has_no_steps = history.steps_count() == 0 && committed(history).next().is_some();
     has_no_steps || !history.unrecorded_transactions().is_empty()

@@ -24,7 +24,8 @@ pub(super) fn of_operations(
     mut history: History,
 ) -> Result<Finding, BadInput> {
     let reject = |flag: &str| {
-        let message = format!("--model {} has rules of its own and takes none", name.name());
+        let message =
+            format!("--model {} has its own checker, so this option does not apply", name.name());
         Err(BadInput::at(flag, message))
     };
     if options.consistency.is_some() {
@@ -53,7 +54,7 @@ pub(super) fn of_operations(
             Some("the last read of each process is final, as Maelstrom's are")
         }
         Workload::Kafka if found.counts.contains_key("unseen") => {
-            Some("the polls went on until the end of each log, as Maelstrom's do")
+            Some("the polls continued until the end of each log, as Maelstrom's do")
         }
         _ => None,
     };
@@ -77,7 +78,7 @@ pub(super) fn of_operations(
 pub(super) fn hint_for_counter(history: &History) -> Option<String> {
     let weaker = [
         (Workload::CounterBounds, "each read is within its bounds"),
-        (Workload::PnCounter, "reads are late, and the last ones are right"),
+        (Workload::PnCounter, "some reads are stale, but the final reads are correct"),
     ];
     let (workload, because) = weaker.into_iter().find(|(workload, _)| {
         let found = workload.check(history);

@@ -44,7 +44,7 @@ impl BoundFlags {
         nodes.is_some() || disks.is_some() || counts.into_iter().any(Option::is_some)
     }
 
-    /// The run with these bounds; `None` if none is given.
+    /// The model-checking configuration for these bounds, or `None` if no bound is given.
     pub(super) fn run(&self, system: System) -> Option<Run> {
         if !self.is_given() {
             return None;
@@ -78,10 +78,11 @@ impl BoundFlags {
         let has = |count: Option<u8>| count.is_some_and(|count| count > 0);
         let is_ordered = matches!(system, System::Raft | System::Snapshot);
         let ineffective_flags = [
-            (is_ordered && has(self.repeats))
-                .then_some("--repeats changes nothing: its links repeat no message"),
+            (is_ordered && has(self.repeats)).then_some(
+                "--repeats changes nothing: this protocol's links never duplicate messages",
+            ),
             (!is_ordered && has(self.losses))
-                .then_some("--losses changes nothing: any message can be late for ever"),
+                .then_some("--losses changes nothing: any message can already be delayed forever"),
             (self.disks == Some(Disks::Fast) && !has(self.crashes))
                 .then_some("--disks changes nothing without --crashes"),
         ];

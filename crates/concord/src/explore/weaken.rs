@@ -141,8 +141,8 @@ fn row_json(
     })
 }
 
-/// Model-checks the protocol with this bug, until a configuration violates an invariant. A bug that
-/// no default configuration detects has one of its own.
+/// Model-checks the protocol with this bug, until a configuration violates an invariant. If no
+/// default configuration detects the bug, it has a dedicated configuration.
 fn detect(
     search: &Search,
     system: System,

@@ -89,12 +89,12 @@ fn parse_fit(name: &str) -> Result<Fit, String> {
 
 fn probability(text: &str) -> Result<f64, String> {
     let number = text.parse().ok().filter(|number| (0.0..=1.0).contains(number));
-    number.ok_or_else(|| "a number from 0 to 1".to_owned())
+    number.ok_or_else(|| "expected a number from 0 to 1".to_owned())
 }
 
 fn capacity(text: &str) -> Result<f64, String> {
     let number = text.parse().ok().filter(|number| (1e-9..=1e12).contains(number));
-    number.ok_or_else(|| "a number above 0 and at most 1e12".to_owned())
+    number.ok_or_else(|| "expected a number above 0 and at most 1e12".to_owned())
 }
 
 impl PlanFlags {
@@ -119,7 +119,7 @@ impl PlanFlags {
             return Ok(None);
         };
         if self.replicas.len() > SIZES_MAX {
-            let message = format!("at most {SIZES_MAX} numbers of replicas");
+            let message = format!("at most {SIZES_MAX} cluster sizes");
             return Err(BadInput::at("--n", message));
         }
 
@@ -151,7 +151,7 @@ impl PlanFlags {
             && !names.iter().all(|name| is_number(&name))
         {
             let message = format!(
-                "{number} would be a node beside nodes with names: for votes with weights use a file with \
+                "{number} would be read as a node name: for weighted votes, use a file with \
                  construction = \"weighted\", or {number} of (a, b, c)"
             );
             return Err(BadInput::at("--expr", message));
@@ -178,7 +178,7 @@ impl PlanFlags {
         for (flag, count) in [("--r", r), ("--w", w)] {
             if !(1..=replicas).contains(&count) {
                 let message =
-                    format!("expected 1 to {replicas}, the number of replicas, and found {count}");
+                    format!("expected 1 to {replicas}, the number of replicas, but found {count}");
                 return Err(BadInput::at(flag, message));
             }
         }

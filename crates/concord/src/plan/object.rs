@@ -4,8 +4,9 @@ use concord_models::plan::Simulated;
 use planner::Outcome;
 use serde::Serialize;
 
-/// A candidate's outcome and simulation. `answers` is the terminal's summary, for the report.
-/// `unknown` and `notes` are moved out of the outcome so that they come last.
+/// A candidate's outcome and simulation results. `answers` holds the summary sentences of the text
+/// output, which the HTML report repeats. `unknown` and `notes` are moved out of the outcome so
+/// that they are serialized last.
 #[derive(Debug, Serialize)]
 pub(super) struct Object<'a> {
     #[serde(flatten)]

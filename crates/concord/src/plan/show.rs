@@ -34,7 +34,7 @@ pub(super) enum Verbosity {
     Normal,
     /// Tables, summaries, all partitions and all notes.
     All,
-    /// Strategies and reasons too.
+    /// Everything in `All`, plus strategies and explanations.
     Explained,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn show(about: &str, outcomes: &[Outcome], given: Given, verbosity: V
         say!("{}", wrapped_at(&format!("note: {note}"), 0, width(verbosity)));
     }
     if !has_tables {
-        let legend = "more: --all; reasons: --explain; words: --format-help";
+        let legend = "more: --all; reasons: --explain; terms: --format-help";
         say!("{}", paint(Tone::Quiet, legend));
     }
 }
@@ -80,11 +80,11 @@ fn tables(outcomes: &[Outcome]) {
     print(&fault_tolerance(outcomes));
     say!("");
     print(&costs(outcomes));
-    let mut legend = "words: concord plan --format-help".to_owned();
+    let mut legend = "terms: concord plan --format-help".to_owned();
     if outcomes.iter().any(|outcome| outcome.timing.is_some()) {
         say!("");
         print(&times(outcomes));
-        legend.insert_str(0, "±: of a probability, not of milliseconds; ");
+        legend.insert_str(0, "±: error in probability, not in milliseconds; ");
     }
     say!("");
     say!("{}", paint(Tone::Quiet, &legend));
@@ -157,7 +157,7 @@ fn print_details(outcome: &Outcome, explain: bool) {
     let timing = outcome.timing.as_ref();
     let visibility = timing.map(visibility);
     if let Some(visibility) = visibility.filter(|visibility| !visibility.is_empty()) {
-        say!("{}", wrapped(&format!("a read sees a write that returned: {visibility}"), 2));
+        say!("{}", wrapped(&format!("a read sees a completed write: {visibility}"), 2));
     }
     if !outcome.partitions.is_empty() {
         if let Some(sentence) = describe_split(&outcome.partitions) {

@@ -42,14 +42,14 @@ fn describe_setup(simulated: &[Option<Simulated>]) -> Vec<String> {
     if let Some(one) = all().find(|one| !one.staleness.is_empty()) {
         let delays: Vec<&str> = one.staleness.iter().map(|each| each.delays).collect();
         sentences.push(format!(
-            "Staleness and latency are compared with delays of their own, not the plan's: {}.",
+            "Staleness and latency are compared using the simulator's delays, not the plan's: {}.",
             delays.join("; ")
         ));
     }
     if all().any(|one| one.leader_change.is_some()) {
         let timers = timers();
         sentences
-            .push(format!("Leaders change with timers of their own, not the plan's: {timers}."));
+            .push(format!("Leader changes use the simulator's timers, not the plan's: {timers}."));
     }
     sentences
 }
@@ -62,11 +62,11 @@ fn lines(simulated: &Simulated, nodes: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(cells) = &simulated.partitions {
         lines.push(format!(
-            "{} cells of {} states of the links, {} answered: {} differ",
+            "{} cells of {} link states, {} answered: {} differ",
             cells.cells, cells.states, cells.answered, cells.differing
         ));
         lines.push(format!(
-            "its model kept in {} of {} histories; linearizable in {} of {}",
+            "its model holds in {} of {} histories; linearizable in {} of {}",
             cells.checked - cells.broken.len() as u64,
             cells.checked,
             cells.linearizable,
@@ -139,7 +139,7 @@ mod tests {
         let expected =
             "lnkd-ssd: RMSE 0.20 % in staleness, 0.50 % in read latency; constant: write latency";
         assert_eq!(lines(&simulated, &[]), [expected]);
-        let expected = "Staleness and latency are compared with delays of their own, not the plan's: lnkd-ssd.";
+        let expected = "Staleness and latency are compared using the simulator's delays, not the plan's: lnkd-ssd.";
         assert_eq!(describe_setup(&[Some(simulated)]), [expected]);
     }
 }

@@ -34,7 +34,7 @@ struct SeedResult {
     virtual_ns: u64,
     hash: u64,
     faults: FaultCounts,
-    /// The faults that its plan enabled.
+    /// The faults that were enabled for this seed.
     planned: FaultSet,
     tally: Tally,
     situations: Situations,
@@ -67,7 +67,8 @@ pub(crate) struct Campaign {
     /// The number of failing seeds that are not listed.
     pub(crate) violations_more: u64,
     pub(crate) unknowns_more: u64,
-    /// The number of seeds whose history violates the model that the protocol gives up by design.
+    /// The number of seeds whose history violates a consistency model that the protocol
+    /// deliberately does not provide.
     pub(crate) seeds_given_up: u64,
     /// The first such seed, with the operations that show it.
     pub(crate) given_up: Option<(u64, Vec<String>)>,
@@ -195,8 +196,9 @@ impl Campaign {
         self.faults.silent(self.planned)
     }
 
-    /// The required situations that never occurred. Applies only to a full-size campaign with all
-    /// faults, at least three nodes, and, except for `redis`, at least the default load.
+    /// The required coverage counters (*situations*) that stayed at zero. Applies only to a
+    /// full-size campaign with all faults, at least three nodes, and, except for `redis`, at least
+    /// the default load.
     pub(crate) fn missed_situations(&self, scenario: &Scenario) -> Vec<&'static str> {
         let system = scenario.protocol.entry();
         let has_default_load =

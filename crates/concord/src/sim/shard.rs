@@ -87,7 +87,7 @@ impl Shards {
             );
         }
         if options != self.options || share.count != self.count {
-            return Err("it belongs to another campaign than the shards before it".to_owned());
+            return Err("it belongs to a different campaign than the earlier shards".to_owned());
         }
         let known = self.parts.entry(share.number).or_insert_with(|| campaign.clone());
         if known.sum != campaign.sum {

@@ -14,7 +14,7 @@ use crate::say::say;
 const WIDTH_MAX: usize = 80;
 
 /// The bug that the closing line suggests.
-const FIRST_BUG: &str = "votes-twice-in-a-term";
+const SUGGESTED_BUG: &str = "votes-twice-in-a-term";
 
 /// The table of results, with a row for each protocol.
 #[derive(Clone, Copy)]
@@ -100,7 +100,7 @@ pub(super) fn print_closing(reports: &[Report]) {
             Some(name) => {
                 say!("Try more --seeds, other --nodes, or: concord explore --weaken {name}")
             }
-            None => say!("Watch it find a bug: concord sim --weaken {FIRST_BUG}"),
+            None => say!("Watch it find a bug: concord sim --weaken {SUGGESTED_BUG}"),
         }
     }
 }

@@ -88,7 +88,7 @@ fn print(diagram: &SpaceTime, head: &str) {
     }
     diagram.text().lines().for_each(|line| say!("{line}"));
     if after > 0 {
-        say!("  ... {after} events after these are left out: --from-ms begins later ...");
+        say!("  ... {after} events after these are left out: use --from-ms to start later ...");
     }
     say!("At the end:");
     diagram.last_states().for_each(|line| say!("  {line}"));

@@ -29,5 +29,5 @@ pub(super) fn list(chosen: &[Protocol]) {
             wrap(weakness.guard, 74).iter().for_each(|line| say!("      {line}"));
         }
     }
-    say!("Inject one of raft, paxos, strong or snapshot: concord sim --weaken NAME");
+    say!("Inject a bug into raft, paxos, strong or snapshot: concord sim --weaken NAME");
 }

@@ -388,7 +388,7 @@ fn queue_violation_considers_all_initial_contents() {
     // The 2 may have been there before.
     let early = put(1) + &put(2) + &take("2") + &take("1");
     let output = run("queue", &early, &[]);
-    assert!(output.code == 3 && output.out.contains("had been there before"), "{output:?}");
+    assert!(output.code == 3 && output.out.contains("was also present initially"), "{output:?}");
     assert_ne!(run("queue", &early, &["--consistency", "all"]).code, 1);
 
     // Once the queue was seen empty, no initial contents remain.
@@ -407,7 +407,7 @@ fn list_reads_rule_out_register_model() {
     let read = |value: &str| format!("1 invoke read k null\n1 ok read k {value}");
     let run = |text: &str| check("reading-lists", "h.jsonl", json_lines(text), &[]);
     let output = run(&(written("1") + &written("2") + &read("[1,2]")));
-    assert!(output.code == 2 && output.err.contains("lists of what was written"), "{output:?}");
+    assert!(output.code == 2 && output.err.contains("lists of the written values"), "{output:?}");
     assert_eq!(run(&(written("[1,2]") + &read("[1,2]"))).code, 0);
 }
 
@@ -482,7 +482,10 @@ fn convergence_names_diverged_replicas() {
         "{output:?}"
     );
     let late = check("reading-replicas", "h.edn", differ + &read(0, "2"), &flags);
-    assert!(late.code == 0 && late.out.contains("they agree since line 11"), "{late:?}");
+    assert!(
+        late.code == 0 && late.out.contains("the replicas have agreed since line 11"),
+        "{late:?}"
+    );
     assert_eq!(check("reading-replicas", "h.edn", written, &flags).code, 3, "there are no reads");
 }
 
@@ -596,7 +599,7 @@ fn workload_checkers_report_their_anomalies() {
     let strict = counter("3", &["--model", "counter"]);
     assert!(strict.code == 1 && strict.out.contains("holds with --model pn-counter"), "{strict:?}");
     let rejected = counter("3", &["--model", "pn-counter", "--consistency", "causal"]);
-    assert!(rejected.code == 2 && rejected.err.contains("rules of its own"), "{rejected:?}");
+    assert!(rejected.code == 2 && rejected.err.contains("has its own checker"), "{rejected:?}");
 
     let log = pair(0, "send", "[[:send \"9\" 1]]", "[[:send \"9\" [0 1]]]")
         + &pair(0, "send", "[[:send \"9\" 2]]", "[[:send \"9\" [1 2]]]")

@@ -45,7 +45,7 @@ fn null_acquire_fails_if_others_return_true() {
 
     let taken = run("\"value\":true");
     assert!(
-        taken.code == 0 && taken.out.contains("assumed: an acquire that answered null"),
+        taken.code == 0 && taken.out.contains("assumed: an acquire that returned null"),
         "{taken:?}"
     );
     assert_eq!(run("\"value\":null").code, 1, "both processes hold the lock");

@@ -208,11 +208,14 @@ fn merge_lists_missing_and_rejects_foreign_shards() {
     let other_format = first.replace("\"version\":1", "\"version\":2");
     for (text, message) in [
         (run(&dir, "check other --model kv --json --shard 2/5").out, "from a different file"),
-        (run(&dir, "check h --model kv --json --shard 2/5 --initial 3").out, "with other options"),
+        (
+            run(&dir, "check h --model kv --json --shard 2/5 --initial 3").out,
+            "with different options",
+        ),
         (run(&dir, "check h --model kv --json --shard 2/6").out, "does not belong to 5 shards"),
         (run(&dir, "check h --model kv --json").out, "missing field `shard`"),
         (other_format, "another version of concord"),
-        (run(&dir, "sim --protocol paxos --seeds 2 --json --shard 1/2").out, "no common result"),
+        (run(&dir, "sim --protocol paxos --seeds 2 --json --shard 1/2").out, "cannot be merged"),
     ] {
         std::fs::write(dir.join("mixed"), text).expect("a file");
         let output = run(&dir, "merge 1.json mixed");

@@ -49,10 +49,10 @@ fn missing_result_constrains_nothing() {
         let model = if write == "enqueue" { &["--model", "queue"][..] } else { &[] };
         let run =
             |end| check(&[update(write, "1", "ok"), operation(1, read, "", "ok", end)], model);
-        expect(&run(""), 3, &["in line 4 has no recorded answer"]);
+        expect(&run(""), 3, &["in line 4 has no recorded result"]);
         let with_other_read =
             [update(write, "1", "ok"), returning(2, read, "1"), operation(1, read, "", "ok", "")];
-        expect(&check(&with_other_read, model), 0, &["in line 6 has no recorded answer"]);
+        expect(&check(&with_other_read, model), 0, &["in line 6 has no recorded result"]);
         expect(&run("\"value\":null"), 1, &[]);
     }
 
@@ -63,9 +63,9 @@ fn missing_result_constrains_nothing() {
     for end in ["", "\"value\":[[\"r\",1]]"] {
         for model in [&[][..], &["--model", "multi-register"]] {
             let alone = [transaction(0, "['w',1,5]"), read(end)];
-            expect(&check(&alone, model), 3, &["no recorded answer"]);
+            expect(&check(&alone, model), 3, &["no recorded result"]);
             let with_other_read = [transaction(0, "['w',1,5],['r',1,5]"), read(end)];
-            expect(&check(&with_other_read, model), 0, &["no recorded answer"]);
+            expect(&check(&with_other_read, model), 0, &["no recorded result"]);
         }
     }
 }
@@ -93,7 +93,7 @@ fn jepsen_log_supplies_missing_poll_results() {
         format!("{{:process {process}, :type :{kind}, :f :{f}, :value {value}}}\n")
     });
     std::fs::write(dir.join("history.edn"), maps.collect::<String>()).expect("a test file");
-    expect(&concord(&dir, &["check", "."]), 3, &["the poll in line 8 has no recorded answer"]);
+    expect(&concord(&dir, &["check", "."]), 3, &["the poll in line 8 has no recorded result"]);
 
     for (last, code) in [("{0 [[1 1]]}", 0), ("{}", 1)] {
         let lines = events(last)
@@ -160,7 +160,7 @@ fn stale_snapshot_violates_only_strong_snapshot_isolation() {
     let run = |level| check(&history, &["--consistency", level]);
     expect(&run("strong-snapshot-isolation"), 1, &["G-single-realtime"]);
     expect(&run("strong-session-snapshot-isolation"), 0, &[]);
-    expect(&run("all"), 0, &["within real time is strong-read-committed"]);
+    expect(&run("all"), 0, &["respects real-time order is strong-read-committed"]);
 }
 
 #[test]

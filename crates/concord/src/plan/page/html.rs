@@ -8,7 +8,7 @@ use serde::Serialize;
 
 const STYLE: &str = include_str!("style.css");
 const BODY: &str = include_str!("body.html");
-/// One script: each part uses what those before it define.
+/// The concatenated JavaScript files. Each depends on the definitions in the earlier ones.
 const SCRIPT: &str = concat!(
     include_str!("base.js"),
     include_str!("chart.js"),

@@ -6,7 +6,8 @@ use crate::say::say;
 use planner::outcome::{Claim, PartitionRow};
 use planner::text::rounded;
 
-/// The availability for the clients of one side, or of several equal sides in one line.
+/// One table row: the availability on one side of a partition, or on several sides with equal
+/// results.
 struct SideGroup<'a> {
     kind: &'a str,
     shape: &'a str,
@@ -225,7 +226,7 @@ pub(super) fn pacelc(claim: &Claim, explain: bool) {
 fn sensitivity(claim: &Claim) -> String {
     let (median, most) = (claim.delay_sensitivity, claim.delay_sensitivity_max);
     let others = if median == most {
-        "and no client more".to_owned()
+        "which is also the maximum".to_owned()
     } else {
         format!("and the most affected client {} ms", rounded(most))
     };
@@ -234,5 +235,5 @@ fn sensitivity(claim: &Claim) -> String {
         _ => "delay",
     };
     let median = rounded(median);
-    format!("nothing cut: each ms of {delay} costs the median client {median} ms, {others}")
+    format!("without a partition: each ms of {delay} costs the median client {median} ms, {others}")
 }

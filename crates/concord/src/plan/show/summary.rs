@@ -35,7 +35,7 @@ pub(in crate::plan) fn summary(outcome: &Outcome, given: Given) -> Vec<String> {
     if !outcome.learners.is_empty() {
         let learners = outcome.learners.join(", ");
         lines.push(format!(
-            "learners ({learners}) never vote: they do not help writes through failures"
+            "learners ({learners}) never vote: they add no fault tolerance for writes"
         ));
     }
 
@@ -50,7 +50,7 @@ pub(in crate::plan) fn summary(outcome: &Outcome, given: Given) -> Vec<String> {
     }
     if !outcome.dominated_by.is_empty() {
         lines.push(format!(
-            "dominated by {}: nowhere better, somewhere worse",
+            "dominated by {}: better in no metric, worse in at least one",
             outcome.dominated_by.join(", ")
         ));
     }
@@ -125,7 +125,7 @@ fn fault_tolerance(outcome: &Outcome) -> Vec<String> {
     let alive = facts.write_resilience_of_leader;
     if let Some(alive) = alive.filter(|alive| Some(*alive) > failure.write_resilience) {
         lines.push(format!(
-            "while its leader lives, stores writes after {}",
+            "while its leader is up, commits writes after {}",
             count(alive, "failure")
         ));
     }
@@ -148,7 +148,7 @@ fn lost_ranges(lost: &LostRanges) -> Vec<String> {
         let some = percent(some);
         let grouped = grouped.map(|grouped| format!("; in fixed groups {grouped} %"));
         let grouped = grouped.unwrap_or_default();
-        lines.push(format!("some of {ranges} ranges has none: {some} % likely{grouped}"));
+        lines.push(format!("at least one of {ranges} ranges has none: {some} % likely{grouped}"));
     } else if let Some(grouped) = grouped {
         lines.push(format!("in fixed groups of servers, some group has none: {grouped} % likely"));
     }
@@ -172,7 +172,7 @@ fn needs(nodes: &[String]) -> String {
 fn fatal_zones(cuts: &[ZoneCut], available: impl Fn(&ZoneCut) -> Answered) -> String {
     let lost = |zone: &str, is_available: bool| (!is_available).then(|| zone.to_owned());
     let (all, fatal): (usize, Vec<String>) = match cuts {
-        // With two zones, one cut describes the loss of either.
+        // With two zones, a single partition describes the loss of either zone.
         [cut] => {
             let each = [
                 lost(&cut.zone, available(cut).outside),
@@ -206,10 +206,10 @@ fn tolerated(nodes: usize, zones: Option<usize>, beside: Option<usize>, fatal: &
     }
 }
 
-fn count(count: usize, one: &str) -> String {
+fn count(count: usize, noun: &str) -> String {
     match count {
-        1 => format!("1 {one}"),
-        _ => format!("{count} {one}s"),
+        1 => format!("1 {noun}"),
+        _ => format!("{count} {noun}s"),
     }
 }
 

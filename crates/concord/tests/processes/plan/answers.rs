@@ -134,7 +134,7 @@ fn majority_does_not_dominate_small_write_quorum() {
         [[candidate]]\nname = 'majority'\nprotocol = 'leader'\n\
         [[candidate]]\nname = 'two'\nprotocol = 'leader'\nw = 2\n";
     let out = summary(text);
-    assert_lines(&out, &["while its leader lives, stores writes after 3 failures"]);
+    assert_lines(&out, &["while its leader is up, commits writes after 3 failures"]);
     assert!(!out.contains("dominated"), "{out}");
 }
 
@@ -337,7 +337,7 @@ fn learners_serve_stale_reads_without_adding_resilience() {
             "answers reads and writes after 1 failure, not after the loss of a zone",
             "from us: reads 1 ms, writes 2 ms",
             "from eu: reads 81 ms, writes 82 ms; stale reads 1 ms",
-            "learners (b1) never vote: they do not help writes through failures",
+            "learners (b1) never vote: they add no fault tolerance for writes",
         ],
     );
 
@@ -427,7 +427,7 @@ fn server_failures_make_some_ranges_unavailable() {
         &output.out,
         &[
             "2 of 5 servers down: 30 % of the ranges have no quorum",
-            "some of 1000 ranges has none: above 99.99 % likely",
+            "at least one of 1000 ranges has none: above 99.99 % likely",
         ],
     );
     let output = run("--servers 5 --down 1");
@@ -464,5 +464,5 @@ fn server_failures_make_some_ranges_unavailable() {
         "n1 = { zone = 'a' }\nn2 = { zone = 'b' }\nn3 = { zone = 'c' }",
     );
     let output = plan(&zones, &[]);
-    assert!(output.err.contains("leave out the zones"), "{}", output.err);
+    assert!(output.err.contains("placement ignores zones"), "{}", output.err);
 }

@@ -82,7 +82,7 @@ fn invalid_numbers_are_rejected() {
     ] {
         assert_rejected(
             &node(&format!("failure = {wrong}")),
-            "line 3, column 17: nodes.b.failure: expected a probability, from 0 to 1, and found",
+            "line 3, column 17: nodes.b.failure: expected a probability, from 0 to 1, but found",
             &["^"],
         );
     }
@@ -150,7 +150,7 @@ fn expression_error_shows_position() {
     );
     assert_rejected(
         &candidate("reads = \"a + choose(3, a, b)\""),
-        "line 7, column 14: candidate[1].reads: expected to choose 1 to 2 of 2, and found 3",
+        "line 7, column 14: candidate[1].reads: expected to choose 1 to 2 of 2, but found 3",
         &["^^^^^^"],
     );
 
@@ -181,7 +181,7 @@ fn non_intersecting_quorums_are_rejected() {
     );
     assert_rejected(
         &candidate("r = 1\nw = 2"),
-        "line 8, column 5: candidate[1].w: the quorums do not intersect: 1 to read and 2 to write are not more than 3",
+        "line 8, column 5: candidate[1].w: the quorums do not intersect: r = 1 plus w = 2 does not exceed n = 3",
         &["protocol = \"partial\""],
     );
 }
@@ -275,7 +275,7 @@ fn names_must_be_valid_and_unique() {
     );
     assert_rejected(
         "[nodes]\n\"a b\" = {}\n",
-        "line 2, column 1: nodes.a b: the name of a node has letters",
+        "line 2, column 1: nodes.a b: a node name may contain only letters",
         &[],
     );
 }
@@ -397,8 +397,8 @@ fn invalid_flag_combinations_are_rejected() {
         assert!(output.err.contains(part), "{part}\n{}", output.err);
     };
 
-    assert_rejected(&[], "give a plan, or a small question");
-    assert_rejected(&["--fit", "wan"], "give a plan, or a small question");
+    assert_rejected(&[], "give a plan file, --expr or --n");
+    assert_rejected(&["--fit", "wan"], "give a plan file, --expr or --n");
     assert_rejected(&["p.toml", "--expr", "a"], "cannot be used with");
     assert_rejected(&["p.toml", "--fr", "1"], "cannot be used with");
     assert_rejected(&["--expr", "a", "--n", "3"], "cannot be used with");
@@ -406,7 +406,7 @@ fn invalid_flag_combinations_are_rejected() {
     assert_rejected(&["--r", "1"], "--n");
     assert_rejected(
         &["--n", "3", "--r", "4", "--w", "1"],
-        "--r: expected 1 to 3, the number of replicas, and found 4",
+        "--r: expected 1 to 3, the number of replicas, but found 4",
     );
     assert_rejected(&["--n", "0", "--r", "1", "--w", "1"], "--n");
     assert_rejected(
@@ -496,7 +496,7 @@ fn conflicting_value_error_names_its_key() {
     let nodes: String = (0..12).map(|node| format!("n{node} = {{}}\n")).collect();
     assert_rejected(
         &format!("[nodes]\n{nodes}[search]\nresilience = 1\n"),
-        "line 14, column 1: search: a search takes at most 8 nodes, and here are 12",
+        "line 14, column 1: search: a search takes at most 8 nodes, but there are 12",
         &["`nodes`"],
     );
 }

@@ -67,8 +67,8 @@ fn simulation_summary_is_printed_only_on_request() {
     let output = plan(PLAN, &["--simulate"]);
     assert_eq!(output.code, 0, "{}{}", output.out, output.err);
     for line in [
-        "abd: 384 cells of 64 states of the links, 168 answered: 0 differ",
-        "its model kept in 37 of 37 histories; linearizable in 64 of 64",
+        "abd: 384 cells of 64 link states, 168 answered: 0 differ",
+        "its model holds in 37 of 37 histories; linearizable in 64 of 64",
         "row: not simulated: there is no state machine of the kind chain",
         "If no operation completes, no consistency model is checked",
     ] {

@@ -36,13 +36,13 @@ fn shared_notes_are_printed_once() {
     let count = |part: &str| output.out.matches(part).count();
     assert_eq!(count("note: messages within a zone take 0 ms"), 1);
     assert_eq!(count("\n  note: survives 0: the order of the chain is fixed"), 1);
-    assert_eq!(count("words: --format-help"), 1);
+    assert_eq!(count("terms: --format-help"), 1);
 
     // With a delay model, messages within a zone no longer take 0 ms.
     let text = format!("{ZONES}[staleness]\nfit = \"lnkd-ssd\"\n");
     let output = plan(&text, &["--all"]);
     assert!(!output.out.contains("take 0 ms"), "{}", output.out);
-    assert!(output.out.contains("±: of a probability"), "{}", output.out);
+    assert!(output.out.contains("±: error in probability"), "{}", output.out);
 }
 
 #[test]
@@ -109,8 +109,8 @@ fn brief_prints_only_tables_and_infeasible_candidates() {
     assert!(brief.out.contains("infeasible: f = 2"), "{}", brief.out);
 
     let all = plan(&text, &["--all"]);
-    let tables = all.out.split("words:").next();
-    assert_eq!(brief.out.split("words:").next(), tables);
+    let tables = all.out.split("terms:").next();
+    assert_eq!(brief.out.split("terms:").next(), tables);
     let both = plan(&text, &["--brief", "--explain"]);
     assert!(both.err.contains("cannot be used with"), "{both:?}");
 }
