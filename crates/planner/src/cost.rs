@@ -60,15 +60,15 @@ pub(crate) fn cost(plan: &Plan, candidate: &Candidate, notes: &mut Vec<String>) 
     }
 }
 
-/// A note that the latencies describe operations that cost more than the strategy's.
+/// A note that the reported latencies assume contacting more nodes than the optimal strategy does.
 fn latency_note(plan: &Plan, candidate: &Candidate, all: &AskingAll) -> String {
     let what = if reads_contact_only_r(plan, candidate) {
-        "writes that are sent to all nodes; with those it does"
+        "writes are sent to all nodes"
     } else {
-        "operations that ask all nodes at once; those do"
+        "operations contact all nodes"
     };
     let capacity = rounded(all.capacity);
-    format!("its times are of {what} {capacity} ops/s")
+    format!("latencies assume that {what}; capacity is then {capacity} ops/s")
 }
 
 /// The quorums as the protocol contacts them.
@@ -155,7 +155,8 @@ impl Work {
         let costs: Vec<Costs> = nodes.iter().map(|node| plan.costs_of(*node)).collect();
         let n = costs.len() as f64;
         let all = vec![1.0; costs.len()];
-        let earliest = |quorums: &Expression<NodeId>| earliest(quorums, nodes, &costs);
+        let quorum_latency_ms =
+            |quorums: &Expression<NodeId>| quorum_latency_ms(quorums, nodes, &costs);
         let reads_contact_only_r = reads_contact_only_r(plan, candidate);
 
         // The probability that a read contacts each node, and the read latency.
@@ -176,13 +177,13 @@ impl Work {
                 let leader = candidate.leader.unwrap_or_default();
                 (here.collect(), plan.costs_of(leader).latency_ms)
             }
-            // The quorum that commits confirms that the leader still leads.
-            (Kind::Leader, _) => (all.clone(), earliest(&candidate.writes)),
-            _ => (all.clone(), earliest(&candidate.reads)),
+            // A write quorum confirms that the node is still the leader.
+            (Kind::Leader, _) => (all.clone(), quorum_latency_ms(&candidate.writes)),
+            _ => (all.clone(), quorum_latency_ms(&candidate.reads)),
         };
         let write_ms = match candidate.kind {
             Kind::Local => read_ms,
-            _ => earliest(&candidate.acknowledging()),
+            _ => quorum_latency_ms(&candidate.acknowledging()),
         };
 
         // The leader responds, and is contacted first.
@@ -204,7 +205,7 @@ impl Work {
         Self { reads, writes }
     }
 
-    /// The costs, or which limits they exceed.
+    /// Returns the costs, or the limits that they exceed.
     fn cost(
         &self,
         options: &StrategyOptions,
@@ -287,7 +288,7 @@ fn exceeded(metrics: &Metrics, limits: &Limits) -> Vec<Shortfall> {
 }
 
 /// The time at which the responses form a quorum, if all nodes are contacted.
-fn earliest(quorums: &Expression<NodeId>, nodes: &[NodeId], costs: &[Costs]) -> f64 {
+fn quorum_latency_ms(quorums: &Expression<NodeId>, nodes: &[NodeId], costs: &[Costs]) -> f64 {
     let mut times: Vec<f64> = costs.iter().map(|costs| costs.latency_ms).collect();
     times.sort_by(f64::total_cmp);
     let is_done = |time: f64| {
@@ -343,7 +344,7 @@ fn describe_shortfalls(shortfalls: &[Shortfall], least: impl Fn(Limit) -> Option
     let alone: Vec<String> = alone.collect();
     if alone.is_empty() {
         let names: Vec<String> = shortfalls.iter().map(named).collect();
-        return format!("{} are feasible alone, and not together", names.join(" and "));
+        return format!("{} are feasible separately, but not together", names.join(" and "));
     }
     alone.join("; ")
 }
@@ -373,7 +374,7 @@ mod tests {
         let shortfalls = limits.map(|limit| Shortfall { limit, max: 2.0, least: None });
         assert_eq!(
             describe_shortfalls(&shortfalls, |_| Some(1.0)),
-            "load_max = 2 and network_load_max = 2 and latency_ms_max = 2 are feasible alone, and not together"
+            "load_max = 2 and network_load_max = 2 and latency_ms_max = 2 are feasible separately, but not together"
         );
         let least = |limit| Some(if limit == Limit::Latency { 3.0 } else { 1.0 });
         assert_eq!(

@@ -30,7 +30,7 @@ pub(crate) fn facts(
         result.map_err(|error| unknown.push(format!("{metric}: {error}"))).ok()
     };
     let writes = &candidate.writes;
-    let copies = or_unknown("copies of a write", writes.size_min());
+    let copies = or_unknown("write durability", writes.size_min());
     facts.write_durability = copies.map(|copies| copies.saturating_sub(1));
     if let Some(leader) = candidate.leader {
         facts.write_resilience_of_leader = follower_resilience(writes, leader);
@@ -44,7 +44,7 @@ pub(crate) fn facts(
     }
 
     if plan.zones.len() > 1 {
-        let copies = or_unknown("zones of a write", writes.map(zone_of).size_min());
+        let copies = or_unknown("write durability in zones", writes.map(zone_of).size_min());
         facts.write_zone_durability = copies.map(|copies| copies.saturating_sub(1));
         if let Some(needed) = needed {
             let beside = |needed: &Expression<NodeId>| {
@@ -63,7 +63,7 @@ pub(crate) fn facts(
     (failure, facts)
 }
 
-/// The nodes that belong to every quorum, unless all do.
+/// The nodes that belong to every quorum. Empty if that is true of all nodes.
 fn indispensable(plan: &Plan, candidate: &Candidate, needed: &Expression<NodeId>) -> Vec<String> {
     let nodes = candidate.nodes.iter();
     let nodes = nodes.filter(|node| !needed.is_quorum(|other| other != *node));
@@ -191,9 +191,9 @@ fn zone_partitions(
 /// The quorums that must be up for a read, and for a write.
 ///
 /// Replacing a failed leader takes an election, which needs a read quorum, so both operations of a
-/// leader-based protocol need both quorums. So do those of a register, which queries before a write
-/// and writes back before a read returns. With arbiters, a leader serves reads as soon as it is
-/// elected.
+/// leader-based protocol need both quorums. A register also needs both, because it queries before a
+/// write and writes back before a read returns. With arbiters (nodes that vote but store nothing),
+/// a leader serves reads as soon as it is elected.
 pub(crate) fn needed(candidate: &Candidate) -> Result<[Expression<NodeId>; 2], ExpressionError> {
     match candidate.kind {
         _ if !candidate.arbiters().is_empty() => Ok([candidate.reads.clone(), candidate.both()?]),

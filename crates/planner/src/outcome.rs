@@ -380,7 +380,7 @@ pub struct Claim {
     pub otherwise: String,
     /// The added latency per millisecond of delay between zones, for the median client.
     pub delay_sensitivity: f64,
-    /// The same for the worst-affected client.
+    /// The added latency per millisecond of delay between zones, for the worst-affected client.
     pub delay_sensitivity_max: f64,
     /// `EL` or `EC` for the worst-affected client, if it differs from `otherwise`.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -57,7 +57,8 @@ fn matrix(
         return Ok(());
     };
     if let Some(reason) = skip_reason(candidate) {
-        // If the plan asked for specific shapes, the reason goes among the leading notes.
+        // If the plan requests specific shapes, put the reason among the notes that are shown by
+        // default.
         if plan.given.is_shape {
             outcome.notes.insert(outcome.notes_of_figures, reason);
             outcome.notes_of_figures += 1;
@@ -125,7 +126,7 @@ fn skip_reason(candidate: &Candidate) -> Option<String> {
     let reason = if candidate.kind == Kind::InSync {
         "partitions are not analyzed: an external controller chooses the leader"
     } else if !candidate.witnesses.is_empty() || !candidate.arbiters().is_empty() {
-        // The matrix would let them lead.
+        // The partition model would wrongly allow arbiters and witnesses to become leader.
         "partitions are not analyzed for a candidate with an arbiter or a witness"
     } else if candidate.has_disjoint_election_quorums()
         || candidate.kind == Kind::Partial && may_be_disjoint
@@ -412,6 +413,6 @@ const fn plural(kind: ShapeKind) -> &'static str {
         ShapeKind::Star => "stars",
         ShapeKind::ConstrainedElection => "constrained elections",
         ShapeKind::Chain => "chains",
-        ShapeKind::Links => "states of the links",
+        ShapeKind::Links => "link states",
     }
 }

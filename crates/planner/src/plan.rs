@@ -45,8 +45,8 @@ use crate::text::rounded;
 /// The largest file that is read.
 const BYTES_MAX: u64 = 16 << 20;
 
-/// The maximum number of nodes for which a plan without a file shows splits, whose number is
-/// exponential.
+/// The maximum number of nodes for which [`Plan::new`] enables the analysis of network splits. The
+/// number of splits grows exponentially.
 const SMALL_NODES_MAX: usize = 5;
 
 /// A validated description of the nodes, the workload, and the replication schemes to compare.
@@ -69,9 +69,9 @@ pub struct Plan {
     pub given: Given,
     /// Whether to compute data that only charts need: curves and link state counts.
     pub is_pictured: bool,
-    /// In the order of the file; `NodeId(0)` is the first.
+    /// The nodes in file order, starting with `NodeId(0)`.
     pub(crate) nodes: Vec<Node>,
-    /// In order of first mention by a node.
+    /// The zones, in the order in which nodes first mention them.
     pub(crate) zones: Vec<Zone>,
     /// One-way delays between zones.
     pub(crate) delays: Option<Delays>,
@@ -164,7 +164,7 @@ impl Plan {
     /// `share` is not in `0..=1`.
     pub fn with_reads(mut self, share: f64) -> Result<Self, PlanError> {
         if !(0.0..=1.0).contains(&share) {
-            let message = format!("expected a share from 0 to 1, and found {share}");
+            let message = format!("expected a share from 0 to 1, but found {share}");
             return Err(PlanError::input("reads", message));
         }
         self.read_fractions = vec![(share, 1.0)];
@@ -231,7 +231,7 @@ impl Plan {
         let failed = |error: std::io::Error| PlanError::input(&name, error);
         let size = std::fs::metadata(path).map_err(failed)?.len();
         if size > BYTES_MAX {
-            let message = format!("{size} bytes, and a plan has at most {BYTES_MAX}");
+            let message = format!("{size} bytes, but a plan can have at most {BYTES_MAX}");
             return Err(PlanError::input(&name, message));
         }
 
@@ -298,9 +298,9 @@ impl Plan {
         if let (Some(fit), Some(_)) = (root.get("staleness"), &delays)
             && staleness.as_ref().is_some_and(|section| section.remote_ms > 0.0)
         {
-            return Err(fit.invalid(
-                "fit = \"wan\" brings its own delays, and [zones] gives delays too: leave one out",
-            ));
+            return Err(
+                fit.invalid("fit = \"wan\" and [zones] both define delays: remove one of them")
+            );
         }
         let is_staleness_assumed = staleness.is_none() && delays.is_some();
         let staleness = if is_staleness_assumed {

@@ -50,7 +50,7 @@ impl Plan {
         let mut open = Vec::new();
         if !outcome.is_complete {
             open.push(format!(
-                "{subject}: {looked_at} were looked at in {limit}, and there are more"
+                "{subject}: {looked_at} systems were examined in {limit}, and more remain"
             ));
         }
         if unsolved > 0 {

@@ -385,7 +385,7 @@ impl Topology<'_> {
         }
     }
 
-    /// The additional delay of every other node's response to this node.
+    /// The additional round-trip delay from `home` to each node, with `None` for `node` itself.
     fn delays_except(&self, node: NodeId, home: Origin) -> Vec<Option<f64>> {
         let nodes = self.candidate.nodes.iter();
         let extra_delay = nodes.map(|&other| {
@@ -395,7 +395,8 @@ impl Topology<'_> {
         extra_delay.collect()
     }
 
-    /// An operation that begins at one node and ends at another, for the clients of all zones.
+    /// The latency, over all client locations, of an operation whose request goes to `first` and
+    /// whose response comes from `last`.
     fn for_all_clients<'a, D: Cdf>(
         &self,
         of: &'a D,

@@ -34,7 +34,7 @@ pub(super) struct Optimizer<'a> {
 const SLACK: f64 = 1e-13;
 
 /// The optimal strategy, computed with exact arithmetic where possible.
-struct Best {
+struct BestStrategy {
     metrics: Metrics,
     strategy: Strategy<NodeId>,
     certificate: Gap,
@@ -97,11 +97,11 @@ impl Optimizer<'_> {
     /// Breaks ties by optimizing the remaining metrics, without changing those already optimized.
     fn break_ties(
         &self,
-        mut best: Best,
+        mut best: BestStrategy,
         objective: Objective,
         mut limits: Limits,
         fractions: &ReadFractions,
-    ) -> Best {
+    ) -> BestStrategy {
         let mut optimized = objective;
         for next in [Objective::Load, Objective::Latency, Objective::Network] {
             if next == objective {
@@ -124,7 +124,7 @@ impl Optimizer<'_> {
             let (previous, metrics) = (best.metrics, &mut best.metrics);
             *metrics = other.metrics;
             match objective {
-                // Over several read fractions, strategies of one load can differ in capacity.
+                // With several read fractions, strategies with equal load can differ in capacity.
                 Objective::Load if fractions.parts().len() == 1 => {
                     (metrics.load, metrics.capacity) = (previous.load, previous.capacity);
                 }
@@ -148,7 +148,7 @@ impl Optimizer<'_> {
         objective: Objective,
         limits: Limits,
         fractions: &ReadFractions,
-    ) -> Result<Best, StrategyError<NodeId>> {
+    ) -> Result<BestStrategy, StrategyError<NodeId>> {
         let question = Question {
             limits,
             failures: self.failures,
@@ -158,7 +158,7 @@ impl Optimizer<'_> {
         let optimum = program.optimum()?;
 
         Ok(match program.exact(&optimum) {
-            Some(exact) => Best {
+            Some(exact) => BestStrategy {
                 metrics: exact.metrics.to_f64(),
                 strategy: exact.strategy.to_f64(),
                 certificate: Gap {
@@ -174,7 +174,7 @@ impl Optimizer<'_> {
                 let verified = optimum.verify(&self.system, costs_of, &question);
                 let claimed = optimum.certificate.value;
                 let (value, bound) = verified.map_or((claimed, 0.0), |it| (it.value, it.bound));
-                Best {
+                BestStrategy {
                     certificate: Gap { value, bound, gap: (value - bound).max(0.0) },
                     metrics: optimum.metrics,
                     strategy: optimum.strategy,
@@ -185,7 +185,7 @@ impl Optimizer<'_> {
     }
 
     /// The capacity, averaged over the read fractions.
-    fn capacity(&self, best: &Best, fractions: &ReadFractions) -> f64 {
+    fn capacity(&self, best: &BestStrategy, fractions: &ReadFractions) -> f64 {
         let each = fractions.parts().iter().map(|&(fraction, weight)| {
             let one = ReadFractions::one(self.rounds.fraction(fraction)).ok()?;
             let costs_of = |node: &NodeId| self.plan.costs_of(*node);

@@ -97,7 +97,7 @@ impl Evidence {
         })?;
 
         let mut disputes = Vec::new();
-        if !is_same(cell.availability, row) {
+        if !is_same_availability(cell.availability, row) {
             let predicted = row.availability;
             disputes.push(format!("{} instead of {predicted}", cell.availability));
         }
@@ -112,7 +112,7 @@ impl Evidence {
             text.clone()
         } else {
             let disputes = names.renamed(&disputes.join(", "));
-            format!("{} does otherwise, {disputes}: {text}", self.machine)
+            format!("{} disagrees with the model, {disputes}: {text}", self.machine)
         };
         Some(Attested { witness, is_agreed })
     }
@@ -123,7 +123,7 @@ impl Evidence {
 /// The comparison is loose for three reasons. Stickiness is a property of sessions, not of
 /// responses. Leader election is randomized. And a deposed leader may learn from its successor that
 /// its last write committed, a response that the matrix does not count.
-fn is_same(observed: Availability, row: &Row) -> bool {
+fn is_same_availability(observed: Availability, row: &Row) -> bool {
     let is_everywhere = |availability: Availability| {
         matches!(availability, Availability::Total | Availability::Sticky)
     };
@@ -178,10 +178,15 @@ mod tests {
         };
 
         assert_eq!((row.operation, row.availability), (Operation::Update, partly(&[0])));
-        assert!(is_same(partly(&[0]), row) && is_same(partly(&[0, 2]), row));
-        assert!(!is_same(partly(&[2]), row) && !is_same(partly(&[0, 2, 3]), row));
+        assert!(
+            is_same_availability(partly(&[0]), row) && is_same_availability(partly(&[0, 2]), row)
+        );
+        assert!(
+            !is_same_availability(partly(&[2]), row)
+                && !is_same_availability(partly(&[0, 2, 3]), row)
+        );
         assert_eq!(row.last_answer, Some(NodeId(2)));
         let read = Row { last_answer: None, ..row.clone() };
-        assert!(!is_same(partly(&[0, 2]), &read));
+        assert!(!is_same_availability(partly(&[0, 2]), &read));
     }
 }

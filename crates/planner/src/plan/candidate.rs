@@ -137,7 +137,7 @@ impl Candidate {
     /// A count is zero or above `n`, or `n` is above 1,024.
     pub fn of_counts(name: &str, n: u32, r: u32, w: u32) -> Result<Self, PlanError> {
         if n as usize > NODES_MAX {
-            let message = format!("{n} nodes, and a plan has at most {NODES_MAX}");
+            let message = format!("{n} nodes, but a plan can have at most {NODES_MAX}");
             return Err(PlanError::input(name, message));
         }
         let quorums_intersect = r.saturating_add(w) > n;
@@ -214,10 +214,10 @@ impl Candidate {
     }
 }
 
-/// Whether every quorum of `one` contains a quorum of `other`, which holds if and only if `one`
+/// Whether every quorum of `quorums` contains a quorum of `other`, which holds if and only if `quorums`
 /// intersects the dual of `other`.
-fn is_within(one: &Expression<NodeId>, other: &Expression<NodeId>) -> bool {
-    one == other || QuorumSystem::new(one.clone(), other.dual()).is_ok()
+fn is_within(quorums: &Expression<NodeId>, other: &Expression<NodeId>) -> bool {
+    quorums == other || QuorumSystem::new(quorums.clone(), other.dual()).is_ok()
 }
 
 const KEYS: [&str; 19] = [
@@ -254,7 +254,8 @@ pub(super) fn candidates(
     };
     let list = entry.list("candidates, each under [[candidate]]")?;
     if list.len() > CANDIDATES_MAX {
-        let message = format!("{} candidates, and a plan has at most {CANDIDATES_MAX}", list.len());
+        let message =
+            format!("{} candidates, but a plan can have at most {CANDIDATES_MAX}", list.len());
         return Err(entry.invalid(message));
     }
 
@@ -278,10 +279,10 @@ fn candidate(
     defaults: &StrategyOptions,
 ) -> Result<Candidate, PlanError> {
     table.allow_only(&KEYS)?;
-    let name = table.require("name", "what the candidate is called")?;
-    let text = name.text("what the candidate is called")?;
+    let name = table.require("name", "the candidate's name")?;
+    let text = name.text("the candidate's name")?;
     if text.trim().is_empty() || text.chars().count() > 64 || text.chars().any(char::is_control) {
-        return Err(name.invalid("a name has 1 to 64 characters, and is one line"));
+        return Err(name.invalid("a name must be one line of 1 to 64 characters"));
     }
 
     let kind = match table.get("protocol") {
@@ -298,7 +299,7 @@ fn candidate(
     {
         let voter = &nodes[voter.0 as usize].name;
         return Err(entry.invalid(format_args!(
-            "{voter} belongs to a quorum of the candidate, and a learner never votes"
+            "{voter} belongs to a quorum of the candidate, but a learner never votes"
         )));
     }
     if let (Some(entry), Some(other)) =
@@ -306,13 +307,15 @@ fn candidate(
     {
         let other = &nodes[other.0 as usize].name;
         return Err(entry.invalid(format_args!(
-            "{other} belongs to no quorum of the candidate, and a witness votes"
+            "{other} belongs to no quorum of the candidate, but a witness must vote"
         )));
     }
     if let Some(entry) = table.get("witnesses")
         && quorums.reads.is_quorum(|node| witnesses.contains(node))
     {
-        return Err(entry.invalid("these are a quorum of their own, and none of them can lead"));
+        return Err(
+            entry.invalid("the witnesses form a quorum by themselves, but none of them can lead")
+        );
     }
 
     let leader = match table.get("leader") {

@@ -30,12 +30,12 @@ impl Delays {
         pairs.into_iter().find(|&(from, to)| self.between(from, to).is_none())
     }
 
-    /// `None` if no delay was given.
+    /// Returns the matrix, or `None` if no delay was given.
     pub(super) fn non_empty(self) -> Option<Self> {
         self.given.iter().any(Option::is_some).then_some(self)
     }
 
-    /// The delay within a zone defaults to zero.
+    /// Looks up the delay between two zones. The delay within a zone defaults to zero.
     fn between(&self, from: usize, to: usize) -> Option<f64> {
         let at = |from: usize, to: usize| self.given.get(from * self.zones + to).copied().flatten();
         let own = (from == to).then_some(0.0);

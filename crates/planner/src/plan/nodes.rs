@@ -38,11 +38,11 @@ impl Node {
         let is_capacity = |value: f64| (POSITIVE_MIN..=POSITIVE_MAX).contains(&value);
         let Costs { read_capacity, write_capacity, latency_ms } = self.costs;
         if !is_capacity(read_capacity) || !is_capacity(write_capacity) {
-            Some("a capacity is above 0 and at most 1e12")
+            Some("a capacity must be above 0 and at most 1e12")
         } else if !(0.0..=MS_MAX).contains(&latency_ms) {
-            Some("a latency is from 0 to 1e9 ms")
+            Some("a latency must be from 0 to 1e9 ms")
         } else if !(0.0..=1.0).contains(&self.failure.unwrap_or(0.0)) {
-            Some("a failure probability is from 0 to 1")
+            Some("a failure probability must be from 0 to 1")
         } else {
             None
         }
@@ -74,7 +74,9 @@ pub(super) fn nodes(table: &Table<'_>) -> Result<(Vec<Node>, Vec<Zone>), PlanErr
         }
         let is_name = |one: char| one.is_alphanumeric() || "_-.".contains(one);
         if key.text.is_empty() || !key.text.chars().all(is_name) {
-            return Err(key.invalid("the name of a node has letters, digits, `_`, `-` and `.`"));
+            return Err(
+                key.invalid("a node name may contain only letters, digits, `_`, `-` and `.`")
+            );
         }
 
         let fields =
@@ -167,9 +169,10 @@ fn zone_of(entry: &Entry<'_>, zones: &mut Vec<Zone>) -> Result<usize, PlanError>
         return Ok(index);
     }
 
-    // A typo would add a zone, and the plan would seem to survive the loss of one.
+    // A typo would create an extra zone, and the plan would falsely appear to tolerate a zone
+    // failure.
     if let Some(Zone { name: other, .. }) =
-        zones.iter().find(|zone| folded(&zone.name) == folded(name))
+        zones.iter().find(|zone| normalized_name(&zone.name) == normalized_name(name))
     {
         return Err(entry.invalid(format_args!(
             "zone {name:?} differs from zone {other:?} only in case or whitespace: use one spelling"
@@ -185,7 +188,7 @@ fn zone_of(entry: &Entry<'_>, zones: &mut Vec<Zone>) -> Result<usize, PlanError>
 }
 
 /// A name in lower case and without whitespace.
-fn folded(name: &str) -> String {
+fn normalized_name(name: &str) -> String {
     name.split_whitespace().collect::<String>().to_lowercase()
 }
 

@@ -36,7 +36,7 @@ pub(super) fn workload(entry: Option<Entry<'_>>) -> Result<Vec<(f64, f64)>, Plan
         return Ok(half());
     }
     let entry =
-        table.require("read_fraction", "how many of the operations are reads, from 0 to 1")?;
+        table.require("read_fraction", "the fraction of operations that are reads, from 0 to 1")?;
     read_fractions(&entry)
 }
 
@@ -74,7 +74,7 @@ fn read_fractions(entry: &Entry<'_>) -> Result<Vec<(f64, f64)>, PlanError> {
     let shares = entry.table(expected)?.entries();
     if shares.is_empty() || shares.len() > FRACTIONS_MAX {
         return Err(entry.invalid(format_args!(
-            "expected 1 to {FRACTIONS_MAX} shares with weights, and found {}",
+            "expected 1 to {FRACTIONS_MAX} shares with weights, but found {}",
             shares.len()
         )));
     }

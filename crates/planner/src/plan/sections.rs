@@ -49,7 +49,7 @@ pub(super) fn leader(entry: &Entry<'_>) -> Result<Leader, PlanError> {
 
     let mut leader = Leader::default();
     if let Some(timeouts) = table.get("election_timeout_ms") {
-        let description = "the shortest and the longest wait, as in [150, 300]";
+        let description = "the minimum and maximum timeout, as in [150, 300]";
         let list = timeouts.list(description)?;
         let [low, high] = list.as_slice() else {
             return Err(timeouts.expected(description));
@@ -192,7 +192,7 @@ pub(super) fn search(
     };
     if chosen.len() > SEARCH_NODES_MAX {
         let message = format!(
-            "a search takes at most {SEARCH_NODES_MAX} nodes, and here are {}: choose some by `nodes`",
+            "a search takes at most {SEARCH_NODES_MAX} nodes, but there are {}: select a subset with `nodes`",
             chosen.len()
         );
         let location = table.get("nodes");
@@ -234,7 +234,7 @@ pub(crate) struct Servers {
 impl Servers {
     /// The model ignores zones, so it would overestimate the risk for zone-aware placement.
     pub(super) const WITHOUT_ZONES: &str =
-        "ranges are placed on any servers here, whatever their zones: leave out the zones of nodes";
+        "range placement ignores zones: remove `zone` from the nodes";
 
     /// The first invalid value, with its key.
     pub(super) fn violation(&self, replicas: usize) -> Option<(&'static str, String)> {
@@ -242,7 +242,7 @@ impl Servers {
         if (servers as usize) < replicas || servers > SERVERS_MAX {
             let violation = format!(
                 "expected {replicas} to {SERVERS_MAX}, as each of the {replicas} replicas is on a server of its own, \
-                 and found {servers}"
+                 but found {servers}"
             );
             return Some(("servers", violation));
         }

@@ -105,7 +105,7 @@ impl<'a> Entry<'a> {
 
     /// An error that describes the expected and the actual value.
     pub(crate) fn expected(&self, description: impl fmt::Display) -> PlanError {
-        self.invalid(format_args!("expected {description}, and found {}", self.found()))
+        self.invalid(format_args!("expected {description}, but found {}", self.found()))
     }
 
     pub(crate) fn location(&self) -> Location {
@@ -372,7 +372,7 @@ impl Key<'_> {
         let share = share.filter(|share| (0.0..=1.0).contains(share));
         share.ok_or_else(|| {
             let found = &self.text;
-            self.invalid(format_args!("expected {expected}, and found {found:?}"))
+            self.invalid(format_args!("expected {expected}, but found {found:?}"))
         })
     }
 

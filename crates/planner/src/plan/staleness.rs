@@ -14,7 +14,8 @@ const TIMES_MAX: usize = 64;
 pub(crate) struct Staleness {
     /// The delays to and from a local replica.
     pub(crate) wars: Wars,
-    /// For a published fit, the additional delay of messages to a remote site.
+    /// The additional delay of messages to a remote site, if the delays are a published
+    /// distribution (a *fit*).
     pub(crate) remote_ms: f64,
     pub(crate) asks: Asks,
     /// The rate of reads of the same key that perform read repair.
@@ -40,7 +41,7 @@ impl Staleness {
         })
     }
 
-    /// Messages within a zone take no time.
+    /// The settings for a plan without `[staleness]`: messages within a zone have zero delay.
     pub(super) fn none() -> Result<Self, staleness::StalenessError> {
         let none = Distribution::constant(0.0)?;
         Ok(Self {
@@ -92,7 +93,7 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
         },
         (None, None) => {
             return Err(table.invalid(
-                "give `fit`, a published one, or the delays `write`, `ack`, `read` and `response`",
+                "give a published `fit`, or the delays `write`, `ack`, `read` and `response`",
             ));
         }
     };
@@ -101,14 +102,14 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
         staleness.asks = entry.choice(&[("all", Asks::All), ("quorum", Asks::Quorum)])?;
     }
     if let Some(entry) = table.get("read_repair_per_s") {
-        let expected = "how often a key is read in a second, above 0 and at most 1e6";
+        let expected = "reads of a key per second, above 0 and at most 1e6";
         staleness.repairs_per_s = Some(entry.number(expected, 1e-9..=1e6)?);
     }
     if let Some(entry) = table.get("at_ms") {
         let list = entry.list("milliseconds after a write, as in [0, 1, 10]")?;
         if list.len() > TIMES_MAX {
             return Err(entry.invalid(format_args!(
-                "expected at most {TIMES_MAX} moments, and found {}",
+                "expected at most {TIMES_MAX} times, but found {}",
                 list.len()
             )));
         }
@@ -201,7 +202,7 @@ fn parse_family(family: &str, value: &Entry<'_>) -> Result<Distribution, PlanErr
             let rate = match (table.get("mean_ms"), table.get("rate")) {
                 (Some(mean), None) => 1.0 / mean.positive("milliseconds above 0")?,
                 (None, Some(rate)) => rate.positive("a rate above 0, per millisecond")?,
-                _ => return Err(value.invalid("expected `mean_ms` or `rate`, one of the two")),
+                _ => return Err(value.invalid("expected exactly one of `mean_ms` and `rate`")),
             };
             Distribution::exponential(rate)
         }
@@ -251,7 +252,7 @@ fn mixture(value: &Entry<'_>) -> Result<Distribution, PlanError> {
     for entry in value.list(expected)? {
         let weight = entry
             .table(expected)?
-            .require("weight", "how often the delay is of this part, above 0 and at most 1")?;
+            .require("weight", "the probability of this component, above 0 and at most 1")?;
         let weight = weight.number("a weight above 0 and at most 1", 1e-12..=1.0)?;
         parts.push((weight, distribution(&entry, false)?));
     }

@@ -31,7 +31,7 @@ const WIDTH_MIN: f64 = 1e-5;
 /// remote, the median is that of the local ones.
 const QUANTILE_TOLERANCE: f64 = 1e-9;
 
-/// A time below this is zero, in milliseconds.
+/// Times below this many milliseconds are treated as zero.
 const TIME_MIN: f64 = 1e-15;
 
 /// The maximum number of client locations that get their own percentiles.
@@ -301,7 +301,7 @@ impl Times {
             percentiles,
             from,
             chart: chart
-                .map(|share| (quantile(&Middle(cdf), share, EDGE_PRECISION)[1], share))
+                .map(|share| (quantile(&Midpoint(cdf), share, EDGE_PRECISION)[1], share))
                 .collect(),
             error: widths.fold(error, f64::max),
         }
@@ -312,7 +312,7 @@ impl Times {
 fn percentiles(cdf: &impl Cdf) -> Percentiles {
     let shares = [0.5, 0.99, 0.999];
     let [p50, p99, p999] =
-        shares.map(|share| quantile(&Middle(cdf), share, PERCENTILE_PRECISION)[1]);
+        shares.map(|share| quantile(&Midpoint(cdf), share, PERCENTILE_PRECISION)[1]);
     let intervals = shares.map(|share| quantile(cdf, share, PERCENTILE_PRECISION));
     Percentiles {
         p50,
@@ -329,9 +329,9 @@ fn is_wide([low, high]: [f64; 2]) -> bool {
 }
 
 /// The midpoint of the two bounds.
-struct Middle<'a, D>(&'a D);
+struct Midpoint<'a, D>(&'a D);
 
-impl<D: Cdf> Cdf for Middle<'_, D> {
+impl<D: Cdf> Cdf for Midpoint<'_, D> {
     fn within(&self, t_ms: f64) -> [f64; 2] {
         let [low, high] = self.0.within(t_ms);
         [0.5 * (low + high); 2]

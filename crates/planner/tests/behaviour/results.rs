@@ -56,7 +56,7 @@ fn stopped_search_is_reported_as_incomplete() {
     let mut stopped = plan.clone();
     stopped.search("0 s", || false).expect("stopping early is not an error");
     let outcomes = stopped.compare(Vec::new()).expect("no limits");
-    assert!(outcomes[0].unknown[0].contains("looked at in 0 s, and there are more"));
+    assert!(outcomes[0].unknown[0].contains("examined in 0 s, and more remain"));
 
     let mut plan = plan;
     let outcomes = plan.outcomes().expect("a majority");
@@ -102,7 +102,7 @@ fn with_servers_rejects_zones() {
         "[nodes]\na = { zone = 'a' }\nb = { zone = 'b' }\n[[candidate]]\nname = 'x'\nr = 2\n";
     let plan = Plan::read("zones.toml", text).expect("a plan");
     let error = plan.with_servers(5, None, None).expect_err("zones are not supported");
-    assert!(error.to_string().contains("leave out the zones"));
+    assert!(error.to_string().contains("placement ignores zones"));
 }
 
 #[test]

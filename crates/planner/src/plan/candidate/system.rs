@@ -183,13 +183,13 @@ fn expression(entry: &Entry<'_>, nodes: &[Node]) -> Result<Expression<NodeId>, P
             entry.invalid_at(
                 at.byte,
                 1,
-                format_args!("expected {expected}, and found {found}; {EXPRESSIONS}"),
+                format_args!("expected {expected}, but found {found}; {EXPRESSIONS}"),
             )
         }
         ExpressionError::OutOfReach { at: Some(at), needed, of } => entry.invalid_at(
             at.byte,
             "choose".len(),
-            format_args!("expected to choose 1 to {of} of {of}, and found {needed}"),
+            format_args!("expected to choose 1 to {of} of {of}, but found {needed}"),
         ),
         _ => entry.invalid(&error),
     })
@@ -225,7 +225,7 @@ fn counts(table: &Table<'_>, kind: Kind, chosen: Vec<NodeId>) -> Result<ParsedQu
     let at = table.get("w").or_else(|| table.get("r"));
     if kind != Kind::Partial && r + w <= n {
         let message = format!(
-            "the quorums do not intersect: {r} to read and {w} to write are not more than {n} nodes, so a \
+            "the quorums do not intersect: r = {r} plus w = {w} does not exceed n = {n}, so a \
              read can miss a write (protocol = \"partial\" allows that)"
         );
         return Err(at.map_or_else(|| table.invalid(&message), |entry| entry.invalid(&message)));
@@ -321,7 +321,8 @@ fn construction(
         ProjectivePlane,
     }
 
-    let entry = table.require("construction", "which, as in construction = \"grid\"")?;
+    let entry =
+        table.require("construction", "the construction's name, as in construction = \"grid\"")?;
     let kind = entry.choice(&[
         ("majority", Construction::Majority),
         ("weighted", Construction::Weighted),
@@ -374,7 +375,7 @@ fn construction(
 }
 
 fn weights(table: &Table<'_>, nodes: &[Node]) -> Result<BTreeMap<NodeId, u64>, PlanError> {
-    let entry = table.require("weights", "how much each node weighs, as in { a = 2, b = 1 }")?;
+    let entry = table.require("weights", "the weight of each node, as in { a = 2, b = 1 }")?;
     let mut weights = BTreeMap::new();
     for (key, weight) in entry.table("nodes and weights, as in { a = 2, b = 1 }")?.entries() {
         let Some(node) = node_id(&key.text, nodes) else {
