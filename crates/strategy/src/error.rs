@@ -219,7 +219,7 @@ pub enum Flaw<N: Debug> {
         failures: usize,
     },
     /// A limit is exceeded.
-    #[error("the {limit} is {value}, and may be at most {max}")]
+    #[error("the {limit} is {value}, but may be at most {max}")]
     Exceeded {
         /// The exceeded limit.
         limit: Limit,
@@ -267,7 +267,7 @@ pub enum Flaw<N: Debug> {
         fractions: usize,
     },
     /// The priced nodes are not the members of the system, in order.
-    #[error("the prices are not those of the members")]
+    #[error("the priced nodes do not match the system's members")]
     NotTheMembers,
     /// A node's price is negative, infinite or NaN.
     #[error("the price {price} of {node:?} must be finite and non-negative")]

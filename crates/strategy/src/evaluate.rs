@@ -1,7 +1,7 @@
 //! Evaluation of a strategy's metrics from their definitions, independently of the solver.
 //!
 //! 1. A strategy is valid if its sets are quorums of the system, and the probabilities of each side
-//!    form a distribution.
+//!    (reads or writes) form a distribution.
 //! 2. The load of a node is a sum over the quorums that contain it.
 //! 3. The latency of a contacted set is the time at which the nodes that have responded form a
 //!    quorum.
@@ -114,7 +114,8 @@ impl<N: Clone + Debug + Ord> Strategy<N> {
         Ok(loads.collect())
     }
 
-    /// The probabilities with which a read, and a write, contacts each member.
+    /// For each member, the probability that a read contacts it, and the probability that a write
+    /// does.
     fn uses(&self, system: &QuorumSystem<N>) -> Result<(Vec<f64>, Vec<f64>), Flaw<N>> {
         let uses = |side, quorums: &[(Vec<N>, f64)]| {
             let members: Vec<&N> = system.members().collect();

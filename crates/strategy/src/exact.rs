@@ -62,13 +62,14 @@ impl<N: Clone + Debug + Ord> Program<N> {
         let terms = ExactProblem::new(self)?;
         let support = Support::new(self, optimum, &terms)?;
 
-        let guessed = support.guessed_primal();
+        let guessed = support.rounded_primal();
         let primal = guessed.and_then(|it| terms.primal(self, &support, it));
         let solved = || {
             let solved = support.solved_primal(&terms)?;
             terms.primal(self, &support, solved)
         };
-        // The better of the two: if the optimum is not unique, both can be valid.
+        // If the optimum is not unique, both the rounded and the solved strategy can be valid. Take
+        // the better one.
         let primal = match (primal, solved()) {
             (Some(one), Some(two)) if two.value < one.value => two,
             (Some(one), _) => one,
@@ -81,7 +82,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
             (bound == primal.value).then_some((prices, limits))
         };
         let (prices, limits) =
-            proved(support.guessed_dual()).or_else(|| proved(support.solved_dual(&terms)))?;
+            proved(support.rounded_dual()).or_else(|| proved(support.solved_dual(&terms)))?;
 
         Some(Exact {
             value: primal.value,
@@ -276,8 +277,7 @@ impl ExactProblem {
             (self.limits.network_load, limits.network_load),
             (self.limits.latency_ms, limits.latency_ms),
         ] {
-            // A metric without a limit has no price. A price would lower the bound for a load that
-            // is not limited.
+            // A metric without a limit must have a price of zero, or the bound is invalid.
             bound = match limit {
                 Some(limit) if price >= Fraction::ZERO => bound.minus(price.times(limit)?)?,
                 None if price.is_zero() => bound,
@@ -310,14 +310,14 @@ impl ExactProblem {
 }
 
 /// A quorum in the support of the strategy, with its probability.
-struct Used {
+struct SupportQuorum {
     side: Side,
     nodes: Vec<usize>,
     latency_ms: Fraction,
     probability: f64,
 }
 
-impl Used {
+impl SupportQuorum {
     fn size(&self) -> Option<Fraction> {
         Fraction::new(i128::try_from(self.nodes.len()).ok()?, 1)
     }
@@ -326,7 +326,7 @@ impl Used {
 /// The support of a solution: its quorums, its busiest nodes, and the nodes and limits with a
 /// positive price.
 struct Support {
-    quorums: Vec<Used>,
+    quorums: Vec<SupportQuorum>,
     /// The busiest nodes, as `(read fraction index, node)`.
     busy: Vec<(usize, usize)>,
     /// The nodes with a positive price, as `(read fraction index, node, price)`.
@@ -350,7 +350,7 @@ impl Support {
                 let indices = nodes.iter().map(|node| program.nodes.binary_search(node).ok());
                 let nodes: Vec<usize> = indices.collect::<Option<_>>()?;
                 let latency_ms = program.model.oracle(side).latency_ms(&nodes);
-                quorums.push(Used {
+                quorums.push(SupportQuorum {
                     side,
                     latency_ms: Fraction::of(latency_ms)?,
                     nodes,
@@ -404,7 +404,7 @@ impl Support {
         Some(busy)
     }
 
-    fn guessed_primal(&self) -> Option<Vec<Fraction>> {
+    fn rounded_primal(&self) -> Option<Vec<Fraction>> {
         let guessed = self.quorums.iter();
         guessed.map(|used| Fraction::near(used.probability, EPSILON)).collect()
     }
@@ -467,7 +467,7 @@ impl Support {
         Some(solved)
     }
 
-    fn guessed_dual(&self) -> Option<Vec<Fraction>> {
+    fn rounded_dual(&self) -> Option<Vec<Fraction>> {
         let prices = self.priced.iter().map(|(_, _, price)| price);
         let limits = self.limits.iter().map(|(_, price)| price);
         prices.chain(limits).map(|price| Fraction::near(*price, price * EPSILON)).collect()

@@ -150,7 +150,7 @@ impl Fraction {
             return 0.0;
         }
 
-        // A long division, until there are two bits more than a mantissa has.
+        // Long division, until the quotient has two more bits than an `f64` mantissa.
         let (mut quotient, mut rest, mut halvings) =
             (numerator / denominator, numerator % denominator, 0);
         while quotient < 1 << (f64::MANTISSA_DIGITS + 1) {
@@ -161,7 +161,7 @@ impl Fraction {
             halvings += 1;
         }
 
-        // The remainder matters only if the number would be halfway between two others.
+        // The remainder acts as a sticky bit: it matters only for breaking a rounding tie.
         let rounded = (quotient | (rest != 0) as u128) as f64;
         let value = rounded * f64::from_bits((1_023 - halvings) << (f64::MANTISSA_DIGITS - 1));
         if self.numerator < 0 { -value } else { value }

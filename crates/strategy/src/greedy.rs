@@ -1,8 +1,8 @@
 //! Greedy warm start: each round picks the quorum whose nodes have the least load so far.
 //!
 //! If the nodes are identical, or fall into classes of identical nodes, the average of these
-//! quorums is optimal after at most one round per node. Uniform prices prove it, and no linear
-//! program is solved.
+//! quorums is optimal after at most one round per node. Uniform dual prices then prove optimality,
+//! and no linear program is solved.
 
 use alloc::vec;
 use alloc::vec::Vec;

@@ -115,8 +115,8 @@ impl Model {
         Ok(model)
     }
 
-    /// Chooses units such that the best values are about one. A node or a quorum that is slower by
-    /// orders of magnitude must not make them vanish.
+    /// Chooses units such that the optimal values are about one, even if some node or quorum is
+    /// slower by orders of magnitude.
     fn rescale(&mut self, is_by_latency: bool) -> Result<(), ExpressionError> {
         let least = self.bound(Weights::only(Metric::Load), &self.guessed())?;
         if least > 0.0 {
@@ -149,7 +149,8 @@ impl Model {
         }
     }
 
-    /// For each read fraction: its item, its weight, and the coefficients of the nodes.
+    /// Zips `of`, which has one item per read fraction, with that fraction's weight and node
+    /// coefficients.
     pub(super) fn each<'a, T>(
         &'a self,
         of: &'a [T],
@@ -168,7 +169,7 @@ impl Model {
         }
     }
 
-    /// The share of operations of this side.
+    /// The fraction of operations that are reads or writes, according to `side`.
     pub(super) const fn share(&self, side: Side) -> f64 {
         match side {
             Side::Read => self.fraction,
@@ -218,7 +219,7 @@ impl Model {
         priced.sum::<f64>() + per_ms * quorum.latency_ms
     }
 
-    /// The price of each node, and of a millisecond.
+    /// The price of each node, and the price per millisecond of latency.
     fn prices(&self, side: Side, costs: Weights<f64>, duals: &Duals) -> (Vec<f64>, f64) {
         let share = self.share(side);
         let each = (costs.network + duals.limits.network) * share / self.nodes as f64;

@@ -5,12 +5,13 @@ use alloc::vec::Vec;
 
 use quorum::{Expression, ExpressionError, Price, QuorumError, QuorumSystem, Side};
 
-/// Up to this many nodes, all minimal quorums are listed if nodes repeat.
+/// If an expression repeats nodes and has at most this many, its minimal quorums are enumerated in
+/// advance.
 const LISTED_NODES_MAX: usize = 16;
-/// The maximum length of that list.
+/// The maximum number of enumerated quorums.
 const LISTED_MAX: usize = 4_096;
 
-/// The quorums of one side that tolerate the requested failures, over node indexes.
+/// The read or write quorums that tolerate the requested failures, over node indexes.
 #[derive(Debug)]
 pub(super) struct Oracle {
     /// The quorums that the responses must contain.

@@ -10,7 +10,7 @@ use crate::metric::{Metric, Weights};
 use crate::model::{Duals, Model};
 use crate::optimum::{Certificate, LimitPrices, Optimum, Strategy};
 use crate::question::{Costs, Question};
-use crate::restricted::{Solved, State};
+use crate::restricted::{Solution, State};
 
 /// The maximum number of rows in a linear program.
 const ROWS_MAX: usize = 4_096;
@@ -165,7 +165,7 @@ impl<N: Clone + Debug + Ord> Program<N> {
         Err(StrategyError::Infeasible { shortfalls })
     }
 
-    fn build_optimum(&self, solved: &Solved) -> Optimum<N> {
+    fn build_optimum(&self, solved: &Solution) -> Optimum<N> {
         let named = |quorums: &[(Vec<usize>, f64)]| -> Vec<(Vec<N>, f64)> {
             let named = quorums.iter().map(|(nodes, probability)| {
                 let nodes = nodes.iter().filter_map(|node| self.nodes.get(*node).cloned());

@@ -34,7 +34,7 @@ use crate::greedy::Greedy;
 use crate::metric::{Metric, Weights};
 use crate::model::{Duals, Model};
 use crate::oracle::Quorum;
-use crate::simplex::{Ended, Simplex};
+use crate::simplex::{Simplex, SolverStatus};
 
 /// The minimum pivot budget per price variable. If all nodes differ, each price needs about as many
 /// pivots as there are prices.
@@ -66,7 +66,7 @@ pub(super) enum State {
 
 /// A solution over node indexes, in scaled units.
 #[derive(Debug)]
-pub(super) struct Solved {
+pub(super) struct Solution {
     pub(super) state: State,
     pub(super) reads: Vec<(Vec<usize>, f64)>,
     pub(super) writes: Vec<(Vec<usize>, f64)>,
@@ -75,7 +75,7 @@ pub(super) struct Solved {
     pub(super) steps: usize,
 }
 
-impl Solved {
+impl Solution {
     pub(super) fn from_greedy(found: Greedy, duals: Duals, bound: f64) -> Self {
         let rounds = f64::from(found.rounds);
         let shares = |quorums: Vec<(Quorum, u32)>| -> Vec<(Vec<usize>, f64)> {
@@ -93,8 +93,8 @@ impl Solved {
     }
 }
 
-/// The program restricted to the quorums so far.
-pub(super) struct Restricted<'a> {
+/// The linear program, restricted to the quorums generated so far.
+pub(super) struct RestrictedMaster<'a> {
     model: &'a Model,
     objective: Metric,
     limits: Weights<Option<f64>>,
@@ -127,7 +127,7 @@ const fn limit_column(metric: Metric) -> usize {
     SIDES + metric as usize
 }
 
-impl<'a> Restricted<'a> {
+impl<'a> RestrictedMaster<'a> {
     pub(super) fn new(
         model: &'a Model,
         objective: Metric,
@@ -156,7 +156,8 @@ impl<'a> Restricted<'a> {
         SIDES + LIMITS + fraction * self.model.nodes + node
     }
 
-    /// The row of an excess: after the rows of the read fractions, before those of the quorums.
+    /// The row number for the excess over a limit. These rows lie between the read-fraction rows
+    /// and the quorum rows.
     fn excess_row(&self, metric: Metric) -> usize {
         self.model.weights.len() + metric as usize
     }
@@ -242,14 +243,14 @@ impl<'a> Restricted<'a> {
         for row in rows {
             self.define(&mut fresh, row);
         }
-        fresh.follow(&self.prices);
+        fresh.adopt_basis(&self.prices);
         self.prices = fresh;
     }
 
     pub(super) fn run<N: Debug>(
         mut self,
         first: Option<Greedy>,
-    ) -> Result<Solved, StrategyError<N>> {
+    ) -> Result<Solution, StrategyError<N>> {
         self.start(first)?;
         let prices = self.prices.columns();
         let steps_per_price = (4 * prices).clamp(STEPS_PER_PRICE_MIN, STEPS_PER_PRICE_MAX);
@@ -261,7 +262,7 @@ impl<'a> Restricted<'a> {
             let pivots = (rebuilt_at + REBUILD_INTERVAL).saturating_sub(self.prices.pivots());
             let ended = self.prices.solve_within(pivots, f64::INFINITY);
             let steps = self.prices.pivots();
-            if ended == Ended::GaveUp && steps < steps_max {
+            if ended == SolverStatus::PivotLimit && steps < steps_max {
                 rebuilt_at = steps;
                 self.rebuild();
                 continue;
@@ -480,7 +481,7 @@ impl<'a> Restricted<'a> {
         is_new
     }
 
-    fn solved(mut self, state: State, duals: Duals, bound: f64, steps: usize) -> Solved {
+    fn solved(mut self, state: State, duals: Duals, bound: f64, steps: usize) -> Solution {
         self.rebuild();
         let (mut reads, mut writes) = self.strategy();
         if state == State::Solved {
@@ -491,11 +492,11 @@ impl<'a> Restricted<'a> {
                 (reads, writes) = self.strategy();
             }
         }
-        Solved { state, reads, writes, duals, bound, steps }
+        Solution { state, reads, writes, duals, bound, steps }
     }
 
-    /// If rounding puts a metric above a limit, aims below the limit by the same amount, with the
-    /// same basis. Returns whether there was such a metric.
+    /// If rounding puts a metric above its limit, lowers the limit by the excess and keeps the
+    /// basis. Returns whether any limit was lowered.
     fn tighten_limits(&mut self, reads: &[WeightedQuorum], writes: &[WeightedQuorum]) -> bool {
         let metrics = self.model.metrics(reads, writes);
         let mut is_tightened = false;

@@ -22,7 +22,7 @@
 //! Ties are broken in a fixed order, so results are bit-identical. The solver gives up after
 //! [`pivots_max`] pivots. The value never decreases, which allows the early stop. Pivots lose
 //! precision, so a caller that makes many must periodically rebuild the dictionary with
-//! [`follow`](Simplex::follow). Callers verify the result independently.
+//! [`adopt_basis`](Simplex::adopt_basis). Callers verify the result independently.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -31,17 +31,17 @@ use alloc::vec::Vec;
 pub(crate) const OBJECTIVES: usize = 3;
 
 /// The feasibility tolerance for slacks. Coefficients are scaled to about 1.
-const FEASIBLE: f64 = 1e-11;
+const FEASIBILITY_TOLERANCE: f64 = 1e-11;
 
 /// The smallest acceptable pivot element.
 const PIVOT_MIN: f64 = 1e-9;
 
 /// The tolerance for ties in the ratio test.
-const EQUAL: f64 = 1e-13;
+const TIE_TOLERANCE: f64 = 1e-13;
 
 /// The outcome of solving a program.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Ended {
+pub(crate) enum SolverStatus {
     /// [`Simplex::values`] and [`Simplex::prices`] return the solution.
     Optimal,
     /// No point satisfies all rows.
@@ -49,7 +49,7 @@ pub(crate) enum Ended {
     /// Every point is above the ceiling.
     AboveCeiling,
     /// The limit on pivots was reached.
-    GaveUp,
+    PivotLimit,
 }
 
 /// The pivot limit for a program of this size.
@@ -216,7 +216,7 @@ impl Simplex {
 
     /// Adopts the basis of another dictionary with the same rows, in as few pivots as possible. The
     /// result is free of the other's accumulated rounding errors.
-    pub(crate) fn follow(&mut self, other: &Self) {
+    pub(crate) fn adopt_basis(&mut self, other: &Self) {
         // The variables that are basic in `other`, but not yet here.
         let mut is_open = vec![false; self.columns];
         for label in &other.row_labels {
@@ -266,32 +266,32 @@ impl Simplex {
     }
 
     /// Solves the program, or finds that the first objective is above `ceiling`.
-    pub(crate) fn solve(&mut self, ceiling: f64) -> Ended {
+    pub(crate) fn solve(&mut self, ceiling: f64) -> SolverStatus {
         let pivots = pivots_max(self.row_labels.len(), self.columns);
         self.solve_within(pivots, ceiling)
     }
 
     /// Like [`solve`](Self::solve), with a given pivot limit. Call it again to continue.
-    pub(crate) fn solve_within(&mut self, pivots: usize, ceiling: f64) -> Ended {
+    pub(crate) fn solve_within(&mut self, pivots: usize, ceiling: f64) -> SolverStatus {
         for _ in 0..pivots {
             let Some(row) = self.leaving() else {
-                return Ended::Optimal;
+                return SolverStatus::Optimal;
             };
             let Some(column) = self.entering(row) else {
-                return Ended::Infeasible;
+                return SolverStatus::Infeasible;
             };
             self.pivot(row, column);
             self.pivots += 1;
             if self.cell(0, self.columns) > ceiling {
-                return Ended::AboveCeiling;
+                return SolverStatus::AboveCeiling;
             }
         }
-        Ended::GaveUp
+        SolverStatus::PivotLimit
     }
 
     /// The row with the lowest slack, if one is below zero.
     fn leaving(&self) -> Option<usize> {
-        let mut lowest = (-FEASIBLE, None);
+        let mut lowest = (-FEASIBILITY_TOLERANCE, None);
         for row in 0..self.row_labels.len() {
             let slack = self.cell(OBJECTIVES + row, self.columns);
             if slack < lowest.0 {
@@ -324,11 +324,11 @@ impl Simplex {
 
             let is_better = best.as_ref().is_none_or(|(kept, largest, least)| {
                 for (ratio, least) in ratios.iter().zip(least) {
-                    if (ratio - least).abs() > EQUAL {
+                    if (ratio - least).abs() > TIE_TOLERANCE {
                         return ratio < least;
                     }
                 }
-                if (coefficient - largest).abs() > EQUAL {
+                if (coefficient - largest).abs() > TIE_TOLERANCE {
                     return coefficient > *largest;
                 }
                 self.column_labels.get(column) < self.column_labels.get(*kept)
@@ -418,7 +418,7 @@ fn index_of(labels: &[usize], label: usize) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ended, Simplex};
+    use super::{Simplex, SolverStatus};
     use alloc::vec::Vec;
 
     fn program(costs: [&[f64]; 3], rows: &[(&[f64], f64)]) -> Simplex {
@@ -440,7 +440,7 @@ mod tests {
         // 3/2 and 1/2.
         let rows: [(&[f64], f64); 2] = [(&[1.0, 1.0], 4.0), (&[1.0, 3.0], 6.0)];
         let mut both = program([&[2.0, 3.0], &[0.0; 2], &[0.0; 2]], &rows);
-        assert_eq!(both.solve(f64::INFINITY), Ended::Optimal);
+        assert_eq!(both.solve(f64::INFINITY), SolverStatus::Optimal);
         let near = |values: Vec<f64>, expected: [f64; 2]| {
             let difference = values.iter().zip(expected);
             difference.map(|(one, other)| (one - other).abs()).sum::<f64>() < 1e-12
@@ -451,7 +451,7 @@ mod tests {
         // Among the minima of the first objective the second decides, then the third.
         let rows: [(&[f64], f64); 1] = [(&[1.0, 1.0, 1.0], 1.0)];
         let mut ordered = program([&[1.0, 1.0, 1.0], &[3.0, 2.0, 2.0], &[0.0, 5.0, 4.0]], &rows);
-        assert_eq!(ordered.solve(f64::INFINITY), Ended::Optimal);
+        assert_eq!(ordered.solve(f64::INFINITY), SolverStatus::Optimal);
         assert_eq!(ordered.values(), [0.0, 0.0, 1.0]);
     }
 
@@ -459,10 +459,10 @@ mod tests {
     fn solve_detects_infeasibility_and_ceiling() {
         let rows: [(&[f64], f64); 2] = [(&[1.0, 1.0], 2.0), (&[-1.0, -1.0], -1.0)];
         let costs: [&[f64]; 3] = [&[1.0, 1.0], &[0.0; 2], &[0.0; 2]];
-        assert_eq!(program(costs, &rows).solve(f64::INFINITY), Ended::Infeasible);
+        assert_eq!(program(costs, &rows).solve(f64::INFINITY), SolverStatus::Infeasible);
         let rows: [(&[f64], f64); 1] = [(&[1.0, 1.0], 2.0)];
-        assert_eq!(program(costs, &rows).solve(1.5), Ended::AboveCeiling);
-        assert_eq!(program(costs, &rows).solve(2.5), Ended::Optimal);
+        assert_eq!(program(costs, &rows).solve(1.5), SolverStatus::AboveCeiling);
+        assert_eq!(program(costs, &rows).solve(2.5), SolverStatus::Optimal);
     }
 
     #[test]
@@ -475,18 +475,21 @@ mod tests {
             (&[-1.0, 0.0, -1.0], -4.0),
         ];
         let mut at_once = program(costs, &rows);
-        assert_eq!(at_once.solve(f64::INFINITY), Ended::Optimal);
+        assert_eq!(at_once.solve(f64::INFINITY), SolverStatus::Optimal);
 
         let mut later = program(costs, &rows[..1]);
         for (row, least) in &rows[1..] {
-            assert_eq!(later.solve(f64::INFINITY), Ended::Optimal);
+            assert_eq!(later.solve(f64::INFINITY), SolverStatus::Optimal);
             later.row(*least, row.iter().copied().enumerate());
         }
-        assert_eq!(later.solve(f64::INFINITY), Ended::Optimal);
+        assert_eq!(later.solve(f64::INFINITY), SolverStatus::Optimal);
 
         let mut again = program(costs, &rows);
-        again.follow(&later);
-        assert_eq!((again.pivots(), again.solve(f64::INFINITY)), (later.pivots(), Ended::Optimal));
+        again.adopt_basis(&later);
+        assert_eq!(
+            (again.pivots(), again.solve(f64::INFINITY)),
+            (later.pivots(), SolverStatus::Optimal)
+        );
         assert_eq!(again.pivots(), later.pivots());
         for other in [later, again] {
             let pairs = at_once.values().into_iter().chain(at_once.prices());

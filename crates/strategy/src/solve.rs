@@ -6,7 +6,7 @@ use crate::error::StrategyError;
 use crate::greedy::greedy;
 use crate::metric::{Metric, Weights};
 use crate::model::Model;
-use crate::restricted::{Restricted, Solved};
+use crate::restricted::{RestrictedMaster, Solution};
 
 impl Model {
     /// Minimises a metric within limits.
@@ -14,7 +14,7 @@ impl Model {
         &self,
         objective: Metric,
         limits: Weights<Option<f64>>,
-    ) -> Result<Solved, StrategyError<N>> {
+    ) -> Result<Solution, StrategyError<N>> {
         let is_unconstrained = Metric::ALL.iter().all(|it| limits.get(*it).is_none());
         let models_load = objective == Metric::Load || limits.load.is_some();
         let guessed = self.guessed();
@@ -22,17 +22,18 @@ impl Model {
 
         let mut warm_start = None;
         if models_load {
-            // If the load is not the objective, the rounds only spread the quorums.
+            // If load is not the objective, the greedy rounds serve only to spread the initial
+            // quorums over the nodes.
             let bound = match objective == Metric::Load && is_unconstrained {
                 true => self.bound(costs, &guessed)?,
                 false => 0.0,
             };
             let found = greedy(self, bound)?;
             if found.is_optimal {
-                return Ok(Solved::from_greedy(found, guessed, bound));
+                return Ok(Solution::from_greedy(found, guessed, bound));
             }
             warm_start = Some(found);
         }
-        Restricted::new(self, objective, limits, models_load).run(warm_start)
+        RestrictedMaster::new(self, objective, limits, models_load).run(warm_start)
     }
 }

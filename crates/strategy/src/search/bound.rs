@@ -6,8 +6,8 @@
 //! weight. The load is at least the price-weighted mean of the node loads, and so at least the cost
 //! of the cheapest read quorum plus that of the cheapest write quorum (weak duality). Any such
 //! prices are valid, so those that were optimal for one system give a bound for all. Within a class
-//! of identical nodes, they may be replaced by their mean. A gate's cheapest quorum consists of its
-//! cheapest operands, whose costs are cached.
+//! of identical nodes, they may be replaced by their mean. The cheapest quorum of a *gate* (a
+//! k-of-m operator) consists of its cheapest operands, whose costs are cached.
 //!
 //! A set of at most `n` nodes that tolerates `f` failures costs at least `n / (n - f)` times the
 //! cheapest quorum: averaged over all choices of `f` nodes, the remainder has at most `(n - f) / n`

@@ -1,7 +1,8 @@
 //! The Pareto front of the systems visited so far.
 //!
-//! Metrics that differ by less than a relative 10^-9 count as equal, to absorb rounding. Of systems
-//! with equal metrics, the earliest with the fewest gates is kept.
+//! Metrics that differ by less than a relative 10^-9 count as equal, to absorb rounding. Among
+//! systems with equal metrics, the first one with the fewest gates (operators in its expression) is
+//! kept.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -13,11 +14,11 @@ pub(super) const SCORE_COUNT: usize = 5;
 pub(super) type Scores = [f64; SCORE_COUNT];
 
 /// The tolerance for equal scores, relative to the greater of the two.
-const EQUAL: f64 = 1e-9;
+const TOLERANCE: f64 = 1e-9;
 
 /// Compares two scores within the tolerance.
 fn compare(one: f64, other: f64) -> Ordering {
-    if (one - other).abs() <= EQUAL * one.abs().max(other.abs()) {
+    if (one - other).abs() <= TOLERANCE * one.abs().max(other.abs()) {
         return Ordering::Equal;
     }
     one.total_cmp(&other)
@@ -70,12 +71,15 @@ impl<T> Front<T> {
         })
     }
 
-    /// The greatest objective with which a system can still enter; infinite if there is no limit.
+    /// The highest objective value with which a system can still enter the front, or infinity if
+    /// there is no limit.
     pub(super) fn ceiling(&self) -> f64 {
         match self.members.first() {
             Some(best) if !self.keeps_all => {
                 let [objective, ..] = self.order;
-                best.scores.get(objective).map_or(f64::INFINITY, |best| best * (1.0 + 4.0 * EQUAL))
+                best.scores
+                    .get(objective)
+                    .map_or(f64::INFINITY, |best| best * (1.0 + 4.0 * TOLERANCE))
             }
             _ => f64::INFINITY,
         }

@@ -22,13 +22,13 @@ use core::ops::ControlFlow;
 use super::sets::NODES_MAX;
 
 /// A multiset of nodes: the number of nodes of each class.
-type Content = [u8; NODES_MAX];
+type Multiset = [u8; NODES_MAX];
 
 /// The index of a shape.
 pub(super) type ShapeId = u32;
 
-/// The properties of a shape that need no list of quorums: of the family itself (reads), and of its
-/// dual (writes).
+/// The properties of a shape that can be computed without enumerating quorums. Each pair holds the
+/// value for the shape itself (reads) and for its dual (writes).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Traits {
     /// The size of a smallest quorum.
@@ -99,13 +99,13 @@ pub(super) struct Shapes {
     shapes: Vec<Shape>,
     parts: Vec<ShapeId>,
     /// The number of nodes of each class.
-    content: Content,
-    /// For each content, by index, the possible contents of the next operand and their shapes.
+    multiset: Multiset,
+    /// For each multiset index, the multisets that the next operand can use, with their shapes.
     options: Vec<Vec<Choice>>,
     depth_max: u8,
 }
 
-/// A possible content of an operand, by index, with the shapes of that content.
+/// A multiset that an operand can use, by index, and the range of shapes over that multiset.
 #[derive(Clone, Copy)]
 struct Choice {
     taken: usize,
@@ -115,7 +115,7 @@ struct Choice {
 
 /// A backtracking frame: the state of the search for one operand.
 struct Frame {
-    /// The index of the content of this operand and those after it.
+    /// The index of the multiset of nodes that remain for this operand and the later ones.
     left: usize,
     /// The lower bound on this operand's shape ID, if its smallest class equals that of the
     /// previous operand.
@@ -126,40 +126,40 @@ struct Frame {
 }
 
 impl Shapes {
-    /// All shapes that leave out at least one node, given the number of nodes and the latency of
-    /// each class. Calls `keep_going` from time to time.
+    /// Generates all shapes over proper subsets of the nodes, given the node count and latency of
+    /// each class. Calls `keep_going` periodically.
     pub(super) fn below(
         counts: &[usize],
         latencies_ms: &[f64],
         depth_max: usize,
         keep_going: &mut dyn FnMut() -> bool,
     ) -> Result<Self, Halt> {
-        let mut content = [0; NODES_MAX];
-        for (slot, count) in content.iter_mut().zip(counts) {
+        let mut multiset = [0; NODES_MAX];
+        for (slot, count) in multiset.iter_mut().zip(counts) {
             *slot = *count as u8;
         }
         let mut shapes = Self {
             shapes: Vec::new(),
             parts: Vec::new(),
-            content,
+            multiset,
             options: Vec::new(),
             depth_max: depth_max.min(NODES_MAX) as u8,
         };
 
-        let all = shapes.index_of(&content);
-        let contents: Vec<Content> = (0..=all).map(|index| shapes.content_at(index)).collect();
+        let all = shapes.index_of(&multiset);
+        let multisets: Vec<Multiset> = (0..=all).map(|index| shapes.multiset_at(index)).collect();
         let mut ranges: Vec<Choice> = Vec::new();
         ranges.extend((0..=all).map(|taken| Choice { taken, from: 0, to: 0 }));
         shapes.options = vec![Vec::new(); all + 1];
 
         let mut indices: Vec<usize> = (1..=all).collect();
-        indices.sort_by_key(|index| size(contents.get(*index)));
+        indices.sort_by_key(|index| size(multisets.get(*index)));
         for index in indices {
-            let Some(content) = contents.get(index) else {
+            let Some(multiset) = multisets.get(index) else {
                 continue;
             };
             // Every operand has fewer nodes than its gate, so its shapes already exist.
-            let options = options(content, &contents, &ranges);
+            let options = options(multiset, &multisets, &ranges);
             if let Some(slot) = shapes.options.get_mut(index) {
                 *slot = options;
             }
@@ -168,8 +168,8 @@ impl Shapes {
             }
 
             let from = shapes.shapes.len() as ShapeId;
-            match content.iter().position(|count| *count > 0) {
-                Some(class) if size(Some(content)) == 1 => {
+            match multiset.iter().position(|count| *count > 0) {
+                Some(class) if size(Some(multiset)) == 1 => {
                     let latency_ms = latencies_ms.get(class).copied().unwrap_or(0.0);
                     shapes.shapes.push(leaf(class, latency_ms));
                 }
@@ -187,7 +187,7 @@ impl Shapes {
         Ok(shapes)
     }
 
-    /// Generates and caches all gates over one content.
+    /// Generates and caches all gates over one multiset.
     fn grow(&mut self, index: usize, keep_going: &mut dyn FnMut() -> bool) -> Result<(), Halt> {
         let (mut generated, mut parts) = (Vec::new(), Vec::new());
         let base = self.parts.len();
@@ -215,8 +215,8 @@ impl Shapes {
     }
 
     /// Visits every gate over all nodes. There is none for a single node.
-    pub(super) fn each_of_all<B>(&self, visit: &mut Visit<'_, B>) -> ControlFlow<B> {
-        self.gates_of(self.index_of(&self.content), self.depth_max, visit)
+    pub(super) fn visit_root_gates<B>(&self, visit: &mut Visit<'_, B>) -> ControlFlow<B> {
+        self.gates_of(self.index_of(&self.multiset), self.depth_max, visit)
     }
 
     pub(super) fn traits(&self, shape: ShapeId) -> Option<Traits> {
@@ -238,7 +238,7 @@ impl Shapes {
         self.shapes.len()
     }
 
-    /// Every gate of at most this depth over exactly the nodes of one content.
+    /// Visits every gate of at most this depth that uses exactly the nodes of one multiset.
     fn gates_of<B>(&self, whole: usize, depth: u8, visit: &mut Visit<'_, B>) -> ControlFlow<B> {
         if depth == 0 {
             return ControlFlow::Continue(());
@@ -266,8 +266,8 @@ impl Shapes {
             }
 
             parts.push(part);
-            // The taken content is a subset of the remainder, so the mixed-radix subtraction never
-            // borrows.
+            // The operand's multiset is a subset of the remainder, so the mixed-radix subtraction
+            // never borrows.
             let left = frame.left.saturating_sub(option.taken);
             if left == 0 {
                 self.thresholds(&parts, visit)?;
@@ -283,8 +283,8 @@ impl Shapes {
     }
 
     fn least_class(&self, index: usize) -> usize {
-        let content = self.content_at(index);
-        content.iter().position(|count| *count > 0).unwrap_or(0)
+        let multiset = self.multiset_at(index);
+        multiset.iter().position(|count| *count > 0).unwrap_or(0)
     }
 
     /// Visits each gate that these parts can form.
@@ -332,20 +332,20 @@ impl Shapes {
         ControlFlow::Continue(())
     }
 
-    /// The index of a content: a mixed-radix number with one digit per class.
-    fn index_of(&self, content: &Content) -> usize {
-        let digits = content.iter().zip(&self.content).rev();
+    /// The index of a multiset: a mixed-radix number with one digit per class.
+    fn index_of(&self, multiset: &Multiset) -> usize {
+        let digits = multiset.iter().zip(&self.multiset).rev();
         digits.fold(0, |index, (digit, max)| index * (usize::from(*max) + 1) + usize::from(*digit))
     }
 
-    fn content_at(&self, mut index: usize) -> Content {
-        let mut content = [0; NODES_MAX];
-        for (digit, max) in content.iter_mut().zip(&self.content) {
+    fn multiset_at(&self, mut index: usize) -> Multiset {
+        let mut multiset = [0; NODES_MAX];
+        for (digit, max) in multiset.iter_mut().zip(&self.multiset) {
             let base = usize::from(*max) + 1;
             *digit = (index % base) as u8;
             index /= base;
         }
-        content
+        multiset
     }
 }
 
@@ -358,18 +358,18 @@ impl Frame {
     }
 }
 
-fn size(content: Option<&Content>) -> u8 {
-    content.map_or(0, |content| content.iter().sum())
+fn size(multiset: Option<&Multiset>) -> u8 {
+    multiset.map_or(0, |multiset| multiset.iter().sum())
 }
 
-/// The proper subsets of this content that contain its smallest class.
-fn options(content: &Content, contents: &[Content], ranges: &[Choice]) -> Vec<Choice> {
-    let least = content.iter().position(|count| *count > 0).unwrap_or(0);
-    let fits = |taken: &Content| {
-        let is_within = taken.iter().zip(content).all(|(one, left)| one <= left);
-        is_within && taken != content && taken.get(least).is_some_and(|count| *count > 0)
+/// The proper subsets of this multiset that contain its smallest class.
+fn options(multiset: &Multiset, multisets: &[Multiset], ranges: &[Choice]) -> Vec<Choice> {
+    let least = multiset.iter().position(|count| *count > 0).unwrap_or(0);
+    let fits = |taken: &Multiset| {
+        let is_within = taken.iter().zip(multiset).all(|(one, left)| one <= left);
+        is_within && taken != multiset && taken.get(least).is_some_and(|count| *count > 0)
     };
-    let both = contents.iter().zip(ranges);
+    let both = multisets.iter().zip(ranges);
     let fitting = both.filter(|(taken, _)| fits(taken));
     fitting.map(|(_, range)| *range).collect()
 }

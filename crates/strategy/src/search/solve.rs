@@ -12,7 +12,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::sets::{NODES_MAX, Set, Table, nodes_of};
-use crate::simplex::{Ended, OBJECTIVES, Simplex};
+use crate::simplex::{OBJECTIVES, Simplex, SolverStatus};
 use crate::{Costs, LimitPrices, Metrics, Objective, Question};
 
 /// A probability below this counts as zero.
@@ -57,9 +57,9 @@ impl Problem {
         }
     }
 
-    /// The same setting at the mean read fraction. Its loads are a lower bound: the load is convex
-    /// in the read fraction, so at the mean fraction no strategy has more than its mean load
-    /// (Jensen), and latency and network load depend on the mean alone.
+    /// Creates the problem for the mean read fraction alone. Its load is a lower bound by Jensen's
+    /// inequality, because load is convex in the read fraction. Latency and network load depend
+    /// only on the mean.
     pub(super) fn at_mean(costs: Vec<Costs>, question: &Question) -> Self {
         let mut problem = Self::new(costs, question);
         problem.mix = Vec::from([(problem.reads, 1.0)]);
@@ -75,7 +75,7 @@ impl Problem {
         if is_write { (1.0 - share) / costs.write_capacity } else { share / costs.read_capacity }
     }
 
-    /// The share of operations of a side.
+    /// The fraction of operations that are writes if `is_write`, and reads otherwise.
     pub(super) fn share(&self, is_write: bool) -> f64 {
         if is_write { 1.0 - self.reads } else { self.reads }
     }
@@ -130,7 +130,7 @@ impl Problem {
 
 /// A system's optimal strategy, over node indexes.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Solved {
+pub(super) struct Solution {
     pub(super) reads: Vec<(Set, f64)>,
     pub(super) writes: Vec<(Set, f64)>,
     pub(super) metrics: Metrics,
@@ -156,7 +156,7 @@ const GAP_MAX: f64 = 1e-9;
 /// The result of the search for a strategy.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SolveResult {
-    Solved(Solved),
+    Solved(Solution),
     /// No strategy is within the limits.
     Infeasible,
     /// Every strategy has an objective above the ceiling.
@@ -195,10 +195,10 @@ impl Problem {
         }
         let mut program = self.program(columns);
         match program.solve(ceiling / self.unit(self.objective)) {
-            Ended::Optimal => {}
-            Ended::Infeasible => return SolveResult::Infeasible,
-            Ended::AboveCeiling => return SolveResult::AboveCeiling,
-            Ended::GaveUp => return SolveResult::Unsolved,
+            SolverStatus::Optimal => {}
+            SolverStatus::Infeasible => return SolveResult::Infeasible,
+            SolverStatus::AboveCeiling => return SolveResult::AboveCeiling,
+            SolverStatus::PivotLimit => return SolveResult::Unsolved,
         }
 
         let values = program.values();
@@ -224,7 +224,7 @@ impl Problem {
         let named = |distribution: Vec<(Set, f64, f64)>| {
             distribution.into_iter().map(|(set, _, probability)| (set, probability)).collect()
         };
-        SolveResult::Solved(Solved { reads: named(reads), writes: named(writes), metrics, proof })
+        SolveResult::Solved(Solution { reads: named(reads), writes: named(writes), metrics, proof })
     }
 
     /// The scale of a metric in the linear program.
@@ -236,8 +236,9 @@ impl Problem {
         }
     }
 
-    /// Columns: the sets, then the load at each read fraction. Rows: the read probabilities add up
-    /// to at least one, the write probabilities too, each node at each read fraction, the limits.
+    /// Builds the linear program. It has a column for each set, then one for the load at each read
+    /// fraction. The first two rows require the read and the write probabilities to sum to at least
+    /// one. They are followed by a row per node and read fraction, and a row per limit.
     fn program(&self, columns: &Columns) -> Simplex {
         let sets = columns.count();
         let mut program = Simplex::new(sets + self.mix.len());

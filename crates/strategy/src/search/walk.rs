@@ -12,7 +12,7 @@ use super::front::{Front, Member, Scores};
 use super::question::{Found, SearchError, SearchOutcome, SearchQuestion, check, order};
 use super::sets::{NODES_MAX, Set, Table, nodes_of};
 use super::shapes::{Halt, SHAPES_MAX, ShapeId, ShapeView, Shapes, Traits};
-use super::solve::{Problem, SolveResult, Solved, unavailability, up_sets};
+use super::solve::{Problem, Solution, SolveResult, unavailability, up_sets};
 use crate::{Certificate, Costs, Objective, Optimum, Strategy};
 
 /// The number of systems that are sorted at once.
@@ -27,13 +27,13 @@ const PRICES_MAX: usize = 6;
 
 /// A search in progress.
 pub(super) struct Walk<'a, N> {
-    /// The nodes in the order of their classes.
+    /// The nodes, grouped into classes of interchangeable nodes.
     nodes: Vec<N>,
     /// The number of nodes of each class.
     counts: Vec<usize>,
     problem: Problem,
-    /// With several read fractions, the setting at their mean: a smaller program whose load is a
-    /// bound.
+    /// If there are several read fractions, the problem at their mean. It is smaller, and gives a
+    /// lower bound on the load.
     at_mean: Option<Problem>,
     question: &'a SearchQuestion,
     /// For each set, the probability that exactly its nodes are up.
@@ -46,7 +46,7 @@ pub(super) struct Walk<'a, N> {
     is_complete: bool,
 }
 
-/// A system that is being considered: a gate over shapes.
+/// A candidate system: a k-of-m gate over cached subexpressions (*shapes*).
 #[derive(Clone, Copy)]
 struct Candidate {
     needed: usize,
@@ -60,7 +60,7 @@ struct Candidate {
 /// A system in the front.
 #[derive(Debug)]
 struct FrontEntry {
-    solved: Solved,
+    solved: Solution,
     reads: Vec<Part>,
     resilience: usize,
     unavailability: Option<f64>,
@@ -188,7 +188,7 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
     fn walk(&mut self, shapes: &Shapes, keep_going: &mut dyn FnMut() -> bool) {
         let mut batch: Vec<Candidate> = Vec::new();
         let mut parts: Vec<ShapeId> = Vec::new();
-        let ended = shapes.each_of_all(&mut |needed, of, traits| {
+        let ended = shapes.visit_root_gates(&mut |needed, of, traits| {
             self.looked_at += 1;
             if self.looked_at.is_multiple_of(POLL_INTERVAL as u64) && !keep_going() {
                 return ControlFlow::Break(());
@@ -466,7 +466,7 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
     }
 }
 
-/// Rounding must not push a feasible system over a limit.
+/// The tolerance factor that keeps rounding from pushing a feasible system over a limit.
 const SLACK: f64 = 1.0 + 1e-9;
 
 fn resilience(traits: &Traits) -> usize {
@@ -475,12 +475,13 @@ fn resilience(traits: &Traits) -> usize {
     usize::from(read.min(write)).saturating_sub(1)
 }
 
-/// The shortfall of resilience: the smaller, the more resilient.
+/// The resilience as a score to minimize: more resilient systems score lower.
 fn shortfall(traits: &Traits) -> f64 {
     (NODES_MAX - resilience(traits).min(NODES_MAX)) as f64
 }
 
-/// The fewest nodes that a read and a write contact: a quorum must remain without any `f` of them.
+/// The minimum number of nodes that a read and a write must contact so that a quorum remains after
+/// `failures` of them fail.
 fn sizes(traits: &Traits, failures: usize) -> [f64; 2] {
     traits.size.map(|size| f64::from(size) + failures as f64)
 }
