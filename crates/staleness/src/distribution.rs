@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 
 mod law;
-use law::{Knot, Law};
+use law::{BaseDistribution, Knot};
 
 use crate::StalenessError;
 use crate::error::within;
@@ -43,7 +43,7 @@ pub struct Distribution {
 struct Part {
     weight: f64,
     shift_ms: f64,
-    law: Law,
+    law: BaseDistribution,
 }
 
 /// A point at which a density is discontinuous or its support begins.
@@ -64,7 +64,7 @@ pub(super) struct Peak {
 }
 
 impl Peak {
-    /// The coarsest integration grid misses narrower peaks.
+    /// The minimum relative peak width. The coarsest integration grid misses narrower peaks.
     const WIDTH_MIN: f64 = 0.05;
 
     pub(super) fn is_too_narrow(self) -> bool {
@@ -94,7 +94,7 @@ impl Distribution {
     /// The rate is not in 10^-12..=10^12 per millisecond.
     pub fn exponential(rate: f64) -> Result<Self, StalenessError> {
         let rate = within("rate", rate, 1e-12, 1e12)?;
-        Ok(Self::single(Law::Exponential { rate }))
+        Ok(Self::single(BaseDistribution::Exponential { rate }))
     }
 
     /// Creates a Pareto distribution: P(X > x) = (minimum / x)^exponent for x ≥ minimum.
@@ -105,7 +105,7 @@ impl Distribution {
     pub fn pareto(minimum_ms: f64, exponent: f64) -> Result<Self, StalenessError> {
         let minimum = within("minimum", minimum_ms, 1e-9, 1e9)?;
         let exponent = within("exponent", exponent, 0.1, 1e4)?;
-        Ok(Self::single(Law::Pareto { minimum, exponent }))
+        Ok(Self::single(BaseDistribution::Pareto { minimum, exponent }))
     }
 
     /// Creates a log-normal distribution: ln X is normal with mean ln `median_ms` and standard
@@ -117,7 +117,7 @@ impl Distribution {
     pub fn log_normal(median_ms: f64, sigma: f64) -> Result<Self, StalenessError> {
         let median = within("median", median_ms, 1e-9, 1e9)?;
         let sigma = within("sigma", sigma, 1e-3, 8.0)?;
-        Ok(Self::single(Law::LogNormal { median, sigma }))
+        Ok(Self::single(BaseDistribution::LogNormal { median, sigma }))
     }
 
     /// Creates a uniform distribution between two delays.
@@ -129,7 +129,7 @@ impl Distribution {
         let low = within("low", low_ms, 0.0, 1e9)?;
         let high = within("high", high_ms, low, 1e9)?;
         let width = within("width", high - low, 1e-9, 1e9)?;
-        Self::single(Law::Uniform { width }).plus(low)
+        Self::single(BaseDistribution::Uniform { width }).plus(low)
     }
 
     /// Creates a constant delay.
@@ -138,7 +138,7 @@ impl Distribution {
     ///
     /// The delay is not in 0..=10^9 ms.
     pub fn constant(delay_ms: f64) -> Result<Self, StalenessError> {
-        Self::single(Law::Constant).plus(within("delay", delay_ms, 0.0, 1e9)?)
+        Self::single(BaseDistribution::Constant).plus(within("delay", delay_ms, 0.0, 1e9)?)
     }
 
     /// Creates a piecewise linear distribution from `(probability, delay)` knots.
@@ -174,7 +174,7 @@ impl Distribution {
             }
             checked.push(knot);
         }
-        Ok(Self::single(Law::Empirical(checked)))
+        Ok(Self::single(BaseDistribution::Empirical(checked)))
     }
 
     /// Creates an empirical distribution from sorted measurements.
@@ -290,7 +290,7 @@ impl Distribution {
         (least, base)
     }
 
-    fn single(law: Law) -> Self {
+    fn single(law: BaseDistribution) -> Self {
         let (weight, shift_ms) = (1.0, 0.0);
         Self { parts: [Part { weight, shift_ms, law }].into() }
     }

@@ -58,8 +58,8 @@ impl Default for Procedure {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Passage {
     step_ms: f64,
-    /// The probability that the procedure has ended by each step.
-    ended: Vec<f64>,
+    /// The cumulative probability that the search has stopped by each step.
+    stop_cdf: Vec<f64>,
 }
 
 impl Passage {
@@ -76,21 +76,21 @@ impl Passage {
         let allowed = trials * (1.0 - probability) * (1.0 + 1e-12);
         let allowed = within("stale reads allowed", allowed, 0.0, 500.0)? as u32;
 
-        let mut ended = Vec::new();
+        let mut stop_cdf = Vec::new();
         let mut still_running = 1.0;
         while still_running > 1e-12 {
-            if ended.len() >= STEPS_MAX {
+            if stop_cdf.len() >= STEPS_MAX {
                 return Err(StalenessError::NeverVisible {
                     probability,
                     end_ms: step_ms * STEPS_MAX as f64,
                 });
             }
 
-            let stale = exact.stale_at(step_ms * ended.len() as f64)?;
+            let stale = exact.stale_at(step_ms * stop_cdf.len() as f64)?;
             still_running *= 1.0 - binomial_cdf(allowed, trials, stale);
-            ended.push(1.0 - still_running);
+            stop_cdf.push(1.0 - still_running);
         }
-        Ok(Self { step_ms, ended })
+        Ok(Self { step_ms, stop_cdf })
     }
 
     /// Returns the given quantile of the reported t-visibility.
@@ -100,7 +100,7 @@ impl Passage {
     /// The probability is not in 0..=1 - 10^-9.
     pub fn quantile_ms(&self, probability: f64) -> Result<f64, StalenessError> {
         let probability = within("probability", probability, 0.0, 1.0 - 1e-9)?;
-        let steps = self.ended.partition_point(|ended| *ended < probability);
+        let steps = self.stop_cdf.partition_point(|stop_cdf| *stop_cdf < probability);
         Ok(self.step_ms * steps as f64)
     }
 }
@@ -111,8 +111,8 @@ fn binomial_cdf(max: u32, trials: f64, probability: f64) -> f64 {
         return if trials <= f64::from(max) { 1.0 } else { 0.0 };
     }
 
-    // If this underflows, the whole sum does: at most 500 events are seen where more than 745 are
-    // expected.
+    // If the first term underflows, the whole sum is negligible: it is the probability of at most
+    // 500 events when more than 745 are expected.
     let mut term = exp(trials * ln(1.0 - probability));
     let odds = probability / (1.0 - probability);
     let mut sum = term;

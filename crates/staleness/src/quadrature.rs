@@ -178,7 +178,7 @@ pub(super) fn integral(low: f64, high: f64, f: impl FnOnce(&PerPoint) -> PerPoin
 /// A piecewise polynomial of degree 11.
 #[derive(Clone, Debug)]
 pub(super) struct Curve {
-    /// Ascending; one more than there are pieces.
+    /// The boundaries of the pieces, in ascending order.
     edges: Vec<f64>,
     pieces: Vec<Piece>,
     /// The value left of the first edge.
@@ -210,7 +210,7 @@ pub(super) struct Stepper<'a> {
     edges: core::slice::Windows<'a, f64>,
     low: f64,
     stop: f64,
-    /// The length of the next piece, if the stop is not near.
+    /// The length of the next piece, unless it must be shortened to end at `stop`.
     step: f64,
     /// The end of the current piece.
     high: f64,

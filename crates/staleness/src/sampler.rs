@@ -98,7 +98,8 @@ pub struct Sampler {
 
 #[derive(Clone, Debug)]
 struct Links {
-    /// The cumulative share of the writes up to and including this home, and of the reads.
+    /// The cumulative fractions of writes and of reads, up to and including this coordinator
+    /// location.
     writes_up_to: f64,
     reads_up_to: f64,
     /// W, A, R and S of each replica.
@@ -180,7 +181,7 @@ impl Sampler {
         }
 
         let mut samples = Samples::new(plan, pairs);
-        let (what, max) = ("numbers to keep", NUMBERS_MAX as usize);
+        let (what, max) = ("stored sample values", NUMBERS_MAX as usize);
         let count = samples.columns().saturating_mul(plan.trials as usize);
         if count > max {
             return Err(StalenessError::TooMany { what, count, max });
@@ -327,7 +328,7 @@ impl<const M: usize> Trial<M> {
     /// minimum of `stale_until`.
     fn shuffle_reads(&mut self, n: usize, random: &mut SplitMix) {
         for i in (1..n).rev() {
-            // The high word of a product; its bias is below n / 2^64.
+            // Multiply-shift range reduction, whose bias is below n / 2^64.
             let other = ((u128::from(random.next()) * (i as u128 + 1)) >> 64) as usize;
             self.reads.swap(i, other);
             self.stale_until.swap(i, other);

@@ -27,8 +27,8 @@ use crate::{Estimate, Plan, Quorums, StalenessError};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Samples {
     plan: Plan,
-    /// For each non-intersecting pair and each trial, how long reads stay stale after the write
-    /// completes.
+    /// For each non-intersecting (R, W) pair and each trial, how long reads stay stale after the
+    /// write completes.
     stale_until: BTreeMap<Quorums, Vec<f64>>,
     /// Pairs without stale reads.
     intersecting: Vec<Quorums>,

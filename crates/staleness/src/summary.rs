@@ -203,7 +203,8 @@ impl Summary {
 }
 
 impl Questions {
-    /// The requested times and those of the curve, once the t-visibility is known.
+    /// Returns the requested query times, and the time axis of the consistency curve for this
+    /// t-visibility.
     fn times(&self, visibility_ms: f64) -> Result<(Vec<f64>, Vec<f64>), StalenessError> {
         let max = POINTS_MAX;
         for (what, count) in

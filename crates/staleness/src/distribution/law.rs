@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use crate::real::{exp, ln, normal_density, normal_survival, normal_tail_quantile, power};
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Law {
+pub(super) enum BaseDistribution {
     Exponential { rate: f64 },
     Pareto { minimum: f64, exponent: f64 },
     LogNormal { median: f64, sigma: f64 },
@@ -22,7 +22,7 @@ pub(super) struct Knot {
     pub(super) below: f64,
 }
 
-impl Law {
+impl BaseDistribution {
     pub(super) fn survival(&self, x: f64) -> f64 {
         match self {
             Self::Exponential { rate } if x > 0.0 => exp(-rate * x),

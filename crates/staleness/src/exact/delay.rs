@@ -80,7 +80,8 @@ impl<'a> Delay<'a> {
         })
     }
 
-    /// Reuses a known delay, if the distribution is the same.
+    /// Reuses an approximation from `known` if it has the same distribution, and builds a new one
+    /// otherwise.
     fn reuse_or_new(
         distribution: &'a Distribution,
         known: &[&Self],

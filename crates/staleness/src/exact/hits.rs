@@ -1,5 +1,8 @@
 //! The stale-read probability `H(u)`: the probability that R given replicas respond first and are
 //! all stale, for a read that starts u after the write started.
+//!
+//! As a count, R is the read quorum size. As delays, W, R and S are those of the write request, the
+//! read request and the read response.
 
 use alloc::vec::Vec;
 
@@ -84,7 +87,8 @@ fn read_kinks(wars: &Delays<'_>) -> Vec<f64> {
     breakpoints
 }
 
-/// The probability that the other N - 1 replicas respond later than one that the read reaches at x.
+/// The probability, as a function of x, that a replica which receives the read at time x responds
+/// before the other N - 1 replicas.
 fn others_later(
     wars: &Delays<'_>,
     exact: &Exact,

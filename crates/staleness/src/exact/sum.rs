@@ -11,7 +11,8 @@ use crate::quadrature::{Curve, ORDER, PANELS_MAX, PerPoint, product, sort_and_de
 /// The maximum number of breakpoint pairs.
 const PAIRS_MAX: usize = 1_024;
 
-/// `F̄(x)` = ∫ `F̄_long(x - y)` dF_short(y), over the delay with the shorter tail.
+/// Computes the survival function of the sum by convolution:
+/// `F̄(x) = ∫ F̄_long(x - y) dF_short(y)`, where `short` is the delay with the shorter tail.
 pub(super) fn survival(
     one: &Delay<'_>,
     other: &Delay<'_>,
@@ -59,7 +60,7 @@ pub(super) fn survival(
     Ok(curve)
 }
 
-/// The measure of a distribution.
+/// Builds the probability measure for integrating over a delay.
 pub(super) fn of<'a>(
     delay: &'a Delay<'_>,
     extra_edges: &[f64],

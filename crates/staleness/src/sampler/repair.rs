@@ -95,7 +95,8 @@ impl<'a> Repairs<'a> {
         }
     }
 
-    /// The times at which each replica has the write, given those without repair.
+    /// Simulates read repair for one trial. Takes the write's arrival time at each replica without
+    /// repair, and returns the arrival times with repair.
     pub(super) fn trial(&mut self, state: u64, arrivals: &[f64]) -> &[f64] {
         self.arrivals.clear();
         self.arrivals.extend_from_slice(arrivals);

@@ -1,8 +1,9 @@
-//! Nested quadrature for the stale-read probability `H(u)` when R ≥ 2.
+//! Nested quadrature for the stale-read probability `H(u)` when the read quorum size is at least 2.
+//! The notation is defined in [`crate::exact`].
 //!
 //! - The outer integral is over the round-trip time l = R + S, and the inner one over the request
 //!   delay r. For each l, the inner weights times `F_S(l - r)` form a row that is computed once.
-//! - `H` is evaluated at twelve times u at once. `G(l; u)` is the dot product of the row with
+//! - `H` is evaluated at twelve values of u at once. `G(l; u)` is the dot product of the row with
 //!   `F̄_W(u + r)`.
 //! - Before the last breakpoint of W, `F̄_W(u + r)` has a kink at an r that depends on u. Where
 //!   that coincides with a breakpoint of S, `G(l; u)` has a kink in l. Pieces are split at the
