@@ -18,7 +18,7 @@ mod ties;
 pub(crate) use attempt::Attempt;
 pub use fast::order_of_events;
 pub(crate) use memo::{ClassCounts, Configuration, Memo};
-pub(crate) use search::{Outcome, Stuck};
+pub(crate) use search::{DeadEnd, Outcome};
 pub(crate) use shrink::forget;
 
 pub use keys::{Checked, Keys, Method, split_by_key};

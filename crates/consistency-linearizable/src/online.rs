@@ -91,7 +91,7 @@ pub struct Online<M: Model> {
     configurations_max: usize,
     /// `None` for an object whose check was abandoned.
     objects: BTreeMap<M::Key, Option<Object<M>>>,
-    open: BTreeMap<ProcessId, Open<M>>,
+    open: BTreeMap<ProcessId, OpenOperation<M>>,
     processes: BTreeMap<OperationId, ProcessId>,
     operations_count: usize,
     events_count: u64,
@@ -99,7 +99,7 @@ pub struct Online<M: Model> {
 }
 
 #[derive(Debug)]
-struct Open<M: Model> {
+struct OpenOperation<M: Model> {
     id: OperationId,
     key: M::Key,
     call: u64,
@@ -175,7 +175,7 @@ impl<M: Model> Online<M> {
             }
         }
 
-        let open = Open { id, key, call, input, name: None };
+        let open = OpenOperation { id, key, call, input, name: None };
         self.open.insert(process, open);
         self.processes.insert(id, process);
         Ok(id)
@@ -234,14 +234,14 @@ impl<M: Model> Online<M> {
         self.events_count
     }
 
-    fn close(&mut self, id: OperationId) -> Result<Open<M>, Error> {
+    fn close(&mut self, id: OperationId) -> Result<OpenOperation<M>, Error> {
         let process = self.processes.remove(&id);
         process
             .and_then(|process| self.open.remove(&process))
             .ok_or(Error::NotOpen { operation: id })
     }
 
-    fn end(&mut self, open: Open<M>, end: End<M::Output>) -> &Standing<M::Key> {
+    fn end(&mut self, open: OpenOperation<M>, end: End<M::Output>) -> &Standing<M::Key> {
         self.events_count = self.events_count.saturating_add(1);
         if matches!(self.standing, Standing::Violated { .. }) {
             return &self.standing;

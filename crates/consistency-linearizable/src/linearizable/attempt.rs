@@ -10,7 +10,7 @@ use super::{
 };
 use crate::Model;
 
-/// Scanning this many operations is charged as one model step.
+/// Scanning this many operations counts as one step of the step budget.
 pub(super) const SCANS_PER_STEP: u64 = 8;
 
 /// The result of testing whether a core is a violation by itself.

@@ -23,7 +23,7 @@ pub(super) struct Lookahead<S> {
     /// For each required operation, the index of the tightest read between it and the next
     /// replacing update.
     tightest: Vec<Option<u32>>,
-    /// The first call of an indeterminate update that replaces the state.
+    /// The position of the earliest call of an indeterminate update that replaces the state.
     pub(super) replaced_from: u64,
 }
 

@@ -167,7 +167,8 @@ impl Memo {
                 == Some(configuration.missing)
     }
 
-    /// Whether the entry took at most as many operations of each class as `taken`.
+    /// Whether the entry linearized no more optional operations than `taken`, in every class (group
+    /// with equal inputs).
     fn covers(&self, entry: u32, taken: &[(u32, u32)]) -> bool {
         let missing = self.word(entry, 3) as usize;
         let from = (entry as usize).saturating_add(5).saturating_add(missing);

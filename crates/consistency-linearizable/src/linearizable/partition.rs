@@ -116,7 +116,8 @@ impl<'a, M: Model> Partition<'a, M> {
                 continue;
             }
 
-            // A tied operation must follow its predecessor, so it gets its own class.
+            // An operation whose timestamp ties with the previous one of its process must follow
+            // that operation, so it gets its own class.
             let tied = ties.link(id).map(|_| id);
             let class = classes.intern((input, tied)) as usize;
             match optional.get_mut(class) {

@@ -33,19 +33,19 @@ use super::{
     Limits, UnknownReason,
     memo::{ClassCounts, Configuration, Memo},
     partition::Partition,
-    tied::Tied,
+    tied::TiePruning,
 };
 use crate::{Model, OperationId, Shape, intern::Interner};
 
 pub(crate) enum Outcome {
     Holds(Vec<OperationId>),
-    Violated(Stuck),
+    Violated(DeadEnd),
     Unknown(UnknownReason),
 }
 
 /// The longest legal order, and the operations that real time allowed next but the model did not.
 #[derive(Debug, Default)]
-pub(crate) struct Stuck {
+pub(crate) struct DeadEnd {
     pub(crate) longest: Vec<OperationId>,
     pub(crate) blocked: Vec<OperationId>,
     /// No visited configuration placed all operations that returned by this position. So the search
@@ -56,7 +56,8 @@ pub(crate) struct Stuck {
 
 /// Extra step budget for repeating a search without lookahead, to explain a violation.
 const RERUN_STEPS: u64 = 100_000;
-/// How many of the last placed operations are searched for a value that a push would bury.
+/// The number of recently placed operations that are scanned for a value whose pop a new push would
+/// block.
 const BURIED_FRAMES_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,13 +76,13 @@ struct Frame {
     state_before: u32,
     next_before: u32,
     /// The choices after this operation.
-    after: Untried,
+    after: UntriedChoices,
 }
 
 /// The untried choices of one configuration: the required operations in `choices[start..]`, then
 /// the optional classes starting at `class`.
 #[derive(Clone, Copy, Debug)]
-struct Untried {
+struct UntriedChoices {
     start: usize,
     class: u32,
     /// The earliest return among unplaced required operations. An operation called later cannot be
@@ -105,7 +106,7 @@ pub(super) struct Search<'a, M: Model> {
     taken: ClassCounts,
     frames: Vec<Frame>,
     /// The choices before the first frame.
-    root: Untried,
+    root: UntriedChoices,
     /// Required operations not tried yet. Those of the last frame are at the end.
     choices: Vec<u32>,
     /// Required operations that may be next, from the last scan.
@@ -113,20 +114,20 @@ pub(super) struct Search<'a, M: Model> {
     earliest_end: u64,
     /// Present if the object has append-only updates.
     lookahead: Option<Lookahead<M::State>>,
-    tied: Tied,
-    best: Best,
+    tied: TiePruning,
+    best: LongestOrder,
 }
 
 /// The longest order so far. It is copied lazily: only the part that changed since the last copy.
 #[derive(Debug, Default)]
-struct Best {
+struct LongestOrder {
     placed: usize,
     is_saved: bool,
     common: usize,
-    stuck: Stuck,
+    stuck: DeadEnd,
 }
 
-impl Untried {
+impl UntriedChoices {
     /// No choices: the configuration was pruned, or has not been expanded yet.
     const fn empty(start: usize) -> Self {
         Self { start, class: u32::MAX, earliest_end: 0 }
@@ -157,13 +158,13 @@ impl<'a, M: Model> Search<'a, M> {
             missing: Vec::new(),
             taken: ClassCounts::default(),
             frames: Vec::new(),
-            root: Untried::empty(0),
+            root: UntriedChoices::empty(0),
             choices: Vec::new(),
             ready: Vec::new(),
             earliest_end: u64::MAX,
             lookahead: Lookahead::new(model, partition),
-            tied: Tied::new(model, partition),
-            best: Best::default(),
+            tied: TiePruning::new(model, partition),
+            best: LongestOrder::default(),
         }
     }
 
@@ -171,9 +172,9 @@ impl<'a, M: Model> Search<'a, M> {
     /// be extended by a few operations.
     pub(super) fn stuck_without_lookahead(
         self,
-        stuck: Stuck,
+        stuck: DeadEnd,
         keep_going: &mut dyn FnMut() -> bool,
-    ) -> Stuck {
+    ) -> DeadEnd {
         if self.lookahead.is_none() && !self.tied.looks_ahead() {
             return stuck;
         }
@@ -188,17 +189,17 @@ impl<'a, M: Model> Search<'a, M> {
 
         match plain.run(keep_going) {
             Outcome::Violated(stuck) => stuck,
-            _ => Stuck { horizon: stuck.horizon, ..plain.longest_so_far() },
+            _ => DeadEnd { horizon: stuck.horizon, ..plain.longest_so_far() },
         }
     }
 
     /// Returns the longest order found by a search that reached no verdict.
-    pub(super) fn longest_so_far(&mut self) -> Stuck {
+    pub(super) fn longest_so_far(&mut self) -> DeadEnd {
         self.save_best();
         core::mem::take(&mut self.best.stuck)
     }
 
-    /// The number of steps of the model so far.
+    /// The number of model steps so far.
     pub(super) const fn steps(&self) -> u64 {
         self.steps
     }
@@ -292,7 +293,7 @@ impl<'a, M: Model> Search<'a, M> {
             // state.
             let is_update = |index: &&u32| all.get(**index as usize).is_some_and(|it| !it.is_pure);
             self.choices.extend(self.ready.iter().rev().filter(is_update).copied());
-            *self.untried() = Untried { start, class: 0, earliest_end: self.earliest_end };
+            *self.untried() = UntriedChoices { start, class: 0, earliest_end: self.earliest_end };
         }
         Ok(false)
     }
@@ -334,8 +335,8 @@ impl<'a, M: Model> Search<'a, M> {
         (!self.model.is_beginning(state, &read.state)).then_some(read.end)
     }
 
-    /// Finds an unplaced read or take that the last update made impossible, and returns its end
-    /// position.
+    /// Finds an unplaced read or take (dequeue or pop) that the last update made impossible, and
+    /// returns its end position.
     fn stranded_value(&self) -> Option<u64> {
         if !self.tied.looks_ahead() {
             return None;
@@ -359,8 +360,8 @@ impl<'a, M: Model> Search<'a, M> {
         Some(required[stranded as usize].end)
     }
 
-    /// Finds an unplaced take whose value is blocked by that of `insert`, but must be removed
-    /// first.
+    /// Finds an unplaced take whose value must be removed before the value of `insert`, but is
+    /// behind it in the container.
     fn blocked_take(&self, insert: u32) -> Option<u32> {
         let Partition { required, ties, .. } = self.partition;
         let own = self.tied.takes.get(&insert)?.map(|take| &required[take as usize]);
@@ -397,7 +398,7 @@ impl<'a, M: Model> Search<'a, M> {
         matches!(before, Some(Some(before)) if !self.is_placed(*before))
     }
 
-    fn untried(&mut self) -> &mut Untried {
+    fn untried(&mut self) -> &mut UntriedChoices {
         match self.frames.last_mut() {
             Some(frame) => &mut frame.after,
             None => &mut self.root,
@@ -470,7 +471,7 @@ impl<'a, M: Model> Search<'a, M> {
         let known = self.states.len();
         let state = (self.states).intern_sized(after, |state| self.model.state_bytes(state));
         if self.states.len() > known {
-            // A state can be new without a new configuration.
+            // Interning a new state uses memory even if no configuration is recorded.
             self.check_memory()?;
         }
 
@@ -514,7 +515,7 @@ impl<'a, M: Model> Search<'a, M> {
             id: OperationId(0),
             state_before: self.state,
             next_before: self.next,
-            after: Untried::empty(self.choices.len()),
+            after: UntriedChoices::empty(self.choices.len()),
         };
 
         match choice {

@@ -5,7 +5,7 @@
 //! history:
 //!
 //! 1. *Cut*: the search never tried the operations called after the furthest point that it reached
-//!    ([`Stuck`]), so they are omitted without another search.
+//!    ([`DeadEnd`]), so they are omitted without another search.
 //! 2. *One part*: if a state consists of several objects ([`Model::part`]), a violation on one of
 //!    them suffices (Herlihy and Wing 1990, theorem 1). Updates of the other objects do not affect
 //!    it.
@@ -23,7 +23,7 @@ use super::{
     attempt::{Attempt, SCANS_PER_STEP, Shrinker},
     grow::Grower,
     partition::Partition,
-    search::{Outcome, Search, Stuck},
+    search::{DeadEnd, Outcome, Search},
 };
 use crate::Model;
 use crate::order::Arrange;
@@ -33,12 +33,12 @@ const ATTEMPT_SHARE: u64 = 8;
 /// The memory limit of one attempt.
 const ATTEMPT_BYTES_MAX: usize = 64 << 20;
 /// Histories of at most this many operations skip the *grow* step.
-const SMALL: usize = 16;
+const SMALL_HISTORY_MAX: usize = 16;
 
 pub(super) fn shrink<M: Model>(
     model: &M,
     partition: &Partition<'_, M>,
-    stuck: Stuck,
+    stuck: DeadEnd,
     limits: &Limits,
     keep_going: &mut dyn FnMut() -> bool,
 ) -> Violation<M::Key> {
@@ -55,7 +55,7 @@ pub(super) fn shrink<M: Model>(
 
     let shrinker = Shrinker { model, partition: object, limits };
     let mut core = shrinker.called_by(object_stuck.horizon);
-    if core.len() > SMALL && steps_left > 0 {
+    if core.len() > SMALL_HISTORY_MAX && steps_left > 0 {
         let reserved = steps_left / 2;
         let grower = Grower::new(
             &shrinker,
@@ -94,11 +94,11 @@ pub(super) fn shrink<M: Model>(
 fn violated_part<'h, M: Model>(
     model: &M,
     partition: &Partition<'h, M>,
-    stuck: &Stuck,
+    stuck: &DeadEnd,
     limits: &Limits,
     steps_left: &mut u64,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Option<(Partition<'h, M>, Stuck)> {
+) -> Option<(Partition<'h, M>, DeadEnd)> {
     let called = partition.required.iter();
     let called = called.take_while(|operation| operation.call <= stuck.horizon);
     let mut parts: Vec<(bool, u64)> = called

@@ -75,8 +75,8 @@ pub(super) fn decide<M: Model>(
     }
 }
 
-/// Converts the partition, keeping the indices of required operations. Returns `None` if an
-/// operation has no tally, or the numbers are too large.
+/// Converts the operations to increments, keeping the indices of the completed ones. Returns `None`
+/// if [`Model::tally`] does not describe an operation, or the numbers are too large.
 fn to_increments<M: Model>(model: &M, partition: &Partition<'_, M>) -> Option<Increments> {
     let mut magnitude_left = i128::from(MAGNITUDE_MAX);
     let (mut required, mut optional) = (Vec::new(), Vec::new());

@@ -1,7 +1,8 @@
 //! Pruning tables that the general search uses for histories with [tied timestamps](super::ties).
 //!
 //! One tick of a coarse clock can contain hundreds of operations that are ordered only within each
-//! process, so real-time order no longer exposes a wrong choice early. Two rules on values do:
+//! process, so real-time order no longer exposes a wrong choice early. Two rules about values prune
+//! such choices instead:
 //!
 //! - a register's value with a single source cannot be overwritten until all its reads are placed;
 //! - a value cannot enter a queue or stack where it blocks another that must be taken before it.
@@ -12,16 +13,19 @@ use super::partition::Partition;
 use crate::indexed::IndexedMap;
 use crate::{Model, OperationId, Role, Shape, Value};
 
-/// Indices refer to the partition's required operations. Without ties, all tables are empty.
+/// The pruning tables. Indices refer to the partition's *required* (completed) operations. Without
+/// ties, all tables are empty.
 #[derive(Debug, Default)]
-pub(super) struct Tied {
-    /// For each required operation, the one before it in its chain.
+pub(super) struct TiePruning {
+    /// For each required operation, its predecessor in its *chain*: a run of tied operations by one
+    /// process.
     pub(super) before_required: Vec<Option<u32>>,
-    /// The same for each class of optional operations.
+    /// The chain predecessor of each class of *optional* (indeterminate) operations.
     pub(super) before_optional: Vec<Option<u32>>,
     /// For each write, the reads that no other write explains. `None` stands for the initial value.
     pub(super) readers: IndexedMap<Option<u32>, Vec<u32>>,
-    /// For each insert into a queue or stack, the take of its value, if there is one.
+    /// For each insert into a queue or stack, the operation that removes its value, if there is
+    /// one.
     pub(super) takes: IndexedMap<u32, Option<u32>>,
 }
 
@@ -29,12 +33,12 @@ pub(super) struct Tied {
 #[derive(Clone, Copy)]
 enum Writers {
     One(u32),
-    /// Several, or an indeterminate one.
+    /// Several writes, or one indeterminate write.
     Ambiguous,
 }
 
-impl Tied {
-    /// O(n log n).
+impl TiePruning {
+    /// Builds the tables in O(n log n).
     pub(super) fn new<M: Model>(model: &M, partition: &Partition<'_, M>) -> Self {
         let Partition { required, optional, ties, .. } = partition;
         if ties.is_empty() {
@@ -71,7 +75,8 @@ impl Tied {
     }
 }
 
-/// `None` unless the object is a register with only reads and writes.
+/// Builds the `readers` table. Returns `None` unless the object is a register with only reads and
+/// writes.
 fn readers<M: Model>(
     model: &M,
     partition: &Partition<'_, M>,
@@ -111,7 +116,8 @@ fn readers<M: Model>(
     Some(readers)
 }
 
-/// `None` unless the object is a queue or stack of distinct values, without an indeterminate take.
+/// Builds the `takes` table. Returns `None` unless the object is a queue or stack of distinct
+/// values, without an indeterminate removal.
 fn takes<M: Model>(
     model: &M,
     partition: &Partition<'_, M>,

@@ -60,14 +60,14 @@ impl Ties {
         indices: impl Iterator<Item = usize>,
     ) -> Self {
         /// The last operation of a process that returned successfully.
-        struct Last {
+        struct LastCompleted {
             index: usize,
             call: u64,
             end: Moment,
         }
 
         let mut links: IndexedMap<usize, Link> = IndexedMap::new();
-        let mut processes: IndexedMap<ProcessId, Option<Last>> = IndexedMap::new();
+        let mut processes: IndexedMap<ProcessId, Option<LastCompleted>> = IndexedMap::new();
         for index in indices {
             let Some(operation) = history.operation(index) else { continue };
             let Moment { position: call, time_ns } = operation.call;
@@ -87,7 +87,7 @@ impl Ties {
             }
             // An indeterminate operation precedes nothing, because it may take effect late.
             if let Completion::Ok { at, .. } = operation.completion {
-                *last = Some(Last { index, call, end: at });
+                *last = Some(LastCompleted { index, call, end: at });
             }
         }
         Self(Rc::new(links))

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, vec::Vec};
 
 /// Pairs of an open operation's call and a state ID.
-type Done = Vec<(u64, u32)>;
+type AppliedOperations = Vec<(u64, u32)>;
 
 /// One possible effect of the operations so far. An open operation is identified by the event
 /// number of its call.
@@ -11,12 +11,13 @@ type Done = Vec<(u64, u32)>;
 pub(super) struct Configuration {
     pub(super) state: u32,
     /// Open operations that have taken effect, sorted, each with the state that preceded it.
-    pub(super) done: Done,
+    pub(super) done: AppliedOperations,
     /// Indeterminate operations that have taken effect, ascending.
     pub(super) used: Vec<u64>,
     /// Previous states, sorted, each with the last event at which it was current.
     pub(super) seen: Vec<(u32, u64)>,
-    /// The last event at which a blind write was linearized, or zero.
+    /// The last event at which a blind write (one that ignores the previous state) was linearized,
+    /// or zero.
     pub(super) overwritten: u64,
 }
 
@@ -88,7 +89,7 @@ impl Configuration {
 #[derive(Debug, Default)]
 pub(super) struct Antichain {
     /// Grouped by state and by the open operations that took effect.
-    groups: BTreeMap<(u32, Done), Vec<Configuration>>,
+    groups: BTreeMap<(u32, AppliedOperations), Vec<Configuration>>,
     len: usize,
 }
 

@@ -54,7 +54,7 @@ struct Pending<M: Model> {
     is_pure: bool,
 }
 
-/// Indeterminate updates with equal inputs: their calls, ascending.
+/// A class of indeterminate updates with equal inputs. `calls` is in ascending order.
 #[derive(Debug)]
 struct Class<M: Model> {
     pending: Pending<M>,
@@ -307,8 +307,8 @@ impl<M: Model> Object<M> {
         }
     }
 
-    /// The configuration after the target, if the target may have had no effect at a moment since
-    /// its call.
+    /// Applies rule 1. Returns the resulting configuration if, at some time since its call, the
+    /// target could have been linearized without changing the state.
     fn without_effect(
         &mut self,
         model: &M,

@@ -29,8 +29,8 @@ const ROUNDS_MAX: usize = 24;
 const WRITES_MAX: usize = 128;
 /// Derivation stops when a round adds at most one edge per this many vertices.
 const VERTICES_PER_EDGE: usize = 1_024;
-/// Memory per vertex, excluding its reachability row, and per edge, including its nogood in the
-/// search.
+/// Memory per vertex, excluding its reachability row, and per edge, including the constraint that
+/// the search stores for it.
 const VERTEX_BYTES: usize = 128;
 const EDGE_BYTES: usize = 256;
 
@@ -61,7 +61,7 @@ struct Step {
     edge: u32,
 }
 
-pub(super) struct Forced<'a> {
+pub(super) struct ForcedOrder<'a> {
     graph: &'a Graph,
     pub(super) edges: Vec<Edge>,
     predecessors: Vec<Vec<Step>>,
@@ -76,7 +76,7 @@ pub(super) struct Forced<'a> {
     words: usize,
 }
 
-impl<'a> Forced<'a> {
+impl<'a> ForcedOrder<'a> {
     /// Applies the rule until a round derives few edges, a cycle appears, or [`ROUNDS_MAX`] is
     /// reached. The window uses at most half of the remaining memory.
     pub(super) fn derive(

@@ -8,7 +8,8 @@ use alloc::{
 /// Marks the absence of a node or a version.
 pub(super) const NONE: u32 = u32::MAX;
 
-/// An upper bound on the memory of a node in the graph and in the search, without nogoods.
+/// An upper bound on the memory of a node in the graph and in the search, excluding learned
+/// constraints.
 const NODE_BYTES: usize = 256;
 
 /// The source of the value that an operation read.
@@ -40,7 +41,7 @@ pub(super) struct Access {
 pub(super) struct Node {
     pub(super) access: u32,
     pub(super) process: u32,
-    /// The number of required nodes of its process that precede it.
+    /// The number of *required* (completed) nodes of its process that precede it.
     pub(super) after: u32,
     pub(super) key: u32,
     /// The version that it read: a node, [`Graph::initial`], or [`NONE`].

@@ -28,8 +28,8 @@ pub(super) struct Optional<'a, M: Model> {
     pub(super) key: u32,
 }
 
-/// An indeterminate update, which is enabled once its process has placed `after` required
-/// operations.
+/// An indeterminate update, which is enabled once the search has ordered `after` required
+/// operations of its process.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct IndeterminateUpdate {
     pub(super) after: u32,

@@ -23,7 +23,7 @@ use super::{
 use crate::{
     Completion, Judgement, Limits, Model, Operation, OperationId, Role, Shape, UnknownReason,
     Value,
-    linearizable::{Attempt, Outcome, Stuck, forget},
+    linearizable::{Attempt, DeadEnd, Outcome, forget},
 };
 
 /// The maximum history length. Each operation has up to three vertices, with 32-bit indices.
@@ -292,7 +292,7 @@ impl Registers {
         let outcome = schedule(&Graph::new(&self.accesses, core), &mut budget);
         let outcome = outcome.map_or_else(Outcome::Unknown, |schedule| match schedule {
             Schedule::Order(_) => Outcome::Holds(Vec::new()),
-            Schedule::Conflict(_) => Outcome::Violated(Stuck::default()),
+            Schedule::Conflict(_) => Outcome::Violated(DeadEnd::default()),
         });
         Attempt::new(&outcome, budget.steps() + core.len() as u64)
     }

@@ -34,7 +34,7 @@ use alloc::{vec, vec::Vec};
 
 use super::{
     budget::Budget,
-    forced::{Forced, Plan},
+    forced::{ForcedOrder, Plan},
     graph::{Graph, NONE},
 };
 use crate::UnknownReason;
@@ -72,7 +72,7 @@ fn attempt(
     plan: &Plan,
     budget: &mut Budget<'_>,
 ) -> Result<Option<Schedule>, UnknownReason> {
-    let forced = Forced::derive(graph, plan, budget)?;
+    let forced = ForcedOrder::derive(graph, plan, budget)?;
     let proof = if forced.on_cycle().is_none() {
         let edges = forced.edges.iter().map(|edge| (edge.older, edge.newer));
         match Scheduler::new(graph, plan, forced.order(), edges).run(budget)? {
@@ -131,9 +131,9 @@ struct Placed {
 struct Frame {
     /// Its index in `waiting`.
     index: usize,
-    /// The number of its awaited nodes that were followed.
+    /// The number of awaited nodes that have been visited from this frame.
     followed: usize,
-    /// The least index that it reaches.
+    /// The lowest index reachable from this node (Tarjan's low-link).
     low: usize,
 }
 
@@ -161,7 +161,7 @@ struct Scheduler<'a> {
     /// First the forced edges, then the learned ones.
     nogoods: Vec<Nogood>,
     forced_count: usize,
-    /// For each node the nogoods that have it in `placed`.
+    /// For each node, the nogoods whose `placed` set contains it.
     watches: Vec<Vec<u32>>,
     /// The nodes reached by following waits from the goal, and each node's index in that list.
     waiting: Vec<(u32, Wait)>,

@@ -39,7 +39,7 @@ use crate::indexed::IndexedMap;
 use crate::{
     Limits, Model, OperationId, UnknownReason,
     intern::Interner,
-    linearizable::{ClassCounts, Configuration, Memo, Outcome, Stuck},
+    linearizable::{ClassCounts, Configuration, DeadEnd, Memo, Outcome},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +139,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         search
     }
 
-    /// The number of steps of the model so far.
+    /// The number of model steps so far.
     pub(super) const fn steps(&self) -> u64 {
         self.steps
     }
@@ -164,7 +164,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
             {
                 is_new = self.place(choice, keep_going)?;
             } else if self.frames.is_empty() {
-                return Ok(Outcome::Violated(Stuck::default()));
+                return Ok(Outcome::Violated(DeadEnd::default()));
             } else {
                 self.undo();
                 is_new = false;

@@ -4,14 +4,16 @@
 //! read is matched with the first write of its value that its process reaches. The search is
 //! incomplete, so failing to find an order proves nothing.
 //!
-//! The state is a prefix of the order. The *horizon* is the first return of a required access that
-//! is not placed. A *move* places a write that was called before the horizon, and then every read
-//! that the new state explains. The search is depth-first over the moves, with these reductions:
+//! The state is a prefix of the order, and an access (a read or write) is *placed* once it is in
+//! the prefix. The *horizon* is the earliest return of a completed access that is not placed. A
+//! *move* places a write that was called before the horizon, and then every read that the new state
+//! explains. The search is depth-first over the moves, with these reductions:
 //!
 //! - a move fails if it overwrites a value that an unplaced read needs, and that no later write can
 //!   supply in time;
 //! - a *safe* move, which cannot block any other access, is made without trying alternatives;
-//! - states that have failed are remembered by their hash. A collision can only lose an order.
+//! - failed states are remembered by their hash. A collision can make the search miss an order,
+//!   but never accept an invalid one.
 //!
 //! Invariant: the prefix respects program order and explains each of its reads.
 
@@ -114,7 +116,7 @@ struct Frame {
     returned: usize,
     /// The number of its moves that were tried.
     tried: usize,
-    /// Whether the last of them was safe.
+    /// Whether the last move tried was safe, so that no alternatives need to be tried.
     is_done: bool,
 }
 
@@ -158,9 +160,9 @@ struct State<'a> {
     /// The previous and next required access in program order, or [`NONE`].
     previous: Vec<u32>,
     next: Vec<u32>,
-    /// For each access the last horizon at which it can be placed.
+    /// For each access, the last horizon at which it can be placed.
     expiry: Vec<u64>,
-    /// For each access whether every order must explain its read.
+    /// For each access, whether every order must explain its read.
     must_read: Vec<bool>,
     /// The required accesses sorted by return, and the length of the placed prefix of that list.
     by_return: Vec<u32>,

@@ -28,7 +28,8 @@ pub(super) enum Kind {
 /// Longer histories fall back to the general search.
 const HISTORY_MAX: usize = (u32::MAX / 8) as usize;
 
-/// One operation. Ranks are positions counted densely from 1. Rank 0 is before every event.
+/// One operation. Its call and return are *ranks*: event positions, numbered densely from 1. Rank 0
+/// is before every event.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Row {
     /// Index in the history.
@@ -57,7 +58,7 @@ pub(super) struct Collector {
     ranks: Ranks,
     rows: Vec<Row>,
     values: Interner<Value>,
-    seen: Vec<Seen>,
+    seen: Vec<ValueUsage>,
 }
 
 impl Collector {
@@ -113,7 +114,7 @@ impl Collector {
 
         row.value = value.map_or(NONE, |value| self.values.intern(value.clone()));
         if self.values.len() > self.seen.len() {
-            self.seen.push(Seen::default());
+            self.seen.push(ValueUsage::default());
         }
         if let Some(seen) = self.seen.get_mut(row.value as usize) {
             match row.kind {
@@ -180,7 +181,7 @@ impl Columns {
 }
 
 #[derive(Clone, Copy, Default)]
-struct Seen {
+struct ValueUsage {
     is_inserted: bool,
     is_required: bool,
 }

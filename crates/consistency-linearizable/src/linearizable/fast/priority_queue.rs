@@ -13,7 +13,7 @@
 //! The value is then present strictly between `b` and `q`. From `c` to `q`, greater values are
 //! present too. So the points at which this value or a greater one is present are exactly those at
 //! which one of them is certainly present. Therefore only the intervals `(b, c)` have to be stored
-//! ([`Covered`]).
+//! ([`CoveredRanks`]).
 //!
 //! Operations that share a point are ordered as follows:
 //!
@@ -28,7 +28,7 @@ use super::{
     cancellation::Cancellation,
     columns::{Columns, NONE},
     finding::{Finding, Points},
-    spans::{Covered, Span, Spans, chain},
+    spans::{CoveredRanks, Span, Spans, chain},
 };
 use crate::order::Arrange;
 use crate::{UnknownReason, Value};
@@ -47,7 +47,7 @@ pub(super) fn check(
     };
 
     let sorted = greatest_first(columns, &spans.spans);
-    let mut covered = Covered::new(columns.last);
+    let mut covered = CoveredRanks::new(columns.last);
     let mut order = Points::with_capacity(columns.rows.len());
     for (position, &index) in sorted.iter().enumerate() {
         cancel.step()?;

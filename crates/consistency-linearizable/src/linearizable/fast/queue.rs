@@ -122,8 +122,8 @@ fn order(
     Ok(Ok(order))
 }
 
-/// The bound of one of the two relations: it allows values whose call is at most the least
-/// remaining return.
+/// Tracks which values one of the relations `<E` and `<D` allows next: those whose call is no later
+/// than the earliest remaining return.
 struct Bound {
     /// `call << 32 | value`, ascending.
     calls: Vec<u64>,

@@ -121,7 +121,7 @@ impl Spans {
             return Ok(Ok(cuts));
         }
 
-        let mut covered = Covered::new(columns.last);
+        let mut covered = CoveredRanks::new(columns.last);
         for span in &self.spans {
             cancel.step()?;
             covered.cover(span.b, span.c);
@@ -148,11 +148,11 @@ impl Spans {
 
 /// Union-find structure over ranks, in which each covered rank points to a later one. A rank is
 /// covered at most once, so all calls together take almost linear time.
-pub(super) struct Covered {
+pub(super) struct CoveredRanks {
     next: Vec<u32>,
 }
 
-impl Covered {
+impl CoveredRanks {
     pub(super) fn new(last: u32) -> Self {
         Self { next: (0..=last.saturating_add(1)).collect() }
     }

@@ -24,8 +24,8 @@
 //! there and a value inserted there need not be present together. The next stretch to be processed
 //! is always the one that begins at the least remaining `b`, so `s` never decreases: once a value
 //! satisfies `a <= s`, it always does. The values of a stretch are contiguous when sorted by `b`,
-//! so a range-maximum query ([`Greatest`]) finds the candidate with the greatest `d`. A stretch
-//! ends at the first gap that no interval covers ([`Counts`]).
+//! so a range-maximum query ([`RangeMaxTree`]) finds the candidate with the greatest `d`. A stretch
+//! ends at the first gap that no interval covers ([`CoverageTree`]).
 //!
 //! *Evidence.* If a stretch has no candidate, take a chain of its values whose intervals cover it.
 //! This chain has no candidate either. Any contiguous part of the chain that has no candidate for
@@ -38,7 +38,7 @@ use super::{
     columns::{Columns, NEVER, NONE},
     finding::{Finding, Points},
     spans::{Span, Spans, chain},
-    tree::{Counts, Greatest},
+    tree::{CoverageTree, RangeMaxTree},
 };
 use crate::UnknownReason;
 use crate::order::Arrange;
@@ -88,8 +88,8 @@ struct Stretches<'a> {
     gaps: Vec<(u32, u32)>,
     /// The rank before each gap.
     ranks: Vec<u32>,
-    covered: Counts,
-    candidates: Greatest,
+    covered: CoverageTree,
+    candidates: RangeMaxTree,
     /// `a << 32 | span`, ascending. The entries before `next_candidate` became candidates.
     by_call: Vec<u64>,
     next_candidate: usize,
@@ -98,7 +98,8 @@ struct Stretches<'a> {
 
 impl<'a> Stretches<'a> {
     fn new(spans: &'a [Span], cancel: &mut Cancellation<'_>) -> Result<Self, UnknownReason> {
-        // Rank, whether it is a `b`, and span.
+        // Each endpoint packs its rank and a flag that marks a `b`, and is paired with its span
+        // index.
         let mut endpoints: Vec<(u64, u32)> = Vec::with_capacity(spans.len().saturating_mul(2));
         let mut by_call: Vec<u64> = Vec::with_capacity(spans.len());
         for (span, index) in spans.iter().zip(0_u32..) {
@@ -136,8 +137,8 @@ impl<'a> Stretches<'a> {
             spans,
             gaps,
             ranks,
-            covered: Counts::new(&counts),
-            candidates: Greatest::new(spans.len()),
+            covered: CoverageTree::new(&counts),
+            candidates: RangeMaxTree::new(spans.len()),
             by_call,
             next_candidate: 0,
             is_settled: vec![false; spans.len()],
@@ -150,8 +151,8 @@ impl<'a> Stretches<'a> {
         order: &mut Points,
         cancel: &mut Cancellation<'_>,
     ) -> Result<Option<Finding>, UnknownReason> {
-        // Bottom values that are still present: the end of their stretch (gap and rank), and the
-        // take.
+        // The bottom values that are still on the stack, as (gap at the end of the stretch, rank at
+        // that end, row of the removal).
         let mut open: Vec<(u32, u32, u32)> = Vec::new();
         let mut sequence = 0_u32;
         let mut first = 0;

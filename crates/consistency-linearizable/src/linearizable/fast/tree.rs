@@ -7,7 +7,7 @@ use alloc::{vec, vec::Vec};
 ///
 /// Updates are not pushed down: a node's `least` is the minimum of its subtree, ignoring the
 /// `lowered` values of its ancestors.
-pub(super) struct Counts {
+pub(super) struct CoverageTree {
     /// A power of two, and the index of the first leaf.
     size: usize,
     least: Vec<u32>,
@@ -15,7 +15,7 @@ pub(super) struct Counts {
     lowered: Vec<u32>,
 }
 
-impl Counts {
+impl CoverageTree {
     pub(super) fn new(counts: &[u32]) -> Self {
         let size = counts.len().next_power_of_two().max(2);
         let mut least = vec![u32::MAX; size.saturating_mul(2)];
@@ -121,13 +121,13 @@ impl Counts {
 }
 
 /// Range-maximum queries over optional scores, in O(log n).
-pub(super) struct Greatest {
+pub(super) struct RangeMaxTree {
     size: usize,
     /// `score << 32 | index + 1`, or zero if the index has no score.
     best: Vec<u64>,
 }
 
-impl Greatest {
+impl RangeMaxTree {
     pub(super) fn new(len: usize) -> Self {
         let size = len.next_power_of_two().max(2);
         Self { size, best: vec![0; size.saturating_mul(2)] }
@@ -201,7 +201,7 @@ mod tests {
         let mut random_below = rng();
         for len in [1, 2, 3, 5, 8, 33, 64] {
             let mut counts: Vec<u32> = (0..len).map(|_| random_below(6) as u32).collect();
-            let mut tree = Counts::new(&counts);
+            let mut tree = CoverageTree::new(&counts);
             for _ in 0..400 {
                 let start = random_below(len);
                 let end = start + random_below(len - start + 1);
@@ -221,7 +221,7 @@ mod tests {
         let mut random_below = rng();
         for len in [1, 2, 5, 16, 33] {
             let mut scores: Vec<Option<u32>> = vec![None; len];
-            let mut tree = Greatest::new(len);
+            let mut tree = RangeMaxTree::new(len);
             for _ in 0..400 {
                 let index = random_below(len);
                 if random_below(3) == 0 {

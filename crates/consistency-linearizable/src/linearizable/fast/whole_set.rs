@@ -38,7 +38,7 @@ struct Read {
 }
 
 struct SetHistory {
-    /// The add of each value.
+    /// The add operation for each value ID.
     adds: Vec<Option<Item>>,
     /// Sorted by length, so that each read contains those before it.
     reads: Vec<Read>,

@@ -25,7 +25,7 @@ const WIDTH: usize = 16;
 const WIDENING: usize = 4;
 /// Levels between two checkpoints. Each retry backtracks twice as far as the previous one.
 const STRIDE: usize = 24;
-const SAVED_MAX: usize = 16;
+const CHECKPOINTS_MAX: usize = 16;
 /// The maximum number of candidate indeterminate updates per prefix. The oldest is dropped first.
 const SPARE_MAX: usize = 48;
 
@@ -37,7 +37,8 @@ const READ_GAIN: i64 = 256;
 const NEAREST_COST: i64 = 32;
 const URGENT_COST: i64 = 32;
 const UNITS_MAX: i64 = 64;
-/// Cost per level by which an update is placed before its rank.
+/// Cost per level by which an update is placed before its *rank*, the level at which real time
+/// suggests that it took effect.
 const DISORDER_COST: i64 = 8;
 /// Cost per level by which a pending read is overdue. It is due [`READ_DUE`] levels before its
 /// rank.
@@ -71,7 +72,8 @@ struct Prefix {
     optional_sum: i64,
     /// The cost without the distances to reads.
     cost: i64,
-    /// Identifies the set of placed operations. A collision only loses a prefix.
+    /// Identifies the set of placed operations. A hash collision merely discards a candidate
+    /// prefix.
     hash: u64,
     /// The index of the prefix's last update in the trail.
     last: usize,
@@ -94,9 +96,10 @@ struct Checkpoint {
 }
 
 pub(super) enum Progress {
-    /// Indices of items.
+    /// A linearization, as item indices.
     Order(Vec<usize>),
-    /// No prefix could be extended. These required operations may have stopped the best one.
+    /// No prefix could be extended. Holds the completed operations that may have blocked the best
+    /// prefix.
     Stuck(Vec<usize>),
 }
 
@@ -202,7 +205,7 @@ impl<'a> Beam<'a> {
             self.retries = 0;
         }
         if self.level.is_multiple_of(STRIDE) {
-            if self.saved.len() == SAVED_MAX {
+            if self.saved.len() == CHECKPOINTS_MAX {
                 self.saved.pop_front();
             }
             let (level, prefixes) = (self.level, self.prefixes.clone());
@@ -305,7 +308,8 @@ impl<'a> Beam<'a> {
 }
 
 impl Prefix {
-    /// The prefix without an update. `placed` is called with each of its reads.
+    /// Creates the initial prefix, which has no updates. Calls `placed` for each read that matches
+    /// the initial state.
     fn empty(increments: &Increments, placed: &mut dyn FnMut(usize)) -> Self {
         let mut prefix = Self {
             vector: vec![0; increments.entries_count],

@@ -35,7 +35,7 @@ pub(super) struct Item {
 
 #[derive(Debug)]
 pub(super) struct Increments {
-    /// The required operations, then the indeterminate updates, each sorted by call.
+    /// The *required* (completed) operations, then the indeterminate updates, each sorted by call.
     pub(super) items: Vec<Item>,
     pub(super) required_count: usize,
     pub(super) entries_count: usize,
@@ -49,7 +49,7 @@ pub(super) struct Increments {
     pub(super) ceilings: Vec<Ceiling>,
 }
 
-/// Upper bounds for a prefix of the order.
+/// Upper bounds on the counter that a prefix of the linearization must respect.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ceiling {
     pub(super) entry: i64,
