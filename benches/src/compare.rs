@@ -80,9 +80,9 @@ pub struct Comparison {
     pub peer_value: Option<f64>,
     /// The competitor's minimum and maximum.
     pub peer_range: Option<[f64; 2]>,
-    /// Ours divided by the competitor's: the median over the rounds.
+    /// The median of the per-round ratios of our rate to the competitor's.
     pub ratio: Option<f64>,
-    /// The smallest and largest ratio of a round.
+    /// The minimum and maximum per-round ratio.
     pub ratio_range: Option<[f64; 2]>,
     /// The project's target for the ratio, if any.
     pub bar: Option<f64>,
@@ -136,7 +136,7 @@ impl Comparison {
     }
 }
 
-/// The ratios of the rounds, ours over the competitor's.
+/// Returns the spread of the per-round ratios of our rate to the competitor's.
 fn ratio(ours: &Rate, peer: &Rate) -> Option<Spread> {
     let rounds = ours.samples.iter().zip(&peer.samples);
     let ratios: Vec<f64> = rounds.map(|(a, b)| a.rate() / b.rate()).collect();

@@ -21,7 +21,7 @@ use client::Client;
 /// The size of a value.
 pub const VALUE_BYTES: usize = 256;
 const KEYS: u64 = 100_000;
-/// The number of distinct keys that gets read.
+/// The number of distinct keys that the `Get` workload reads.
 const HOT_KEYS: u64 = 64;
 
 /// The operation that the clients perform.

@@ -118,7 +118,7 @@ fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
 
     let mut command = workspace.cargo(&["run", "--profile", profile, "--package", "benches"]);
     match name {
-        // The competing libraries are in every build.
+        // Its competing libraries are always built, so it needs no feature.
         "merge" => &mut command,
         "crdt" => command.args(["--features", "crdt"]),
         // minerva declares a newer minimum Rust version than it needs.

@@ -72,13 +72,13 @@ pub(crate) struct Args {
     list: bool,
 }
 
-/// Three times the longest step on two slow cores.
+/// The default step timeout: three times the duration of the longest step on two slow cores.
 const MINUTES_MAX: u32 = 45;
 /// The interval between kills of a timed-out step's processes. The step may start further commands.
-const STOP_PAUSE: Duration = Duration::from_millis(500);
+const KILL_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of kills before giving up. An orphaned process cannot be found, and may keep a step's
 /// output pipe open.
-const STOPS_MAX: u32 = 240;
+const KILLS_MAX: u32 = 240;
 
 struct Step {
     name: &'static str,
@@ -103,7 +103,7 @@ const DOCTESTS: Step = step("doctests", "every documented example runs", cargo::
 const EXAMPLES: Step = step("examples", "every example program runs", examples::step);
 
 /// The default steps of `cargo xtask ci`.
-const FIRST: &[Group] = &[
+const DEFAULT_STEPS: &[Group] = &[
     &[
         FORMAT,
         step("layers", "each crate depends on lower layers only", layers::step),
@@ -113,22 +113,22 @@ const FIRST: &[Group] = &[
     ],
     &[COMPILE],
     &[TESTS],
-    &[step("seeds", "every protocol holds in a short campaign", campaigns::short), CLIPPY],
+    &[step("seeds", "every protocol passes a short campaign", campaigns::short), CLIPPY],
 ];
 
 /// The steps that `--all` adds.
-const REST: &[Group] = &[
+const EXTENDED_STEPS: &[Group] = &[
     &[
         DOCTESTS,
         EXAMPLES,
         step("benches", "the tests of the benchmarks pass", cargo::benches),
         step("baseline", "clocks passes its tests without SIMD", cargo::baseline),
         step("clippy-rest", "no warnings in tests or without features", cargo::clippy_rest),
-        step("docs", "the documentation builds, no warning", cargo::docs),
+        step("docs", "the documentation builds without warnings", cargo::docs),
         step("dist", "the binaries in the release archive run", dist::step),
     ],
     &[
-        step("long-tests", "campaigns and exhaustive cases hold", cargo::long_tests),
+        step("long-tests", "campaigns and exhaustive tests pass", cargo::long_tests),
         step("processes", "real servers, clients and browsers work", processes::concord_step),
         step("picked-alone", "each crate builds standalone", standalone::step),
         step("no-std", "the no_std crates compile without std", no_std::step),
@@ -208,7 +208,9 @@ fn member(workspace: &Workspace, name: &str) -> Result<String, String> {
 
 fn list() -> Table {
     let mut table = Table::new(&["step", "runs with", "requires"]);
-    for (groups, option) in [(FIRST, "ci"), (REST, "ci --all"), (PLATFORMS, "ci --platforms")] {
+    for (groups, option) in
+        [(DEFAULT_STEPS, "ci"), (EXTENDED_STEPS, "ci --all"), (PLATFORMS, "ci --platforms")]
+    {
         for step in groups.iter().copied().flatten() {
             table.row([step.name, option, step.requires]);
         }
@@ -230,7 +232,7 @@ fn run_group(
         let start = |step: &'static Step| {
             let sender = sender.clone();
             // The receiver outlives the scope, so sending cannot fail.
-            scope.spawn(move || drop(sender.send(timed(step, workspace))))
+            scope.spawn(move || drop(sender.send(run_timed(step, workspace))))
         };
         let threads: Vec<_> = group.iter().copied().map(start).collect();
         // The loop below then ends when the last step finishes.
@@ -243,7 +245,7 @@ fn run_group(
             let is_overdue = stops > 0;
             let left = deadline.saturating_duration_since(Instant::now());
             report::status(&format!("running {}", running.join(", ")));
-            let received = finished.recv_timeout(if is_overdue { STOP_PAUSE } else { left });
+            let received = finished.recv_timeout(if is_overdue { KILL_INTERVAL } else { left });
             report::status("");
 
             match received {
@@ -260,7 +262,9 @@ fn run_group(
                 Err(RecvTimeoutError::Timeout) => {
                     stops += 1;
                     let stopped = stop().and_then(|()| {
-                        (stops < STOPS_MAX).then_some(()).ok_or("its output stays open".to_owned())
+                        (stops < KILLS_MAX)
+                            .then_some(())
+                            .ok_or("its output pipe is still open".to_owned())
                     });
                     if let Err(error) = stopped {
                         // The scope would wait for the step forever.
@@ -281,7 +285,7 @@ fn run_group(
     })
 }
 
-fn timed(step: &Step, workspace: &Workspace) -> Outcome {
+fn run_timed(step: &Step, workspace: &Workspace) -> Outcome {
     let start = Instant::now();
     let findings = (step.run)(workspace);
     Outcome { name: step.name, elapsed: start.elapsed(), findings }
@@ -292,15 +296,15 @@ fn selected_groups(args: &Args) -> Result<Vec<Vec<&'static Step>>, String> {
     let lists: &[&[Group]] = if args.package.is_some() {
         &[PACKAGE]
     } else if args.rest {
-        &[REST]
+        &[EXTENDED_STEPS]
     } else if args.platforms {
         &[PLATFORMS]
     } else if args.all {
-        &[FIRST, REST]
+        &[DEFAULT_STEPS, EXTENDED_STEPS]
     } else if !args.only.is_empty() {
-        &[FIRST, REST, PLATFORMS]
+        &[DEFAULT_STEPS, EXTENDED_STEPS, PLATFORMS]
     } else {
-        &[FIRST]
+        &[DEFAULT_STEPS]
     };
     let groups = lists.concat();
 

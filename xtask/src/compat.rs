@@ -20,8 +20,8 @@ use crate::TaskResult;
 use crate::mirror::{self, Files, mirror};
 use crate::table::Table;
 use crate::workspace::Workspace;
-use amendments::{AMENDMENTS, amended};
-use earlier::{Earlier, Member};
+use amendments::{AMENDMENTS, apply_amendments};
+use earlier::{EarlierWorkspace, Member};
 use exceptions::{Exception, exceptions, reconcile};
 use programs::Tree;
 
@@ -60,7 +60,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     }
 
     let scratch = workspace.scratch().join("compat");
-    let earlier = Earlier::check_out(&workspace, &args.revision, &scratch)?;
+    let earlier = EarlierWorkspace::check_out(&workspace, &args.revision, &scratch)?;
     let members = selected(&earlier, &args.package)?;
     let tree = Tree { root: scratch.join("tree"), target: scratch.join("target") };
     mirror(&tree.root, &files(&workspace, &earlier)?)?;
@@ -108,7 +108,10 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     Ok(failures == 0)
 }
 
-fn selected<'a>(earlier: &'a Earlier, names: &[String]) -> Result<Vec<&'a Member>, String> {
+fn selected<'a>(
+    earlier: &'a EarlierWorkspace,
+    names: &[String],
+) -> Result<Vec<&'a Member>, String> {
     let members = &earlier.members;
     if let Some(name) = names.iter().find(|name| members.iter().all(|member| member.name != **name))
     {
@@ -121,7 +124,7 @@ fn selected<'a>(earlier: &'a Earlier, names: &[String]) -> Result<Vec<&'a Member
 }
 
 /// The current files, with the tests, examples and pages of the earlier commit.
-fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
+fn files(workspace: &Workspace, earlier: &EarlierWorkspace) -> Result<Files, String> {
     let is_first_release = earlier.commit.starts_with(FIRST_RELEASE);
     let amendments = if is_first_release { AMENDMENTS } else { &[] };
     let mut files = mirror::files(workspace)?;
@@ -143,7 +146,7 @@ fn files(workspace: &Workspace, earlier: &Earlier) -> Result<Files, String> {
         for file in earlier.files.iter().filter(|file| is_program(file, &dir)) {
             let bytes = fs::read(earlier.root.join(file));
             let bytes = bytes.map_err(|error| format!("{file}: {error}"))?;
-            files.insert(file.clone(), amended(file, bytes, amendments)?);
+            files.insert(file.clone(), apply_amendments(file, bytes, amendments)?);
         }
 
         // The manifest also lists test binaries with `test = false`, which an earlier commit may

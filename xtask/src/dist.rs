@@ -3,7 +3,8 @@
 //!
 //! 1. `concord` is the binary that `cargo build --release` makes.
 //! 2. `concord-server` is built by a separate Cargo invocation, because Cargo unifies features and
-//!    `concord` enables `weaken`. `cargo tree` confirms that the server does not have that feature.
+//!    `concord` enables bug injection (the `weaken` feature). `cargo tree` confirms that the server
+//!    does not have that feature.
 //! 3. `LICENSES.txt` holds the licence of every crate that is linked into them.
 //! 4. The archive is unpacked again, and both binaries are run in an empty environment.
 
@@ -23,7 +24,7 @@ use crate::workspace::{Workspace, write};
 const SERVER: &str = "concord-server";
 
 /// The default members that enable `weaken`.
-const WEAKENING: [&str; 5] =
+const BUG_INJECTION_CRATES: [&str; 5] =
     ["concord", "concord-harness", "concord-models", "concord-testbed", "explorer"];
 
 /// `cargo xtask dist`.
@@ -87,10 +88,11 @@ fn archive(workspace: &Workspace) -> Result<PathBuf, String> {
 
 /// Builds the server in the target directory of `concord`, which lets it reuse third-party crates.
 pub(crate) fn build_server(workspace: &Workspace) -> Result<PathBuf, String> {
-    // Only the server's dependencies are compiled. Selecting the other default members gives those
-    // the features that they have in `concord`; otherwise all would be compiled again.
+    // Only the server's dependencies are compiled. Selecting the other default members gives these
+    // dependencies the same features as in `concord`, so that they are not compiled again.
     let others = workspace.packages.iter().filter(|package| workspace.is_default_member(package));
-    let others = others.map(|package| &*package.name).filter(|name| !WEAKENING.contains(name));
+    let others =
+        others.map(|package| &*package.name).filter(|name| !BUG_INJECTION_CRATES.contains(name));
     let packages: Vec<String> =
         others.chain([SERVER]).map(|it| format!("--package={it}")).collect();
 
@@ -152,7 +154,7 @@ fn smoke_test(archive: &Path, dir: &Path, name: &str) -> Result<(), String> {
         command.args(arguments).env_clear();
         let printed = shell::check(command)?;
         if !printed.contains(expected) {
-            return Err(format!("{binary} of the archive printed:\n{printed}"));
+            return Err(format!("{binary} from the archive printed:\n{printed}"));
         }
     }
     Ok(())
@@ -164,7 +166,7 @@ fn host() -> Result<String, String> {
     command.arg("-vV");
     let (_, text) = shell::stdout(command)?;
     let host = text.lines().find_map(|line| line.strip_prefix("host: "));
-    host.map(str::to_owned).ok_or_else(|| "rustc -vV names no host".to_owned())
+    host.map(str::to_owned).ok_or_else(|| "rustc -vV did not print a host".to_owned())
 }
 
 fn size(file: &Path) -> Result<u64, String> {

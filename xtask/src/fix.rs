@@ -10,7 +10,7 @@ pub(crate) struct Args {}
 
 pub(crate) fn run(_: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
-    eprintln!("Changing files: clippy's suggestions first, then the format. Look at `git diff`.");
+    eprintln!("Applying clippy's suggestions, then formatting. Review with `git diff`.");
     let mut clippy = workspace.cargo(&["clippy", "--fix", "--allow-dirty", "--allow-staged"]);
     clippy.args(["--workspace", "--all-targets"]);
     let applied = shell::show(clippy)?;

@@ -45,7 +45,7 @@ pub(crate) struct Args {
 pub(crate) fn run(args: &Args) -> TaskResult {
     let workspace = Workspace::load()?;
     let test = if args.operators { OPERATORS } else { FAULTS };
-    eprintln!("     the release binaries ...");
+    eprintln!("     building the release binaries ...");
     let binaries = ReleaseBinaries::build(&workspace)?;
 
     // Build first, because the namespace has no network.
@@ -73,7 +73,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 fn in_namespaces(command: Command) -> Command {
     let mut probe = Command::new("unshare");
     probe.args(UNSHARE_ARGS).args(["sh", "true"]);
-    if !shell::works(probe) {
+    if !shell::succeeds(probe) {
         println!("unshare is unavailable: full disks will not be tested");
         return command;
     }

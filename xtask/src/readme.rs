@@ -38,7 +38,7 @@ pub(crate) fn differs_from_cap(readme: &str, printed: &str) -> Vec<String> {
         return vec![format!("{CAP_PAGE} shows no table of `concord cap`")];
     }
     let absent = lines.into_iter().filter(|line| !printed.lines().any(|real| real == *line));
-    absent.map(|line| format!("{CAP_PAGE} shows, and `concord cap` does not: {line}")).collect()
+    absent.map(|line| format!("{CAP_PAGE} has a line that `concord cap` omits: {line}")).collect()
 }
 
 /// Reports the first quoted line that differs from the output of `concord explore` for Raft.

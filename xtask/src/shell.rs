@@ -57,7 +57,7 @@ pub(crate) fn low_priority(command: Command) -> Command {
     let mut nice = Command::new("nice");
     nice.arg("true");
     // The `nice` of Git for Windows would rewrite arguments that look like paths.
-    if !cfg!(unix) || !works(nice) {
+    if !cfg!(unix) || !succeeds(nice) {
         return command;
     }
 
@@ -180,11 +180,12 @@ pub(crate) fn stdout(mut command: Command) -> Result<(ExitStatus, String), Strin
 }
 
 /// Whether `command` starts and succeeds. Used to detect installed tools.
-pub(crate) fn works(command: Command) -> bool {
+pub(crate) fn succeeds(command: Command) -> bool {
     run(command, None).is_ok_and(|run| run.succeeded())
 }
 
-/// The last `lines_max` lines of `text`, after the earlier lines that name a failed test.
+/// Returns the last `lines_max` lines of `text`, preceded by any earlier lines that name a failed
+/// test.
 pub(crate) fn tail(text: &str, lines_max: usize) -> String {
     let lines: Vec<&str> = text.lines().collect();
     let skipped = lines.len().saturating_sub(lines_max);
@@ -192,7 +193,7 @@ pub(crate) fn tail(text: &str, lines_max: usize) -> String {
     if skipped > 0 {
         let failed = lines[..skipped].iter().filter(|line| line.ends_with(" ... FAILED"));
         let failed: String = failed.take(lines_max).flat_map(|line| [line, "\n"]).collect();
-        tail.insert_str(0, &format!("{failed}({skipped} lines before)\n"));
+        tail.insert_str(0, &format!("{failed}({skipped} lines omitted)\n"));
     }
     tail
 }
@@ -204,13 +205,13 @@ mod tests {
     #[test]
     fn tail_reports_omitted_line_count() {
         assert_eq!(tail("a\nb\nc", 3), "a\nb\nc");
-        assert_eq!(tail("a\nb\nc", 1), "(2 lines before)\nc");
+        assert_eq!(tail("a\nb\nc", 1), "(2 lines omitted)\nc");
     }
 
     #[test]
     fn tail_keeps_names_of_failed_tests() {
         let output = "test a ... FAILED\ntest b ... ok\nend";
-        assert_eq!(tail(output, 1), "test a ... FAILED\n(2 lines before)\nend");
+        assert_eq!(tail(output, 1), "test a ... FAILED\n(2 lines omitted)\nend");
     }
 
     #[test]
@@ -221,7 +222,7 @@ mod tests {
         let wrapped = low_priority(command);
         assert!(super::line(&wrapped).ends_with("--print sysroot"), "{line}");
         assert_eq!(wrapped.get_envs().count(), 2);
-        assert!(works(wrapped));
+        assert!(succeeds(wrapped));
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub(crate) fn list(root: &Path) -> Result<Vec<String>, String> {
 pub(crate) fn has_git(root: &Path) -> bool {
     let mut version = Command::new("git");
     version.arg("--version");
-    root.join(".git").exists() && shell::works(version)
+    root.join(".git").exists() && shell::succeeds(version)
 }
 
 fn from_git(root: &Path) -> Result<BTreeSet<String>, String> {
@@ -65,8 +65,8 @@ fn from_disk(root: &Path) -> Result<BTreeSet<String>, String> {
     Ok(files)
 }
 
-/// The part of the `.gitignore` syntax that this repository uses: the name of an entry in the same
-/// directory, which may begin with `*`.
+/// Matches a file name against a `.gitignore` pattern. Supports only the syntax that this
+/// repository uses: the name of an entry in the same directory, which may begin with `*`.
 fn matches(pattern: &str, name: &str) -> bool {
     let pattern = pattern.trim_matches('/');
     pattern.strip_prefix('*').map_or(pattern == name, |suffix| name.ends_with(suffix))

@@ -20,12 +20,14 @@ struct Command {
     #[arg(long, value_name = "NAME")]
     only: Option<String>,
     /// Timeout of each measurement, in seconds of wall-clock time
-    #[arg(long, value_name = "SECONDS", default_value_t = 20)]
-    patience: u64,
-    #[arg(long, hide = true, requires = "by")]
-    one: Option<String>,
-    #[arg(long, hide = true)]
-    by: Option<String>,
+    #[arg(long = "patience", value_name = "SECONDS", default_value_t = 20)]
+    timeout_s: u64,
+    /// Internal: the case that this child process measures
+    #[arg(long = "one", hide = true, requires = "child_contender")]
+    child_case: Option<String>,
+    /// Internal: the library that this child process measures
+    #[arg(long = "by", hide = true)]
+    child_contender: Option<String>,
 }
 
 const METHOD: &str = "\
@@ -44,17 +46,17 @@ Caveats
 
 fn main() -> ExitCode {
     let command = Command::parse();
-    if let (Some(work), Some(contender)) = (&command.one, &command.by) {
-        return ended(run_child(work, contender));
+    if let (Some(case), Some(contender)) = (&command.child_case, &command.child_contender) {
+        return ended(run_child(case, contender));
     }
     ended(compare(&command))
 }
 
 /// Runs in the child process, and prints one line of JSON.
-fn run_child(work: &str, contender: &str) -> Result<(), Error> {
-    let done = run(work, contender)?;
+fn run_child(case: &str, contender: &str) -> Result<(), Error> {
+    let result = run(case, contender)?;
     let line =
-        serde_json::to_string(&done).map_err(|error| Error::Output { why: error.to_string() })?;
+        serde_json::to_string(&result).map_err(|error| Error::Output { why: error.to_string() })?;
     println!("{line}");
     Ok(())
 }
@@ -67,8 +69,8 @@ fn compare(command: &Command) -> Result<(), Error> {
         page.prose("\nNO PEER IN THIS BUILD: `cargo xtask bench cap-model` builds it.")?;
     }
 
-    let works = works();
-    let names: Vec<&str> = works.iter().map(|work| work.name).collect();
+    let cases = works();
+    let names: Vec<&str> = cases.iter().map(|case| case.name).collect();
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
         return Err(Error::Refused {
             contender: "the benchmark",
@@ -76,19 +78,19 @@ fn compare(command: &Command) -> Result<(), Error> {
         });
     }
 
-    let timeout = Duration::from_secs(command.patience);
-    for work in &works {
-        let is_named = command.only.as_deref() == Some(work.name);
+    let timeout = Duration::from_secs(command.timeout_s);
+    for case in &cases {
+        let is_named = command.only.as_deref() == Some(case.name);
         let is_skipped = match command.only {
             Some(_) => !is_named,
-            None => options.quick && !work.is_quick,
+            None => options.quick && !case.is_quick,
         };
         if is_skipped {
             continue;
         }
 
-        let results = measure_rounds(work, options.samples(), timeout)?;
-        page.work(work, &results)?;
+        let results = measure_rounds(case, options.samples(), timeout)?;
+        page.work(case, &results)?;
     }
     page.end()
 }
@@ -97,13 +99,13 @@ fn compare(command: &Command) -> Result<(), Error> {
 type Results = (&'static str, Vec<Answer>);
 
 /// Runs each contender once per round. A contender that fails or times out is not run again.
-fn measure_rounds(work: &Work, rounds: usize, timeout: Duration) -> Result<Vec<Results>, Error> {
-    let contenders = work.contenders();
+fn measure_rounds(case: &Work, rounds: usize, timeout: Duration) -> Result<Vec<Results>, Error> {
+    let contenders = case.contenders();
     let mut results: Vec<Results> = contenders.iter().map(|name| (*name, Vec::new())).collect();
     for _ in 0..rounds {
         for (contender, results) in &mut results {
             if results.iter().all(|result| matches!(result, Answer::Done(_))) {
-                results.push(ask(work.name, contender, timeout)?);
+                results.push(ask(case.name, contender, timeout)?);
             }
         }
     }

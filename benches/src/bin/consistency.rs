@@ -26,12 +26,14 @@ struct Command {
     #[arg(long, value_name = "DIR")]
     histories: Option<PathBuf>,
     /// Timeout of each measurement, in seconds of wall-clock time
-    #[arg(long, value_name = "SECONDS", default_value_t = 60)]
-    patience: u64,
-    #[arg(long, hide = true, requires = "by")]
-    one: Option<String>,
-    #[arg(long, hide = true)]
-    by: Option<String>,
+    #[arg(long = "patience", value_name = "SECONDS", default_value_t = 60)]
+    timeout_s: u64,
+    /// Internal: the case that this child process measures
+    #[arg(long = "one", hide = true, requires = "child_contender")]
+    child_case: Option<String>,
+    /// Internal: the library that this child process measures
+    #[arg(long = "by", hide = true)]
+    child_contender: Option<String>,
     #[arg(long, hide = true)]
     input: Option<PathBuf>,
 }
@@ -50,17 +52,17 @@ Caveats
 
 fn main() -> ExitCode {
     let command = Command::parse();
-    if let (Some(work), Some(contender)) = (&command.one, &command.by) {
-        return ended(run_child(work, contender, &command));
+    if let (Some(case), Some(contender)) = (&command.child_case, &command.child_contender) {
+        return ended(run_child(case, contender, &command));
     }
     ended(compare(&command))
 }
 
 /// Runs in the child process, and prints one line of JSON.
-fn run_child(work: &str, contender: &str, command: &Command) -> Result<(), Error> {
-    let done = run(work, contender, command.input.as_deref())?;
+fn run_child(case: &str, contender: &str, command: &Command) -> Result<(), Error> {
+    let result = run(case, contender, command.input.as_deref())?;
     let line =
-        serde_json::to_string(&done).map_err(|error| Error::Output { why: error.to_string() })?;
+        serde_json::to_string(&result).map_err(|error| Error::Output { why: error.to_string() })?;
     println!("{line}");
     Ok(())
 }
@@ -73,7 +75,7 @@ fn compare(command: &Command) -> Result<(), Error> {
         page.prose("\nNO PEERS IN THIS BUILD: `cargo xtask bench consistency` builds the peers.")?;
     }
 
-    let names: Vec<&str> = works().iter().map(|work| work.name).collect();
+    let names: Vec<&str> = works().iter().map(|case| case.name).collect();
     if let Some(only) = command.only.as_deref().filter(|only| !names.contains(only)) {
         return Err(Error::Refused {
             contender: "the benchmark",
@@ -81,31 +83,31 @@ fn compare(command: &Command) -> Result<(), Error> {
         });
     }
 
-    let timeout = Duration::from_secs(command.patience);
-    for work in works() {
-        let is_named = command.only.as_deref() == Some(work.name);
-        if command.only.is_some() && !is_named || options.quick && !work.is_quick && !is_named {
+    let timeout = Duration::from_secs(command.timeout_s);
+    for case in works() {
+        let is_named = command.only.as_deref() == Some(case.name);
+        if command.only.is_some() && !is_named || options.quick && !case.is_quick && !is_named {
             continue;
         }
-        if work.is_real && command.histories.is_none() {
+        if case.is_real && command.histories.is_none() {
             page.prose(&format!(
                 "\n{}: SKIPPED, the recorded histories are missing (--histories DIR)",
-                work.name
+                case.name
             ))?;
             continue;
         }
 
-        let prepared = work.is_prepared.then(|| prepare(work.name)).transpose()?;
+        let prepared = case.is_prepared.then(|| prepare(case.name)).transpose()?;
         let input = match &prepared {
             Some(file) => Some(file.as_path()),
-            None => command.histories.as_deref().filter(|_| work.is_real),
+            None => command.histories.as_deref().filter(|_| case.is_real),
         };
-        let results = measure_rounds(&work, input, options.samples(), timeout);
+        let results = measure_rounds(&case, input, options.samples(), timeout);
         if let Some(file) = &prepared {
             // A leftover temporary file is harmless.
             drop(std::fs::remove_file(file));
         }
-        page.work(&work, &results?)?;
+        page.work(&case, &results?)?;
     }
     page.end()
 }
@@ -114,16 +116,16 @@ fn compare(command: &Command) -> Result<(), Error> {
 type Results = (&'static str, Vec<Answer>);
 
 fn measure_rounds(
-    work: &Work,
+    case: &Work,
     input: Option<&Path>,
     rounds: usize,
     timeout: Duration,
 ) -> Result<Vec<Results>, Error> {
-    let contenders = work.contenders();
+    let contenders = case.contenders();
     let mut results: Vec<Results> = contenders.iter().map(|name| (*name, Vec::new())).collect();
     for _ in 0..rounds {
         for (contender, results) in &mut results {
-            results.push(ask(work.name, contender, input, timeout)?);
+            results.push(ask(case.name, contender, input, timeout)?);
         }
     }
     Ok(results)

@@ -17,8 +17,8 @@ struct Command {
     #[command(flatten)]
     options: Options,
     /// Disable log compaction in all libraries, so payloads always use fresh memory
-    #[arg(long)]
-    uncut: bool,
+    #[arg(long = "uncut")]
+    no_compaction: bool,
     /// Instead of throughput, measure which partial partitions each library survives, and its
     /// recovery time
     #[arg(long)]
@@ -49,8 +49,8 @@ Caveats
   The 1 KiB rows mostly measure copying the payload.";
 
 fn main() -> ExitCode {
-    let Command { options, uncut, graphs } = Command::parse();
-    ended(if graphs { run_graphs(options) } else { run(options, uncut) })
+    let Command { options, no_compaction, graphs } = Command::parse();
+    ended(if graphs { run_graphs(options) } else { run(options, no_compaction) })
 }
 
 const GRAPHS: &str = "\
@@ -79,7 +79,7 @@ fn run_graphs(options: Options) -> Result<(), Error> {
     Ok(())
 }
 
-fn run(options: Options, uncut: bool) -> Result<(), Error> {
+fn run(options: Options, no_compaction: bool) -> Result<(), Error> {
     let report = Report::new("raft", "commit", "commits/CPU-s", options.json);
     let contenders = contenders();
     report.prose(METHOD)?;
@@ -94,7 +94,7 @@ fn run(options: Options, uncut: bool) -> Result<(), Error> {
         )?;
     }
 
-    for load in Load::all(options.quick, !uncut) {
+    for load in Load::all(options.quick, !no_compaction) {
         let all = contenders.iter().copied();
         let contenders: Vec<_> = all.filter(|it| it.supports(&load)).collect();
         let names: Vec<&str> = contenders.iter().map(|contender| contender.name).collect();

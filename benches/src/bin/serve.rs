@@ -30,8 +30,8 @@ struct Command {
     #[arg(long, value_name = "PORT", default_value_t = 21_000)]
     first_port: u16,
     /// A directory on the disk to measure [default: the directory for temporary files]
-    #[arg(long, value_name = "FOLDER")]
-    folder: Option<PathBuf>,
+    #[arg(long = "folder", value_name = "FOLDER")]
+    data_dir: Option<PathBuf>,
 }
 
 const METHOD: &str = "\
@@ -182,7 +182,7 @@ fn sample(command: &Command, row: &Row, kind: Kind) -> Result<Option<Outcome>, E
         Kind::Etcd => Path::new("etcd"),
         Kind::Redis => Path::new("redis-server"),
     };
-    let parent = command.folder.clone().unwrap_or_else(std::env::temp_dir);
+    let parent = command.data_dir.clone().unwrap_or_else(std::env::temp_dir);
     let dir = parent.join(format!("concord-bench-{}", std::process::id()));
     let output = |error: std::io::Error| Error::Output { why: error.to_string() };
     std::fs::create_dir_all(&dir).map_err(output)?;

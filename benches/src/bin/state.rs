@@ -55,8 +55,8 @@ struct Command {
     #[arg(long, value_name = "PORT", default_value_t = 23_000)]
     first_port: u16,
     /// A directory on the disk to measure [default: the directory for temporary files]
-    #[arg(long, value_name = "FOLDER")]
-    folder: Option<PathBuf>,
+    #[arg(long = "folder", value_name = "FOLDER")]
+    data_dir: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Eq, PartialEq, ValueEnum)]
@@ -137,7 +137,7 @@ impl Command {
         &self,
         measure: impl FnOnce(&Place) -> Result<Vec<Figure>, Error>,
     ) -> Result<(), Error> {
-        let parent = self.folder.clone().unwrap_or_else(std::env::temp_dir);
+        let parent = self.data_dir.clone().unwrap_or_else(std::env::temp_dir);
         let directory = parent.join(format!("concord-bench-{}", std::process::id()));
         let location = Place { directory, first_port: self.first_port };
         let output =

@@ -47,7 +47,7 @@ fn heterogeneous(count: usize) -> Vec<Node> {
     nodes.collect()
 }
 
-/// The system of a case. Half of its operations are reads.
+/// Returns the quorum system of a benchmark case. The read fraction is 0.5.
 pub(super) fn system(work: &str) -> Option<System> {
     let uniform = |count| System::Majority(vec![node(1.0, 1.0, 1); count]);
     Some(match work {
@@ -65,22 +65,22 @@ pub(super) fn system(work: &str) -> Option<System> {
     })
 }
 
-/// The paper's six nodes: every second one is half as fast, and reads are ten times cheaper than
-/// writes.
+/// The six nodes of the Quoracle tutorial: every second node is half as fast, and reads are ten
+/// times cheaper than writes.
 fn six_nodes() -> Vec<Node> {
     let writes = [1_000.0, 500.0].into_iter().cycle();
     let nodes = writes.zip(1..=6);
     nodes.map(|(write, latency_s)| node(10.0 * write, write, latency_s)).collect()
 }
 
-/// The published five nodes.
+/// The five-node case study of the Quoracle paper.
 fn five_nodes() -> Vec<Node> {
     let writes = [2_000.0, 1_000.0].into_iter().cycle();
     let nodes = writes.zip([1, 1, 3, 4, 5]);
     nodes.map(|(write, latency_s)| node(2.0 * write, write, latency_s)).collect()
 }
 
-/// The published mix of nine read fractions.
+/// The nine weighted read fractions of that case study.
 fn read_mix() -> Vec<(f64, f64)> {
     let weights = [10.0, 20.0, 100.0, 100.0, 100.0, 60.0, 30.0, 30.0, 20.0];
     let fractions = (1..=9).rev().map(|tenths| f64::from(tenths) / 10.0);

@@ -82,7 +82,7 @@ fn best_load(params: &Search) -> Result<f64, Error> {
     let outcome = outcome.map_err(|error| failed(&error))?;
     match outcome.best() {
         Some(best) if outcome.is_complete && outcome.unsolved == 0 => Ok(best.optimum.metrics.load),
-        _ => Err(failed(&"no complete search")),
+        _ => Err(failed(&"the search did not complete")),
     }
 }
 

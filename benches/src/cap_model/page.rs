@@ -215,9 +215,9 @@ impl Bar {
         (!parts.is_empty()).then(|| parts.join(", "))
     }
 
-    /// `peer` says whether a competitor ran, and gives its CPU time divided by ours if it finished.
-    /// A competitor that timed out is slower by an unknown factor, which only meets a target ratio
-    /// of 1.
+    /// `peer` is `None` if no competitor ran, `Some(None)` if it did not finish, and otherwise its
+    /// CPU time divided by ours. A competitor that timed out is slower by an unknown factor, which
+    /// only meets a target ratio of 1.
     fn is_met(&self, ms: Option<f64>, peer: Option<Option<f64>>) -> Option<bool> {
         let Some(ms) = ms else {
             return Some(false);

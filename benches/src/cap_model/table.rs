@@ -85,13 +85,13 @@ pub const fn works() -> [Work; 29] {
         load("majority-13", "any 7 of 13: 1,716 quorums", speedup(5.0)),
         slow(load("majority-15", "any 8 of 15: 6,435 quorums", speedup(50.0))),
         slow(load("majority-17", "any 9 of 17: 24,310 quorums", NONE)),
-        load("unlike-9", "any 5 of 9 of different capacities", speedup(1.0)),
-        slow(load("unlike-13", "any 7 of 13 of different capacities", speedup(5.0))),
+        load("unlike-9", "any 5 of 9 nodes with different capacities", speedup(1.0)),
+        slow(load("unlike-13", "any 7 of 13 nodes with different capacities", speedup(5.0))),
         slow(load("majority-51", "any 26 of 51: 2.5e14 quorums", within(50.0))),
-        slow(load("grid-10x10", "rows are read, 10^10 sets are written", within(50.0))),
+        slow(load("grid-10x10", "rows as read quorums, 10^10 write quorums", within(50.0))),
         slow(load(
             "search-6",
-            "search: 6 nodes, tolerating a failure, within a latency and a network load",
+            "search: 6 nodes, tolerating a failure, with limits on latency and network load",
             within(500.0),
         )),
         slow(load(
@@ -99,8 +99,16 @@ pub const fn works() -> [Work; 29] {
             "search: 5 nodes, 9 read fractions, resilient to a failure",
             within(100.0),
         )),
-        slow(load("search-5-all", "search: the same, resilient or not", within(100.0))),
-        slow(load("search-5-failure", "search: the same, tolerating a failure", within(100.0))),
+        slow(load(
+            "search-5-all",
+            "search: 5 nodes, 9 read fractions, no resilience required",
+            within(100.0),
+        )),
+        slow(load(
+            "search-5-failure",
+            "search: like search-5, with quorums that tolerate a failure",
+            within(100.0),
+        )),
         slow(load(
             "search-7",
             "search: 7 nodes, 1 read fraction, resilient to a failure",
@@ -108,7 +116,7 @@ pub const fn works() -> [Work; 29] {
         )),
         slow(without_peer(load(
             "search-7-mix",
-            "search: 7 nodes, 9 read fractions, resilient to a failure, the best only",
+            "search: 7 nodes, 9 read fractions, resilient to a failure, best system only",
             COMPLETES,
         ))),
         exact("exact-lnkd-ssd-3-1-1", within(10.0)),
@@ -126,7 +134,7 @@ pub const fn works() -> [Work; 29] {
         staleness(load("sampler-1", "1,000,000 trials: LNKD-DISK, N=3, R=W=1", within(120.0))),
         staleness(load(
             "sampler-6",
-            "1,000,000 trials: all six pairs of R and W that can be stale or not, from one pass",
+            "1,000,000 trials: six pairs of R and W, computed in one pass",
             within(250.0),
         )),
     ]

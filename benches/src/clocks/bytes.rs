@@ -45,8 +45,8 @@ pub fn rows(n: usize) -> Result<Vec<Row>, Error> {
     check(&base, &clock, &full, &delta)?;
 
     let with_target = |row: Row, bar| if n == 64 { row.with_bar(bar) } else { row };
-    let (case, delta_case) = ("bytes, full", "bytes, 4 changed, on what was acknowledged");
-    let standalone_case = "bytes, 4 changed, a delta of its own";
+    let (case, delta_case) = ("bytes, full", "bytes, 4 changed, acknowledged base");
+    let standalone_case = "bytes, 4 changed, standalone delta";
     let frame = frame(&base, &clock)?;
     let fixed = bincode_bytes(&clock, bincode::config::legacy())?;
     let short = bincode_bytes(&clock, bincode::config::standard())?;

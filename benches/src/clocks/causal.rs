@@ -141,7 +141,8 @@ impl Rescan {
     }
 }
 
-/// The arriving messages, and the slots that delivered messages return to for the next batch.
+/// The state of one batch. Delivered messages are put back into `arrivals`, so that the next batch
+/// can reuse them.
 struct Batch<B> {
     buffer: Option<B>,
     arrivals: Vec<Option<Message>>,

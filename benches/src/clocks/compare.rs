@@ -114,8 +114,8 @@ pub fn contenders(n: usize, pair: Pair) -> Vec<Contender> {
     ]
 }
 
-/// The lower bound: copies the left clock over the right. Its result matches only if the copy
-/// happened.
+/// The lower bound: copies the left clock over the right. It passes the result check only if the
+/// copy was really made.
 fn memcpy(pairs: &[[Vec<u64>; 2]]) -> Contender {
     let results: Vec<u64> = pairs
         .iter()

@@ -180,14 +180,14 @@ pub struct Effort {
 }
 
 impl Effort {
-    /// Creates an effort of `rounds` rounds, which are shorter if `quick` is set.
+    /// Creates settings for `rounds` rounds, which are shorter if `quick` is set.
     #[must_use]
     pub const fn new(rounds: usize, quick: bool) -> Self {
         let round_ns = if quick { 1_000_000 } else { 2_000_000 };
         Self { rounds, round_ns }
     }
 
-    /// The effort that the command line requests: 9 rounds by default, 3 with `--quick`.
+    /// Returns the settings for the command-line options: 9 rounds by default, 3 with `--quick`.
     #[must_use]
     pub fn of(options: Options) -> Self {
         let rounds_default = if options.quick { 3 } else { 9 };

@@ -70,7 +70,7 @@ struct Stamper(Hlc, std::sync::Mutex<Hlc>);
 /// Timestamps to receive. About half are ahead of the receiver, whose physical clock is fixed at
 /// zero.
 #[derive(Clone, Debug)]
-struct Received {
+struct RemoteTimestamps {
     /// The offset of each timestamp from `base`.
     offsets: Vec<u64>,
     /// The receiver's clock at the start of the batch.
@@ -79,7 +79,7 @@ struct Received {
     span: u64,
 }
 
-impl Received {
+impl RemoteTimestamps {
     fn new() -> Self {
         let mut random = Random::new(11);
         let mut last = 16;
@@ -104,7 +104,7 @@ pub fn receive() -> Vec<Contender> {
     let ours = Contender::new(
         OURS,
         STAMPS as u64,
-        (Hlc::new(POLICY), Received::new()),
+        (Hlc::new(POLICY), RemoteTimestamps::new()),
         |(hlc, received)| {
             for offset in &received.offsets {
                 let remote = HlcStamp::from_u64(received.base + offset);
@@ -163,7 +163,7 @@ mod peer {
 
     use uhlc::{HLC, HLCBuilder, ID, NTP64, Timestamp};
 
-    use super::{Contender, Received, STAMPS, UHLC, count_increases};
+    use super::{Contender, RemoteTimestamps, STAMPS, UHLC, count_increases};
 
     /// Returns the current value of the clock: the next timestamp minus one.
     fn last(hlc: &HLC) -> u64 {
@@ -192,7 +192,7 @@ mod peer {
         Contender::new(
             UHLC,
             STAMPS as u64,
-            (with_zero_clock(), ID::rand(), Received::new()),
+            (with_zero_clock(), ID::rand(), RemoteTimestamps::new()),
             |(hlc, id, received)| {
                 for offset in &received.offsets {
                     let remote = Timestamp::new(NTP64(received.base + offset), *id);

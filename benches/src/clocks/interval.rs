@@ -36,7 +36,7 @@ trait Library: Sized + 'static {
     fn seed() -> Self::Stamp;
     fn fork(stamp: &mut Self::Stamp) -> Self::Stamp;
     fn event(stamp: &mut Self::Stamp);
-    fn learn(stamp: &mut Self::Stamp, other: &Self::Stamp);
+    fn receive(stamp: &mut Self::Stamp, other: &Self::Stamp);
     fn events(stamp: &Self::Stamp) -> &Self::Events;
     fn join(left: &Self::Events, right: &Self::Events) -> Self::Events;
     fn compare(left: &Self::Events, right: &Self::Events) -> Causality;
@@ -60,7 +60,7 @@ impl Library for Ours {
         let _ = black_box(stamp.event());
     }
 
-    fn learn(stamp: &mut Stamp, other: &Stamp) {
+    fn receive(stamp: &mut Stamp, other: &Stamp) {
         let _ = black_box(stamp.merge(other.peek()));
     }
 
@@ -145,8 +145,8 @@ struct Actor<L: Library> {
     known: BTreeSet<usize>,
 }
 
-/// All actors after 8 random steps each: half are events, half messages. Only one actor in `one_in`
-/// has events.
+/// Returns the actors after a random history with 8 steps per actor. Half of the steps are local
+/// events, and half are messages. Only one in every `one_in` actors records events.
 fn history<L: Library>(actors: usize, one_in: usize, seed: u64) -> Vec<Actor<L>> {
     let mut stamps = vec![L::seed()];
     while stamps.len() < actors {
@@ -172,7 +172,7 @@ fn history<L: Library>(actors: usize, one_in: usize, seed: u64) -> Vec<Actor<L>>
         let mut any = || random.below(actors as u64) as usize;
         let (to, from) = (any(), any());
         let (sent, known) = (all[from].stamp.clone(), all[from].known.clone());
-        L::learn(&mut all[to].stamp, &sent);
+        L::receive(&mut all[to].stamp, &sent);
         all[to].known.extend(known);
     }
     all
@@ -253,7 +253,7 @@ mod peer {
             stamp.event();
         }
 
-        fn learn(stamp: &mut ItcPair, other: &ItcPair) {
+        fn receive(stamp: &mut ItcPair, other: &ItcPair) {
             stamp.sync(&other.timestamp);
         }
 

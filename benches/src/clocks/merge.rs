@@ -138,7 +138,7 @@ impl<C: 'static> State<C> {
     }
 }
 
-/// Each actor with its counter.
+/// Pairs each actor ID with its counter.
 pub(super) fn entries(ids: &[usize], counters: &[u64]) -> impl Iterator<Item = (usize, u64)> {
     ids.iter().copied().zip(counters.iter().copied())
 }
@@ -170,7 +170,8 @@ fn forced_kernel(chain: &Chain, name: &str, kernel: Kernel) -> Contender {
     )
 }
 
-/// Copies the clocks that others merge. Its result matches only if it copied the last one.
+/// The lower bound: copies each clock instead of merging it. It passes the result check only if the
+/// last clock was really copied.
 fn memcpy(chain: &Chain) -> Contender {
     let make = |counters: &[u64]| at_line(|| counters.to_vec(), Vec::as_slice);
     let (end, last) = (chain.end.clone(), chain.merged.last().cloned());

@@ -12,11 +12,11 @@ pub enum On<'a> {
     Us,
     /// The row of one competitor.
     Peer(&'a str),
-    /// The row of the fastest of these.
+    /// The row of the fastest of the listed competitors.
     FastestOf(&'a [&'a str]),
 }
 
-/// The meaning of the `n` of a case.
+/// The input size `n` of a case, with its unit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Size {
     /// The number of entries, all of which an operation visits.

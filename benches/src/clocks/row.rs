@@ -35,7 +35,7 @@ pub struct Row {
     pub bench: &'static str,
     /// The measured operation.
     pub case: String,
-    /// Entries of a clock, or actors.
+    /// The number of clock entries or actors.
     pub n: usize,
     /// Our CPU nanoseconds per operation: the median over the rounds.
     pub ns: Option<f64>,
@@ -47,9 +47,9 @@ pub struct Row {
     pub peer_ns: Option<f64>,
     /// The competitor's minimum and maximum over the rounds.
     pub peer_ns_range: Option<[f64; 2]>,
-    /// `peer_ns / ns`, the median of the ratios of the rounds: above 1 we are faster.
+    /// The median of the per-round ratios `peer_ns / ns`. Above 1, we are faster.
     pub ratio: Option<f64>,
-    /// The smallest and the largest ratio of a round.
+    /// The minimum and maximum per-round ratio.
     pub ratio_range: Option<[f64; 2]>,
     /// The target for this row.
     pub bar: Option<String>,

@@ -15,7 +15,7 @@ pub const OURS: &str = "clocks VersionVector";
 /// Our clone followed by a merge, which is how the competitors join.
 pub const OURS_CLONED: &str = "clocks, clone and merge";
 /// Our join into a reused vector.
-pub const OURS_REUSED: &str = "clocks, join_into a kept one";
+pub const OURS_REUSED: &str = "clocks, join_into a reused vector";
 /// The names of all map-based competitors.
 pub const MAPS: &[&str] = &[
     merge::HASH_MAP,

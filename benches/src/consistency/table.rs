@@ -27,7 +27,7 @@ pub struct Work {
     pub name: &'static str,
     /// A description of the case.
     pub about: &'static str,
-    /// The name of an item of the input.
+    /// The unit in which the input is counted, such as "operation".
     pub item: &'static str,
     /// The project's target.
     pub bar: Bar,
@@ -87,7 +87,7 @@ fn searches() -> Vec<Work> {
             quoted: "quoted: porcupine (Go, 2026-06) 0.34 to 0.40 s",
             ..work(
                 "etcd",
-                "etcd_002 and etcd_007, compare-and-set registers, up to 20 operations open",
+                "etcd_002 and etcd_007, compare-and-set registers, up to 20 concurrent operations",
                 Bar { seconds_max: Some(0.020), ..Bar::default() },
             )
         }),
@@ -97,7 +97,7 @@ fn searches() -> Vec<Work> {
         }),
         real(Work {
             quoted: "quoted: porcupine (Go) 3.3 s, 322 MB",
-            ..work("c10-bad", "the same with an error, not split by key", within(0.3, 50.0))
+            ..work("c10-bad", "like c10-ok, with a violation, not split by key", within(0.3, 50.0))
         }),
         Work {
             peers: PEERS,
@@ -155,7 +155,11 @@ fn weaker_models() -> Vec<Work> {
             "sequential consistency, 100,000 operations, 10 clients, 3 keys, reads up to 3 writes behind",
             seconds(5.0),
         ),
-        work("sequential-100k-bad", "the same with one far staler read near the end", seconds(5.0)),
+        work(
+            "sequential-100k-bad",
+            "like sequential-100k, with one much staler read near the end",
+            seconds(5.0),
+        ),
         work(
             "causal-10k-keys",
             "causal consistency, 1,000,000 operations, 1,000 sessions, 10,000 keys",
@@ -163,7 +167,7 @@ fn weaker_models() -> Vec<Work> {
         ),
         work(
             "causal-10-keys",
-            "the same on 10 keys; the aim is at most three times as long",
+            "the same check on 10 keys; it should take at most three times as long",
             seconds(15.0),
         ),
         work(
@@ -173,7 +177,7 @@ fn weaker_models() -> Vec<Work> {
         ),
         work(
             "convergence-10-keys",
-            "the same on 10 keys; the aim is at most three times as long",
+            "the same check on 10 keys; it should take at most three times as long",
             seconds(15.0),
         ),
     ]
@@ -186,17 +190,17 @@ fn transactions() -> Vec<Work> {
             quoted: "quoted: AWDIT 0.77 s, 141 MB",
             ..work(
                 "read-committed",
-                "1,000,000 reads and writes, 200,000 transactions, 1,000 sessions, with reading the file",
+                "1,000,000 reads and writes, 200,000 transactions, 1,000 sessions, including file parsing",
                 within(0.8, 150.0),
             )
         }),
         events(Work {
             quoted: "quoted: AWDIT 1.40 s, 235 MB",
-            ..work("read-atomic", "the same", within(1.4, 150.0))
+            ..work("read-atomic", "the same history size as read-committed", within(1.4, 150.0))
         }),
         events(Work {
             quoted: "quoted: AWDIT 14.3 s, 3.45 GB",
-            ..work("causal", "the same", within(10.0, 350.0))
+            ..work("causal", "the same history size as read-committed", within(10.0, 350.0))
         }),
         Work {
             item: "transaction",

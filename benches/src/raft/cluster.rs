@@ -154,10 +154,11 @@ impl Contender {
 pub fn drive<C: Cluster>(load: &Load) -> Result<Sample, Error> {
     let payload = vec![FIRST_BYTE; load.payload_bytes];
     let mut cluster = C::new(load.nodes, load.cuts_log)?;
-    work(&mut cluster, load.mode, &payload, load.proposals / 10)?;
+    run_proposals(&mut cluster, load.mode, &payload, load.proposals / 10)?;
 
     let (commits, messages) = (cluster.applied(0).count, cluster.messages());
-    let (result, usage) = measure(|| work(&mut cluster, load.mode, &payload, load.proposals));
+    let (result, usage) =
+        measure(|| run_proposals(&mut cluster, load.mode, &payload, load.proposals));
     result?;
     let sample = Sample {
         operations: cluster.applied(0).count - commits,
@@ -168,8 +169,8 @@ pub fn drive<C: Cluster>(load: &Load) -> Result<Sample, Error> {
     Ok(sample)
 }
 
-/// Proposes `proposals` and returns when the leader has applied them.
-fn work<C: Cluster>(
+/// Proposes `proposals` commands, and returns when the leader has applied them.
+fn run_proposals<C: Cluster>(
     cluster: &mut C,
     mode: Mode,
     payload: &[u8],
@@ -332,7 +333,7 @@ mod tests {
         let timed = loads().map(|load| Load { mode, ..load });
         for (load, ticks) in loads().zip([0; 2]).chain(timed.zip([9; 2])) {
             let mut cluster = Mock::<false>::new(3, true).unwrap();
-            super::work(&mut cluster, load.mode, &payload, 640).unwrap();
+            super::run_proposals(&mut cluster, load.mode, &payload, 640).unwrap();
             // One tick precedes each batch of 64 proposals, except the first.
             assert_eq!(cluster.ticks, ticks, "{load}");
         }

@@ -1,10 +1,10 @@
 //! Partial partition benchmark: which link failures each library survives, and its recovery time.
 //!
-//! In every link graph, some node can exchange messages with a majority. Before the links fail, the
-//! leader writes two commands that some nodes miss. It then stays up or crashes, and clients
-//! propose to every leader. A library survives a graph if, after every such history, it commits a
-//! new proposal within ten election timeouts. Messages have no delay, and all libraries use the
-//! same election timeout.
+//! A *link graph* is the set of links that still work. In every graph, some node can exchange
+//! messages with a majority. Before the links fail, the leader writes two commands that some nodes
+//! miss. It then stays up or crashes, and clients propose to every leader. A library *survives* a
+//! graph if, after every such history, it commits a new proposal within ten election timeouts.
+//! Messages have no delay, and all libraries use the same election timeout.
 
 #[cfg(feature = "consensus")]
 mod noraft;
@@ -32,7 +32,7 @@ struct Connectivity {
 
 #[cfg(feature = "consensus")]
 impl Connectivity {
-    fn works(&self, from: u32, to: u32) -> bool {
+    fn is_connected(&self, from: u32, to: u32) -> bool {
         let is_up = |node| self.down != Some(node);
         is_up(from) && is_up(to) && !self.blocked.contains(&(from, to))
     }
@@ -148,7 +148,7 @@ pub struct Survival {
 }
 
 fn try_all<N: Net>(nodes: u32) -> Result<Survival, Error> {
-    // A tenth of the 6,243 graphs of five nodes.
+    // With five nodes, sample a tenth of the 6,243 graphs.
     let every = if nodes > 4 { 10 } else { 1 };
     let graphs: Vec<Links> = graphs_with_a_hub(nodes).into_iter().step_by(every).collect();
 

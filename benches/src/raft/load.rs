@@ -5,13 +5,13 @@ use std::fmt;
 /// The pattern in which commands are proposed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Mode {
-    /// Propose `batch` commands, sweep until the cluster is idle, and repeat.
+    /// Propose `batch` commands, run the cluster until it is idle, and repeat.
     Sync {
         /// Proposals per round.
         batch: usize,
     },
-    /// Pipelined: propose `batch` commands in every sweep, unless at least `window` are
-    /// uncommitted.
+    /// Pipelined: propose `batch` commands in every *sweep* (iteration of the driver loop), unless
+    /// at least `window` are uncommitted.
     Pipe {
         /// Proposals per sweep.
         batch: usize,
@@ -41,9 +41,9 @@ pub const PROPOSALS_PER_TICK: u64 = 64;
 /// A Raft workload.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Load {
-    /// Nodes of the cluster, all voters.
+    /// The cluster size. All nodes are voters.
     pub nodes: usize,
-    /// Bytes of a proposal.
+    /// The payload size of each proposal.
     pub payload_bytes: usize,
     /// The pattern in which commands are proposed.
     pub mode: Mode,

@@ -74,7 +74,7 @@ impl Cluster for Noraft {
     fn sweep(&mut self) -> Result<bool, Error> {
         let mut busy = false;
         for (node_index, replica) in self.replicas.iter_mut().enumerate() {
-            busy |= replica.act(node_index, &mut self.outbox);
+            busy |= replica.process_pending(node_index, &mut self.outbox);
         }
         self.messages += self.outbox.len() as u64;
         for envelope in self.outbox.drain(..) {
@@ -119,7 +119,7 @@ impl Replica {
     }
 
     /// Performs the node's pending actions, and returns whether there were any.
-    fn act(&mut self, node_index: usize, outbox: &mut Vec<Envelope>) -> bool {
+    fn process_pending(&mut self, node_index: usize, outbox: &mut Vec<Envelope>) -> bool {
         let mut busy = false;
         while let Some(action) = self.node.actions_mut().next() {
             busy = true;

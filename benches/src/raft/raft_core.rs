@@ -13,7 +13,7 @@ use crate::Error;
 
 /// Applied entries between two snapshots.
 const COMPACT_AFTER: u64 = 8192;
-/// The size of about 1024 entries, which compaction keeps.
+/// The number of log bytes that compaction keeps: about 1024 entries.
 const KEPT_BYTES: usize = 1 << 18;
 
 /// The default heartbeat interval.
@@ -134,7 +134,7 @@ impl Cluster for RaftCore {
     fn sweep(&mut self) -> Result<bool, Error> {
         let mut busy = false;
         for (id, replica) in (0..).map(NodeId).zip(&mut self.replicas) {
-            busy |= replica.act(id, self.now, &mut self.outbox);
+            busy |= replica.process_pending(id, self.now, &mut self.outbox);
             if let Some(why) = &replica.failed {
                 return Err(library_error(why));
             }
@@ -170,7 +170,7 @@ impl Replica {
 
     /// Fires the node's timer if it is due, performs its effects, and returns whether there were
     /// any. In-memory writes are durable at once, so no message waits at the durability barrier.
-    fn act(&mut self, id: NodeId, now: Time, outbox: &mut Vec<Envelope>) -> bool {
+    fn process_pending(&mut self, id: NodeId, now: Time, outbox: &mut Vec<Envelope>) -> bool {
         let mut busy = false;
         if self.node.deadline().is_some_and(|due| due <= now) {
             busy = true;

@@ -105,7 +105,7 @@ impl Cluster for RaftRs {
     fn sweep(&mut self) -> Result<bool, Error> {
         let mut busy = false;
         for replica in &mut self.replicas {
-            busy |= replica.act(&mut self.outbox)?;
+            busy |= replica.process_pending(&mut self.outbox)?;
         }
         self.messages += self.outbox.len() as u64;
         for message in self.outbox.drain(..) {
@@ -134,7 +134,7 @@ impl Cluster for RaftRs {
 
 impl Replica {
     /// Processes one `Ready`, and returns whether there was one.
-    fn act(&mut self, outbox: &mut Vec<Message>) -> Result<bool, Error> {
+    fn process_pending(&mut self, outbox: &mut Vec<Message>) -> Result<bool, Error> {
         if !self.node.has_ready() {
             return Ok(false);
         }

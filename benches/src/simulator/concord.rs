@@ -59,7 +59,7 @@ pub(super) fn run_load(load: Load, messages: u64, faults: Faults) -> Result<Samp
 
     let (outcome, usage) = measure(|| {
         let tape = Tape::seeded(1);
-        run::<Echo, _, _>(&settings, &roles, &mut Until(span), &mut (), tape)
+        run::<Echo, _, _>(&settings, &roles, &mut TimeLimit(span), &mut (), tape)
     });
 
     let failed = |why: String| Error::Refused { contender: "simulator", why };
@@ -96,9 +96,9 @@ fn fault_plan() -> FaultPlan {
 }
 
 /// Ends the run after some virtual time.
-struct Until(Duration);
+struct TimeLimit(Duration);
 
-impl<P: Simulated> Workload<P> for Until {
+impl<P: Simulated> Workload<P> for TimeLimit {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
         // Stop just after the last fault, so that the run includes every phase.
         cx.set_timer(self.0 + Duration::from_millis(1), 0);

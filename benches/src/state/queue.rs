@@ -16,7 +16,7 @@ const JOB_BYTES: u64 = 1_000;
 const FILL_JOBS: u64 = 500;
 
 /// How long a snapshot may still take after the last write.
-const SETTLING: Duration = Duration::from_secs(5);
+const SNAPSHOT_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// The target for the pause, in seconds per megabyte: 0.7 s at 230 MB.
 const PAUSE_S_PER_MB_MAX: f64 = 0.7 / 230.0;
@@ -49,12 +49,12 @@ fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Figure>> 
     };
 
     // The last snapshot that completes while the queue grows is the largest one.
-    let (mut taken, mut growing) = (vec![0; nodes.len()], f64::NAN);
+    let (mut snapshot_counts, mut peak_ratio_fill) = (vec![0; nodes.len()], f64::NAN);
     let mut watch = |nodes: &mut [Node], written: u64| {
-        for (node, before) in nodes.iter_mut().zip(&mut taken) {
+        for (node, before) in nodes.iter_mut().zip(&mut snapshot_counts) {
             let now = numbers(node, "snapshots")?[0];
             if mem::replace(before, now) < now {
-                growing = node.process.peak_bytes()? as f64 / (written * JOB_BYTES) as f64;
+                peak_ratio_fill = node.process.peak_bytes()? as f64 / (written * JOB_BYTES) as f64;
             }
         }
         io::Result::Ok(())
@@ -64,15 +64,15 @@ fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Figure>> 
         watch(&mut nodes, jobs.min(first + FILL_JOBS))?;
     }
     nodes.iter_mut().try_for_each(|node| node.check_len(jobs))?;
-    thread::sleep(SETTLING);
+    thread::sleep(SNAPSHOT_GRACE_PERIOD);
     watch(&mut nodes, jobs)?;
 
-    for (index, before) in taken.into_iter().enumerate() {
+    for (index, before) in snapshot_counts.into_iter().enumerate() {
         while numbers(&mut nodes[index], "snapshots")?[0] < before + 2 {
             write(&mut nodes[0])?;
         }
     }
-    let replaced = peak_bytes(&nodes)? as f64 / (jobs * JOB_BYTES) as f64;
+    let peak_ratio_replace = peak_bytes(&nodes)? as f64 / (jobs * JOB_BYTES) as f64;
 
     let pauses = nodes.iter_mut().map(|node| numbers(node, "pause"));
     let pauses = pauses.collect::<io::Result<Vec<_>>>()?;
@@ -86,15 +86,17 @@ fn run(queue: &Path, location: &Place, size_mb: u64) -> io::Result<Vec<Figure>> 
         Figure::new(case("longest pause, CPU of the node's thread"), pause_s, "s")
             .at_most(PAUSE_S_PER_MB_MAX * size_mb as f64),
         Figure::megabytes(
-            case("least log between those of two nodes"),
+            case("minimum log distance between nodes' pauses"),
             entries * FILL_JOBS * JOB_BYTES,
         ),
-        Figure::new(case("peak memory/state, while it grows"), growing, "x").at_most(3.0),
-        Figure::new(case("peak memory/state, while it is replaced"), replaced, "x").at_most(3.0),
+        Figure::new(case("peak memory/state size, while filling"), peak_ratio_fill, "x")
+            .at_most(3.0),
+        Figure::new(case("peak memory/state size, while overwriting"), peak_ratio_replace, "x")
+            .at_most(3.0),
     ])
 }
 
-/// The numbers in a node's response.
+/// Sends a request, and parses the numbers in the response.
 fn numbers(node: &mut Node, request: &str) -> io::Result<Vec<u64>> {
     node.call(request)?.split(' ').map(|it| it.parse().map_err(io::Error::other)).collect()
 }

@@ -115,7 +115,7 @@ fn overwrite(concord: &Path, location: &Place, load: Limited) -> io::Result<u64>
     nodes.iter().try_fold(0, |peak, node| Ok(node.peak_bytes()?.max(peak)))
 }
 
-/// The command that starts one of the members at these addresses.
+/// Builds the command that starts node `node` of the cluster at `addresses`.
 fn serve(concord: &Path, location: &Place, addresses: &[String], node: usize) -> Command {
     let mut command = Command::new(concord);
     command.args(["serve", "--node", &(node + 1).to_string(), "--data"]);

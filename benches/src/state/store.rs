@@ -21,10 +21,12 @@ const FILL_KEYS: u64 = 500;
 const JOIN_KEYS: u64 = 25;
 const JOIN_PAUSE: Duration = Duration::from_millis(200);
 
-/// Two snapshot intervals of 16 MiB, two partly needed segments, a spare one, and a margin.
+/// The log size target. It allows for two snapshot intervals of 16 MiB, two segments that are still
+/// partly needed, one spare segment, and a margin.
 const LOG_MB_MAX: f64 = 128.0;
 
-/// A smaller state does not fill the node's caches and its log, so ratios to it have no target.
+/// The smallest state that fills the node's caches and log. Ratios to a smaller state have no
+/// target.
 const SATURATED_MB: u64 = 200;
 
 /// The measurements at one state size.

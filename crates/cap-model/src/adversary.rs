@@ -251,7 +251,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         update: &Answered<OutputOf<S>>,
         observer: Client,
     ) -> Result<Finding<S::Model>, CapError> {
-        let observe_from = self.settled(update.at);
+        let observe_from = self.observation_time(update.at);
 
         // Run the observer's side without tracing first. If it is unavailable, nothing is compared.
         let mut alone = cut.clone();
@@ -272,10 +272,10 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let spliced = client.execute(&mut both, Operation::Update)?;
         compare_traces(&updating, &both, client.reach)?;
         let (Ok(_), Ok(update)) = (repeated, spliced) else {
-            return Err(not_repeated(client.home));
+            return Err(nondeterminism_error(client.home));
         };
 
-        // So must the observing side.
+        // The observing side must also take the same steps in both runs.
         traced.keep_only(observer.reach);
         traced.run_until(observe_from)?;
         both.run_until(observe_from)?;
@@ -283,7 +283,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         let spliced = observer.execute(&mut both, Operation::Observe)?;
         let steps_repeated = compare_traces(&traced, &both, observer.reach)?;
         let (Ok(_), Ok(observe)) = (repeated, spliced) else {
-            return Err(not_repeated(observer.home));
+            return Err(nondeterminism_error(observer.home));
         };
 
         self.check_history(update, observe, steps_repeated)
@@ -396,7 +396,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
         steps_repeated: usize,
     ) -> Result<Finding<S::Model>, CapError> {
         let subject = self.base.subject();
-        let history = vec![recorded(subject, 0, &update), recorded(subject, 1, &observe)];
+        let history = vec![history_entry(subject, 0, &update), history_entry(subject, 1, &observe)];
 
         let model = subject.model();
         match check_every_order(&model, &history) {
@@ -415,13 +415,13 @@ impl<'s, S: Subject> Adversary<'s, S> {
     }
 
     /// The time at which the adversary observes an update that returned at `at`.
-    fn settled(&self, at: Time) -> Time {
+    fn observation_time(&self, at: Time) -> Time {
         at.plus_nanos(self.base.settings().settle_ns.max(1))
     }
 }
 
 /// Converts an operation to a history entry. Entry 0 returns before entry 1 is invoked.
-fn recorded<S: Subject>(
+fn history_entry<S: Subject>(
     subject: &S,
     index: u64,
     answered: &Answered<OutputOf<S>>,
@@ -457,7 +457,7 @@ fn compare_traces<S: Subject>(
     Ok(steps)
 }
 
-const fn not_repeated(node: NodeId) -> CapError {
+const fn nondeterminism_error(node: NodeId) -> CapError {
     CapError::NotRepeated { node, step: 0 }
 }
 

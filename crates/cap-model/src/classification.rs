@@ -1,7 +1,8 @@
 //! Classifications of availability, latency and consistency.
 //!
-//! Each applies to one operation, in one shape, for the clients on one side. None applies to a
-//! whole system, and "CA" is not an option.
+//! Each classification applies to one operation, under one partition *shape* (set of working
+//! links), for the clients on one side of the partition. None applies to a whole system, and "CA"
+//! is not an option.
 
 use core::fmt;
 
@@ -11,8 +12,9 @@ use crate::{Settings, Shape, Side};
 
 /// Which clients on one side of a partition get responses to an operation.
 ///
-/// This is availability in the theorem's sense: non-failed nodes respond eventually, which here
-/// means within the horizon. It is not the fraction of requests served within a deadline.
+/// This is availability in the sense of the CAP theorem: non-failed nodes respond eventually, which
+/// here means within `Settings::horizon_ns`. It is not the fraction of requests served within a
+/// deadline.
 ///
 /// ```
 /// use cap_model::measure::Availability;
@@ -26,7 +28,8 @@ use crate::{Settings, Shape, Side};
 pub enum Availability {
     /// No client on this side gets a response.
     None,
-    /// Only this node responds, because of its role. Another node on the side has the same links.
+    /// Only this node responds, although another node on the side has the same links. The cause is
+    /// therefore its role.
     LeaderBound(NodeId),
     /// Only these nodes of the side respond. A single node is reported this way if no other has its
     /// links, like the centre of a star.

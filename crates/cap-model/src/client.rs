@@ -3,7 +3,7 @@
 //! | event while waiting | reaction |
 //! |---|---|
 //! | the request is rejected | pause, then try the next reachable node that has no outstanding request |
-//! | the outcome is unknown | the same, if the operation is repeatable |
+//! | the outcome is unknown | retry as after a rejection, if the operation is repeatable |
 //! | `patience_ns` passes | try the next node immediately, if the operation is repeatable |
 //! | any contacted node responds | done |
 //! | the cluster is quiescent, and every available node holds the request | give up: no response can ever arrive |
@@ -58,7 +58,8 @@ enum Response<O> {
     Unknown,
 }
 
-/// Runs the preparation operation on a fully connected cluster.
+/// Runs the *preparation*, a setup operation such as opening a session, on a fully connected
+/// cluster.
 pub(crate) fn prepare<S: Subject>(laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
     let client = Client { home: NodeId(0), reach: Side::all(laboratory.shape().nodes())? };
     client.prepare(laboratory)
@@ -85,7 +86,7 @@ pub(crate) fn prepare_without<S: Subject>(
     Client { home, reach }.prepare(laboratory)
 }
 
-fn not_prepared(detail: alloc::string::String) -> CapError {
+fn preparation_error(detail: alloc::string::String) -> CapError {
     CapError::NotSteady { waited_ns: 0, detail }
 }
 
@@ -100,10 +101,10 @@ impl Client {
     fn prepare<S: Subject>(self, laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
         match self.run(laboratory, Operation::Prepare)? {
             Completion::Prepared => Ok(()),
-            Completion::Answered(_) => {
-                Err(not_prepared("a response that does not complete the preparation".to_string()))
-            }
-            Completion::Unanswered(unanswered) => Err(not_prepared(unanswered.to_string())),
+            Completion::Answered(_) => Err(preparation_error(
+                "a response that does not complete the preparation".to_string(),
+            )),
+            Completion::Unanswered(unanswered) => Err(preparation_error(unanswered.to_string())),
         }
     }
 
@@ -117,7 +118,7 @@ impl Client {
             Completion::Answered(answered) => Ok(Ok(answered)),
             Completion::Unanswered(unanswered) => Ok(Err(unanswered)),
             Completion::Prepared => {
-                Err(not_prepared("a preparation result for an ordinary operation".to_string()))
+                Err(preparation_error("a preparation result for an ordinary operation".to_string()))
             }
         }
     }

@@ -36,7 +36,7 @@ pub enum CapError {
         /// The number of nodes; they are numbered from zero.
         nodes: u32,
     },
-    /// A shape for a cluster of another size.
+    /// The partition shape has a different number of nodes from the cluster.
     #[error("the shape has {given} nodes, but the cluster has {nodes}")]
     NotTheNodes {
         /// The number of nodes in the shape.
@@ -85,7 +85,7 @@ pub enum CapError {
         /// The missing condition.
         detail: String,
     },
-    /// A request got a second final event, which the contract forbids.
+    /// A request got a second final response, which the `Process` contract forbids.
     #[error("{node} answered {request} twice")]
     AnsweredTwice {
         /// The node that responded.
@@ -101,9 +101,10 @@ pub enum CapError {
         /// The request.
         request: RequestId,
     },
-    /// A node behaved differently in the spliced run than alone, although it received the same
-    /// input. It is not deterministic, or has a channel outside the network.
-    #[error("{node} did not repeat its run: step {step} differs")]
+    /// A node behaved differently when both sides ran together than when its side ran alone,
+    /// although it received the same input. It is not deterministic, or has a channel outside the
+    /// network.
+    #[error("{node} is not deterministic: step {step} differs between two runs")]
     NotRepeated {
         /// The node.
         node: NodeId,
@@ -111,14 +112,15 @@ pub enum CapError {
         step: usize,
     },
     /// The number of zones in a delay injection differs from the number of nodes.
-    #[error("{zones} zones are given for {nodes} nodes: one is needed for each")]
+    #[error("{zones} zones were given for {nodes} nodes; each node needs one")]
     ZonesMismatch {
         /// The number of given zones.
         zones: usize,
         /// The number of nodes.
         nodes: u32,
     },
-    /// The injected delays are invalid. A slope needs at least two, in ascending order.
+    /// The injected delays are invalid. Measuring latency against delay needs at least two delays,
+    /// in ascending order.
     #[error(
         "{steps:?} ns are invalid delays to inject; expected 2 to 16, ascending, each at most a minute, and the greatest \
          at most a quarter of the horizon"

@@ -8,7 +8,8 @@
 //! 2. *Order.* Simultaneous events occur in the order in which they were scheduled, followed by due
 //!    timers in node order. So the behaviour of one side is independent of the other.
 //! 3. *Links* are FIFO. A cut link drops both new messages and those in flight.
-//! 4. *Durability.* Effects wait for their records, and no node crashes.
+//! 4. *Durability.* Messages and events are held back until the records that they depend on are
+//!    durable. No node crashes.
 //! 5. *Randomness.* Each node has its own random stream, derived from the seed and its ID.
 //! 6. *Bounds.* A run fails after `events_max` inputs, or above `in_flight_max` messages.
 //!

@@ -1,4 +1,5 @@
-//! Measurement of availability, latency and consistency under one partition shape.
+//! Measurement of availability, latency and consistency under one partition *shape* (set of working
+//! links).
 //!
 //! # Method
 //!
@@ -14,7 +15,7 @@
 //!    uniform delays, even a node outside the write quorum would have the update by the time it
 //!    returns.
 //! 5. A [lagging](Shape::lagging) node is isolated beforehand, so that it misses another client's
-//!    preparation.
+//!    *preparation*: a setup operation, such as opening a session.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;

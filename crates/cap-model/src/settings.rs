@@ -22,9 +22,9 @@
 /// ```
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Settings {
-    /// The time from the sending of a message to its arrival. Zero counts as one.
+    /// The one-way message delay. A value of 0 is treated as 1.
     pub link_delay_ns: u64,
-    /// The time from persisting a record to its durability.
+    /// The time that a written record takes to become durable.
     pub durable_delay_ns: u64,
     /// The *horizon*: how long a client keeps trying before the operation counts as unavailable.
     pub horizon_ns: u64,
@@ -35,7 +35,7 @@ pub struct Settings {
     pub warm_up_max_ns: u64,
     /// The time that a client waits for a node before it also tries the next one.
     pub patience_ns: u64,
-    /// The pause of a client after a rejection. Zero counts as one.
+    /// The client's backoff after a rejection. A value of 0 is treated as 1.
     pub pause_ns: u64,
     /// The maximum number of inputs of one run.
     pub events_max: u64,

@@ -72,7 +72,8 @@ pub trait Subject {
     }
 
     /// Whether the system guarantees availability to clients on this side of a partition. The
-    /// controls check this. For example, a quorum system serves any majority.
+    /// adversary's control experiments check this. For example, a quorum system serves any
+    /// majority.
     fn serves(&self, side: Side) -> bool {
         side.is_majority_of(self.nodes())
     }
@@ -99,7 +100,8 @@ pub trait Subject {
     }
 }
 
-/// A boxed subject: with `dyn Subject`, the adversary is compiled once for several of them.
+/// Forwards to the boxed subject. With `dyn Subject`, several subjects share one compiled copy of
+/// the adversary.
 ///
 /// ```
 /// use cap_model::sample::{SampleNode, SampleStore};

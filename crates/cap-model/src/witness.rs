@@ -55,7 +55,8 @@ pub struct Unanswered {
     pub asked: Vec<Asked>,
     /// The time of the client's first request.
     pub from: Time,
-    /// The time that the client waited: the horizon, or less if no response could arrive.
+    /// The time that the client waited: `Settings::horizon_ns`, or less if no response could
+    /// arrive.
     pub waited_ns: u64,
     /// Whether it is proven that no response can ever arrive. Otherwise the request merely timed
     /// out.
@@ -165,7 +166,7 @@ pub struct Splice<M: Model> {
     /// The checker's evidence.
     pub violation: Violation<M::Key>,
     /// The number of steps on the observer's side that matched the run of that side alone. Zero for
-    /// controls and measurements, which are not spliced.
+    /// control experiments and measurements, which do not run the sides separately.
     pub steps_repeated: usize,
 }
 

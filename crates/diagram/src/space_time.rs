@@ -122,7 +122,7 @@ struct Moment {
     text: String,
     /// The node's state after the event, if it changed.
     state: Option<(NodeState, Vec<Row>)>,
-    /// The steps that were possible instead.
+    /// The alternative steps that were enabled instead of this one.
     others: Vec<String>,
 }
 

@@ -34,7 +34,7 @@ impl Remaining {
 #[derive(Debug)]
 pub(crate) struct Budgets {
     all: Interner<Remaining>,
-    /// A cache of the ID after each kind of event.
+    /// Caches the result of `spend`, indexed by budget ID and kind of event.
     after: Vec<[Option<u32>; COSTS]>,
 }
 

@@ -1,8 +1,9 @@
-//! Nondeterministic choices: records those of one step, so that the alternatives can be enumerated.
+//! Nondeterministic choices: records the choices made in one step, so that the alternatives can be
+//! enumerated.
 
 use transport::environment::Choose;
 
-/// Returns the choices of a script, and then zeros.
+/// A source of choices that replays a fixed sequence (the *script*), and then always returns 0.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tape {
     script: Vec<u64>,

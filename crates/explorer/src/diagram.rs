@@ -79,7 +79,7 @@ where
         rows: fn(&P) -> Vec<Row>,
     ) -> SpaceTime {
         let names = self.start.iter().map(|(node, _)| node.to_string());
-        let mut drawing = Drawing {
+        let mut drawing = DiagramBuilder {
             run: SpaceTime::new(title, names).untimed(),
             nodes: self.start.iter().map(|(node, _)| *node).collect(),
             headlines: Vec::new(),
@@ -116,7 +116,7 @@ where
         match self.ended {
             _ if self.holds() => (
                 Finding::Holds,
-                format!("every rule holds in all {states} states, of which this run shows some"),
+                format!("every rule holds in all {states} states, and this trace is one sample"),
             ),
             Ended::Complete | Ended::Violation | Ended::StatesMax | Ended::Stopped => {
                 (Finding::Unknown, self.doubts().join("; "))
@@ -131,24 +131,24 @@ fn state(summary: Summary) -> NodeState {
 }
 
 /// A sent message: where it was sent, and whether it has arrived.
-struct Sent<M> {
+struct SentMessage<M> {
     envelope: Envelope<M>,
     from: Point,
     has_arrived: bool,
 }
 
-struct Drawing<P: Explorable> {
+struct DiagramBuilder<P: Explorable> {
     run: SpaceTime,
     nodes: Vec<NodeId>,
     /// The role and the round of each node.
     headlines: Vec<Option<String>>,
-    sent: Vec<Sent<P::Message>>,
+    sent: Vec<SentMessage<P::Message>>,
     /// The number of the current step, starting at 1.
     step: u64,
     rows: fn(&P) -> Vec<Row>,
 }
 
-impl<P> Drawing<P>
+impl<P> DiagramBuilder<P>
 where
     P: Explorable + Describe<Message: Debug, Request: Debug, Event: Debug>,
 {
@@ -160,8 +160,9 @@ where
         (self.index(envelope.source), self.index(envelope.target))
     }
 
-    /// The point at which this message was sent. A message from a node's start precedes the trace,
-    /// and a duplicate has arrived before.
+    /// Returns the point at which this message was sent. There are two special cases: a message
+    /// sent during node startup precedes the trace, and a duplicate has already been delivered
+    /// once.
     fn sent(&mut self, envelope: &Envelope<P::Message>, is_duplicated: bool) -> Point {
         let mut equal = self.sent.iter_mut().filter(|sent| sent.envelope == *envelope);
         let first = equal.next();
@@ -184,7 +185,7 @@ where
         let others =
             happening.others.iter().map(|other| self.describe_alternative(other)).collect();
         if happening.is_late {
-            self.run.acts(step, node, "waits for long");
+            self.run.acts(step, node, "waits for a long time");
         }
 
         match &happening.cause {
@@ -221,7 +222,7 @@ where
 
         let from = self.run.point(step);
         let sent = happening.sent.iter().cloned();
-        self.sent.extend(sent.map(|envelope| Sent { envelope, from, has_arrived: false }));
+        self.sent.extend(sent.map(|envelope| SentMessage { envelope, from, has_arrived: false }));
         for event in happening.events.iter().filter_map(P::event) {
             self.run.told(step, node, event);
         }

@@ -13,7 +13,7 @@ pub enum ExploreError {
     #[error("a cluster needs at least one node")]
     NoNodes,
     /// Two nodes have the same ID.
-    #[error("there are two nodes {node}")]
+    #[error("duplicate node ID {node}")]
     SameName {
         /// The ID.
         node: NodeId,
@@ -33,7 +33,7 @@ pub enum ExploreError {
         reason: String,
     },
     /// The process violated the contract of [`Process`](transport::Process).
-    #[error("{node} breaks the contract: {error}")]
+    #[error("{node} violated the process contract: {error}")]
     Contract {
         /// The node.
         node: NodeId,

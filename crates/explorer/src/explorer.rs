@@ -26,8 +26,8 @@ pub struct Explorer<P: Explorable, C = ()> {
     network: Network,
     remaining: Remaining,
     /// The nodes that may crash, and those whose timers may fire; `None` for all.
-    crashing: Option<Vec<NodeId>>,
-    waking: Option<Vec<NodeId>>,
+    crash_nodes: Option<Vec<NodeId>>,
+    timeout_nodes: Option<Vec<NodeId>>,
     has_slow_disks: bool,
     states_max: usize,
     rules: Rules<P, C>,
@@ -57,8 +57,8 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
             clients,
             network: Network::default(),
             remaining,
-            crashing: None,
-            waking: None,
+            crash_nodes: None,
+            timeout_nodes: None,
             has_slow_disks: false,
             states_max: Self::STATES_MAX,
             rules: Rules::new(),
@@ -115,7 +115,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// Allows timeouts only on these nodes, which shrinks the state space.
     #[must_use]
     pub fn with_wakes_only_at(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.waking = Some(nodes.into_iter().collect());
+        self.timeout_nodes = Some(nodes.into_iter().collect());
         self
     }
 
@@ -158,7 +158,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// disks, because a slow disk would only delay their messages.
     #[must_use]
     pub fn with_crashes_only_at(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
-        self.crashing = Some(nodes.into_iter().collect());
+        self.crash_nodes = Some(nodes.into_iter().collect());
         self
     }
 
@@ -249,7 +249,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     ///
     /// # Errors
     ///
-    /// Those of [`run`](Self::run).
+    /// The same as for [`run`](Self::run).
     pub fn run_while(
         self,
         mut should_continue: impl FnMut(&Counts) -> bool,
@@ -269,8 +269,8 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
             self.ids.iter().map(is_included).collect()
         };
         let setup = Rc::new(Setup {
-            can_crash: node_mask(self.crashing.as_ref()),
-            can_wake: node_mask(self.waking.as_ref()),
+            can_crash: node_mask(self.crash_nodes.as_ref()),
+            can_wake: node_mask(self.timeout_nodes.as_ref()),
             ids: self.ids,
             configs: self.configs,
             records,

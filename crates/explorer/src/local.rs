@@ -17,8 +17,8 @@ use crate::{Explorable, ExploreError};
 
 const WAKES_MAX: u32 = 1_000;
 
-/// The pause of a node without a deadline: one year. The clock has room for all 255 pauses of a
-/// path.
+/// The duration of a pause at a node without a deadline: one year. The clock does not overflow even
+/// with the maximum of 255 pauses per trace.
 const PAUSE_NS: u64 = 365 * 24 * 3_600 * 1_000_000_000;
 
 /// The complete local state of a node.
@@ -35,7 +35,7 @@ pub(crate) struct LocalState<P: Explorable> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Disks {
     pub(crate) instant_fsync: bool,
-    /// Whether a node can crash, and needs its records again.
+    /// Whether to keep durable records, which are needed only if the node can crash and recover.
     pub(crate) keep_records: bool,
 }
 

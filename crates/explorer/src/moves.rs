@@ -280,8 +280,8 @@ impl<P: Explorable, C: Clients<P>> Moves<P, C> {
             && state[budgets + 1..] == after[budgets + 1..]
     }
 
-    /// Adds an in-flight message. The list is canonical, so that equal states are equal lists: it
-    /// is sorted by ID, or for FIFO links by link and then by send order.
+    /// Adds an in-flight message. The messages are kept in a canonical order, so that equal states
+    /// have equal representations: by ID, or for FIFO links by link and then by send order.
     fn send(&self, state: &mut Vec<u32>, message: u32) {
         let start = self.nodes() + 2;
         let in_flight = &state[start..];

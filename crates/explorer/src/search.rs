@@ -22,7 +22,7 @@ pub(crate) struct Search<'a, P: Explorable, C> {
     pub(crate) should_continue: &'a mut dyn FnMut(&Counts) -> bool,
 }
 
-/// A violation by a state, or by the transition `last` from it.
+/// A property violation in the state at `index`, or in its outgoing transition `last`.
 struct Failure {
     rule: String,
     index: usize,

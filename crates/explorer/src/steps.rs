@@ -1,10 +1,12 @@
 //! Memoized node steps. A process is deterministic, so each local step is executed once, however
 //! many global states contain it.
 //!
-//! 1. A nondeterministic choice among few values is enumerated. A choice among many is treated as a
-//!    timeout, which can fire at any time, so only its first value is tried. If its last value
-//!    would change a message, event or record, the choice is reported as untried.
-//! 2. A step can also follow a pause. That outcome is dropped if the pause has no effect.
+//! 1. A nondeterministic choice among few values is enumerated. A choice among many values is
+//!    assumed to be a randomized timeout. Timers can already fire at any time, so only the first
+//!    value is tried. If the last value would change a message, event or record, the choice is
+//!    reported as untried.
+//! 2. A step can also follow a *pause*, which advances the node's clock. That outcome is dropped if
+//!    the pause has no effect.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
@@ -19,7 +21,7 @@ use crate::interner::Interner;
 use crate::local::{Disks, LocalState, Output};
 use crate::{Clients, Explorable, ExploreError};
 
-/// A choice among more values than this is treated as a timeout.
+/// A choice among more values than this is assumed to be a randomized timeout.
 const CHOICES_MAX: u64 = 64;
 
 /// The maximum number of outcomes of one step. Further choices are reported as untried.
@@ -110,7 +112,7 @@ pub(crate) struct Steps<P: Explorable, C> {
     pub(crate) clients: Interner<C>,
     /// The enabled requests of each client state: node index and request ID.
     offers: Vec<Option<Vec<(u16, u32)>>>,
-    /// The clients after a request or an event.
+    /// The memoized client state after each request or event.
     changes: Table<u32>,
     /// The range of `outcomes` for each memoized step.
     outcome_ranges: Table<(u32, u32)>,
@@ -376,7 +378,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         self.change(clients, Change::Issued(offer as u32))
     }
 
-    /// The clients after the events of a step.
+    /// Returns the client state after the clients have received the events of a step.
     pub(crate) fn after_events(&mut self, mut clients: u32, outcome: Outcome) -> u32 {
         for index in outcome.middle..outcome.end {
             let event = self.lists[index as usize];

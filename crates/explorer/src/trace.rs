@@ -236,7 +236,7 @@ where
                 return write!(f, "{node} crashes, loses {lost} records and recovers");
             }
             Self::Message(envelope) => (envelope, "receives"),
-            Self::Repeated(envelope) => (envelope, "receives, not for the last time,"),
+            Self::Repeated(envelope) => (envelope, "receives a copy of"),
             Self::Lost(envelope) => (envelope, "never receives"),
         };
         let (source, target) = (envelope.source, envelope.target);

@@ -9,7 +9,8 @@ pub(crate) struct Visited {
     /// Where each state ends in `words`.
     ends: Vec<u32>,
     parents: Vec<u32>,
-    /// An open-addressing table of state indexes plus one, at most two thirds full. Zero is empty.
+    /// An open-addressing hash table, at most two thirds full. Each slot holds a state index plus
+    /// one, or zero if it is empty.
     slots: Vec<u32>,
 }
 

@@ -72,7 +72,7 @@ pub struct Weakened<P: Explorable> {
 ///
 /// # Errors
 ///
-/// Those of [`Explorer::run`].
+/// The same as for [`Explorer::run`].
 pub fn weaken<P: Explorable, C: Clients<P>>(
     weaknesses: impl IntoIterator<Item = &'static str>,
     cluster: impl Fn() -> Explorer<P, C>,

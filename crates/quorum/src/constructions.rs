@@ -57,7 +57,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         let nodes = checked_nodes(nodes)?;
         let side = nodes.len().isqrt();
         if side * side != nodes.len() {
-            return Err(unbuildable("a square", nodes.len(), "it needs 1, 4, 9, 16, … nodes"));
+            return Err(size_error("a square", nodes.len(), "it needs 1, 4, 9, 16, … nodes"));
         }
 
         let columns = (0..side).map(|column| {
@@ -93,7 +93,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         let nodes = checked_nodes(nodes)?;
         let leaves = nodes.len().div_ceil(2);
         if !leaves.is_power_of_two() || nodes.len() + 1 != 2 * leaves {
-            return Err(unbuildable("a full tree", nodes.len(), "it needs 1, 3, 7, 15, … nodes"));
+            return Err(size_error("a full tree", nodes.len(), "it needs 1, 3, 7, 15, … nodes"));
         }
 
         // Build the tree bottom-up. A subtree needs two of its root, left subtree and right
@@ -141,7 +141,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         let mut level: Vec<_> = nodes.into_iter().map(Expression::node).collect();
         while level.len() > 1 {
             if fan_out < 2 || !level.len().is_multiple_of(fan_out) {
-                return Err(unbuildable("a hierarchy", size, rule));
+                return Err(size_error("a hierarchy", size, rule));
             }
             let groups = level.chunks(fan_out);
             let parents =
@@ -214,7 +214,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
                 break;
             }
             if nodes.len() < width {
-                return Err(unbuildable("a triangle", size, "it needs 1, 3, 6, 10, … nodes"));
+                return Err(size_error("a triangle", size, "it needs 1, 3, 6, 10, … nodes"));
             }
             let rest = nodes.split_off(width);
             rows.push(core::mem::replace(&mut nodes, rest));
@@ -272,7 +272,7 @@ impl<N: Clone + Debug + Ord> QuorumSystem<N> {
         });
         let Some(order) = order else {
             let rule = "it needs q² + q + 1 nodes for a prime q";
-            return Err(unbuildable("a projective plane", size, rule));
+            return Err(size_error("a projective plane", size, rule));
         };
 
         // A point lies on a line if the dot product of their coordinates is zero modulo the order.
@@ -352,7 +352,7 @@ fn checked_rows<N: Clone + Debug + Ord>(
     Ok(collected)
 }
 
-const fn unbuildable<N: Debug>(
+const fn size_error<N: Debug>(
     construction: &'static str,
     size: usize,
     rule: &'static str,

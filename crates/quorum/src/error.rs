@@ -53,7 +53,7 @@ pub enum QuorumError<N: Debug> {
     /// A threshold is zero or exceeds the total weight.
     #[error("the {side} threshold must be between 1 and the total weight {total}, but is {weight}")]
     OutOfReach {
-        /// The side of the threshold.
+        /// Whether it is the read or the write threshold.
         side: Side,
         /// The requested threshold.
         weight: u64,
@@ -116,7 +116,7 @@ pub enum QuorumError<N: Debug> {
 #[non_exhaustive]
 pub enum ExpressionError {
     /// The text is not an expression.
-    #[error("{at}: expected {expected}, and found {}", Found(.found))]
+    #[error("{at}: expected {expected}, and found {}", FoundChar(.found))]
     Syntax {
         /// The position of the error.
         at: Position,
@@ -148,7 +148,7 @@ pub enum ExpressionError {
     Empty,
     /// There are more nodes and gates than [`EXPRESSION_SIZE_MAX`].
     #[error(
-        "the expression has at least {size} nodes and gates, and may have at most \
+        "the expression has at least {size} nodes and gates, but the limit is \
          {EXPRESSION_SIZE_MAX}"
     )]
     TooLarge {
@@ -156,13 +156,15 @@ pub enum ExpressionError {
         size: usize,
     },
     /// Gates or parentheses are nested more than [`EXPRESSION_DEPTH_MAX`] deep.
-    #[error("the expression is at least {depth} deep, and may be at most {EXPRESSION_DEPTH_MAX}")]
+    #[error(
+        "the expression is at least {depth} levels deep, but the limit is {EXPRESSION_DEPTH_MAX}"
+    )]
     TooDeep {
         /// The depth at which the limit was exceeded.
         depth: usize,
     },
     /// There are more distinct nodes than [`MEMBERS_MAX`].
-    #[error("the expression names {count} nodes, and may name at most {MEMBERS_MAX}")]
+    #[error("the expression has {count} distinct nodes, but the limit is {MEMBERS_MAX}")]
     TooManyNodes {
         /// The number of distinct nodes.
         count: usize,
@@ -201,9 +203,9 @@ impl ExpressionError {
     }
 }
 
-struct Found<'a>(&'a Option<char>);
+struct FoundChar<'a>(&'a Option<char>);
 
-impl fmt::Display for Found<'_> {
+impl fmt::Display for FoundChar<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(found) => write!(f, "{found:?}"),

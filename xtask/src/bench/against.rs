@@ -1,8 +1,8 @@
 //! `bench NAME --against REV`: the same benchmark at two commits, in alternating rounds.
 //!
-//! Each side is built and run by its own `cargo xtask bench`, since the flags of a build change
-//! over time. A round runs both sides once, and gives one ratio for each row. The side that goes
-//! first alternates, so that a drifting machine favours neither.
+//! Each commit is built and run by its own `cargo xtask bench`, since build flags change over time.
+//! A round runs both commits once, and gives one ratio for each result row. The order alternates
+//! between rounds, so that drift in the machine's speed favours neither commit.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -42,7 +42,7 @@ struct Measurement {
     value: f64,
 }
 
-/// The measurements of both sides in one round.
+/// The measurements of both commits in one round.
 struct Round {
     before: Vec<Measurement>,
     now: Vec<Measurement>,
@@ -144,7 +144,7 @@ fn measurements(output: &str) -> Vec<Measurement> {
     measurements
 }
 
-/// Returns the rows that both sides measured, and the names of the others.
+/// Returns the rows that both commits measured, and the names of those that only one measured.
 fn compare(rounds: &[Round]) -> (Vec<Comparison>, Vec<&str>) {
     let mut rows: Vec<&Measurement> = Vec::new();
     for measurement in rounds.iter().flat_map(|round| round.now.iter().chain(&round.before)) {
@@ -194,7 +194,7 @@ impl Comparison {
         })
     }
 
-    /// A range that includes 1 is a draw.
+    /// The result is a draw if the range of ratios includes 1.
     fn verdict(&self) -> &'static str {
         match self.ratio_range {
             [lowest, _] if lowest > 1.0 => "faster",

@@ -6,11 +6,11 @@ use crate::readme;
 use crate::table::thousands;
 use crate::workspace::{Workspace, read};
 
-/// Seeds on five nodes. The guide to `concord sim` quotes the results.
+/// The number of seeds for five-node clusters. The guide to `concord sim` quotes the results.
 const FIVE_NODE_SEEDS: u64 = 10_000;
 /// The other cluster sizes. Even sizes matter, because they can split without a majority.
 const OTHER_SIZES: [&str; 5] = ["2", "3", "4", "6", "8"];
-/// Seeds for each of those sizes.
+/// The number of seeds for each of the [`OTHER_SIZES`].
 const OTHER_SIZE_SEEDS: u64 = 1_000;
 
 /// Cluster sizes and seeds for the protocol `redis`, whose seeds take far longer.
@@ -49,7 +49,8 @@ fn record_failures(campaigns: &[Campaign], context: &str, findings: &mut Finding
     }
 }
 
-/// The CI step `campaign`: the quoted campaign on five nodes, and shorter ones on other sizes.
+/// The CI step `campaign`: the five-node campaign that the guide quotes, and shorter campaigns for
+/// other cluster sizes.
 pub(super) fn step(workspace: &Workspace) -> Findings {
     main_job(workspace).into()
 }

@@ -25,8 +25,8 @@ const BASELINE: &str =
 const WITH_DEV_FEATURES: &str = "--example=vector_clock";
 
 pub(super) fn format(workspace: &Workspace) -> Findings {
-    if !shell::works(workspace.cargo(&["fmt", "--version"])) {
-        return not_run("rustfmt: nothing checked the format");
+    if !shell::succeeds(workspace.cargo(&["fmt", "--version"])) {
+        return not_run("rustfmt: formatting was not checked");
     }
     let mut findings = Findings::default();
     let packages = workspace.focus.as_ref().map_or("--all".to_owned(), |it| format!("-p={it}"));
@@ -53,8 +53,9 @@ pub(super) fn clippy_rest(workspace: &Workspace) -> Findings {
     lint(workspace, &selections)
 }
 
-/// Selections that together cover every target. `--all-targets` omits the test binaries that have
-/// `test = false`, and makes Cargo ignore their names.
+/// Returns Cargo argument lists that together cover every target. One list is not enough:
+/// `--all-targets` omits the test binaries that have `test = false`, even if they are named
+/// explicitly.
 pub(super) fn all_targets(workspace: &Workspace) -> Vec<Vec<String>> {
     let skipped = skipped_tests(workspace.selected());
     let mut selections = vec![with(workspace.selection_with_benches(), &["--all-targets"])];
@@ -102,7 +103,7 @@ pub(super) fn with_huge_pages(mut command: Command) -> Command {
 }
 
 fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
-    if !shell::works(workspace.cargo(&["clippy", "--version"])) {
+    if !shell::succeeds(workspace.cargo(&["clippy", "--version"])) {
         return not_run("clippy: no lint ran");
     }
     let mut findings = Findings::default();
@@ -124,7 +125,7 @@ pub(super) struct Runner {
 
 impl Runner {
     pub(super) fn find(workspace: &Workspace) -> Self {
-        Self { has_nextest: shell::works(workspace.cargo(&["nextest", "--version"])) }
+        Self { has_nextest: shell::succeeds(workspace.cargo(&["nextest", "--version"])) }
     }
 
     pub(super) fn command(
@@ -261,8 +262,8 @@ fn absent_tools(output: &str) -> BTreeSet<&str> {
     output.lines().filter_map(|line| line.trim_start().strip_prefix("tool absent: ")).collect()
 }
 
-/// An optional tool, without which some tests check less. They print a line `NAME tested: …`, a
-/// line `NAME absent: …`, or both.
+/// An optional tool, without which some tests skip checks. Those tests print a line
+/// `NAME tested: …`, a line `NAME absent: …`, or both.
 pub(super) struct Tool {
     name: &'static str,
     tested: &'static str,
@@ -283,8 +284,8 @@ const REDIS_SERVER: Tool = Tool {
 
 /// The tools of the test binary `processes`.
 pub(super) const PROCESS_TOOLS: [Tool; 3] = [
-    Tool { name: "browser", tested: "the report's page opened in", absent: "chromium" },
-    Tool { name: "clients", tested: "clients of Redis", absent: "not tested against the server" },
+    Tool { name: "browser", tested: "HTML report opened in", absent: "chromium" },
+    Tool { name: "clients", tested: "Redis clients", absent: "not tested against the server" },
     Tool {
         name: "applications",
         tested: "applications on the server",
@@ -293,8 +294,8 @@ pub(super) const PROCESS_TOOLS: [Tool; 3] = [
 ];
 
 impl Tool {
-    /// Records what the tests printed. If neither line appears, they did not run, which is a
-    /// failure.
+    /// Records whether the tests found the tool. If they printed neither line, the tests did not
+    /// run, which is a failure.
     fn find(&self, output: &str, findings: &mut Findings) {
         let reported = |verdict: &str| {
             let start = format!("{} {verdict}: ", self.name);
@@ -311,7 +312,7 @@ impl Tool {
         }
         if tested.is_none() && absent.is_none() {
             let name = self.name;
-            findings.failures.push(format!("no test printed which {name} it had"));
+            findings.failures.push(format!("no test reported which {name} it used"));
         }
     }
 }
@@ -357,8 +358,8 @@ mod tests {
         let expected = "replies of `redis-machine` compared with redis-server: 7.0.15";
         assert_eq!(findings.notes, ["clock kernels: AVX2, SSE4.2", expected]);
         assert_eq!(findings.absent, ["chromium: no program of that name"]);
-        let silent =
-            ["clients", "applications"].map(|name| format!("no test printed which {name} it had"));
+        let silent = ["clients", "applications"]
+            .map(|name| format!("no test reported which {name} it used"));
         assert_eq!(findings.failures, silent);
     }
 

@@ -2,7 +2,7 @@
 //!
 //! 1. Every member is listed in [`LAYERS`].
 //! 2. Normal and build dependencies go to lower layers only.
-//! 3. An environment (simulator, model checker, runtime) depends on no protocol.
+//! 3. An environment (simulator, model checker, runtime) must not depend on a protocol.
 //! 4. Tests may also depend on any layer up to that of the environments, as long as the
 //!    dependencies of all kinds together form no cycle.
 //! 5. The libraries that benchmarks compare with appear in the top layer only.
@@ -21,7 +21,7 @@ enum Role {
     Other,
 }
 
-/// The lower layers are sans-IO.
+/// The layer of the environments. All layers below it are sans-IO.
 pub(super) const ENVIRONMENTS_LAYER: u8 = 3;
 const TOP_LAYER: u8 = 9;
 
@@ -159,7 +159,7 @@ fn forbidden_edge(layer: u8, role: Role, dependency: &Dependency) -> Option<Stri
         ));
     }
     let leaks = role == Role::Environment && target == Role::Protocol;
-    leaks.then(|| "an environment depends on no protocol".to_owned())
+    leaks.then(|| "an environment must not depend on a protocol".to_owned())
 }
 
 /// One cycle in the dependencies of all kinds, if there is any.
@@ -183,7 +183,7 @@ fn cycle(packages: &[Package]) -> Option<String> {
         }
         if remaining.len() == before {
             let names: Vec<_> = names.into_iter().collect();
-            return Some(format!("a cycle of dependencies within {}", names.join(", ")));
+            return Some(format!("a dependency cycle among {}", names.join(", ")));
         }
     }
 }
@@ -262,7 +262,7 @@ mod tests {
         let members = [package("raft-core", &[]), package("simulator", &[("normal", "raft-core")])];
         assert_eq!(
             check(&members),
-            ["simulator -> raft-core: an environment depends on no protocol"]
+            ["simulator -> raft-core: an environment must not depend on a protocol"]
         );
     }
 
@@ -279,7 +279,7 @@ mod tests {
             package("simulator", &[("normal", "transport")]),
         ];
         let violations = check(&members);
-        assert_eq!(violations, ["a cycle of dependencies within simulator, transport"]);
+        assert_eq!(violations, ["a dependency cycle among simulator, transport"]);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::findings::Findings;
 use crate::workspace::{Package, Workspace, read, write};
 
 /// The crates that must be `no_std`. Any other crate with `#![no_std]` is checked as well.
-const PROMISES: &[&str] = &[
+const REQUIRED_NO_STD: &[&str] = &[
     "cap-model",
     "checker",
     "clocks",
@@ -72,7 +72,7 @@ fn features(package: &Package) -> impl Iterator<Item = &String> {
     package.features.keys().filter(|name| !NEEDS_STD.contains(&name.as_str()))
 }
 
-/// Returns the crates to build, and an error for each crate in [`PROMISES`] that lacks the
+/// Returns the crates to build, and an error for each crate in [`REQUIRED_NO_STD`] that lacks the
 /// attribute.
 fn no_std_packages(workspace: &Workspace) -> (Vec<&Package>, Vec<String>) {
     let is_no_std = |package: &Package| {
@@ -80,7 +80,7 @@ fn no_std_packages(workspace: &Workspace) -> (Vec<&Package>, Vec<String>) {
         declares_no_std(&source)
     };
     let found: Vec<&Package> = workspace.libraries().filter(|package| is_no_std(package)).collect();
-    let errors = PROMISES
+    let errors = REQUIRED_NO_STD
         .iter()
         .filter(|name| found.iter().all(|package| package.name != **name))
         .map(|name| format!("{name} must be no_std, but its lib.rs lacks #![no_std]"))

@@ -99,9 +99,9 @@ pub(super) fn bare_metal(workspace: &Workspace) -> Findings {
     run().into()
 }
 
-/// The CI step `poll-selector`: runs the cluster in the README of `service` on mio's `poll`
-/// selector. Like that of Windows, and unlike epoll, it reports a socket again only after
-/// `WouldBlock`.
+/// The CI step `poll-selector`: runs the README example of `service` on mio's `poll` selector. Like
+/// the Windows selector, and unlike epoll, it reports a socket as ready again only after an
+/// operation has returned `WouldBlock`.
 pub(super) fn poll_selector(workspace: &Workspace) -> Findings {
     let run = || {
         let program = build_on_poll(workspace)?;
@@ -174,8 +174,9 @@ impl<'a> Toolchain<'a> {
     }
 }
 
-/// Runs a quiet Cargo command, which must succeed without a warning. With `-D warnings`, the first
-/// crate that has one would hide those of its dependents.
+/// Runs a quiet Cargo command, which must succeed without warnings. `-D warnings` is not used,
+/// because the first crate with a warning would stop the build and hide the warnings of its
+/// dependents.
 fn deny_warnings(command: Command) -> Result<(), String> {
     let line = shell::line(&command);
     let output = shell::check(command)?;

@@ -27,7 +27,7 @@ impl Outcome {
         !self.findings.failures.is_empty()
     }
 
-    /// The verdict with the notes, and below them the failures.
+    /// Formats the step's verdict and notes, followed by its failures.
     pub(super) fn text(&self) -> String {
         let Self { name, elapsed, findings } = self;
         let mut notes = findings.notes.clone();

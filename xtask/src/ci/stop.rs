@@ -12,7 +12,7 @@ use crate::shell;
 pub(super) fn descendants(ancestor: u32) -> Result<(), String> {
     // The `ps` of Git for Windows uses its own process IDs.
     if !cfg!(unix) {
-        return Err("that needs Unix".to_owned());
+        return Err("killing a step is supported only on Unix".to_owned());
     }
 
     let found = find_descendants(ancestor, &shell::check(list())?);
@@ -30,7 +30,7 @@ fn list() -> Command {
 }
 
 /// `list` has one line per process, with its PID and parent PID. The result lists parents before
-/// children, so that none can start a replacement.
+/// children, so that a parent is killed before it can restart a child.
 fn find_descendants(ancestor: u32, list: &str) -> Vec<u32> {
     let pair = |line: &str| {
         let mut numbers = line.split_whitespace().map(str::parse::<u32>);
@@ -62,7 +62,7 @@ mod tests {
         use std::io::{BufRead, BufReader, Read};
         use std::process::Stdio;
 
-        if !shell::works(list()) {
+        if !shell::succeeds(list()) {
             return println!("tool absent: ps: a step that hangs cannot be stopped");
         }
 

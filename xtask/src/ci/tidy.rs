@@ -106,7 +106,7 @@ fn large_crates(texts: &links::Texts) -> Vec<String> {
 /// `#[path]` attributes that leave the crate of the file `name`.
 fn foreign_paths(name: &str, text: &str) -> Vec<String> {
     let depth = name.strip_prefix("crates/").unwrap_or(name).matches('/').count().saturating_sub(1);
-    // An attribute in an inline module is relative to one more directory.
+    // In an inline module, the path is resolved one directory deeper.
     let leaves = |line: &&str| {
         let inline = usize::from(line.starts_with(' '));
         line.trim_start().starts_with("#[path") && line.matches("../").count() > depth + inline
@@ -141,7 +141,7 @@ fn member(root: &Path, files: &[String], package: &Package) -> Result<Vec<String
             && let Some(library) = package.library()
         {
             let source = read(library)?;
-            violations.extend(contents_only(&source));
+            violations.extend(lib_rs_violations(&source));
             if layers::layer(&package.name).is_some_and(|layer| layer < layers::ENVIRONMENTS_LAYER)
             {
                 violations.extend(denied_lints(&source));
@@ -162,7 +162,7 @@ fn manifest_violations(manifest: &str, publish: Option<&[String]>) -> Vec<String
         violations.push("Cargo.toml does not inherit the workspace's lints".to_owned());
     }
     if publish.is_none_or(|registries| !registries.is_empty()) {
-        violations.push("Cargo.toml would let it be published".to_owned());
+        violations.push("Cargo.toml does not disable publishing".to_owned());
     }
     violations
 }
@@ -177,7 +177,7 @@ fn denied_lints(source: &str) -> Vec<String> {
         .collect()
 }
 
-fn contents_only(source: &str) -> Vec<String> {
+fn lib_rs_violations(source: &str) -> Vec<String> {
     let words =
         ["fn ", "struct ", "enum ", "trait ", "impl ", "impl<", "const ", "static ", "type "];
     source
@@ -257,13 +257,13 @@ fn missing_lint_reasons(text: &str) -> Vec<String> {
     while let Some(start) = rest.find("#[").into_iter().chain(rest.find("#![")).min() {
         line += rest[..start].matches('\n').count();
         rest = &rest[start..];
-        let attribute = bracketed(rest);
+        let attribute = leading_attribute(rest);
         let exception = ["allow(", "expect("].iter().any(|word| {
             attribute.contains(&format!("[{word}"))
                 || (attribute.contains("[cfg_attr(") && attribute.contains(&format!(" {word}")))
         });
         if exception && !attribute.contains("reason = ") {
-            violations.push(format!("line {line}: an exception without a reason"));
+            violations.push(format!("line {line}: lint exception has no reason"));
         }
         rest = &rest[1..];
     }
@@ -271,7 +271,7 @@ fn missing_lint_reasons(text: &str) -> Vec<String> {
 }
 
 /// The attribute that `text` starts with, up to its closing bracket.
-fn bracketed(text: &str) -> &str {
+fn leading_attribute(text: &str) -> &str {
     let mut depth = 0_usize;
     for (index, c) in text.char_indices() {
         match c {
@@ -372,9 +372,11 @@ mod tests {
 
     #[test]
     fn item_in_lib_rs_is_rejected() {
-        assert!(contents_only("mod a;\npub use a::{A};\n#[cfg(test)]\nmod tests;\n").is_empty());
-        assert_eq!(contents_only("mod a;\npub fn f() {}\n").len(), 1);
-        assert_eq!(contents_only("struct S;\n").len(), 1);
+        assert!(
+            lib_rs_violations("mod a;\npub use a::{A};\n#[cfg(test)]\nmod tests;\n").is_empty()
+        );
+        assert_eq!(lib_rs_violations("mod a;\npub fn f() {}\n").len(), 1);
+        assert_eq!(lib_rs_violations("struct S;\n").len(), 1);
     }
 
     #[test]
@@ -447,7 +449,7 @@ mod tests {
     #[test]
     fn lint_exception_is_reported_with_line() {
         let text = format!("//! Why.\n#[derive(Debug)]\n\n#[{}]\n", "allow(x)");
-        assert_eq!(missing_lint_reasons(&text), ["line 4: an exception without a reason"]);
+        assert_eq!(missing_lint_reasons(&text), ["line 4: lint exception has no reason"]);
     }
 
     #[test]

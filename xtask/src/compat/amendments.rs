@@ -147,7 +147,7 @@ pub(super) const AMENDMENTS: &[Amendment] = &[
 ];
 
 /// Returns a file of the earlier commit with its amendments applied.
-pub(super) fn amended(
+pub(super) fn apply_amendments(
     file: &str,
     text: Vec<u8>,
     amendments: &[Amendment],
@@ -172,7 +172,7 @@ mod tests {
     fn amendment_must_match_exactly_once() {
         let amendments =
             [Amendment { file: "a.rs", before: "A => 1,", after: "}", arm: "_ => 0," }];
-        let amended = |file, text: &str| amended(file, text.into(), &amendments);
+        let amended = |file, text: &str| apply_amendments(file, text.into(), &amendments);
         let expected = "{A => 1,_ => 0,}";
         assert_eq!(amended("a.rs", "{A => 1,}").unwrap(), expected.as_bytes());
         assert_eq!(amended("b.rs", "{A => 1,}").unwrap(), b"{A => 1,}");

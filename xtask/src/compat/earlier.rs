@@ -12,7 +12,7 @@ use crate::workspace::{self, Target, Workspace};
 
 /// A commit's files and members.
 #[derive(Debug)]
-pub(super) struct Earlier {
+pub(super) struct EarlierWorkspace {
     /// The full commit hash.
     pub(super) commit: String,
     pub(super) root: PathBuf,
@@ -44,7 +44,7 @@ pub(super) struct Dependency {
     pub(super) path: Option<PathBuf>,
 }
 
-impl Earlier {
+impl EarlierWorkspace {
     /// Writes the files of `revision` below `scratch`.
     pub(super) fn check_out(
         workspace: &Workspace,

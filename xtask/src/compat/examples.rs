@@ -12,7 +12,7 @@ use std::process::Command;
 use serde_json::json;
 
 use super::NEWEST;
-use super::earlier::Earlier;
+use super::earlier::EarlierWorkspace;
 use crate::ci::standalone;
 use crate::findings::Findings;
 use crate::shell;
@@ -38,7 +38,7 @@ const BINARIES: [&str; 5] =
 pub(crate) fn step(workspace: &Workspace) -> Findings {
     let mut exists = Command::new("git");
     exists.args(["cat-file", "-e", NEWEST]).current_dir(&workspace.root);
-    if !shell::works(exists) {
+    if !shell::succeeds(exists) {
         let absent = format!("commit {NEWEST}: `compat` needs a clone with the full history");
         return Findings { absent: vec![absent], is_skipped: true, ..Findings::default() };
     }
@@ -47,7 +47,7 @@ pub(crate) fn step(workspace: &Workspace) -> Findings {
 
 fn check(workspace: &Workspace) -> Result<Findings, String> {
     let scratch = workspace.scratch().join("compat");
-    let mut earlier = Earlier::check_out(workspace, NEWEST, &scratch)?;
+    let mut earlier = EarlierWorkspace::check_out(workspace, NEWEST, &scratch)?;
     earlier.members.retain(|member| !BINARIES.contains(&member.name.as_str()));
     let dir = scratch.join("programs");
 
@@ -84,7 +84,7 @@ fn check(workspace: &Workspace) -> Result<Findings, String> {
 }
 
 /// The manifest of the temporary package, without its binaries.
-fn manifest(workspace: &Workspace, earlier: &Earlier) -> String {
+fn manifest(workspace: &Workspace, earlier: &EarlierWorkspace) -> String {
     let mut manifest = "[package]\nname = \"programs\"\nedition = \"2024\"\n\n[workspace]\n\n\
          [lints.rust]\nwarnings = \"allow\"\n\n[dependencies]\n"
         .to_owned();
@@ -128,7 +128,7 @@ fn programs(page: &str) -> Vec<(usize, String)> {
             continue;
         }
         let block = lines.by_ref().map(|(_, line)| line).take_while(|line| *line != "```");
-        let code = block.map(without_hiding_mark).collect::<Vec<_>>().join("\n");
+        let code = block.map(unhide_line).collect::<Vec<_>>().join("\n");
 
         // The closure lets a fragment use `?`, if its last line names the error type.
         let is_complete = code.contains("fn main()");
@@ -140,7 +140,7 @@ fn programs(page: &str) -> Vec<(usize, String)> {
 }
 
 /// Rustdoc compiles a line that begins with `# `, but does not show it.
-fn without_hiding_mark(line: &str) -> &str {
+fn unhide_line(line: &str) -> &str {
     match line.trim_start() {
         "#" => "",
         trimmed => trimmed.strip_prefix("# ").unwrap_or(line),

@@ -31,7 +31,8 @@ impl Exception {
 
 /// The exceptions of a package, for the tests of `commit`.
 pub(super) fn exceptions(package: &str, commit: &str) -> Vec<Exception> {
-    // The tests of the newest release expect the released changes, often under their old names.
+    // The newest release's tests already expect the released changes, so they get no exceptions for
+    // those, even where a test has kept its name.
     let released = CHANGES.iter().chain(LATER_CHANGES).filter(|_| !commit.starts_with(NEWEST));
     released
         .chain(UNRELEASED_CHANGES)
@@ -61,7 +62,7 @@ const REWORDED: &str = "the test matches the text of a message or page that was 
 /// The changes since [`NEWEST`]. A release moves them to [`LATER_CHANGES`].
 const UNRELEASED_CHANGES: &[Change] = &[];
 
-/// The changes that break only tests of later releases.
+/// The changes that break only tests added after the first release.
 const LATER_CHANGES: &[Change] = &[Change {
     package: "redis-machine",
     reason: "a leader that no follower responds to does not append a removal",

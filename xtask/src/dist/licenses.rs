@@ -13,12 +13,12 @@ use crate::workspace::Workspace;
 /// The output of `cargo metadata` about all packages and their dependencies.
 #[derive(Debug, Deserialize)]
 struct Metadata {
-    packages: Vec<Linked>,
+    packages: Vec<LinkedPackage>,
     resolve: Resolve,
 }
 
 #[derive(Debug, Deserialize)]
-struct Linked {
+struct LinkedPackage {
     id: String,
     name: String,
     version: String,

@@ -51,7 +51,8 @@ impl Verdict {
     }
 }
 
-/// A verdict if the test does not pass on the unchanged source.
+/// Runs the test on the unchanged source. Returns `None` if it passes, and otherwise a failure
+/// verdict.
 pub(super) fn baseline(copy: &Copy, test: &Test) -> Result<Option<Verdict>, String> {
     let evidence = match build(copy, test)? {
         Err(output) => output,
@@ -64,7 +65,7 @@ pub(super) fn baseline(copy: &Copy, test: &Test) -> Result<Option<Verdict>, Stri
     Ok(Some(Verdict::NoBaseline(evidence)))
 }
 
-/// The verdict, and how long the mutated test ran.
+/// Runs the test with the mutant applied. Returns the verdict and the test's duration.
 pub(super) fn kill(
     copy: &Copy,
     mutant: &Mutant,

@@ -7,7 +7,7 @@ use std::path::{Component, Path};
 use serde::Deserialize;
 use toml::Spanned;
 
-use super::table::{Edit, Expected, Mutant, Test};
+use super::table::{Edit, ExpectedDetection, Mutant, Test};
 use crate::workspace::Package;
 
 /// A mutant as it is written. `xtask/README.md` explains the keys.
@@ -116,7 +116,7 @@ impl Source<'_> {
             guard: entry.guard.into_inner(),
             edits: [first].into_iter().chain(entry.also).collect(),
             killed_by,
-            simulator: entry.simulator.map(|simulation| Expected {
+            simulator: entry.simulator.map(|simulation| ExpectedDetection {
                 protocol: simulation.protocol,
                 nodes: simulation.nodes.get(),
                 seeds_max: simulation.seeds.get(),

@@ -4,7 +4,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use super::copy::Copy;
-use super::table::{Expected, Mutant};
+use super::table::{ExpectedDetection, Mutant};
 use crate::campaign::{self, Campaign};
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
@@ -62,7 +62,7 @@ pub(super) fn run(workspace: &Workspace, mutants: &[&Mutant]) -> TaskResult {
     Ok(missed == 0)
 }
 
-fn detect(copy: &Copy, expected: &Expected) -> Result<Detection, String> {
+fn detect(copy: &Copy, expected: &ExpectedDetection) -> Result<Detection, String> {
     match expected.protocol.as_str() {
         "service" => detect_in_service(copy, "memory", expected.seeds_max),
         "service-disk" => detect_in_service(copy, "disk", expected.seeds_max),
@@ -99,7 +99,7 @@ fn violation_in(line: &str) -> Option<Detection> {
     Some(Detection::Found { seed, rule: fields.next()?.to_owned() })
 }
 
-fn detect_in_concord(copy: &Copy, expected: &Expected) -> Result<Detection, String> {
+fn detect_in_concord(copy: &Copy, expected: &ExpectedDetection) -> Result<Detection, String> {
     build(copy, &["--package=concord"])?;
 
     let seeds_max = expected.seeds_max;
@@ -132,7 +132,7 @@ fn detect_in_concord(copy: &Copy, expected: &Expected) -> Result<Detection, Stri
 fn confirm_by_replay(copy: &Copy, campaign: &Campaign) -> Result<Detection, String> {
     let seed = campaign.first_violating_seed();
     let (Some(seed), Some(artefact)) = (seed, campaign.artefact()) else {
-        return Err("a violation without a file to replay".to_owned());
+        return Err("the violation has no replay file".to_owned());
     };
 
     let mut command = Command::new(copy.program(PROFILE, "concord"));
@@ -142,7 +142,7 @@ fn confirm_by_replay(copy: &Copy, campaign: &Campaign) -> Result<Detection, Stri
     let run = shell::run_quietly(command, Some(ATTEMPT_LIMIT))?;
     let code = run.status.and_then(|status| status.code());
     if code != Some(1) {
-        return Err(format!("`{line}` did not give the same run: {}", run.output));
+        return Err(format!("`{line}` did not reproduce the run: {}", run.output));
     }
     let rule = campaign.first_rule().unwrap_or_default();
     Ok(Detection::Found { seed, rule })

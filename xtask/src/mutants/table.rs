@@ -22,7 +22,7 @@ pub(super) struct Mutant {
     /// The test that detects the mutant, or `None` if only the campaign does.
     pub(super) killed_by: Option<Test>,
     /// The campaign that detects the mutant, if any.
-    pub(super) simulator: Option<Expected>,
+    pub(super) simulator: Option<ExpectedDetection>,
 }
 
 /// A replacement of text that occurs once in its file.
@@ -37,7 +37,7 @@ pub(super) struct Edit {
 
 /// A simulation campaign that must report a violation within `seeds_max` seeds.
 #[derive(Debug)]
-pub(super) struct Expected {
+pub(super) struct ExpectedDetection {
     pub(super) protocol: String,
     pub(super) nodes: u64,
     pub(super) seeds_max: u64,
@@ -65,8 +65,8 @@ pub(super) enum TestBinary {
 
 impl Test {
     /// Resolves a test path to its binary. A path with a `tests` module is a unit test. Any other
-    /// path may begin with the name of its binary, and must do so unless that is the package's only
-    /// ordinary integration test.
+    /// path begins with the name of its test binary. That name may be omitted if the binary is the
+    /// package's only ordinary integration test.
     pub(super) fn of(package: &Package, path: &str) -> Result<Self, String> {
         let test = |binary, name: &str| Self {
             package: package.name.clone(),
@@ -129,7 +129,7 @@ impl fmt::Display for Test {
     }
 }
 
-impl fmt::Display for Expected {
+impl fmt::Display for ExpectedDetection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { protocol, nodes, seeds_max } = self;
         write!(f, "{protocol}, {nodes} nodes, {seeds_max} seeds")

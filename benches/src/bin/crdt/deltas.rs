@@ -62,7 +62,7 @@ fn rows<T: Keyed>(name: &str, options: Options) -> Result<(), Error> {
 
     let rows = SIZES.map(|size| {
         let mut state = T::default();
-        let usage = allocation_counter::measure(|| state = filled(size));
+        let usage = allocation_counter::measure(|| state = populated_state(size));
         let bytes = usage.bytes_current as usize / size as usize;
         Row::bytes(&format!("{name}, memory"), size as usize, bytes, None)
     });
@@ -78,8 +78,8 @@ fn print(rows: [Row; 3], figure: fn(&Row) -> Option<f64>, is_json: bool) -> Resu
     print_line(&format!("{:<44}{small:>9.0}{medium:>9.0}{large:>9.0}{growth:>8.1}x", rows[0].case))
 }
 
-/// A state with the keys below `size`, written in a scattered order.
-fn filled<T: Keyed>(size: u64) -> T {
+/// Returns a state that contains the keys `0..size`, inserted in a scattered order.
+fn populated_state<T: Keyed>(size: u64) -> T {
     const PRIME: u64 = 7_919;
     let mut state = T::default();
     (0..size).for_each(|step| _ = state.write(SENDER, step * PRIME % size));
@@ -87,7 +87,7 @@ fn filled<T: Keyed>(size: u64) -> T {
 }
 
 fn contender<T: Keyed>(kind: Kind, size: u64) -> Contender {
-    let sender: T = filled(size);
+    let sender: T = populated_state(size);
     let batch = Batch { receiver: sender.clone(), sender, keys: Vec::new(), deltas: Vec::new() };
     let mut random = Random::new(size);
 
@@ -171,7 +171,7 @@ impl Keyed for Counters {
     }
 }
 
-/// Ten inner maps share the keys.
+/// The keys are distributed over ten inner maps.
 impl Keyed for Nested {
     fn write(&mut self, actor: u64, key: u64) -> Self {
         let delta = self.update(&actor, key % 10, |inner| inner.update(key, |it| it.add(1)));

@@ -96,13 +96,14 @@ fn print_case(case: &str, load: Load, timed: &[Timed], is_json: bool) -> Result<
     if is_json { Ok(()) } else { print_line(&line) }
 }
 
-/// The updates of a case.
+/// The workload of a benchmark case.
 #[derive(Clone, Copy)]
 struct Load {
     actors: u64,
     /// The number of updates applied at both replicas.
     common: u64,
-    /// Further updates at each replica, by actors that the other does not use.
+    /// The number of further updates at each replica. The two replicas use disjoint actors for
+    /// them.
     diverging: u64,
 }
 
@@ -442,7 +443,7 @@ impl Sizes {
 }
 
 fn sizes() -> [Sizes; 4] {
-    // Actor 0 changes an element of actor 1, so that the removal of a counter needs a marker.
+    // Actor 0 changes an element of actor 1, so that removing a counter must record a reset marker.
     let (actor, old) = (0, 997);
     [
         Sizes::of(

@@ -18,7 +18,7 @@ pub(super) struct Noraft {
 
 impl Noraft {
     /// Carries out the actions of a node.
-    fn act(&mut self, index: usize, outbox: &mut Vec<(u32, u32, Message)>) {
+    fn process_pending(&mut self, index: usize, outbox: &mut Vec<(u32, u32, Message)>) {
         let from = index as u32 + 1;
         while let Some(action) = self.nodes[index].actions_mut().next() {
             match action {
@@ -66,18 +66,18 @@ impl Net for Noraft {
             if self.due[index] <= self.now {
                 self.nodes[index].handle_election_timeout();
             }
-            self.act(index, &mut outbox);
+            self.process_pending(index, &mut outbox);
         }
 
         while !outbox.is_empty() {
             for (from, to, message) in std::mem::take(&mut outbox) {
-                if links.works(from, to) {
+                if links.is_connected(from, to) {
                     let index = to as usize - 1;
                     self.nodes[index].handle_message(&message).map_err(|error| Error::Refused {
                         contender: Self::NAME,
                         why: error.to_string(),
                     })?;
-                    self.act(index, &mut outbox);
+                    self.process_pending(index, &mut outbox);
                 }
             }
         }

@@ -55,7 +55,10 @@ impl Net for Omni {
         let nodes = self.nodes.len() as u32;
         for from in 1..=nodes {
             for to in 1..=nodes {
-                if from != to && links.works(from, to) && !self.previous.works(from, to) {
+                if from != to
+                    && links.is_connected(from, to)
+                    && !self.previous.is_connected(from, to)
+                {
                     self.nodes[to as usize - 1].reconnected(from.into());
                 }
             }
@@ -77,7 +80,7 @@ impl Net for Omni {
             }
             for message in outbox {
                 let (from, to) = (message.get_sender() as u32, message.get_receiver() as u32);
-                if links.works(from, to) {
+                if links.is_connected(from, to) {
                     self.nodes[to as usize - 1].handle_incoming(message);
                 }
             }

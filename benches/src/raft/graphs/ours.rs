@@ -11,7 +11,7 @@ use crate::Error;
 
 /// The default election timeout.
 const ELECTION_TIMEOUT: Duration = Duration::from_millis(150);
-/// Awaited commands are numbered from here.
+/// The number of the first command that is proposed after the links fail.
 const AWAITED: u64 = 1 << 32;
 
 pub(super) struct Ours {

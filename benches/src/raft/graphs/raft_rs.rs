@@ -7,7 +7,7 @@ use raft::{Config, RawNode, StateRole};
 use super::{Connectivity, Net, TICKS};
 use crate::Error;
 
-/// The first byte of an awaited command.
+/// The first byte of the commands that are proposed after the links fail.
 const AWAITED: u8 = 1;
 
 pub(super) struct RaftRs {
@@ -21,7 +21,7 @@ fn library_error(why: impl ToString) -> Error {
 
 impl RaftRs {
     /// Processes all pending `Ready` batches of a node.
-    fn act(&mut self, index: usize, outbox: &mut Vec<Message>) -> Result<(), Error> {
+    fn process_pending(&mut self, index: usize, outbox: &mut Vec<Message>) -> Result<(), Error> {
         let node = &mut self.nodes[index];
         while node.has_ready() {
             let mut ready = node.ready();
@@ -75,17 +75,17 @@ impl Net for RaftRs {
         for index in 0..self.nodes.len() {
             if links.down != Some(index as u32 + 1) {
                 self.nodes[index].tick();
-                self.act(index, &mut outbox)?;
+                self.process_pending(index, &mut outbox)?;
             }
         }
 
         while !outbox.is_empty() {
             for message in std::mem::take(&mut outbox) {
-                if links.works(message.from as u32, message.to as u32) {
+                if links.is_connected(message.from as u32, message.to as u32) {
                     let index = message.to as usize - 1;
                     // `step` also rejects stale messages, which is not a failure.
                     let _ = self.nodes[index].step(message);
-                    self.act(index, &mut outbox)?;
+                    self.process_pending(index, &mut outbox)?;
                 }
             }
         }

@@ -49,7 +49,7 @@ impl<P: Process> Node<P> {
         deadline.filter(|&deadline| !self.is_frozen && deadline < Time::MAX)
     }
 
-    /// The token to make durable, if records were persisted since the last call.
+    /// Returns the log sequence number to fsync, if records were written since the last call.
     pub(super) fn new_records(&mut self) -> Option<Token> {
         let newest = self.effects.last_token();
         let is_new = newest > self.syncing;

@@ -60,8 +60,9 @@ impl<M: Model> fmt::Display for Claim<M> {
     }
 }
 
-/// Checks the lower bound of Lipton and Sandberg: if every observation was linearizable, the sum of
-/// the two slopes is at least 1.
+/// Checks the lower bound of Lipton and Sandberg: if every observation was linearizable, the
+/// *slopes* (latency increase per unit of network delay) of the two operations add up to at
+/// least 1.
 pub(super) fn satisfies_bound<M: Model>(claims: &[Claim<M>; 2]) -> bool {
     let has_violation = claims.iter().any(|claim| claim.otherwise.early.is_some());
     let [update, observe] = claims;

@@ -1,4 +1,5 @@
-//! Validation of witnesses by rechecking and reproducing them.
+//! Validation of *witnesses* (evidence of a violation or of unavailability), by rechecking and
+//! reproducing them.
 //!
 //! | witness | confirmed if |
 //! |---|---|
@@ -82,7 +83,7 @@ fn is_same<M: Model>(one: &Splice<M>, other: &Splice<M>) -> bool {
     key(one) == key(other)
 }
 
-/// Repeats an unanswered request on a fresh cluster, with twice the horizon.
+/// Repeats an unanswered request on a fresh cluster, with twice the timeout.
 fn confirm_unavailable<S: Subject>(
     adversary: &Adversary<'_, S>,
     unanswered: &Unanswered,

@@ -9,9 +9,9 @@
 //!    unrealistically provide the nearest quorum.
 //! 2. The client at each node may use any node. Its latency is the response time, plus a round trip
 //!    if a node other than its own responds.
-//! 3. Each client's slope is taken between the smallest and the largest injected delay. Clients are
-//!    compared by slope, not by latency, because latency includes the search for a node that
-//!    responds.
+//! 3. A client's *slope* is its latency increase divided by the delay increase, from the smallest
+//!    to the largest injected delay. Clients are compared by slope, not by latency, because latency
+//!    includes the search for a node that responds.
 //! 4. The median is by nearest rank: position (n + 1) / 2 of `n`, rounded down. If the slope is the
 //!    same between all successive delays (`is_straight`), latency is linear in the delay. This
 //!    shows that only messages contribute to it, and no timer.
@@ -125,7 +125,7 @@ pub struct Point {
     pub greatest_ns: u64,
 }
 
-/// A slope: the increase of latency for an increase of delay.
+/// The ratio of a latency increase to the delay increase that caused it.
 ///
 /// ```
 /// use cap_model::pacelc::Slope;
@@ -134,9 +134,9 @@ pub struct Point {
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub struct Slope {
-    /// The increase of latency.
+    /// The latency increase.
     pub rise_ns: i64,
-    /// The increase of delay.
+    /// The delay increase.
     pub run_ns: u64,
 }
 
@@ -189,7 +189,8 @@ impl Injection {
     ///
     /// # Errors
     ///
-    /// No zone; fewer than 2 delays or more than 16, not ascending, or longer than a minute.
+    /// `zones` is empty; there are fewer than 2 or more than 16 delays; or the delays are not
+    /// ascending, or exceed a minute.
     pub fn new(zones: &[u32], steps_ns: &[u64]) -> Result<Self, CapError> {
         if zones.is_empty() {
             return Err(CapError::NoNodes);
@@ -415,7 +416,7 @@ impl Slope {
         self.rise_ns as f64 / self.run_ns.max(1) as f64
     }
 
-    /// The property that an operation keeps for a client with this slope.
+    /// Whether an operation favours latency or consistency for a client with this slope.
     ///
     /// ```
     /// use cap_model::pacelc::{ElseChoice, Slope};
@@ -436,7 +437,7 @@ impl Slope {
 }
 
 impl<M: Model> ElseHalf<M> {
-    /// The property that the operation keeps for the median client.
+    /// Whether the operation favours latency or consistency for the median client.
     #[must_use]
     pub const fn choice(&self) -> ElseChoice {
         match &self.across {
@@ -495,7 +496,7 @@ impl fmt::Display for Order {
 impl<M: Model> fmt::Display for ElseHalf<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (Some(across), Some(order)) = (&self.across, self.order()) else {
-            return f.write_str("its delays were not measured");
+            return f.write_str("delay sensitivity was not measured");
         };
         write!(
             f,

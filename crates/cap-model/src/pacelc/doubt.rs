@@ -33,13 +33,13 @@ pub enum Doubt {
     NotBroken,
     /// A fresh cluster did not reproduce the run.
     NotRepeated,
-    /// A response arrived when the horizon was doubled.
+    /// A response arrived when the timeout was doubled.
     AnsweredLater {
         /// The latency of the response, in nanoseconds.
         after_ns: u64,
     },
-    /// The slopes of the two operations add up to less than 1, although no history violated
-    /// linearizability.
+    /// The slopes (latency increase per unit of network delay) of the two operations add up to less
+    /// than 1, although no history violated linearizability.
     BelowBound,
     /// Some client got no response even without a partition, so the effect of delays is unknown.
     NotMeasured,

@@ -3,7 +3,9 @@
 //! 1. *Stale read*: an update has returned, and an immediate read at another node misses it.
 //! 2. *New-old inversion*: during an update, one read sees it and a later read at another node does
 //!    not. The search covers the message arrival times: 0, ½, 1, … 4 delays.
-//! 3. Each operation that some node completed without waiting for the network is blamed.
+//!
+//! A violation is *blamed* on each operation that some node completed without waiting for the
+//! network.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -98,7 +100,7 @@ pub(super) fn measure<S: Subject>(
         early = inversion(adversary.base())?.map(|found| Early::Inversion(Box::new(found)));
     }
 
-    // If both waited and the history is still not linearizable, blame the observation.
+    // If both operations waited for the network, blame the observation.
     let blamed = if local == [false, false] { [false, true] } else { local };
     Ok(blamed.map(|is_blamed| early.clone().filter(|_| is_blamed)))
 }

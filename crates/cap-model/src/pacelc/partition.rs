@@ -253,7 +253,7 @@ impl<M: Model> PartitionHalf<M> {
         }
     }
 
-    /// The property that the operation keeps.
+    /// Whether the operation favours availability or consistency.
     #[must_use]
     pub const fn choice(&self) -> PartitionChoice {
         if self.broken.is_some() {

@@ -96,7 +96,8 @@ fn links(shape: &Shape, permutation: Option<&Vec<usize>>) -> u64 {
     links
 }
 
-/// The permutations that preserve the rules. Each maps a node's index to its new index.
+/// The permutations that preserve the protocol's requirements. Each maps a node's index to its new
+/// index.
 pub(super) fn symmetries(rules: &Rules<'_>, nodes: usize) -> Vec<Vec<usize>> {
     let mut kept = permutations(nodes);
     kept.retain(|order| rules.is_invariant_under(order, nodes));

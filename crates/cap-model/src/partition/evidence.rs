@@ -12,7 +12,7 @@ use super::links::{Links, bit, indices};
 use super::rules::{Requirement, Responders, Rules};
 use crate::{Operation, Side};
 
-/// The explanation of a row: why some nodes respond, and why others do not.
+/// The explanation of a partition matrix row: why some nodes respond, and why others do not.
 ///
 /// ```
 /// use cap_model::partition::{Protocol, Reason, rows};

@@ -219,7 +219,7 @@ impl LeaderChange {
     ///
     /// # Errors
     ///
-    /// No candidate; a lease that is below 0, not a number or above a year.
+    /// There is no candidate, or the lease is negative, NaN or longer than a year.
     pub fn new(timing: &LeaderTiming, succession: &Succession) -> Result<Self, PartitionError> {
         let lease_ms = succession.lease_ms;
         if !(0.0..=DURATION_MS_MAX).contains(&lease_ms) {
@@ -252,7 +252,7 @@ impl LeaderChange {
         for round in 0..ROUNDS_MAX {
             let (cells, count) = match round {
                 0 => (election.cells(CELLS, false), CELLS),
-                _ => (convolved(&before, &won), CELLS_LATER),
+                _ => (convolve(&before, &won), CELLS_LATER),
             };
             let cell_ms = range_ms / count as f64;
             rounds.push(Round {
@@ -262,7 +262,7 @@ impl LeaderChange {
                 cells,
             });
 
-            before = convolved(&before, &lost);
+            before = convolve(&before, &lost);
             if before.iter().sum::<f64>() < REMAINING_MIN {
                 break;
             }
@@ -318,8 +318,8 @@ impl LeaderChange {
     ///
     /// # Errors
     ///
-    /// A probability that is not above 0 and below 1, or so near to 1 that it lies beyond the
-    /// computed rounds.
+    /// `probability` is not strictly between 0 and 1, or is so close to 1 that the quantile lies
+    /// beyond the computed rounds.
     ///
     /// ```
     /// # use cap_model::partition::{LeaderChange, LeaderTiming, Succession};
@@ -363,7 +363,7 @@ impl LeaderChange {
         (before, after)
     }
 
-    /// The three percentiles.
+    /// Returns the 50th, 99th and 99.9th percentiles of the failover time.
     ///
     /// # Errors
     ///
@@ -482,7 +482,7 @@ impl Candidates {
 }
 
 /// The distribution of the sum of two independent variables.
-fn convolved(one: &[f64], other: &[f64]) -> Vec<f64> {
+fn convolve(one: &[f64], other: &[f64]) -> Vec<f64> {
     let mut sum = vec![0.0; (one.len() + other.len()).saturating_sub(1)];
     for (index, mass) in one.iter().enumerate().filter(|(_, mass)| **mass > 0.0) {
         for (cell, other_mass) in sum.iter_mut().skip(index).zip(other) {

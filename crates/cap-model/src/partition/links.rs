@@ -95,7 +95,8 @@ impl Links {
         self.out(node) & self.into(node)
     }
 
-    /// Visits the sides in the order of their lowest node, like [`Shape::sides`].
+    /// Visits the sides (strongly connected components) in the order of their lowest node, like
+    /// [`Shape::sides`].
     pub(super) fn sides(&mut self, mut visit: impl FnMut(&Self, Side)) {
         let mut paths = core::mem::take(&mut self.paths);
         paths.copy_from_slice(&self.out);

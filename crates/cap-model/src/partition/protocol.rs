@@ -114,12 +114,12 @@ pub enum Election {
 }
 
 impl Leadership {
-    /// Creates a leadership with pre-vote and check-quorum. Read quorums elect, write quorums
-    /// commit, and `leader` is the initial leader.
+    /// Creates a configuration with pre-vote and check-quorum. An election needs a read quorum, a
+    /// commit needs a write quorum, and `leader` is the initial leader.
     ///
     /// # Errors
     ///
-    /// The leader is not a member; two read quorums do not intersect.
+    /// The leader is not a member, or two read quorums are disjoint.
     pub fn new(quorums: QuorumSystem<NodeId>, leader: NodeId) -> Result<Self, PartitionError> {
         if !quorums.contains(&leader) {
             return Err(PartitionError::LeaderWithoutVote { node: leader });
@@ -137,14 +137,14 @@ impl Leadership {
         self
     }
 
-    /// Sets the timing, so that rows include the failover time.
+    /// Sets the timing, so that the analysis includes the failover time.
     #[must_use]
     pub const fn with_timing(mut self, timing: LeaderTiming) -> Self {
         self.timing = Some(timing);
         self
     }
 
-    /// The quorums that elect (read) and commit (write).
+    /// The quorum system: read quorums elect a leader, and write quorums commit.
     #[must_use]
     pub const fn quorums(&self) -> &QuorumSystem<NodeId> {
         &self.quorums
@@ -175,7 +175,7 @@ impl Protocol {
     ///
     /// # Errors
     ///
-    /// No replica or more than 64; a count of zero, or above the number of replicas.
+    /// `replicas` is not in `1..=64`, or `read` or `write` is not in `1..=replicas`.
     pub fn partial(replicas: u32, read: u32, write: u32) -> Result<Self, PartitionError> {
         let protocol = Self::Partial { replicas: Side::all(replicas)?, read, write };
         protocol.check(replicas)?;

@@ -46,8 +46,9 @@ pub struct Row {
     pub operation: Operation,
     /// The side of the clients.
     pub side: Side,
-    /// The steady-state availability. If several nodes may become leader, it names the first that
-    /// differs from the others only by its role, or else the first.
+    /// The steady-state availability. If several nodes may become leader, this reports the first
+    /// one whose links another node on its side also has. If there is no such node, it reports the
+    /// first possible leader.
     pub availability: Availability,
     /// The strongest non-transactional model that the protocol provides on this side, across keys,
     /// for sticky clients and without node failures. `None` if no client is served, or no model

@@ -1,4 +1,5 @@
-//! Enumeration of the named partition shapes, with a sample where there are too many.
+//! Enumeration of the named partition *shapes* (sets of working links), such as splits and bridges.
+//! If a kind has too many shapes, only a sample is listed.
 //!
 //! 1. *Symmetry.* If a kind is listed completely, permuting the nodes only changes the order. So
 //!    protocols that differ only in node IDs get the same results.

@@ -1,4 +1,5 @@
-//! Election conditions in a link state: the electable nodes, and the votes that they can spare.
+//! Election conditions under a partition: which nodes can be elected, and how many votes each can
+//! lose and still win.
 
 use quorum::{Expression, Side as Kind};
 use transport::NodeId;

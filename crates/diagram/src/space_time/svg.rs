@@ -1,4 +1,5 @@
-//! Static SVG picture of a run: its space-time diagram, and the nodes' state at a few chapters.
+//! Static SVG image of a run: its space-time diagram, and the nodes' state at a few *chapters*
+//! (annotated events).
 //!
 //! The picture has its own white background, so that it is legible on light and dark pages. All
 //! coordinates are integers, so the output is the same on every platform.
@@ -12,22 +13,22 @@ use crate::page::escaped;
 
 const WIDTH: i64 = 700;
 const MARGIN: i64 = 14;
-/// The ends of the lanes.
+/// The x coordinates at which the lanes start and end.
 const LEFT: i64 = 42;
 const RIGHT: i64 = WIDTH - MARGIN;
 /// The upper edge of the first lane.
 const TOP: i64 = 58;
-const LANE: i64 = 70;
+const LANE_HEIGHT: i64 = 70;
 /// The height of a lane's bar, by the rank of its role.
-const BARS: [i64; 4] = [6, 10, 14, 18];
+const BAR_HEIGHTS: [i64; 4] = [6, 10, 14, 18];
 const CELL: i64 = 30;
 /// The width of ten characters of body text, cell text and cell captions, in pixels.
-const TEXT: i64 = 64;
-const CELL_TEXT: i64 = 76;
-const CAPTION: i64 = 54;
+const TEXT_WIDTH: i64 = 64;
+const CELL_TEXT_WIDTH: i64 = 76;
+const CAPTION_WIDTH: i64 = 54;
 
-const NO_ROUND: &str = "#c3cfdb";
-const ROUNDS: [&str; 6] = ["#8fc3ea", "#f3bd85", "#86d3b6", "#e4a9cf", "#e0cd76", "#bab0e6"];
+const DEFAULT_COLOUR: &str = "#c3cfdb";
+const ROUND_COLOURS: [&str; 6] = ["#8fc3ea", "#f3bd85", "#86d3b6", "#e4a9cf", "#e0cd76", "#bab0e6"];
 
 const STYLE: &str = "text{font:11px Verdana,'DejaVu Sans',sans-serif;fill:#1b1f24}\
     .b{font-weight:700;font-size:12px}.m{text-anchor:middle}.s{font-size:9px}.q{fill:#4b545d}\
@@ -85,7 +86,7 @@ impl SpaceTime {
         let marks: Vec<usize> = panels.iter().map(|panel| panel.0).collect();
 
         let mut canvas = Canvas::new(&window, &events, &marks);
-        let bottom = TOP + LANE * int(self.nodes.len());
+        let bottom = TOP + LANE_HEIGHT * int(self.nodes.len());
         canvas.text((MARGIN, 22), "b", &self.title);
         canvas.lanes(first, marks.last().copied()?);
         for (number, mark) in (1..).zip(&marks) {
@@ -124,11 +125,11 @@ type Xy = (i64, i64);
 
 /// An SVG image under construction.
 ///
-/// The horizontal axis counts *ticks*: an event has an odd one, and the messages that are sent
-/// after it have the next even one. The ticks at which something is drawn are equally spaced.
+/// The horizontal axis counts *ticks*. Each event has an odd tick, and the messages that are sent
+/// after it start at the next even tick. The ticks at which something is drawn are equally spaced.
 struct Canvas<'a> {
     window: &'a Window<'a>,
-    /// Ascending.
+    /// The ticks at which something is drawn, in ascending order.
     ticks: Vec<i64>,
     /// The rounds drawn so far. A round's index selects its colour.
     rounds: Vec<String>,
@@ -147,7 +148,7 @@ fn at(position: usize) -> i64 {
 }
 
 fn y(node: usize) -> i64 {
-    TOP + LANE * int(node) + LANE / 2
+    TOP + LANE_HEIGHT * int(node) + LANE_HEIGHT / 2
 }
 
 fn width(text: &str, per_ten: i64) -> i64 {
@@ -191,13 +192,13 @@ impl<'a> Canvas<'a> {
 
     fn colour(&mut self, round: &str) -> &'static str {
         if round.is_empty() {
-            return NO_ROUND;
+            return DEFAULT_COLOUR;
         }
         let index = self.rounds.iter().position(|known| known == round).unwrap_or_else(|| {
             self.rounds.push(round.into());
             self.rounds.len() - 1
         });
-        ROUNDS.get(index % ROUNDS.len()).unwrap_or(&NO_ROUND)
+        ROUND_COLOURS.get(index % ROUND_COLOURS.len()).unwrap_or(&DEFAULT_COLOUR)
     }
 
     fn text(&mut self, (x, y): Xy, class: &str, text: &str) {
@@ -222,7 +223,7 @@ impl<'a> Canvas<'a> {
     /// Draws a label at the first of `positions` where it overlaps no other. Returns `false` if
     /// none is free.
     fn label(&mut self, positions: &[Xy], class: &str, text: &str) -> bool {
-        let width_px = width(text, TEXT);
+        let width_px = width(text, TEXT_WIDTH);
         let is_free = |&(x, y): &Xy| {
             let overlaps = |&((left, base), other): &(Xy, i64)| {
                 (base - y).abs() < 12 && x < left + other + 5 && left < x + width_px + 5
@@ -262,19 +263,19 @@ impl<'a> Canvas<'a> {
 
             let is_isolated = |node: &Node| 2 * node.cut_from.len() > nodes.len();
             for (from, to, _) in spans(&steps, lane, is_isolated).into_iter().filter(|it| it.2) {
-                self.rect((from, y - LANE / 2), (to - from, LANE), "#fae5e3", "");
-                self.label(&[(from + 3, y + LANE / 2 - 5)], "r", "partitioned");
+                self.rect((from, y - LANE_HEIGHT / 2), (to - from, LANE_HEIGHT), "#fae5e3", "");
+                self.label(&[(from + 3, y + LANE_HEIGHT / 2 - 5)], "r", "partitioned");
             }
 
             let role = |it: &Node| (it.state.role.clone(), it.state.round.clone(), it.state.rank);
             for (from, to, (role, round, rank)) in spans(&steps, lane, role) {
                 let (height, fill) =
-                    (*BARS.get(usize::from(rank)).unwrap_or(&6), self.colour(&round));
+                    (*BAR_HEIGHTS.get(usize::from(rank)).unwrap_or(&6), self.colour(&round));
                 self.rect((from, y - height / 2), (to - from, height), fill, "");
                 let role = role.trim_start_matches("a ").trim_start_matches("the ");
                 let names = [format!("{role}, {round}"), role.into()];
                 let mut names = names.iter().skip(usize::from(round.is_empty()));
-                if let Some(name) = names.find(|name| width(name, TEXT) + 6 <= to - from) {
+                if let Some(name) = names.find(|name| width(name, TEXT_WIDTH) + 6 <= to - from) {
                     self.label(&[(from + 3, y - 13)], "q", name);
                 }
             }
@@ -342,7 +343,7 @@ impl<'a> Canvas<'a> {
             // Centred on the arrow, between the receiver's lane and the next one.
             let along = |distance: i64| {
                 let rise = (y2 - y1).abs().max(distance);
-                let x = x2 - (x2 - x1) * distance / rise - width(&text, TEXT) / 2;
+                let x = x2 - (x2 - x1) * distance / rise - width(&text, TEXT_WIDTH) / 2;
                 (x, y2 - (y2 - y1).signum() * distance + 4)
             };
             labels.push(([along(35), along(23), along(47)], text));
@@ -363,7 +364,7 @@ impl<'a> Canvas<'a> {
         position: usize,
     ) -> i64 {
         self.badge((x + 9, top + 11), number);
-        let columns = usize::try_from((width_px - 30) * 10 / CELL_TEXT).unwrap_or(1);
+        let columns = usize::try_from((width_px - 30) * 10 / CELL_TEXT_WIDTH).unwrap_or(1);
         for (line, text) in (0..2).zip(wrapped(title, columns)) {
             self.text((x + 24, top + 15 + 15 * line), "b", &text);
         }
@@ -384,10 +385,10 @@ impl<'a> Canvas<'a> {
         for cell in &row.cells {
             // Spaces and punctuation are narrower than letters.
             let narrow = 5 * int(cell.text.matches([' ', ',', '.', '[', ']']).count()) / 2;
-            let text = width(&cell.text, CELL_TEXT) - narrow;
+            let text = width(&cell.text, CELL_TEXT_WIDTH) - narrow;
             let width_px = match row.first_index {
                 Some(_) => 40,
-                None => text.max(width(&cell.caption, CAPTION)) + 9,
+                None => text.max(width(&cell.caption, CAPTION_WIDTH)) + 9,
             };
 
             let fill = if cell.round.is_empty() { "#f3f4f2" } else { self.colour(&cell.round) };

@@ -80,7 +80,7 @@ impl fmt::Display for Expected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Part => "a node or an opening parenthesis",
-            Self::Number => "how many to choose, a number",
+            Self::Number => "the number of operands to choose",
             Self::Comma => "a comma",
             Self::OperatorOrEnd => "'+', '*' or the end",
             Self::OperatorOrClose => "'+', '*' or a closing parenthesis",
@@ -137,7 +137,7 @@ impl<N: Clone + Ord> Expression<N> {
     }
 }
 
-/// The construct that contains a sum.
+/// The syntactic context of the sum (`a + b`) that is being parsed.
 #[derive(Clone, Copy)]
 enum Scope {
     Root,
@@ -149,8 +149,8 @@ enum Scope {
     },
 }
 
-/// An unfinished scope, with the number of its arguments, of the products in the current sum, and
-/// of the parts in the current product.
+/// The parser state of an open scope. It counts the scope's arguments, the products in the current
+/// sum, and the *parts* (factors) in the current product.
 struct Frame {
     scope: Scope,
     arguments: u16,
