@@ -10,7 +10,7 @@
 /// | `key_bytes_max` | 1 KiB | Keys are longer. |
 /// | `value_bytes_max` | 1 MiB | Values are longer. |
 /// | `snapshot_entries` | 65,536 | Lower it for faster restarts, or raise it for fewer snapshots. |
-/// | `snapshot_bytes` | 64 MiB | The same. |
+/// | `snapshot_bytes` | 64 MiB | As for `snapshot_entries`. |
 /// | `wait_for_initial_members` | off | Recommended if all members are up at the first start. |
 ///
 /// ```
@@ -29,7 +29,7 @@ pub struct Config {
     pub(crate) waits_for_initial_members: bool,
 }
 
-/// The growth of the log that triggers a snapshot.
+/// How much the log must grow to trigger a snapshot.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Snapshots {
     pub(crate) entries: u64,
@@ -101,8 +101,8 @@ impl Config {
         Ok(self)
     }
 
-    /// Sets the bytes of commands that trigger a snapshot. The size of the last snapshot applies
-    /// instead if it is larger.
+    /// Sets the total command size, in bytes, that triggers a snapshot. The size of the last
+    /// snapshot applies instead if it is larger.
     ///
     /// # Errors
     ///

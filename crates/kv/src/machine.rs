@@ -136,8 +136,8 @@ impl Machine {
         }
     }
 
-    /// Starts a snapshot of the current state. Until [`next_part`](Self::next_part) has returned an
-    /// entry, changing it saves a copy of the old value.
+    /// Starts a snapshot of the current state. If a key or session changes before
+    /// [`next_part`](Self::next_part) has returned it, its old value is saved for the snapshot.
     ///
     /// ```
     /// use kv::{Command, Machine};

@@ -11,7 +11,7 @@ use transport::{Context, Input, Process, Recover, Stored, Time};
 
 use crate::{Applied, Ask, Command, Config, Event, Machine, Refusal, Reply, Request};
 
-/// The limits of a snapshot chunk, which bound the work of one step.
+/// Snapshot chunk size limits, which bound the work of one step.
 const PART_COMMANDS_MAX: usize = 1_024;
 const PART_BYTES_MAX: usize = 256 << 10;
 
@@ -86,7 +86,7 @@ impl Process for Kv {
     type Event = Event;
     type Record = raft_core::Record<Command>;
 
-    // The store has its own requests and events, and none of them admits a node.
+    // The store has its own request and event types, which do not support admitting a joining node.
     transport::forward_process!(0: Replica<Machine>, except shut_down, change_request, change_outcome);
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
