@@ -21,8 +21,8 @@ pub enum ClusterChange {
     Join {
         /// The new node.
         node: NodeId,
-        /// A member to remove in the same configuration, so that the cluster has a learner for as
-        /// long as it lacks a voter.
+        /// A member to remove in the same configuration entry, so that the cluster never loses a
+        /// voter without gaining the learner that will replace it.
         replaces: Option<NodeId>,
     },
     /// Promotes a learner to voter, if it is running and has caught up. Never adds a member.

@@ -1,9 +1,12 @@
 //! Detection of diverged replicas: nodes compare the digests of their states at one log entry.
 //!
-//! A process that wraps a [`Routed`](crate::Routed) replica supplies the log entry, the digest and
-//! the encoding of a [note](crate::Forward::note). Its state machine holds the [`Progress`]. The
-//! process holds the [`Comparisons`], and executes their [`Actions`]. The `service` crate does all
-//! this.
+//! A process that wraps a [`Routed`](crate::Routed) replica supplies the log entry that starts a
+//! comparison, the digest function, and the encoding of a [note](crate::Forward::note) (an
+//! out-of-band message). Its state machine holds the [`Progress`]. The process holds the
+//! [`Comparisons`], and executes their [`Actions`]. The `service` crate does all this.
+//!
+//! A *scan* computes the local digest incrementally. The *table* holds each member's latest digest
+//! and [`Verdict`].
 //!
 //! | state | event | effect |
 //! |---|---|---|
@@ -11,16 +14,16 @@
 //! | scanning | a millisecond passes | one [step](Scan::step) |
 //! | scanning | the scan ends | *idle*; the digest enters the table |
 //! | scanning | the node loads a snapshot | *idle* |
-//! | any | the table changes | sends it to all members, three times |
-//! | any | the table has a difference | sends it until none is left, so that restarted nodes learn of it |
-//! | idle | it leads, and the interval and the cooldown after its last scan have passed | requests a comparison |
+//! | any | the table changes | sends the table to all members, three times |
+//! | any | the table shows a mismatch | resends the table until the mismatch is resolved, so that restarted nodes receive it |
+//! | idle | the node is the leader, and the interval and the cooldown after its last scan have passed | requests a comparison |
 //! | idle | its state was found to differ, and has since been reloaded | requests a comparison |
 //!
 //! A node whose verdict is [`Verdict::Diverged`] hands its leadership over and withholds its
 //! snapshots. Unless it [only warns](Comparisons::only_warn), it is also *fenced*: it serves no
 //! client and wins no election, but still votes and replicates. The process
 //! [stores](crate::Replica::store_divergence) that verdict and [recalls](Comparisons::recall) it
-//! after a restart, so only a later comparison ends it.
+//! after a restart, so only a later comparison clears it.
 //!
 //! # Invariants
 //!
@@ -46,15 +49,16 @@ use fence::Withholding;
 pub use table::{Comparison, Verdict};
 use table::{Definition, Table};
 
-/// The time from one step of a scan to the next, in which the node serves clients.
-const STEP_PAUSE: Duration = Duration::from_millis(1);
+/// The delay between scan steps, during which the node serves clients.
+const STEP_INTERVAL: Duration = Duration::from_millis(1);
 /// How many times a changed table is sent, and the interval between copies.
 const REPEATS: u8 = 3;
-const REPEAT_PAUSE: Duration = Duration::from_millis(250);
+const REPEAT_INTERVAL: Duration = Duration::from_millis(250);
 /// The retry interval for a comparison that is due but has not started.
-const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// The first comparison after a restart is early, because only a diverged node stores its verdict.
-const RESTART_PAUSE: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay before the first comparison after a restart. It is short because all verdicts except
+/// `Diverged` are lost in a restart.
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 
 /// The computation of the digest of one state, while the machine applies further entries.
 pub trait Scan {
@@ -70,19 +74,19 @@ pub trait Scan {
 #[derive(Clone, Copy, Debug)]
 pub struct Scanned<D> {
     digest: Option<D>,
-    rest: Duration,
+    cooldown: Duration,
 }
 
 impl<D> Scanned<D> {
-    /// Creates a result. Without a `digest`, this node does not take part in the comparison. `rest`
+    /// Creates a result. Without a `digest`, this node does not take part in the comparison. `cooldown`
     /// is the cooldown before it requests the next periodic comparison, and should grow with the
     /// cost of the scan.
-    pub const fn new(digest: Option<D>, rest: Duration) -> Self {
-        Self { digest, rest }
+    pub const fn new(digest: Option<D>, cooldown: Duration) -> Self {
+        Self { digest, cooldown }
     }
 }
 
-/// The part of the comparisons that a machine needs to apply entries and to plan requests.
+/// The comparison state that a state machine needs to apply entries and to plan requests.
 #[derive(Clone, Debug)]
 pub struct Progress<S> {
     /// The end of the recovered log, which the process sets. Comparisons up to this index are not
@@ -102,7 +106,8 @@ struct Running<S> {
 }
 
 impl<S> Progress<S> {
-    /// Begins a scan of the state after the entry `index`, unless that comparison is over.
+    /// Starts scanning the state as of entry `index`, unless that entry is replayed from the
+    /// recovered log.
     pub fn begin(&mut self, index: Index, scan: impl FnOnce() -> S) {
         if index > self.recovered_to {
             // The old scan may hold a copy of the state.
@@ -144,34 +149,34 @@ impl<S> Default for Progress<S> {
 pub struct Actions {
     /// Send the [rows](Comparisons::rows) to these members.
     pub send_to: Vec<NodeId>,
-    /// Request the entry of a comparison, if every member can decode it.
+    /// Propose a comparison entry, if every member can decode it.
     pub compares: bool,
-    /// Request a transfer of the leadership to the [successor](crate::Replica::successor).
+    /// Request a leadership transfer to the [successor](crate::Replica::successor).
     pub hands_over: bool,
-    /// The voter to prefer in that transfer, by its verdict.
+    /// The preferred target of that transfer, based on the voters' verdicts.
     pub successor: Option<NodeId>,
     /// This node has just been fenced.
     pub is_newly_fenced: bool,
 }
 
-/// The results and the timers of a node. `D` is the digest.
+/// A node's comparison results and timers. `D` is the digest type.
 #[derive(Debug)]
 pub struct Comparisons<D> {
     table: Table<D>,
-    /// `None`: only on request.
+    /// The time between periodic comparisons, or `None` to compare only on request.
     interval: Option<Duration>,
     fences: bool,
     definition: Definition<D>,
-    /// The next step of the scan.
+    /// When the next scan step is due.
     step_at: Option<Time>,
-    /// The next comparison that this node may request.
+    /// The earliest time at which this node may request another comparison.
     request_at: Option<Time>,
     /// When to send the table, and how many more times.
     send_at: Option<Time>,
     repeats: u8,
     /// The earliest of these three times.
     deadline: Option<Time>,
-    /// The entry of the verdict against this node.
+    /// The index of the comparison that found this node diverged.
     diverged_at: Option<Index>,
     is_newly_fenced: bool,
     /// Set when the first snapshot is withheld, and cleared when another node leads.
@@ -227,12 +232,12 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
 
     /// Sets the first timer, at the start of the node.
     pub fn start(&mut self, is_restart: bool, now: Time) {
-        let pause_max = if is_restart { RESTART_PAUSE } else { Duration::MAX };
+        let pause_max = if is_restart { RESTART_DELAY } else { Duration::MAX };
         self.request_at = self.interval.map(|interval| now + interval.min(pause_max));
         self.deadline = self.request_at;
     }
 
-    /// Merges the rows in the note of another node. Call [`advance`](Self::advance) next.
+    /// Merges the rows received from another node. Call [`advance`](Self::advance) next.
     pub fn hear<C, P: Process>(
         &mut self,
         from: NodeId,
@@ -245,7 +250,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         }
         // The sender may have missed the comparison that resolved this difference.
         if rows.iter().any(|row| row.verdict().0.is_difference()) {
-            self.send_by(cx.now() + REPEAT_PAUSE, 1);
+            self.send_by(cx.now() + REPEAT_INTERVAL, 1);
         }
         self.record(rows, raft, cx);
     }
@@ -291,7 +296,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     /// Sets the [deadline](Self::deadline).
     pub fn schedule(&mut self, is_scanning: bool, now: Time) {
         if is_scanning {
-            self.step_at.get_or_insert(now + STEP_PAUSE);
+            self.step_at.get_or_insert(now + STEP_INTERVAL);
         }
         self.deadline = [self.step_at, self.request_at, self.send_at].into_iter().flatten().min();
     }
@@ -329,7 +334,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         self.fences && self.diverged_at.is_some()
     }
 
-    /// The entry of the comparison at which this node has diverged, until it agrees again.
+    /// The index of the comparison that found this node diverged. Cleared when it agrees again.
     #[must_use]
     pub const fn diverged_at(&self) -> Option<Index> {
         self.diverged_at
@@ -350,14 +355,14 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let now = cx.now();
         self.step_at = None;
         let Some(Running { scan, index, since }) = &mut progress.running else { return };
-        let Some(Scanned { digest, rest }) = scan.step(now.since(since.unwrap_or(now))) else {
+        let Some(Scanned { digest, cooldown }) = scan.step(now.since(since.unwrap_or(now))) else {
             return;
         };
         let index = *index;
         progress.running = None;
         progress.has_scanned = true;
 
-        self.request_at = self.interval.map(|interval| now + interval.max(rest));
+        self.request_at = self.interval.map(|interval| now + interval.max(cooldown));
         if let Some(digest) = digest {
             self.send_by(now, REPEATS);
             self.record(&[Comparison::new(raft.config().id(), index, digest)], raft, cx);
@@ -396,7 +401,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         }
         self.diverged_at = diverged_at;
 
-        let pause = if has_new_verdict { Duration::ZERO } else { REPEAT_PAUSE };
+        let pause = if has_new_verdict { Duration::ZERO } else { REPEAT_INTERVAL };
         self.send_by(cx.now() + pause, REPEATS);
     }
 
@@ -413,9 +418,9 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let now = cx.now();
         self.repeats = self.repeats.saturating_sub(1);
         let is_repeated = self.repeats > 0 || self.table.has_difference();
-        self.send_at = is_repeated.then(|| now + REPEAT_PAUSE);
+        self.send_at = is_repeated.then(|| now + REPEAT_INTERVAL);
         if self.wants_recheck(progress, raft)
-            && self.request_at.is_none_or(|at| at > now + RETRY_PAUSE)
+            && self.request_at.is_none_or(|at| at > now + RETRY_INTERVAL)
         {
             self.request_at = Some(now);
         }
@@ -439,7 +444,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
         let is_useful = self.verdict_of(own) == Verdict::Diverged || !peers(raft).is_empty();
         let is_wanted = is_periodic && raft.leader() == Some(own) && is_useful
             || self.wants_recheck(progress, raft);
-        self.request_at = (is_periodic || is_wanted).then(|| now + RETRY_PAUSE);
+        self.request_at = (is_periodic || is_wanted).then(|| now + RETRY_INTERVAL);
         is_wanted && raft.leader().is_some() && progress.running.is_none()
     }
 

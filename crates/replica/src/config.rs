@@ -19,7 +19,7 @@ use core::time::Duration;
 pub struct Config<M> {
     pub(crate) raft: raft_core::Config,
     pub(crate) machine: M,
-    pub(crate) patience: Duration,
+    pub(crate) request_timeout: Duration,
     pub(crate) resend_interval: Option<Duration>,
     pub(crate) requests_max: usize,
     pub(crate) snapshots: (u64, usize),
@@ -37,7 +37,7 @@ impl<M> Config<M> {
         Self {
             raft,
             machine,
-            patience: Duration::from_secs(4),
+            request_timeout: Duration::from_secs(4),
             resend_interval: None,
             requests_max: 65_536,
             snapshots: (65_536, 16 << 20),
@@ -61,7 +61,7 @@ impl<M> Config<M> {
         Config {
             raft: self.raft,
             machine,
-            patience: self.patience,
+            request_timeout: self.request_timeout,
             resend_interval: self.resend_interval,
             requests_max: self.requests_max,
             snapshots: self.snapshots,
@@ -77,8 +77,8 @@ impl<M> Config<M> {
     /// the cluster spends in long steps does not count, up to twice the [step
     /// limit](transport::Context::step_limit).
     #[must_use]
-    pub const fn patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub const fn patience(mut self, request_timeout: Duration) -> Self {
+        self.request_timeout = request_timeout;
         self
     }
 

@@ -23,8 +23,8 @@ use raft_core::parts::Entries;
 /// message: see [`Replica::has_failed`](crate::Replica::has_failed). To report an error of `apply`,
 /// fail the next `commit`.
 pub trait Database<C> {
-    /// The position of the last commit, or the default for an empty state. It is called at the
-    /// start.
+    /// Returns the log position of the last commit, or the default for an empty state. Called at
+    /// startup.
     fn position(&self) -> Position;
 
     /// Commits the open transaction together with `position`, atomically. It is called once for all

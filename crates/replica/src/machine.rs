@@ -120,7 +120,7 @@ pub trait Machine: Sized {
         self.replay(index, command);
     }
 
-    /// Called when a snapshot is completely loaded. The state is that after the entry `index`.
+    /// Called when a snapshot is completely loaded. The state includes all entries up to `index`.
     fn loaded(&mut self, index: Index) {
         self.reached(index);
     }
@@ -139,7 +139,7 @@ pub trait Machine: Sized {
         None
     }
 
-    /// The storage of a state that stays on disk. A machine returns `Some` always or never.
+    /// The database of an on-disk state. A machine must always return `Some`, or always `None`.
     fn database(&mut self) -> Option<&mut dyn Database<Self::Command>> {
         None
     }
@@ -177,8 +177,8 @@ pub trait Machine: Sized {
     /// unless the error is [tolerable](Self::tolerates_clock).
     ///
     /// The command is proposed only if `wall` is within 2 s of a majority's clocks. A leader whose
-    /// own clock is not transfers the leadership. If no majority agrees on any time, the leader
-    /// warns and serves requests without the correction.
+    /// own clock is further off transfers the leadership. If no majority agrees on any time, the
+    /// leader warns and serves requests without the correction.
     fn clock(&self, _now: Time, _wall: Time) -> Option<Self::Command> {
         None
     }
@@ -200,9 +200,9 @@ pub trait Machine: Sized {
         None
     }
 
-    /// Adjusts the reply to a forwarded request, for example to replace one that is longer than a
-    /// message. For such a reply, the other node otherwise serves a read from its own state, and
-    /// ends a write as unknown.
+    /// Adjusts the reply to a forwarded request, for example to replace one that exceeds the
+    /// message size limit. If the reply is still too large, the forwarding node serves a read from
+    /// its own state, and reports the outcome of a write as unknown.
     fn pass_on(&self, _request: &Self::Request, reply: Self::Reply) -> Self::Reply {
         reply
     }
@@ -217,8 +217,8 @@ pub trait Machine: Sized {
         None
     }
 
-    /// Recognizes a request for a change of the cluster, and returns the function that encodes its
-    /// result. The leader then plans it safely, and does not call [`plan`](Self::plan).
+    /// Recognizes a cluster change request, and returns the function that encodes its result. The
+    /// leader then plans it safely, and does not call [`plan`](Self::plan).
     fn cluster_change(
         &self,
         _request: &Self::Request,

@@ -52,7 +52,7 @@ impl<C, Q: Command, R: Command> Message<C, Q, R> {
 pub trait Wire<M: Machine>: Sized {
     /// Whether requests are forwarded.
     const IS_ROUTED: bool;
-    /// Converts an outgoing message. `None`: this type cannot carry it.
+    /// Converts an outgoing message. Returns `None` if this type cannot carry it.
     fn send(message: MessageOf<M>) -> Option<Self>;
     /// Converts an incoming message.
     fn receive(self) -> MessageOf<M>;
@@ -100,7 +100,7 @@ impl<Q> Forward<Q> {
         Self { attempt: Attempt { term: 0, life: 0, number: 0, ticket: 0 }, ask }
     }
 
-    /// The content of a [`note`](Self::note). `None`: it is a request.
+    /// The content of a [`note`](Self::note), or `None` for an ordinary request.
     pub const fn noted(&self) -> Option<&Q> {
         if self.attempt.term == 0 { Some(&self.ask) } else { None }
     }

@@ -1,10 +1,12 @@
-//! `Replica`: a state machine with its Raft node, and the life cycle of a request.
+//! `Replica`: a state machine with its Raft node, and the request life cycle.
+//!
+//! A *ticket* is a node's internal ID for an open request.
 //!
 //! | a request is | until | then |
 //! |---|---|---|
 //! | parked | a leader is known; a [`Replica`] submits it to its own Raft node at once | planned if this node leads, else forwarded |
 //! | held by a leader | it knows the log's cluster version and clocks, its machine keeps up, and it checks its open requests | planned, by ticket: for [`Routed`], the order of arrival |
-//! | probing | the leader knows whether a change of the cluster is safe | settling, or completed |
+//! | probing | the leader knows whether a cluster change is safe | settling, or completed |
 //! | planned | the machine returns a [`Plan`] | as below, or completed |
 //! | reading | Raft confirms that the state is up to date | the machine reads |
 //! | writing | its command is committed and applied | completed with the machine's reply, or waiting |
@@ -67,7 +69,7 @@ use throttle::LagMax;
 use timer::Timer;
 use wall_clock::WallClocks;
 
-/// The request IDs that the replica reserves for itself.
+/// The request IDs that the replica reserves for timer commands and for batched read rounds.
 const ALARM: RequestId = RequestId(u64::MAX - 1);
 const ROUND: RequestId = RequestId(u64::MAX);
 
@@ -81,15 +83,16 @@ const PART_COMMANDS_MAX: usize = 1_024;
 const PART_BYTES_MAX: usize = 256 << 10;
 
 /// The polling interval for a machine that is still preparing its snapshot.
-const PART_PAUSE: Duration = Duration::from_millis(5);
+const PART_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The number of blocked requests that a step replans, and the number that may propose a command at
 /// once. The latter is small because blocked requests often compete for the same resource.
 const PLANS_MAX: usize = 256;
 const TRIES_MAX: usize = 64;
 
-/// The minimum time between two alarms, so that the first one's command can commit.
-const ALARM_PAUSE: Duration = Duration::from_millis(5);
+/// The minimum time between two alarms (state machine timers), so that the first one's command can
+/// commit.
+const ALARM_INTERVAL: Duration = Duration::from_millis(5);
 
 /// One node of a replicated state machine, which exchanges only Raft's messages.
 ///
@@ -118,15 +121,15 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     /// The last entry that the machine's state contains.
     reached: Index,
     lag_max: LagMax,
-    /// The end of the log at the start.
+    /// The last log index at startup.
     recovered_to: Unhashed<Index>,
     pub(crate) routes: Routes,
     snapshots: SnapshotSchedule,
     /// The unwritten commands of a non-incremental snapshot.
-    rest: VecDeque<M::Command>,
+    snapshot_remainder: VecDeque<M::Command>,
     /// The number of commands in the last snapshot.
     snapshot_len: usize,
-    /// When to propose the machine's own command.
+    /// When to propose the state machine's next timer or clock correction command.
     alarm_at: Option<Time>,
     /// The replica's own deadline, cached because it is queried after every step.
     wake_at: Option<Time>,
@@ -137,7 +140,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     /// The log time, if the machine uses it, and the monotonic time at that moment.
     clock: Option<(Time, Time)>,
     pauses: Pauses,
-    /// Only while this node leads a machine with a wall clock.
+    /// Wall clock polling state. Present only on a leader whose state machine uses the wall clock.
     wall_clocks: Option<WallClocks>,
     /// The voters that are known to run a release with clock probes.
     supports_probes: SortedSet<NodeId>,
@@ -168,7 +171,7 @@ pub(crate) struct Open<Q, R> {
     pub(crate) due: Option<Time>,
     /// [`Replica::stalled`] when the request arrived. Any increase postpones `due`.
     pub(crate) stalled: Duration,
-    /// Only for a request that is sent again while its response is missing.
+    /// The retransmission timer, if the request is resent until a response arrives.
     pub(crate) resend: Option<Resend>,
 }
 
@@ -255,8 +258,12 @@ impl<M: Machine, W> Replica<M, W> {
     /// [`Config::resend_interval`](crate::Config::resend_interval) for the requests that this
     /// node's clients submit from now on. A wrapping process can thus give each request its own
     /// deadline. Requests that other nodes forward keep the configured timeout.
-    pub const fn set_timeouts(&mut self, patience: Duration, resend_interval: Option<Duration>) {
-        self.routes.client_timeouts = Timeouts { patience, resend_interval };
+    pub const fn set_timeouts(
+        &mut self,
+        request_timeout: Duration,
+        resend_interval: Option<Duration>,
+    ) {
+        self.routes.client_timeouts = Timeouts { request_timeout, resend_interval };
     }
 
     /// Whether this node is the leader.
@@ -314,7 +321,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 if self.raft.deadline().is_some_and(|due| due <= cx.now()) {
                     self.step_raft(Input::Wake, cx);
                 }
-                // The keepalives of a former role must end before the next long step.
+                // If the leader has changed, stop the former role's keepalives before the next long
+                // step.
                 if has_backlog && leader == self.raft.leader() {
                     self.drain_backlog(cx);
                 }
@@ -363,7 +371,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(Time::ZERO)
         } else {
             let poll_at = self.wall_clocks.as_ref().map(|clocks| clocks.due);
-            let poll_at = earlier(poll_at, self.handover.map(|_| cx.now() + handover::PAUSE));
+            let poll_at =
+                earlier(poll_at, self.handover.map(|_| cx.now() + handover::POLL_INTERVAL));
             earlier(earlier(self.alarm_at, self.routes.sweep_at), poll_at)
         };
     }
@@ -399,9 +408,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &mut Context<'_, P>,
     ) {
         let ticket = ticket.unwrap_or_else(|| self.routes.next_ticket());
-        let Timeouts { patience, resend_interval } = self.routes.timeouts_of(origin);
+        let Timeouts { request_timeout, resend_interval } = self.routes.timeouts_of(origin);
         let resend = resend_interval.filter(|_| M::is_read(&ask)).map(Resend::new);
-        let due = P::Message::IS_ROUTED.then(|| cx.now() + patience);
+        let due = P::Message::IS_ROUTED.then(|| cx.now() + request_timeout);
         self.routes.sweep_by(due);
         let stalled = if due.is_some() { self.stalled(cx) } else { Duration::ZERO };
         self.open.insert(ticket, Open { origin, ask, stage: Stage::Parked, due, stalled, resend });
@@ -415,7 +424,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let must_wait = || self.is_behind() || self.is_lagging() || self.awaits_wall_clock(now, cx);
         if leads && (is_queued || must_wait()) {
             self.routes.has_held_requests = true;
-            return self.routes.sweep_by(Some(cx.now() + ALARM_PAUSE));
+            return self.routes.sweep_by(Some(cx.now() + ALARM_INTERVAL));
         }
         let Some(open) = self.open.get(&ticket) else {
             return;
@@ -429,7 +438,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Some(_) => Some(Plan::Wait),
         };
         let Some(plan) = plan else {
-            return self.routes.sweep_by(Some(cx.now() + ALARM_PAUSE));
+            return self.routes.sweep_by(Some(cx.now() + ALARM_INTERVAL));
         };
 
         let (request, stage) = match plan {
@@ -617,7 +626,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             }
             raft_core::Event::Readable { id, .. } => return self.read(id.0, after, cx),
             raft_core::Event::Refused { request: raft_core::Request::Snapshot { .. }, .. } => {
-                self.rest.clear();
+                self.snapshot_remainder.clear();
                 return self.machine.thaw();
             }
             raft_core::Event::Refused { request, leader, refusal } if request.id() == ROUND => {
@@ -703,8 +712,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let part = self.machine.part(is_first);
         let (commands, is_last) = part.unwrap_or_else(|| self.next_part(is_first));
         if commands.is_empty() && !is_last {
-            // No record becomes durable for such a part, so nothing else would wake the node.
-            self.routes.sweep_by(Some(cx.now() + PART_PAUSE));
+            // An empty part writes no record, so no fsync completion would wake the node.
+            self.routes.sweep_by(Some(cx.now() + PART_POLL_INTERVAL));
         }
         let part = self.snapshots.part(applied, commands, is_last);
         self.step_raft(Input::Request(part), cx);
@@ -712,8 +721,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     fn next_part(&mut self, is_first: bool) -> (Vec<M::Command>, bool) {
         if is_first {
-            self.rest = self.machine.snapshot().into();
-            self.snapshot_len = self.rest.len();
+            self.snapshot_remainder = self.machine.snapshot().into();
+            self.snapshot_len = self.snapshot_remainder.len();
         }
 
         let mut bytes = 0_usize;
@@ -722,8 +731,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             bytes = bytes.saturating_add(command.weight_bytes());
             fits
         };
-        let count = self.rest.iter().take(PART_COMMANDS_MAX).take_while(is_within).count();
-        (self.rest.drain(..count).collect(), self.rest.is_empty())
+        let count =
+            self.snapshot_remainder.iter().take(PART_COMMANDS_MAX).take_while(is_within).count();
+        (self.snapshot_remainder.drain(..count).collect(), self.snapshot_remainder.is_empty())
     }
 }
 

@@ -3,7 +3,7 @@
 //! | a request is | when | then |
 //! |---|---|---|
 //! | planned here | Raft or the machine responds | done, unknown, or parked again if it was not executed |
-//! | forwarded | the leader responds | the same |
+//! | forwarded | the leader responds | done, unknown, or parked again if it was not executed |
 //! | forwarded | the reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
 //! | a forwarded read | the leader changes | parked again |
 //! | a forwarded read | its resend interval passes | forwarded again; the reply to any copy counts |
@@ -33,13 +33,14 @@ use crate::{Answer, Event, Forward, Machine, Message, Plan, Refusal, Replica, Re
 use copies::{Received, Sent};
 
 /// The pause before a rejected request is sent again.
-const RETRY_PAUSE: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 /// How long to wait for a former leader's response.
 const FORMER_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Routes {
-    /// The configured timeouts, and those for the next request of a client.
+    /// The configured timeouts. `client_timeouts` overrides them for new requests from local
+    /// clients.
     pub(crate) timeouts: Timeouts,
     pub(crate) client_timeouts: Timeouts,
     pub(crate) requests_max: usize,
@@ -59,7 +60,7 @@ pub(crate) struct Routes {
 
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Timeouts {
-    pub(crate) patience: Duration,
+    pub(crate) request_timeout: Duration,
     pub(crate) resend_interval: Option<Duration>,
 }
 
@@ -74,7 +75,7 @@ pub(crate) struct Resend {
 
 impl Resend {
     pub(crate) fn new(interval: Duration) -> Self {
-        Self { interval: interval.max(RETRY_PAUSE), sent: Time::ZERO, stalled: Duration::ZERO }
+        Self { interval: interval.max(RETRY_DELAY), sent: Time::ZERO, stalled: Duration::ZERO }
     }
 
     fn due(self, stalled: Duration) -> Time {
@@ -88,9 +89,10 @@ impl Routes {
             Origin::Client(_) => self.client_timeouts,
             Origin::Own => self.timeouts,
             // Respond before the forwarding node times out.
-            Origin::Peer(..) => {
-                Timeouts { patience: self.timeouts.patience / 8 * 7, resend_interval: None }
-            }
+            Origin::Peer(..) => Timeouts {
+                request_timeout: self.timeouts.request_timeout / 8 * 7,
+                resend_interval: None,
+            },
         }
     }
 
@@ -259,7 +261,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let may_repeat = P::Message::IS_ROUTED && resolution.may_repeat(M::is_read(&open.ask));
         if may_repeat && !matches!(open.origin, Origin::Peer(..)) {
-            return self.routes.sweep_by(Some(cx.now() + RETRY_PAUSE));
+            return self.routes.sweep_by(Some(cx.now() + RETRY_DELAY));
         }
 
         let Some(Open { origin, ask, .. }) = self.open.remove(&ticket) else {
@@ -267,8 +269,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
         let event = match (origin, resolution) {
             (Origin::Peer(node, attempt), resolution) => {
-                // Only a command can begin a lease. The machine's time may be old for other
-                // replies.
+                // Only a write can start a lease. For other replies, the machine's timestamp may be
+                // stale.
                 if was_write && matches!(resolution, Resolution::Done(_)) {
                     self.note_reply(node, cx.now());
                 }
@@ -331,8 +333,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                     let cause = self.raft.why_leaderless();
                     Resolution::Refused(cause.map_or(Refusal::TimedOut, Refusal::Raft), leader)
                 }
-                // The peer sends its request to the new leader itself. If this node passed it on
-                // too, each change of the leader would double its copies.
+                // The peer resends its request to the new leader itself. If this node also
+                // forwarded it, every leader change would double the number of copies.
                 Stage::Parked if !leads && matches!(open.origin, Origin::Peer(..)) => {
                     Resolution::Refused(Refusal::Raft(Raft::NotLeader), leader)
                 }
@@ -356,6 +358,6 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let next =
             self.open.values().flat_map(|open| [due(open), resend_due(open)]).flatten().min();
-        self.routes.sweep_by(next.map(|due| due.max(now + RETRY_PAUSE)));
+        self.routes.sweep_by(next.map(|due| due.max(now + RETRY_DELAY)));
     }
 }

@@ -1,4 +1,5 @@
-//! Cluster versions: how nodes agree on the log entry from which new behaviour applies.
+//! Cluster versions (*rules* in the API): how nodes agree on the log entry from which new behaviour
+//! applies.
 //!
 //! Every node applies every command. So a build that adds a command or changes a result gives that
 //! change a version, which takes effect at one entry:
@@ -41,7 +42,7 @@ pub enum Rule {
     Begins {
         /// The version.
         rules: u32,
-        /// A random number. That of the first version can serve as the cluster ID.
+        /// A random number. The first version's value can serve as the cluster ID.
         random: u64,
     },
 }
@@ -52,12 +53,12 @@ pub(crate) struct Agreement {
     /// The version that each node has reported, and the term of that entry.
     known: SortedMap<NodeId, (Term, u32)>,
     /// The term in which this node reported its version.
-    stated: Option<Term>,
+    reported_term: Option<Term>,
     /// The term in which it proposed the next version, and that version.
-    begun: Option<(Term, u32)>,
+    proposed_version: Option<(Term, u32)>,
     /// Whether a new version requires an operator's request.
     is_on_request: bool,
-    /// The version that was requested of this leader, and its term then.
+    /// The term in which an operator requested a version from this leader, and that version.
     requested: Option<(Term, u32)>,
 }
 
@@ -66,7 +67,7 @@ impl Agreement {
         Self { is_on_request, ..Self::default() }
     }
 
-    /// Lets the versions up to this one begin in this term.
+    /// Allows all versions up to `version` to be activated in `term`.
     pub(crate) fn allow(&mut self, term: Term, version: u32) {
         self.requested = self.requested.max(Some((term, version)));
     }
@@ -77,7 +78,7 @@ impl Agreement {
 
     /// Resets the progress after one of the node's own requests has failed, so that it is retried.
     pub(crate) fn forget(&mut self) {
-        (self.stated, self.begun) = (None, None);
+        (self.reported_term, self.proposed_version) = (None, None);
     }
 }
 
@@ -106,15 +107,15 @@ impl<M: Machine, W> Replica<M, W> {
             return;
         }
         let (term, next) = (self.raft.term(), self.machine().rules() + 1);
-        let rule = if self.agreement.stated != Some(term) {
-            self.agreement.stated = Some(term);
+        let rule = if self.agreement.reported_term != Some(term) {
+            self.agreement.reported_term = Some(term);
             Rule::Known { node: self.raft.config().id(), rules: self.machine().known_rules() }
-        } else if self.agreement.begun != Some((term, next))
+        } else if self.agreement.proposed_version != Some((term, next))
             && self.leads()
             && self.may_raise_version(next)
             && self.holding_back(next).is_empty()
         {
-            self.agreement.begun = Some((term, next));
+            self.agreement.proposed_version = Some((term, next));
             Rule::Begins { rules: next, random: cx.choose(u64::MAX) }
         } else {
             return;
@@ -144,7 +145,8 @@ impl<M: Machine, W> Replica<M, W> {
 
     /// The versions that the environment must persist and enforce.
     pub(crate) fn stated_rules(&self) -> Rules {
-        let stated = if self.agreement.stated.is_some() { self.machine().known_rules() } else { 0 };
+        let stated =
+            if self.agreement.reported_term.is_some() { self.machine().known_rules() } else { 0 };
         Rules { stated, begun: self.machine().rules() }
     }
 }

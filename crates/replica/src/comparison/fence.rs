@@ -6,7 +6,7 @@
 //! | votes for it, and `TimeoutNow` | dropped, so it wins no election | accepted |
 //! | its snapshots | withheld, because they would spread its state. Its log is still served | withheld, but released to voters if no other node has been able to lead for [`WITHHOLDING_MAX`] |
 //!
-//! If all voters have diverged, one of them may lead: only a new comparison can end their verdicts.
+//! If all voters have diverged, one of them may lead: only a new comparison can clear their verdicts.
 //!
 //! To Raft, the fence looks like message loss, so it cannot affect Raft's safety.
 
@@ -24,7 +24,7 @@ use crate::Message;
 const HANDOVER_MAX: Duration = Duration::from_secs(1);
 
 /// The retry interval for handovers of a warn-only node. Each transfer delays writes.
-const HANDOVER_PAUSE: Duration = Duration::from_secs(2);
+const HANDOVER_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 /// How long a warn-only node makes the cluster wait for a member with the correct state.
 const WITHHOLDING_MAX: Duration = Duration::from_secs(5);
@@ -106,9 +106,9 @@ impl<D> Comparisons<D> {
         }
     }
 
-    /// At the leader: a voter that responds, has the committed entries and has not diverged. A
-    /// voter without a verdict is the second choice, because it may have loaded this node's
-    /// snapshot.
+    /// Selects the leader's successor: a responsive voter that has all committed entries and has
+    /// not diverged. A voter without a verdict is the second choice, because it may have loaded
+    /// this node's snapshot.
     pub(super) fn successor<C>(&self, raft: &raft_core::Raft<C>, now: Time) -> Option<NodeId> {
         let verdict = |peer: &Peer| self.table.verdict_of(peer.id);
         let can_lead = |peer: &Peer| {
@@ -131,7 +131,8 @@ impl<D> Comparisons<D> {
         let is_due = if self.must_not_lead(raft) {
             leads(raft) && self.handover.is_none_or(|(term, _)| term != raft.term())
         } else {
-            successor.is_some() && self.handover.is_none_or(|(_, end)| end + HANDOVER_PAUSE <= now)
+            successor.is_some()
+                && self.handover.is_none_or(|(_, end)| end + HANDOVER_RETRY_INTERVAL <= now)
         };
         if is_due {
             self.handover = Some((raft.term(), now + HANDOVER_MAX));

@@ -6,8 +6,9 @@
 //! | differs from that of a majority, which has at least two nodes | diverged |
 //! | differs from another one, without such a majority | differs |
 //!
-//! Only a later agreement ends the other two verdicts. A row keeps the last entry of each verdict,
-//! and merging takes maxima, so notes may be lost, repeated and reordered.
+//! Only a later agreement clears *diverged* or *differs*. A row stores the latest log index of each
+//! verdict, and merging takes the maximum, so gossip messages may be lost, duplicated and
+//! reordered.
 
 use alloc::vec::Vec;
 
@@ -58,7 +59,7 @@ pub struct Comparison<D> {
     pub index: Index,
     /// The digest of its state.
     pub digest: D,
-    /// The last entries at which it had each verdict, or zero.
+    /// The latest log index at which the member had each verdict, or zero.
     agreed: Index,
     differed: Index,
     diverged: Index,
@@ -100,7 +101,7 @@ impl<D: Copy + Ord> Comparison<D> {
         numbers.map(u64::to_le_bytes).as_flattened().to_vec()
     }
 
-    /// Decodes the result of [`encode`](Self::encode). `None`: it is malformed.
+    /// Decodes the result of [`encode`](Self::encode). Returns `None` for malformed input.
     #[must_use]
     pub fn decode(bytes: &[u8], digest: fn(u64) -> D) -> Option<Self> {
         let (numbers, []) = bytes.as_chunks() else { return None };
@@ -184,7 +185,7 @@ impl<D: Copy + Ord> Table<D> {
         }
         for other in comparable.clone().filter(|other| other.digest != row.digest) {
             row.differed = row.differed.max(index);
-            // One voter against a learner proves nothing about either.
+            // A mismatch between a single voter and a learner does not show which one is wrong.
             if support(other.digest) >= majority.max(2) {
                 row.diverged = row.diverged.max(index);
             }

@@ -7,7 +7,7 @@
 //! # Invariants
 //!
 //! - The machine sees commands, snapshots and reads in the order of Raft's events. A peer's
-//!   snapshot replaces the commands that still wait.
+//!   snapshot replaces the commands that are still queued.
 //! - A command's request completes in the step that applies it.
 //! - Between steps, the machine's state is that of the entry `reached`, unless it is loading a
 //!   snapshot. A snapshot is taken at that index, however long the backlog is.
@@ -41,7 +41,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         let waits = match event {
             Event::Leader { .. } | Event::Snapshotted { .. } => false,
-            // If deferred, this would abandon the next snapshot instead.
+            // Handle the rejection now. If deferred, it would abandon a later snapshot.
             Event::Refused { request: Request::Snapshot { .. }, .. } => false,
             _ if !self.backlog.is_empty() => true,
             Event::Committed(_) | Event::Restore { .. } | Event::Readable { .. } => {
@@ -81,8 +81,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Handles at least one event of the backlog, and continues until the step should yield.
     #[cold]
     pub(super) fn drain_backlog<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        // Raft may hold a peer's snapshot back for an fsync. It has discarded the members of the
-        // waiting entries by then, so their removals could not be applied.
+        // Raft may delay delivering a peer's snapshot until an fsync completes. By then it has
+        // discarded the memberships of the queued entries, so their member removals could not be
+        // applied.
         if let Some((Event::Committed(batch), _)) = self.backlog.front()
             && batch.first() <= self.raft.log().base().index
         {
@@ -140,7 +141,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
         self.applied_term = batch.term();
         if batch.entries().is_empty() {
-            // Requests wait for the first entry of a leader.
+            // Release the requests that were held until the new leader's first entry was applied.
             self.routes.sweep_by(Some(Time::ZERO));
             self.retire_removed(batch.first());
         }

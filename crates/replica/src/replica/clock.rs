@@ -8,7 +8,7 @@
 //! |---|---|---|
 //! | commands that it stamped in its current term | continues | it stamped them by this clock |
 //! | other commands, or a snapshot | restarts from the machine's time | their leader's clock may be behind this one, for example after a restart |
-//! | a blank entry, or version reports | continues | they begin no lease. Each leader writes some, so going back would prolong a lease at every leader change |
+//! | a blank entry, or version reports | continues | they start no lease. Every new leader writes them, so resetting the clock would extend leases at every leader change |
 //!
 //! A new leader stamps nothing before it has applied all earlier entries. `pause` stops the clock
 //! while requests wait behind long steps.
@@ -16,7 +16,7 @@
 use raft_core::Batch;
 use transport::{Context, Input, Process, RequestId, Time};
 
-use super::{ALARM, ALARM_PAUSE, Replica, ReplicaProcess};
+use super::{ALARM, ALARM_INTERVAL, Replica, ReplicaProcess};
 use crate::message::Wire;
 use crate::{Machine, Rule};
 
@@ -28,7 +28,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
         let now = self.time(cx);
         let due = match self.correction(now, cx) {
-            // A correction stays due until it is applied, which may be behind slow commands.
+            // A correction stays due until it is applied, and may be queued behind slow commands.
             Some(_) if self.open_alarms > 0 => return None,
             Some(_) => now,
             None if self.awaits_wall_clock(now, cx) => return None,
@@ -44,7 +44,7 @@ impl<M: Machine, W> Replica<M, W> {
         if self.alarm_at.is_none_or(|due| due > cx.now()) {
             return;
         }
-        self.alarm_from = cx.now() + ALARM_PAUSE;
+        self.alarm_from = cx.now() + ALARM_INTERVAL;
 
         // The log time may have paused since the alarm was set.
         let now = self.time(cx);

@@ -6,9 +6,9 @@
 //!
 //! | event | effect |
 //! |---|---|
-//! | the node diverges, or agrees again | a marker with the entry of that comparison, or with zero |
-//! | a checkpoint while it has diverged | keeps the newest marker, and is followed by another |
-//! | it starts as the only voter, as after a forced recovery | the verdict is dropped |
+//! | the node diverges, or agrees again | writes a marker with the comparison's log index, or with zero if it agrees |
+//! | a diverged node writes a checkpoint | the newest marker is kept, and a new marker follows the checkpoint |
+//! | the node starts as the only voter, as after a forced recovery | the verdict is dropped |
 //!
 //! # Invariant
 //!
@@ -45,8 +45,8 @@ impl Marker {
         }
     }
 
-    /// Drops the verdict on a sole voter. Its state is that of the cluster, and a forced recovery
-    /// may have truncated the log before the comparison.
+    /// Clears the verdict if this node is the only voter. Its state is then authoritative, and a
+    /// forced recovery may have truncated the log before the comparison entry.
     pub(super) fn end_recovery<C>(&mut self, raft: &Raft<C>) {
         let Some(members) = raft.members() else { return };
         let voters = members.ids().into_iter().filter(|id| members.is_voter(*id));
@@ -55,7 +55,8 @@ impl Marker {
         }
     }
 
-    /// The first record that a checkpoint must keep, if Raft needs those from `keep_from` on.
+    /// Returns the first record that a checkpoint must keep. Raft itself needs the records from
+    /// `keep_from` on.
     pub(super) fn on_checkpoint(&mut self, keep_from: Token) -> Token {
         let Some(token) = self.token else { return keep_from };
         // A new marker lets the next checkpoint delete this one.

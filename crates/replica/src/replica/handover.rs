@@ -3,10 +3,10 @@
 //!
 //! | phase | the node | next |
 //! |---|---|---|
-//! | confirming | reads through its quorum, which may still be applying a slow command | confirmed |
-//! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after its stop | transferring |
+//! | confirming | performs a quorum read, because the followers may still be applying a slow command | confirmed |
+//! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after it has stopped | transferring |
 //! | transferring | transfers the leadership to its successor | draining; confirming if that fails |
-//! | draining | responds to what its peers have forwarded, until they know the next leader | done |
+//! | draining | responds to forwarded requests until its peers know the next leader | done |
 //!
 //! The handover also ends after [`HANDOVER_MAX`], or if the node loses the leadership while
 //! confirming.
@@ -27,12 +27,12 @@ const HANDOVER_MAX: Duration = Duration::from_secs(2);
 const DRAIN_PERIOD: Duration = Duration::from_millis(100);
 
 /// The interval at which a handover checks its timers and retries rejected requests.
-pub(super) const PAUSE: Duration = Duration::from_millis(10);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Handover {
     phase: Phase,
-    /// Set in its first step, and again after a wait for busy followers.
+    /// Started in the first step of the handover, and restarted after waiting for busy followers.
     timer: Option<Timer>,
     /// The successor of the first attempt, if the caller has chosen one.
     preferred: Option<NodeId>,
@@ -46,7 +46,7 @@ enum Phase {
     /// The quorum has responded at this time.
     Confirmed(Time),
     Transferring,
-    /// Since this time a leader is known, and no peer waits for a response.
+    /// Since this time, a leader has been known and no peer has been waiting for a response.
     Draining(Time),
 }
 
@@ -81,7 +81,7 @@ impl<M: Machine, W> Replica<M, W> {
             *phase = match *phase {
                 Phase::Confirming if is_confirmed => Phase::Confirmed(now),
                 Phase::Confirming | Phase::Transferring if !is_confirmed => {
-                    Phase::Paused(now + PAUSE)
+                    Phase::Paused(now + POLL_INTERVAL)
                 }
                 other => other,
             };

@@ -9,7 +9,7 @@
 //! | it starts; the leader changes, or is lost | no |
 //! | a check ends within [`LAG_MAX`], under the leader with which it began | yes |
 //! | Raft rejects a check | no |
-//! | a check has been open for longer | no. The next one begins when it ends |
+//! | a check has been open for longer than [`LAG_MAX`] | no. The next check starts when this one completes |
 //!
 //! # Invariant
 //!

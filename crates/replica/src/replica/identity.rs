@@ -18,7 +18,7 @@ use crate::Machine;
 pub(super) struct Identity {
     /// Whether this node was a member at any time.
     was_member: bool,
-    /// The entry with the newest members of the recovered log.
+    /// The index of the latest membership entry in the recovered log.
     recovered_change: Index,
     /// Whether that entry adds this node as a learner. A later leader may have replaced it.
     is_addition_uncertain: bool,

@@ -63,7 +63,7 @@ impl<M: Machine, W> Replica<M, W> {
     /// [entries](Self::unapplied_addresses) that follow it.
     #[must_use]
     pub fn members(&self) -> Peers {
-        // A node is needed until its removal is committed.
+        // A node remains a peer until its removal is committed.
         let lists = [self.raft.members(), self.raft.members_at(self.raft.commit())];
         let mut ids: Vec<NodeId> = lists.into_iter().flatten().flat_map(Members::ids).collect();
         ids.sort_unstable();

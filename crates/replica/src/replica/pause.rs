@@ -6,12 +6,12 @@
 //!
 //! | delayed work | detected by | log time |
 //! |---|---|---|
-//! | replies that this node has not sent, during its own long step | [`Context::busy_time`] | loses the length of the step beyond [`WAIT_COUNTED`] |
-//! | the leader's commands, after a long step of the leader or its quorum | [`Replica::stalled`] | stays within [`WAIT_COUNTED`] of the oldest one, until an entry from after that step is applied |
-//! | a reply, at a follower that is in a long step | a series of its keepalives | stays within [`WAIT_COUNTED`] of that command |
+//! | replies that this node has not sent, during its own long step | [`Context::busy_time`] | loses the length of the step beyond [`COUNTED_WAIT_MAX`] |
+//! | the leader's commands, after a long step of the leader or its quorum | [`Replica::stalled`] | stays within [`COUNTED_WAIT_MAX`] of the oldest one, until an entry from after that step is applied |
+//! | a reply, at a follower that is in a long step | a series of its keepalives | stays within [`COUNTED_WAIT_MAX`] of that command |
 //!
 //! The second row also covers the followers, which apply a slow command after their leader, and a
-//! backlog of many short commands. [`WAIT_COUNTED`] keeps log time from stopping under sustained
+//! backlog of many short commands. [`COUNTED_WAIT_MAX`] keeps log time from stopping under sustained
 //! load: it advances by that much for each pass through the backlog.
 //!
 //! # Invariants
@@ -30,14 +30,15 @@ use super::{Replica, earlier};
 use crate::Machine;
 
 /// How much of a wait behind long steps counts as log time.
-const WAIT_COUNTED: Duration = Duration::from_millis(100);
+const COUNTED_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Keepalives that arrive closer together than this are duplicates.
 const KEEPALIVE_GAP_MIN: Duration = Duration::from_millis(5);
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Pauses {
-    /// The totals of this node's long steps and of its peers', at the previous step.
+    /// The total time that this node and its peers had spent in long steps, as of the previous
+    /// step.
     own_busy: Duration,
     peer_busy: Duration,
     leader: Waits,
@@ -84,14 +85,14 @@ impl<M: Machine, W> Replica<M, W> {
             if !own_step.is_zero() || !peer_step.is_zero() {
                 self.pauses.leader.stalled_to = self.raft.log().last().index.next();
             }
-            self.oldest_waiting(cx.now()).map(|stamp| base.max(stamp + WAIT_COUNTED))
+            self.oldest_waiting(cx.now()).map(|stamp| base.max(stamp + COUNTED_WAIT_MAX))
         } else {
             self.pauses.leader = Waits::default();
             None
         };
 
         let elapsed = cx.now().since(since);
-        let counted = elapsed.saturating_sub(own_step.saturating_sub(WAIT_COUNTED));
+        let counted = elapsed.saturating_sub(own_step.saturating_sub(COUNTED_WAIT_MAX));
         let time = (base + counted).min(limit.unwrap_or(Time::MAX));
         if time < base + elapsed {
             self.clock = Some((time, cx.now()));
@@ -124,7 +125,7 @@ impl<M: Machine, W> Replica<M, W> {
         }
     }
 
-    /// Records that a follower is sent the reply to the command that was applied last.
+    /// Records that the reply to the last applied command is being sent to a follower.
     pub(crate) fn note_reply(&mut self, follower: NodeId, now: Time) {
         if let Some(stamp) = self.machine.time() {
             let replies = &mut self.pauses.leader.replies;
@@ -148,7 +149,7 @@ impl<M: Machine, W> Replica<M, W> {
                 Keepalives::One(first) if now < first + KEEPALIVE_GAP_MIN => Keepalives::One(first),
                 Keepalives::One(_) | Keepalives::Series => Keepalives::Series,
             };
-        } else if reply.sent + WAIT_COUNTED <= now {
+        } else if reply.sent + COUNTED_WAIT_MAX <= now {
             replies.remove(&follower);
         } else {
             reply.keepalives = Keepalives::None;
@@ -161,7 +162,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 }
 
-/// Replaces a total, and returns by how much it has grown.
+/// Updates `seen` to `total`, and returns the increase.
 fn growth(seen: &mut Duration, total: Duration) -> Duration {
     total.saturating_sub(mem::replace(seen, total))
 }

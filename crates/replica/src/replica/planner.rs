@@ -45,7 +45,8 @@ pub(super) struct Planner {
     probes: BTreeMap<u64, Probe>,
     /// The members of the last configuration that was applied.
     committed: Vec<NodeId>,
-    /// The removals since the start, for a machine or a cluster version that retires no IDs.
+    /// The nodes removed since startup. Needed if the state machine or the cluster version does not
+    /// persist removed IDs.
     removed: BTreeSet<NodeId>,
 }
 
@@ -159,8 +160,8 @@ impl<M: Machine, W> Replica<M, W> {
         (self.reached.next()..=self.raft.commit()).contains(&self.raft.members_since())
     }
 
-    /// At the leader: the voter that has not diverged, and has the longest log. Among equals, the
-    /// one that has responded last.
+    /// The best leadership transfer target: the non-diverged voter with the longest log. Ties go to
+    /// the voter that responded most recently. Valid only on the leader.
     #[must_use]
     pub fn successor(&self) -> Option<NodeId> {
         let peers = self.raft.status().peers.into_iter();
@@ -168,7 +169,7 @@ impl<M: Machine, W> Replica<M, W> {
         eligible.max_by_key(|peer| (peer.matched, peer.heard, Reverse(peer.id))).map(|peer| peer.id)
     }
 
-    /// Plans a change at the leader. `None`: the request must be planned again soon.
+    /// Plans a change at the leader. Returns `None` if the request must be planned again soon.
     #[cold]
     pub(super) fn plan_change<P: Process>(
         &mut self,
@@ -321,7 +322,7 @@ impl<M: Machine, W> Replica<M, W> {
         peers.iter().filter(|peer| !is_live(peer)).map(|peer| peer.id).collect()
     }
 
-    /// At the leader: the members that have not responded for longer than `silence`.
+    /// The members that have not responded to this leader for longer than `silence`.
     pub(super) fn silent(&self, silence: Duration, now: Time) -> Vec<NodeId> {
         let peers = self.raft.status().peers;
         peers.iter().filter(|peer| peer.heard + silence < now).map(|peer| peer.id).collect()

@@ -39,7 +39,7 @@ pub(super) enum LogGuard {
 }
 
 impl LogGuard {
-    /// Whether a snapshot must wait for the first record.
+    /// Whether snapshot tasks must wait until the first log record is durable.
     pub(super) fn holds_tasks<P: Process>(self, cx: &Context<'_, P>) -> bool {
         self == Self::AwaitsRecord && cx.last_token() > Token::NONE
     }
@@ -86,7 +86,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let is_enforced = config.rejects_state_without_log || position.is_some();
         let compacted = raft.snapshot().map_or(Index(0), |it| it.position().index);
         let log_guard = match applied {
-            // An imported state begins a log with its snapshot.
+            // The log of an imported state starts with a snapshot.
             _ if has_log || compacted > Index(0) => LogGuard::Open,
             Index(0) if is_enforced => LogGuard::AwaitsRecord,
             Index(0) => LogGuard::Open,
@@ -94,14 +94,16 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         };
 
         let mut snapshots = SnapshotSchedule::new(config.snapshots.0, config.snapshots.1);
-        // The schedule never sees the entries that the database has already, so frequent restarts
-        // would let the log grow without a bound.
+        // The snapshot schedule does not count entries that the database already contains, so
+        // frequent restarts would otherwise let the log grow without bound.
         if position.is_some() && applied > compacted {
             snapshots.request();
         }
 
-        let timeouts =
-            Timeouts { patience: config.patience, resend_interval: config.resend_interval };
+        let timeouts = Timeouts {
+            request_timeout: config.request_timeout,
+            resend_interval: config.resend_interval,
+        };
         let tracks_health = config.tracks_health && W::IS_ROUTED;
         let is_bootstrapping = raft.log().last().index == Index(0) && raft.members().is_some();
         let mut replica = Self {
@@ -133,7 +135,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 ..Routes::default()
             },
             snapshots,
-            rest: VecDeque::new(),
+            snapshot_remainder: VecDeque::new(),
             snapshot_len: 0,
             alarm_at: None,
             wake_at: None,

@@ -18,7 +18,7 @@ use crate::Machine;
 const SPREAD: usize = 337;
 
 impl<M: Machine, W> Replica<M, W> {
-    /// The next action for a snapshot that passes through memory.
+    /// The next snapshot action for an in-memory state machine.
     pub(super) fn snapshot_turn(&self) -> Turn {
         let keys = self.machine.keys_len().unwrap_or(self.snapshot_len);
         if !M::STAGGERS_SNAPSHOTS {
@@ -35,7 +35,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 }
 
-/// The interval of a member, in thousandths. `rank` is at most `count`.
+/// A member's snapshot interval, in thousandths of the configured one. `rank` is at most `count`.
 const fn share(rank: usize, count: usize) -> u16 {
     (1_000 - SPREAD * rank / count) as u16
 }

@@ -78,7 +78,7 @@ impl Storage {
                     database.open_view(view)?;
                     self.views.push((view, self.committed));
                 }
-                // An installation has closed the view, and its transfer times out.
+                // Installing a snapshot closed this view. The transfer that used it will time out.
                 let Some(&(_, position)) = self.views.iter().find(|(open, _)| *open == view) else {
                     return Ok(None);
                 };

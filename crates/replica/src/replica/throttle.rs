@@ -54,7 +54,7 @@ impl<M: Machine, W> Replica<M, W> {
         Some(message)
     }
 
-    /// Whether the committed entries that the machine lacks exceed the limit.
+    /// Whether the committed but unapplied entries exceed the limit.
     #[inline]
     pub(super) fn is_lagging(&self) -> bool {
         self.reached < self.raft.commit() && self.exceeds_lag_max()

@@ -11,9 +11,9 @@
 //! | no majority for any clock | warns, and continues | nothing |
 //! | a live majority of an earlier release, which has never sent a probe or a probe response | continues | its own clock |
 //!
-//! The confirmation avoids a transfer when all clocks are set at about the same time. Transfers
-//! terminate: a successor must be closer to the majority than a leader that stays, by more than the
-//! error of a reading.
+//! The confirmation avoids a transfer when all clocks are set at about the same time. Leadership
+//! cannot bounce forever: the clock tolerance for a successor is tighter than that for the current
+//! leader, by more than the measurement error.
 //!
 //! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases
 //! drop it.
@@ -29,17 +29,17 @@ use super::{ALARM, Replica, ReplicaProcess};
 use crate::message::Wire;
 use crate::{Machine, Message};
 
-/// How far the clocks of a majority may be from that of a leader, and from that of its successor.
+/// The maximum clock offset from the majority for the current leader, and for a successor.
 const LEADER_ERROR_MS: u64 = 2_000;
 const SUCCESSOR_ERROR_MS: u64 = 1_200;
 /// A larger change relative to the monotonic clock means that the wall clock has jumped.
-const LEAP_MS: u64 = 250;
+const JUMP_THRESHOLD_MS: u64 = 250;
 /// A reading is wrong by at most half of its round trip.
 const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an idle voter may take to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-const POLL_PAUSE: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// An offset large enough that every machine with a wall clock corrects it.
 const YEAR: Duration = Duration::from_secs(365 * 86_400);
 
@@ -127,7 +127,8 @@ impl<M: Machine, W> Replica<M, W> {
 
     fn wall_clocks<P: Process>(&self, cx: &Context<'_, P>) -> Option<&WallClocks> {
         self.wall_clocks.as_ref().filter(|clocks| {
-            clocks.term == self.raft.term() && clocks.skew_ms.abs_diff(skew_ms(cx)) <= LEAP_MS
+            clocks.term == self.raft.term()
+                && clocks.skew_ms.abs_diff(skew_ms(cx)) <= JUMP_THRESHOLD_MS
         })
     }
 }
@@ -162,7 +163,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let Some(clocks) = &mut self.wall_clocks else {
             return;
         };
-        clocks.due = cx.now() + RETRY_PAUSE;
+        clocks.due = cx.now() + RETRY_INTERVAL;
         let poll =
             clocks.poll.get_or_insert_with(|| Poll { began: cx.now(), stalled, ..Poll::default() });
 
@@ -266,11 +267,11 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             matches!((before, verdict), (Some(Verdict::Outvoted { .. }), Verdict::Outvoted { .. }));
         let is_settled = is_confirmed || verdict == Verdict::Agreed;
         clocks.poll = None;
-        clocks.due = cx.now() + if is_settled { POLL_PAUSE } else { RESPONSE_TIMEOUT };
+        clocks.due = cx.now() + if is_settled { POLL_INTERVAL } else { RESPONSE_TIMEOUT };
 
         match verdict {
             Verdict::Outvoted { successor, ahead_ms } if is_confirmed => {
-                cx.warn(outvoted(successor, ahead_ms));
+                cx.warn(clock_skew_warning(successor, ahead_ms));
                 let transfer = raft_core::Request::Transfer { id: ALARM, to: Some(successor) };
                 self.open_alarms += 1;
                 self.step_raft(Input::Request(transfer), cx);
@@ -300,7 +301,7 @@ fn agreed_wall(verdict: Verdict, own: Time) -> Option<Time> {
     }
 }
 
-fn outvoted(successor: NodeId, ahead_ms: i64) -> Warning {
+fn clock_skew_warning(successor: NodeId, ahead_ms: i64) -> Warning {
     let side = if ahead_ms < 0 { "ahead of" } else { "behind" };
     let (seconds, node) = (ahead_ms.unsigned_abs() as f64 / 1_000.0, successor.0);
     let text = format_args!(
