@@ -69,7 +69,7 @@ pub struct Bootstrap {
     lock: Option<File>,
 }
 
-/// The state of a bootstrap, which the runtime continues.
+/// The bootstrap state that is handed over to the runtime.
 #[derive(Clone, Debug)]
 pub(crate) struct Progress {
     pub(crate) lifecycle: Lifecycle,

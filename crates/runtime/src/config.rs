@@ -159,14 +159,14 @@ impl Config {
         self
     }
 
-    /// Sets the size of a segment file of the write-ahead log. A node keeps at least two.
+    /// Sets the size of a write-ahead log segment file. A node keeps at least two.
     #[must_use]
     pub const fn segment_bytes(mut self, bytes: u32) -> Self {
         self.segment_bytes = bytes;
         self
     }
 
-    /// Sets the size limit of a message. A longer one is dropped. A process with its own limits,
+    /// Sets the message size limit. A longer message is dropped. A process with its own limits,
     /// such as `Raft`, adapts to it: see [`Process::fit`](transport::Process::fit). Nodes with
     /// different limits reject each other.
     #[must_use]
@@ -176,7 +176,7 @@ impl Config {
         self
     }
 
-    /// Sets the size limit of a record. A longer one makes the node exit, because later records may
+    /// Sets the record size limit. A longer record makes the node exit, because later records may
     /// depend on it.
     #[must_use]
     pub const fn record_bytes_max(mut self, bytes_max: u32) -> Self {

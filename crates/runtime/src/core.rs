@@ -20,9 +20,9 @@ pub(crate) struct Core<P: Process, H> {
     effects: Effects<P>,
     gate: Gate<P>,
     choices: Seeded,
-    /// The warnings of a step; empty between steps.
+    /// The warnings raised in the current step; empty between steps.
     warnings: Vec<Warning>,
-    /// The cluster versions that are stored in the file `identity`.
+    /// The cluster versions that are stored in the `identity` file.
     rules: Rules,
     pub(crate) monitor: Monitor,
     is_bulk: fn(&P::Message) -> bool,

@@ -79,13 +79,13 @@ pub enum Error {
         file: String,
         /// Where the record begins.
         offset: u64,
-        /// The error of the decoder.
+        /// The decoding error.
         reason: String,
     },
     /// The process cannot recover from the records.
     #[error("the process cannot be recovered: {reason}")]
     Recover {
-        /// Its error.
+        /// The error that the process returned.
         reason: String,
     },
     /// A system call failed. After a failed write or fsync of the log the node exits: it cannot
@@ -94,7 +94,7 @@ pub enum Error {
     Io {
         /// The operation that failed.
         action: String,
-        /// The error of the operating system.
+        /// The operating system error.
         reason: String,
     },
     /// The process violated the contract for record tokens.
@@ -103,7 +103,7 @@ pub enum Error {
     /// A record exceeds the size limit, or cannot be encoded.
     #[error("a record cannot be stored: {reason}")]
     Record {
-        /// The error of the encoder.
+        /// The encoding error.
         reason: String,
     },
     /// A peer has recorded a different data directory for this node. The node has lost what it
@@ -209,7 +209,7 @@ pub enum Error {
         /// The node.
         node: NodeId,
     },
-    /// The data directory belongs to another cluster than the configured one.
+    /// The data directory belongs to a cluster other than the configured one.
     #[error("the data directory belongs to the cluster {found:016x}, not to {stated:016x}")]
     OtherCluster {
         /// The configured ID.
@@ -228,10 +228,10 @@ pub enum Error {
         /// The newest version that the process supports.
         known: u32,
     },
-    /// The thread of the node panicked.
+    /// The node's thread panicked.
     #[error("the node panicked: {reason}")]
     Panicked {
-        /// The message of the panic.
+        /// The panic message.
         reason: String,
     },
 }

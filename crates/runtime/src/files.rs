@@ -173,12 +173,12 @@ pub fn private_directory() -> DirBuilder {
     builder
 }
 
-/// [`File::create`] for a file that only its owner can read.
+/// Like [`File::create`], but only the owner can read the file.
 pub(crate) fn create_private(path: &Path) -> io::Result<File> {
     options(Readers::Owner).create(true).truncate(true).open(path)
 }
 
-/// The options for writing a file that may be new.
+/// Options that open a file for writing, with the given read permissions if it is created.
 pub(crate) fn options(readers: Readers) -> OpenOptions {
     let mut options = OpenOptions::new();
     options.write(true);
@@ -232,7 +232,8 @@ fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
     Err(io::Error::other("too many levels of symbolic links"))
 }
 
-/// `NAME.RANDOM.partial`, in the same directory, because a rename stays within a file system.
+/// Returns `NAME.RANDOM.partial` in the target's directory, because a rename cannot cross file
+/// systems.
 fn temporary_path(target: &Path) -> PathBuf {
     let mut name = target.file_name().unwrap_or_default().to_string_lossy().into_owned();
     while name.len() > NAME_BYTES_MAX {
@@ -256,7 +257,8 @@ fn is_storage(kind: fs::FileType) -> bool {
     kind.is_file()
 }
 
-/// Virtual files, and the directories of some network file systems, have no fsync.
+/// Calls fsync, and ignores "unsupported" errors from virtual files and from directories on some
+/// network file systems.
 fn sync_if_supported(file: &File) -> io::Result<()> {
     match file.sync_all() {
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {

@@ -62,7 +62,7 @@ const PEER_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The minimum interval between two warnings of the same kind.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The life cycle of one process of a node: see the [module](self).
+/// The life cycle state machine for one run of a node: see the [module](self).
 #[derive(Clone, Debug)]
 pub struct Lifecycle {
     settings: Settings,
@@ -82,7 +82,7 @@ pub struct Lifecycle {
     next_heartbeat: Time,
     clocks: Clocks,
     /// When each kind of warning was last issued.
-    warned: BTreeMap<&'static str, Time>,
+    last_warned_at: BTreeMap<&'static str, Time>,
     actions: VecDeque<Action>,
 }
 
@@ -179,7 +179,7 @@ impl Lifecycle {
             malformed_count: 0,
             next_heartbeat: now,
             clocks: Clocks::default(),
-            warned: BTreeMap::new(),
+            last_warned_at: BTreeMap::new(),
             actions: VecDeque::new(),
         }
     }
@@ -232,8 +232,8 @@ impl Lifecycle {
         identity.observe(standing, founding);
         identity.begin_epoch(newest, files)?;
 
-        // A joining node has not stored a cluster ID yet, so it expects that of the admitting
-        // cluster.
+        // A joining node has not stored a cluster ID yet, so it expects the ID of the cluster that
+        // admitted it.
         let admitting = self.discovery.as_ref().and_then(Discovery::cluster_id);
         identity.expected_cluster = identity.expected_cluster.or(admitting);
         if let Some(discovery) = &mut self.discovery {
@@ -382,7 +382,8 @@ impl Lifecycle {
             return None;
         }
 
-        // A file is encoded only now, so that no queued write can overwrite a later, blocking one.
+        // Encode the file as late as possible, so that a queued background write cannot overwrite a
+        // newer blocking write.
         if let Some(bytes) = self.identity.as_mut().and_then(|it| it.ids.begin_store(self.now)) {
             return Some(Action::Store(File::Identity, bytes));
         }
@@ -502,11 +503,11 @@ impl Lifecycle {
     /// Warns once if this node would create a second cluster after losing its disk.
     fn warn_if_id_unconfigured(&mut self, founding: &Founding) {
         const KIND: &str = "cluster-id-unstated";
-        if self.settings.cluster_id.is_some() || self.warned.contains_key(KIND) {
+        if self.settings.cluster_id.is_some() || self.last_warned_at.contains_key(KIND) {
             return;
         }
 
-        // A joining node is its own only configured member too, but has the addresses of others.
+        // A joining node also lists only itself as a member, but it has peer addresses.
         let is_sole = match (&self.discovery, &founding.configured_members[..]) {
             (Some(Discovery { machine, .. }), _) => machine.state.list == [&*machine.address],
             (None, [own]) => self.settings.peers.iter().all(|(peer, _)| peer == own),
@@ -520,8 +521,12 @@ impl Lifecycle {
 
     /// Issues a warning, rate-limited for each kind.
     fn warn(&mut self, warning: Warning) {
-        if self.warned.get(warning.kind).is_none_or(|last| self.now >= *last + WARNING_INTERVAL) {
-            self.warned.insert(warning.kind, self.now);
+        if self
+            .last_warned_at
+            .get(warning.kind)
+            .is_none_or(|last| self.now >= *last + WARNING_INTERVAL)
+        {
+            self.last_warned_at.insert(warning.kind, self.now);
             self.actions.push_back(Action::Warn(warning));
         }
     }

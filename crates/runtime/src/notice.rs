@@ -38,14 +38,14 @@ pub enum Notice {
     UndecodableMessage {
         /// The sender.
         peer: NodeId,
-        /// The error of the decoder.
+        /// The decoding error.
         reason: String,
     },
     /// A message was dropped because it is too long or cannot be encoded.
     UnencodableMessage {
         /// The receiver.
         peer: NodeId,
-        /// The error of the encoder.
+        /// The encoding error.
         reason: String,
     },
     /// The node has exited, with the result that [`Runtime::stop`](crate::Runtime::stop) returns.

@@ -65,13 +65,13 @@ pub enum Refused<R> {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Unavailable {
-    /// It is alive, and in a step that is within [`Config::step_limit`].
+    /// The node is alive, and its current step is within [`Config::step_limit`].
     #[error("the node is busy")]
     Busy,
-    /// Its step has exceeded the limit.
+    /// The node's current step has exceeded the step limit.
     #[error("a step of the node exceeds the limit")]
     Stuck,
-    /// It has exited.
+    /// The node has exited.
     #[error("the node has exited")]
     Stopped,
 }
@@ -244,9 +244,9 @@ impl<P: Process> Runtime<P> {
     /// The function runs on the event loop, so it should take microseconds.
     pub fn inspect<R: Send + 'static>(
         &self,
-        look: impl FnOnce(&P) -> R + Send + 'static,
+        inspect_fn: impl FnOnce(&P) -> R + Send + 'static,
     ) -> Option<R> {
-        self.inspect_within(Duration::MAX, look).ok()
+        self.inspect_within(Duration::MAX, inspect_fn).ok()
     }
 
     /// Like [`inspect`](Self::inspect), for callers that must not wait for a long step, such as a
@@ -255,24 +255,24 @@ impl<P: Process> Runtime<P> {
     /// # Errors
     ///
     /// The node has exited, or did not respond within `timeout`. In the latter case it may still
-    /// run `look` later.
+    /// run `inspect_fn` later.
     pub fn inspect_within<R: Send + 'static>(
         &self,
         timeout: Duration,
-        look: impl FnOnce(&P) -> R + Send + 'static,
+        inspect_fn: impl FnOnce(&P) -> R + Send + 'static,
     ) -> Result<R, Unavailable> {
         // A channel type for each `R` would cost thousands of lines of generated code, so the
-        // result is stored here, and the channel only signals that.
+        // result is stored here, and the channel only signals completion.
         let result = Arc::new(Mutex::new(None));
         let (signal, signalled) = bounded::<()>(1);
         let slot = Arc::clone(&result);
-        let look = move |process: &P| {
-            let value = look(process);
+        let inspect_fn = move |process: &P| {
+            let value = inspect_fn(process);
             *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(value);
             let _ = signal.send(());
         };
 
-        self.call(Command::Inspect(Box::new(look)), &signalled, timeout)?;
+        self.call(Command::Inspect(Box::new(inspect_fn)), &signalled, timeout)?;
         let value = result.lock().unwrap_or_else(PoisonError::into_inner).take();
         value.ok_or(Unavailable::Stopped)
     }
@@ -478,8 +478,8 @@ pub(crate) fn seed() -> u64 {
     RandomState::new().build_hasher().finish()
 }
 
-/// Opens the life cycle of a recovered process, and its sockets. Also returns the alarm of their
-/// poll, and the address of the listener.
+/// Opens the life cycle and the sockets of a recovered process. Also returns the `Alarm` that wakes
+/// the poll loop, and the listener address.
 fn open_sockets<P: Process>(
     config: &mut Config,
     process: &P,

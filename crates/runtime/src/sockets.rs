@@ -39,7 +39,8 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(50);
 
 pub(crate) struct SharedSockets {
     sockets: Mutex<Sockets>,
-    /// [`Keepalives::pause`], which the watchdog needs while the loop sleeps with the lock.
+    /// A copy of [`Keepalives::pause`], which the watchdog reads while the loop sleeps holding the
+    /// lock.
     keepalive_interval_ns: AtomicU64,
 }
 
@@ -59,13 +60,13 @@ pub(crate) struct Sockets {
     targets: BTreeMap<String, Target>,
     /// Messages that wait for the first handshake of a link.
     held: BTreeMap<NodeId, Held>,
-    /// The connection of the last message. The next search begins after it.
+    /// The connection that delivered the last message. Round-robin reading resumes after it.
     last_read: ConnectionId,
     /// A shared read buffer, which avoids zeroing each connection's buffer before a read.
     scratch: Vec<u8>,
     /// The per-peer limit of the send buffer, and of read-ahead during a long step.
     link_bytes_max: usize,
-    /// Encoded, because messages need not be `Clone`.
+    /// The keepalive messages. They are stored encoded, because messages need not be `Clone`.
     keepalives: Keepalives<Vec<u8>>,
     durable_to: Token,
     /// Whether the life cycle accepted messages when the sockets were last polled.
@@ -86,7 +87,7 @@ pub(crate) struct Sockets {
 pub(crate) struct Published {
     pub(crate) has_begun: AtomicBool,
     pub(crate) awaited: Mutex<Vec<NodeId>>,
-    /// 0 if there is none.
+    /// The cluster ID, or 0 if there is none yet.
     pub(crate) cluster_id: AtomicU64,
     pub(crate) origin: AtomicU64,
     /// Rejected peers that the program has not fetched yet.
@@ -210,7 +211,7 @@ impl Sockets {
         self.lifecycle.close(&mut self.directory);
     }
 
-    /// Closes all connections, so that other sockets can continue the life cycle.
+    /// Closes all connections, and returns the life cycle for use by another `Sockets`.
     pub(crate) fn into_lifecycle(mut self) -> Lifecycle {
         self.directory.finish_writes();
         while let Some((file, result)) = self.directory.take_written() {

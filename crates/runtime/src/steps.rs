@@ -48,7 +48,8 @@ impl Steps {
         }
     }
 
-    /// Call it with the sockets locked, so that the loop cannot become idle meanwhile.
+    /// Marks the current work as slow. Call it with the sockets locked, so that the loop cannot
+    /// become idle meanwhile.
     pub(crate) fn mark_slow(&self) {
         self.is_slow.store(true, Ordering::Relaxed);
     }

@@ -3,7 +3,7 @@
 //! | connection | the accepting side presents | the dialling side presents |
 //! |---|---|---|
 //! | between nodes | a certificate from the authority, valid for the dialled host | a certificate from the authority |
-//! | from a client | the same | nothing |
+//! | from a client | a certificate from the authority, valid for the dialled host | nothing |
 //!
 //! Only TLS 1.3 is supported, without session resumption, so each connection verifies the
 //! certificates. Without the feature `tls`, certificates cannot be read and every stream is plain
@@ -29,12 +29,12 @@ use session::{Client, Server};
 /// nothing else. Clones share their certificates: [`replace`](Self::replace) renews them for all.
 #[derive(Clone, Debug)]
 pub struct Tls {
-    parts: Arc<RwLock<Parts>>,
+    configs: Arc<RwLock<Configs>>,
     accepts_ip: bool,
 }
 
 #[derive(Clone, Debug)]
-struct Parts {
+struct Configs {
     peers: Server,
     clients: Server,
     dialling: TlsClient,
@@ -66,12 +66,13 @@ impl Tls {
         let files = [authority.as_ref(), certificate.as_ref(), key.as_ref()];
         let (peers, clients, client) = session::read(files)?;
         let dialling = TlsClient(client);
-        let parts = Arc::new(RwLock::new(Parts { peers, clients, dialling }));
-        Ok(Self { parts, accepts_ip: false })
+        let configs = Arc::new(RwLock::new(Configs { peers, clients, dialling }));
+        Ok(Self { configs, accepts_ip: false })
     }
 
     /// Also accepts a peer that is dialled by name, and whose certificate is valid only for the IP
-    /// address of that name. A cluster can then change from one kind to the other node by node.
+    /// address of that name. A cluster can then migrate from IP to host name certificates one node
+    /// at a time.
     #[must_use]
     pub const fn accept_ip_certificates(mut self) -> Self {
         self.accepts_ip = true;
@@ -91,20 +92,20 @@ impl Tls {
     /// }
     /// ```
     pub fn replace(&self, new: &Self) {
-        if !Arc::ptr_eq(&self.parts, &new.parts) {
-            let mut parts = self.parts.write().unwrap_or_else(PoisonError::into_inner);
-            parts.clone_from(&new.parts());
+        if !Arc::ptr_eq(&self.configs, &new.configs) {
+            let mut configs = self.configs.write().unwrap_or_else(PoisonError::into_inner);
+            configs.clone_from(&new.configs());
         }
     }
 
     /// The expiry time of this node's certificate, or `None` if it never expires.
     #[must_use]
     pub fn expires(&self) -> Option<SystemTime> {
-        self.parts().peers.expires()
+        self.configs().peers.expires()
     }
 
-    fn parts(&self) -> RwLockReadGuard<'_, Parts> {
-        self.parts.read().unwrap_or_else(PoisonError::into_inner)
+    fn configs(&self) -> RwLockReadGuard<'_, Configs> {
+        self.configs.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Checks that the certificate is valid for this host name or IP address.
@@ -113,7 +114,7 @@ impl Tls {
     ///
     /// [`Error::Certificate`] if the certificate is not valid for `host`.
     pub fn check_host(&self, host: &str) -> Result<(), Error> {
-        self.parts().peers.check_host(host)
+        self.configs().peers.check_host(host)
     }
 }
 

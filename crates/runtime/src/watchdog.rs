@@ -41,7 +41,8 @@ impl Watchdog {
         notifier: Arc<Notifier>,
     ) -> Result<Self, Error> {
         let (stop, stopped) = bounded(1);
-        let watch = Watch::<M> { steps, sockets, notifier, warned: None, message: PhantomData };
+        let watch =
+            Watch::<M> { steps, sockets, notifier, last_warning: None, message: PhantomData };
         let name = format!("{} watchdog", thread::current().name().unwrap_or("node"));
         let thread = thread::Builder::new().name(name).spawn(move || watch.run(&stopped));
         Ok(Self { stop, thread: Some(thread.map_err(Error::io("start the watchdog's thread"))?) })
@@ -64,7 +65,7 @@ struct Watch<M> {
     sockets: Arc<SharedSockets>,
     notifier: Arc<Notifier>,
     /// The start time of the work that caused the last warning, and whether it exceeded the limit.
-    warned: Option<(Time, bool)>,
+    last_warning: Option<(Time, bool)>,
     message: PhantomData<fn(M)>,
 }
 
@@ -96,8 +97,8 @@ impl<M: Serialize + DeserializeOwned> Watch<M> {
         drop(sockets);
 
         let warning = Some((began, is_beyond_limit));
-        if (is_beyond_limit || elapsed >= WARNING_AFTER) && self.warned != warning {
-            self.warned = warning;
+        if (is_beyond_limit || elapsed >= WARNING_AFTER) && self.last_warning != warning {
+            self.last_warning = warning;
             self.notifier.notify(Notice::Warning(self.warning(is_beyond_limit)));
         }
     }

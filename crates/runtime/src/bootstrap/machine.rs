@@ -182,7 +182,7 @@ pub(crate) struct Machine {
     contacts: BTreeMap<String, u64>,
     /// The cluster ID in the last reports of members.
     found_cluster: u64,
-    /// Members that have queried this empty node, until it has queried them.
+    /// Members that have queried this empty node, and that it has not yet queried in return.
     callers: Vec<String>,
 }
 

@@ -13,8 +13,8 @@ use std::time::Duration;
 use transport::sorted::SortedMap;
 use transport::{NodeId, Time};
 
-/// Heartbeats closer together than this form a burst. It is half the heartbeat interval.
-const BURST: Duration = Duration::from_millis(500);
+/// Heartbeats closer together than this, half the heartbeat interval, form a burst.
+const BURST_WINDOW: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clocks {
@@ -31,7 +31,7 @@ impl Clocks {
 
         let ahead = sent_ms.cast_signed().saturating_sub(now_ms.cast_signed());
         let (samples, last_arrival) = self.peers.entry(peer).or_insert(([ahead; 3], now));
-        if now.since(*last_arrival) >= BURST {
+        if now.since(*last_arrival) >= BURST_WINDOW {
             samples.rotate_left(1);
         }
         (samples[2], *last_arrival) = (ahead, now);

@@ -68,11 +68,12 @@ pub(super) struct Reported {
 pub(super) struct Agreement {
     pub(super) id: ClusterId,
     /// For each peer, the newest term in which it had no random ID.
-    lacking: SortedMap<NodeId, Leadership>,
+    peers_without_id: SortedMap<NodeId, Leadership>,
 }
 
 impl Origin {
-    /// A checksum of members has 32 bits, and the fingerprint of a backup has more.
+    /// Decodes an origin by its magnitude: a member checksum fits in 32 bits, and a backup
+    /// fingerprint does not.
     pub(crate) const fn decode(origin: u64) -> Self {
         match origin {
             0 => Self::Unknown,
@@ -102,8 +103,8 @@ impl ClusterId {
 }
 
 /// Whether both values are known, and differ.
-pub(crate) const fn differ(one: u64, other: u64) -> bool {
-    one != 0 && other != 0 && one != other
+pub(crate) const fn differ(left: u64, right: u64) -> bool {
+    left != 0 && right != 0 && left != right
 }
 
 /// A checksum of a list of members.
@@ -115,7 +116,7 @@ pub(super) fn checksum(members: &[NodeId]) -> u64 {
 
 impl Agreement {
     pub(super) const fn new(id: ClusterId) -> Self {
-        Self { id, lacking: SortedMap::new() }
+        Self { id, peers_without_id: SortedMap::new() }
     }
 
     /// Applies the view of `node`'s process, and generates the random ID once rule 3 allows it.
@@ -136,7 +137,8 @@ impl Agreement {
             return;
         }
 
-        let lacks = |it: &NodeId| *it == node || self.lacking.get(it) == leadership.as_ref();
+        let lacks =
+            |it: &NodeId| *it == node || self.peers_without_id.get(it) == leadership.as_ref();
         if standing.members.iter().all(lacks) {
             self.id.random = random().max(1);
         }
@@ -162,7 +164,7 @@ impl Agreement {
             self.id.random = reported.id.random;
         }
         if self.id.random == 0 && !reported.is_storing {
-            self.lacking.insert(peer, leadership);
+            self.peers_without_id.insert(peer, leadership);
         }
     }
 }

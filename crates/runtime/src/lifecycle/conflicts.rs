@@ -108,7 +108,7 @@ pub(super) enum Exclusion {
     ServedClients,
 }
 
-/// The data directory of a peer, compared with the known one.
+/// How a peer's data directory compares with the one recorded for it.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Storage {
     Intact,
@@ -125,7 +125,8 @@ pub(super) struct Conflict {
     pub(super) is_foreign: bool,
 }
 
-/// A node's reason to continue after one of two nodes has excluded the other, weakest first.
+/// The strength of a node's claim to keep running after one of two nodes has excluded the other,
+/// weakest first.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum Evidence {
     None,
@@ -249,8 +250,8 @@ impl Pair {
         }
     }
 
-    /// The cause of exit for a node that the other one does not count as a member, unless it may
-    /// belong to another cluster.
+    /// The exit reason for a node that is missing from the other node's membership. Returns `None`
+    /// if it may belong to another cluster.
     fn removal(&self, removed: &Claim) -> Option<Response> {
         let Self { own, peer, .. } = self;
         let is_unknown = !own.knows_storage && !own.shares_id(peer);
@@ -322,7 +323,7 @@ impl Claim {
     fn fits_origin_of(&self, member: &Self) -> bool {
         let origin = Origin::decode(member.identity.map_or(0, |it| it.id.origin));
         match (self.backup, origin) {
-            // Until a majority has the backup, empty nodes could elect one of themselves.
+            // Until a majority has the backup, the empty nodes could elect a leader that lacks it.
             (0, Origin::Backup(_)) => member.has_quorum(),
             (0, _) => true,
             // An earlier release reports only its configured backup.

@@ -130,8 +130,9 @@ impl Lifecycle {
 
     /// Like [`received`](Self::received), for a connection that the peer has already closed.
     ///
-    /// After a pause, a node reads stale greetings from peers that timed out and dialled again. If
-    /// they come from an earlier release, one stale greeting would confirm the next.
+    /// After a pause, a node reads stale greetings from peers that timed out and dialled again.
+    /// Earlier releases send no nonce, so a second stale greeting would falsely confirm a suspected
+    /// rollback.
     pub(crate) fn received_last(&mut self, id: ConnectionId, bytes: &[u8]) -> usize {
         let is_new =
             self.connections.get(&id).is_some_and(|it| matches!(it.state, State::Accepted));

@@ -98,13 +98,13 @@ pub(super) struct Link {
     is_opening: bool,
     /// The backoff after the next failure.
     backoff: Duration,
-    /// Why it is down.
+    /// Why the link is down.
     reason: String,
-    /// The version of the next handshake.
+    /// The link protocol version for the next handshake.
     pub(super) version: u32,
     /// The nonce from the peer's last `Confirm` response.
     pub(super) nonce: u64,
-    /// The token in a greeting that has no response yet.
+    /// The durable log token that was sent in a greeting that is still unanswered.
     pub(super) greeted_with: Option<u64>,
 }
 
@@ -194,15 +194,16 @@ impl Lifecycle {
     /// Creates, redirects and closes links according to the table in the module documentation.
     pub(super) fn reconcile_links(&mut self) {
         let Some(node) = self.identity.as_ref().map(|identity| identity.ids.node) else { return };
-        let mut wanted = self.wanted(node);
-        wanted.remove(&node);
+        let mut desired_links = self.desired_links(node);
+        desired_links.remove(&node);
 
         let mut links = std::mem::take(&mut self.links.links);
-        let has_left = |it: &mut Link| !wanted.contains_key(&it.peer) && !self.is_excluded(it.peer);
+        let has_left =
+            |it: &mut Link| !desired_links.contains_key(&it.peer) && !self.is_excluded(it.peer);
         let mut outdated: Vec<_> =
             links.extract_if(.., has_left).map(|it| it.connection()).collect();
 
-        for (peer, address) in wanted {
+        for (peer, address) in desired_links {
             match links.iter_mut().find(|link| link.peer == peer) {
                 Some(link) => outdated.push(link.move_to(address, self.now)),
                 None => links.push(Link::new(peer, address, self.now)),
@@ -292,7 +293,7 @@ impl Lifecycle {
         }
     }
 
-    /// The addresses of the list and of the links, except those of this node and its linked peers.
+    /// The initial member and link addresses that belong to neither this node nor a connected peer.
     fn vacant_addresses(&self) -> BTreeSet<String> {
         let mut vacant: BTreeSet<String> = match &self.discovery {
             Some(it) => it.machine.state.list.iter().map(|name| it.listener_of(name)).collect(),
@@ -306,32 +307,33 @@ impl Lifecycle {
         vacant
     }
 
-    fn wanted(&mut self, node: NodeId) -> BTreeMap<NodeId, String> {
+    fn desired_links(&mut self, node: NodeId) -> BTreeMap<NodeId, String> {
         let Some(Peers { members, .. }) = &self.links.reported else {
             return self.links.configured.clone();
         };
         let is_member = |id: NodeId| members.iter().any(|member| member.id == id);
         self.links.requested.retain(|peer| !is_member(*peer));
 
-        let mut wanted = self.links.configured.clone();
+        let mut desired_links = self.links.configured.clone();
         if let Some(discovery) = &self.discovery {
             // The log of a cloned cluster has the original's addresses, so use only the
             // bootstrap's.
             self.links.requested.clear();
-            wanted.clear();
-            wanted.extend(self.members().iter().map(|(id, it)| (*id, discovery.listener_of(it))));
+            desired_links.clear();
+            desired_links
+                .extend(self.members().iter().map(|(id, it)| (*id, discovery.listener_of(it))));
         } else {
             for member in members {
                 if let Some(logged) = &member.address {
-                    wanted.entry(member.id).or_insert_with(|| logged.clone());
+                    desired_links.entry(member.id).or_insert_with(|| logged.clone());
                 }
             }
         }
 
         if is_member(node) {
-            wanted.retain(|peer, _| is_member(*peer) || self.links.requested.contains(peer));
+            desired_links.retain(|peer, _| is_member(*peer) || self.links.requested.contains(peer));
         }
-        wanted
+        desired_links
     }
 
     /// The newest inbound connection on which `peer` accepts messages.

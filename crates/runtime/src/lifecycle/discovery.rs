@@ -34,8 +34,8 @@ const ROUND_INTERVAL: Duration = Duration::from_millis(100);
 /// How long an empty node listens before it creates a cluster. The members of an existing cluster
 /// dial it twice in that time.
 const LISTEN_MIN: Duration = BACKOFF_MAX.saturating_mul(2);
-/// A caller is considered gone after this long. A slow target can delay its rounds by several
-/// seconds.
+/// A node that has queried this one is considered gone after this long. A slow target can delay its
+/// query rounds by several seconds.
 const CALLER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay before the first warning, and before one with a new reason, since nodes start at
 /// different times.
@@ -87,7 +87,7 @@ pub(super) struct Discovery {
     admission: Admission,
     verdicts: VecDeque<(Query, Result<Stage, String>)>,
 
-    /// The reason to wait that was reported last, and when.
+    /// The waiting reason in the last warning, and the time of that warning.
     warned: Option<Waiting>,
     warned_at: Time,
 }
@@ -106,7 +106,8 @@ enum Purpose {
     Round(usize),
     /// The report is not needed.
     Notification,
-    /// Fetches the list of a caller that omitted it, as earlier releases do.
+    /// Fetches the initial member list of a node whose query omitted it, as queries from earlier
+    /// releases do.
     Callback,
     Admission,
 }
@@ -381,7 +382,8 @@ impl Discovery {
     }
 
     pub(super) fn observe_view(&mut self, view: View) {
-        // A learner can be elected with a promotion that is not committed, and then lose both.
+        // A learner can be elected while its promotion is uncommitted, and then lose both the
+        // leadership and the promotion.
         let is_tentative = self.has_log && !self.has_committed_as_leader;
         if is_tentative && view.leader == self.machine.state.stage.id() {
             self.machine.observe(&View { leader: None, ..view.clone() });
@@ -545,7 +547,7 @@ impl Discovery {
         self.verdicts.extend(verdict.map(|verdict| (query, verdict)));
     }
 
-    /// The warning about a new reason to wait, or the reminder of an old one.
+    /// Returns a warning if the waiting reason has changed, or if a reminder is due.
     fn warning(&mut self, now: Time) -> Option<Warning> {
         let waiting = self.machine.waiting.as_ref().filter(|waiting| !waiting.is_progress())?;
         let pause =

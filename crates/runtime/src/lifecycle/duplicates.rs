@@ -21,7 +21,7 @@ use transport::{NodeId, Time};
 
 use super::ConnectionId;
 
-/// Three heartbeat intervals.
+/// How long an incumbent may be silent before it counts as gone: three heartbeat intervals.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// How long after the exit of a process its last heartbeat may be read.
 const IN_FLIGHT_MAX: Duration = Duration::from_secs(1);

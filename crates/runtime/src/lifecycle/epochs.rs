@@ -23,7 +23,7 @@ const MERGED: u64 = u64::MAX;
 /// At up to 18 bytes each, this many epochs fit into the `identity` file along with the peers.
 const EPOCHS_MAX: usize = 32_768;
 /// The number of recent epochs in a report. Five spans fit into a handshake frame.
-const RECENT: usize = 4;
+const RECENT_EPOCHS: usize = 4;
 
 /// The epochs of this node, oldest first: the ID of each, and the token after which it began.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -36,7 +36,7 @@ pub(super) struct Mark {
     pub(super) epoch: u64,
 }
 
-/// Some epochs of a node, as it reports them to a peer.
+/// The subset of its epochs that a node reports to a peer.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) struct Report(Vec<Span>);
 
@@ -72,7 +72,7 @@ impl Epochs {
             return Report(vec![Span { epoch: NONE, after: 0, last: u64::MAX }]);
         }
 
-        let recent = self.0.len().saturating_sub(RECENT);
+        let recent = self.0.len().saturating_sub(RECENT_EPOCHS);
         let requested = self.0.partition_point(|&(_, after)| after < requested).checked_sub(1);
         let older = requested.filter(|&index| index < recent);
         Report(older.into_iter().chain(recent..self.0.len()).map(span).collect())
@@ -80,7 +80,7 @@ impl Epochs {
 }
 
 impl Report {
-    /// The mark of a token that the node has now.
+    /// Pairs a token in the node's current log with its epoch.
     pub(super) fn mark(&self, token: u64) -> Mark {
         Mark { token, epoch: self.epoch_of(token).filter(|&epoch| epoch != MERGED).unwrap_or(NONE) }
     }

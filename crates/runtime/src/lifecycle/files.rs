@@ -1,7 +1,7 @@
 //! The metadata files of a data directory, and offline operations on them.
 //!
-//! The file `verdict` keeps a node from starting, so that a supervisor's restart cannot destroy
-//! the evidence for its exit. It is one line, with the reason for a human reader after the colon:
+//! The `verdict` file keeps a node from starting, so that a supervisor's restart cannot destroy the
+//! evidence for its exit. It holds one line, with a human-readable reason after the colon:
 //!
 //! | line | the node has exited because |
 //! |---|---|

@@ -213,7 +213,8 @@ impl Lifecycle {
         let Some(identity) = &mut self.identity else { return };
         let decision = identity.handle_rejection(peer, response, version);
 
-        // Once a cluster version is in force, a link version that cannot report one is useless.
+        // Once a cluster version is active, do not fall back to a link version that cannot report
+        // cluster versions.
         let oldest = if identity.ids.rules.begun == 0 { V1 } else { V3 };
         let retry = match decision.response {
             Response::OtherVersion { version: older } if (oldest..version).contains(&older) => {
@@ -275,7 +276,7 @@ fn check_guess(identity: &mut Identity, greeting: &Greeting, now: Time) -> Decis
     without_exits(identity.check_greeting(greeting.hello.source, &greeting.credentials, now))
 }
 
-/// Replaces any conflict by a plain rejection.
+/// Downgrades a conflict to a plain rejection, so that neither node exits.
 fn without_exits(decision: Decision) -> Decision {
     match decision.response {
         Response::Welcome | Response::Later | Response::AskEpoch { .. } => decision,

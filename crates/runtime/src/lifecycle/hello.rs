@@ -4,10 +4,10 @@
 //! |---|---|---|
 //! | 1 | `Hello` | `Welcome` to `OtherLimit` |
 //! | 2 | `Hello`, `Introduction` | `Welcome` to `Encrypted` |
-//! | 3 | the same, and the newest cluster version that it supports | `Welcome` to `OtherRules`; `Welcome` is followed by `Reply` |
-//! | 4 | the same, and `Claim` | `Welcome` to `OtherSurvivor`; `Welcome` is followed by `Reply` and `Claim` |
-//! | 5 | the same, and `Lineage` | `Welcome` to `Duplicate`; `Welcome` is followed by `Reply`, `Claim` and `Lineage` |
-//! | 6 | the same, and `Proof` | the same, and `Confirm` |
+//! | 3 | as version 2, plus the newest cluster version that it supports | `Welcome` to `OtherRules`; `Welcome` is followed by `Reply` |
+//! | 4 | as version 3, plus `Claim` | `Welcome` to `OtherSurvivor`; `Welcome` is followed by `Reply` and `Claim` |
+//! | 5 | as version 4, plus `Lineage` | `Welcome` to `Duplicate`; `Welcome` is followed by `Reply`, `Claim` and `Lineage` |
+//! | 6 | as version 5, plus `Proof` | as version 5, plus `Confirm` |
 //!
 //! With TLS, all frames are encrypted except the `Encrypted` response, which is sent to a node that
 //! dials without TLS.
@@ -16,7 +16,7 @@
 //! version, which allows rolling upgrades.
 //!
 //! Up to version 3, each frame after the handshake is a message. Since version 4 it is an
-//! `Envelope`.
+//! envelope (`Parcel`).
 
 use std::fmt;
 
@@ -49,7 +49,7 @@ const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
 /// The maximum overhead of an envelope around its message.
 const PARCEL_BYTES: u32 = 16;
 
-/// The frames of the dialling node.
+/// The handshake frames that the dialling node sends.
 #[derive(Clone, Debug)]
 pub(super) struct Greeting {
     pub(super) hello: Hello,
@@ -100,7 +100,7 @@ pub(super) struct Lineage {
 pub(super) struct Proof {
     /// The storage ID that the sender has recorded for the receiver.
     pub(super) known_storage_id: u64,
-    /// From the receiver's last `Confirm`.
+    /// The nonce from the receiver's last `Confirm` response.
     pub(super) nonce: u64,
 }
 
@@ -117,11 +117,12 @@ pub(super) struct Credentials {
     pub(super) proof: Option<Proof>,
 }
 
-/// The frames of a node that accepts a greeting.
+/// The handshake frames that a node sends when it accepts a greeting.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Welcome {
     pub(super) credentials: Credentials,
-    /// It sends on this connection once it is accepted in turn.
+    /// Whether the node will also send messages on this connection, once the dialling node accepts
+    /// it.
     pub(super) offers_responses: bool,
 }
 
@@ -326,7 +327,8 @@ impl Credentials {
 }
 
 impl MessageFormat {
-    /// Whether messages travel in parcels. All such versions encode them alike.
+    /// Whether messages are wrapped in a `Parcel` envelope, whose message encoding is the same in
+    /// all versions.
     pub(crate) const fn has_parcels(self) -> bool {
         self.version >= V4
     }

@@ -449,7 +449,7 @@ impl Identity {
         members.filter(|id| *id != self.ids.node && !self.reached.contains(id)).collect()
     }
 
-    /// The verdict for an exit, if a restart could do harm.
+    /// The content of the `verdict` file, which blocks a restart. `None` if a restart is harmless.
     pub(super) fn verdict(&self, exit: &Error, reports_peers: bool) -> Option<files::Verdict> {
         // A node with data and no cluster ID may have been rejected by another cluster.
         let has_membership = reports_peers || !self.standing.members.is_empty();

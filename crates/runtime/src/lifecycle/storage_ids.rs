@@ -129,8 +129,8 @@ impl StorageIds {
         Err(File::Identity.write_error(error))
     }
 
-    /// Makes a copy part of another cluster. Its new storage ID makes nodes of earlier releases
-    /// reject it too. A removed node stays removed.
+    /// Moves a copied data directory to another cluster ID. It also gets a new storage ID, so that
+    /// nodes running earlier releases reject it too. A removed node stays removed.
     pub(super) fn fork(&mut self, id: NonZeroU64, new_storage_id: u64) {
         if self.cluster.random == id.get() {
             return;
@@ -277,8 +277,8 @@ impl StorageIds {
         if needed > known { Err(Error::Rules { needed, known }) } else { Ok(()) }
     }
 
-    /// Compares the data directory of a peer with the known one, which had the record `mark`.
-    /// `None` if the peer has not reported the epoch of that record.
+    /// Compares a peer's data directory with the recorded one, whose newest known record was
+    /// `mark`. Returns `None` if the peer has not reported the epoch of that record.
     pub(super) fn compare(
         &self,
         peer: NodeId,

@@ -37,7 +37,7 @@ pub(crate) struct Host {
 
 /// An address that is dialled, with the state of its resolution.
 pub(crate) struct Target {
-    /// `None` if it is an IP address.
+    /// The `host:port` to resolve, or `None` if the target is an IP address.
     pub(crate) name: Option<String>,
     /// The socket address of the last dial. Unspecified until a name has been resolved.
     pub(crate) resolved: SocketAddr,

@@ -1,7 +1,7 @@
 //! Detection of a data directory that is deleted or moved while its node runs.
 //!
-//! Writes to an open file still succeed then, so the node would acknowledge records that no restart
-//! can find.
+//! Writes to an open file still succeed after its deletion, so the node would acknowledge records
+//! that are lost at the next restart.
 
 use std::io::ErrorKind;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ impl DeletionCheck {
         if self.running.is_none() && now >= self.due {
             self.due = now + CHECK_INTERVAL;
             let dir = Arc::clone(dir);
-            // A listing can miss a segment that is being renamed.
+            // Check twice, because a directory listing can miss a segment that is being renamed.
             let search = move || lacks_log(&*dir) && lacks_log(&*dir);
             self.running = thread::Builder::new().name("identity".into()).spawn(search).ok();
         }

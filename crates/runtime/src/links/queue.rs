@@ -13,7 +13,7 @@ use crate::Stream;
 const HEADER_BYTES: usize = Framing::<Bincode>::HEADER_BYTES;
 const OVERTAKE_BYTES_MAX: usize = 4 << 20;
 /// How much memory an empty queue keeps.
-const KEPT_BYTES: usize = 1 << 18;
+const RETAINED_BYTES: usize = 1 << 18;
 
 /// The frames for one peer.
 #[derive(Default)]
@@ -140,12 +140,13 @@ impl Frames {
         }
         if self.sent == self.bytes.len() {
             self.bytes.clear();
-            self.bytes.shrink_to(KEPT_BYTES);
+            self.bytes.shrink_to(RETAINED_BYTES);
             (self.sent, self.frame_end) = (0, 0);
         }
     }
 
-    /// Moves at most as many bytes as were sent since the last compaction.
+    /// Compacts the buffer in amortized constant time: it moves at most as many bytes as were sent
+    /// since the last compaction.
     fn shrink(&mut self) {
         if self.sent >= self.bytes.len() / 2 {
             self.bytes.drain(..self.sent);

@@ -29,7 +29,8 @@ use super::{Frames, Log, Owner, Writer};
 use crate::Error;
 use crate::simulated::SimulatedDisk;
 
-/// Both are far smaller than in production, so that most crashes are near a boundary.
+/// Sector and segment sizes are far smaller than in production, so that most crashes are near a
+/// boundary.
 const SECTOR_BYTES: [usize; 3] = [512, 64, 16];
 const SEGMENT_BYTES: [u64; 3] = [4_096, 1_024, 512];
 
@@ -85,7 +86,7 @@ impl SimulatedLog {
             return Err(format!("the writer does not acknowledge {last}"));
         }
 
-        // The log may be idle for a moment.
+        // Sometimes seal the log, as the writer does when it is idle.
         match &mut self.running {
             Some((log, _)) if choices.choose(2) == 1 => log.seal().map_err(|it| it.to_string()),
             _ => Ok(()),
@@ -184,7 +185,8 @@ impl SimulatedLog {
         }
     }
 
-    /// Opens the log, with further crashes during and after that. Returns the lost records.
+    /// Reopens the log, injecting further crashes during and after recovery. Returns the lost
+    /// records.
     fn recover(&mut self, choices: &mut dyn Choose) -> Result<Vec<Record>, String> {
         let mut lost = Vec::new();
         for attempt in 1.. {

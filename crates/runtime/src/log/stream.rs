@@ -28,13 +28,14 @@ use crate::Error;
 pub(crate) struct Stream {
     dir: Arc<dyn Dir>,
     owner: Owner,
-    /// Its `checkpoint` is cleared once it has been read.
+    /// Where the replay starts. The `checkpoint` field is cleared once the checkpoint has been
+    /// read.
     replay_start: ReplayStart,
     /// The segments that have not been fully read.
-    rest: VecDeque<Closed>,
+    remaining: VecDeque<Closed>,
     /// The segment that was read last.
     segment: Option<Segment>,
-    /// The offset of the next record in the first segment of `rest`.
+    /// The offset of the next record in the first segment of `remaining`.
     offset: usize,
 }
 
@@ -49,10 +50,10 @@ pub(super) struct Encoded<'a> {
 impl Stream {
     pub(super) fn new(log: &Log, replay_start: ReplayStart) -> Self {
         let tail = &log.tail;
-        let mut rest = tail.closed.clone();
-        rest.push_back(Closed { sequence: tail.sequence, newest: tail.newest });
+        let mut remaining = tail.closed.clone();
+        remaining.push_back(Closed { sequence: tail.sequence, newest: tail.newest });
         let (dir, owner) = (Arc::clone(&log.dir), log.owner.clone());
-        Self { dir, owner, replay_start, rest, segment: None, offset: SEGMENT_HEADER_BYTES }
+        Self { dir, owner, replay_start, remaining, segment: None, offset: SEGMENT_HEADER_BYTES }
     }
 
     /// Passes the decoded records to `consume`, and returns its result unless one was unreadable.
@@ -93,14 +94,14 @@ impl Stream {
 
     /// The next record that is still needed and is not a checkpoint, with its offset.
     fn next_in_order(&mut self) -> Result<Option<(Record, usize)>, Error> {
-        while let Some(&Closed { sequence, newest }) = self.rest.front() {
+        while let Some(&Closed { sequence, newest }) = self.remaining.front() {
             let offset = self.offset;
             let is_empty = self.load(sequence)?.header.previous_token == newest;
             let record = if is_empty { None } else { Some(self.record(sequence, offset)?) };
             match &record {
                 Some(record) if record.token < newest => self.offset = record.content.end,
                 _ => {
-                    self.rest.pop_front();
+                    self.remaining.pop_front();
                     self.offset = SEGMENT_HEADER_BYTES;
                 }
             }

@@ -30,7 +30,7 @@ pub(crate) struct Writer {
 
 struct Shared {
     queue: Mutex<Queue>,
-    filled: Condvar,
+    not_empty: Condvar,
     progress: Arc<Progress>,
     /// Wakes the event loop when `progress` changes.
     notify: Box<dyn Fn() + Send + Sync>,
@@ -128,7 +128,7 @@ impl Writer {
     pub(super) fn without_thread(log: &Log, notify: impl Fn() + Send + Sync + 'static) -> Self {
         let shared = Arc::new(Shared {
             queue: Mutex::default(),
-            filled: Condvar::new(),
+            not_empty: Condvar::new(),
             progress: Arc::default(),
             notify: Box::new(notify),
         });
@@ -156,7 +156,7 @@ impl Writer {
             queue.frames.bytes.append(&mut frames.bytes);
         }
         drop(queue);
-        self.shared.filled.notify_one();
+        self.shared.not_empty.notify_one();
     }
 
     pub(crate) fn progress(&self) -> &Arc<Progress> {
@@ -171,7 +171,7 @@ impl Writer {
     /// Writes the queued records, and stops the thread.
     pub(crate) fn close(&mut self) -> Result<(), Error> {
         locked(&self.shared.queue).is_closed = true;
-        self.shared.filled.notify_one();
+        self.shared.not_empty.notify_one();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();
         }
@@ -222,7 +222,7 @@ impl Shared {
     fn next(&self, frames: &mut Frames, log: &mut Log) -> Result<bool, Error> {
         let mut queue = locked(&self.queue);
         if queue.frames.is_empty() && !queue.is_closed {
-            let waited = self.filled.wait_timeout(queue, SEAL_DELAY);
+            let waited = self.not_empty.wait_timeout(queue, SEAL_DELAY);
             queue = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
         if queue.frames.is_empty() {
@@ -236,13 +236,13 @@ impl Shared {
                 return Ok(false);
             }
             if self.progress.is_disk_full() {
-                let waited = self.filled.wait_timeout(queue, FULL_DISK_RETRY_INTERVAL);
+                let waited = self.not_empty.wait_timeout(queue, FULL_DISK_RETRY_INTERVAL);
                 drop(waited);
                 self.check_disk_space(log);
                 queue = locked(&self.queue);
                 continue;
             }
-            queue = self.filled.wait(queue).unwrap_or_else(PoisonError::into_inner);
+            queue = self.not_empty.wait(queue).unwrap_or_else(PoisonError::into_inner);
         }
 
         std::mem::swap(&mut queue.frames, frames);

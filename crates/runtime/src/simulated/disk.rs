@@ -78,7 +78,8 @@ impl SimulatedDisk {
         state.cut_after = None;
         state.syncs_left = None;
 
-        // One in `period` unsynced parts loses changes.
+        // Each unsynced sector, length or directory entry loses changes with probability 1 /
+        // `period`.
         let period = match choices.choose(5) {
             0 | 1 => return,
             2 => 1,
@@ -192,7 +193,7 @@ impl SimulatedDisk {
             history.push(state.copy());
             state.history = Some(history);
         }
-        state.is_cut = counts_down(&mut state.cut_after);
+        state.is_cut = tick_countdown(&mut state.cut_after);
         drop(state);
         self.running()
     }
@@ -278,7 +279,7 @@ fn split(path: &str) -> (&str, &str) {
 }
 
 /// Decrements a countdown. If it was already zero, clears it and returns `true`.
-fn counts_down(left: &mut Option<u64>) -> bool {
+fn tick_countdown(left: &mut Option<u64>) -> bool {
     let next = left.and_then(|left| left.checked_sub(1));
     mem::replace(left, next) == Some(0)
 }
@@ -341,7 +342,7 @@ impl Storage for OpenFile {
 
     fn sync(&mut self) -> io::Result<()> {
         let mut state = self.disk.operation()?;
-        if counts_down(&mut state.syncs_left) {
+        if tick_countdown(&mut state.syncs_left) {
             state.file(self.inode)?.fail_sync();
             return Err(io::Error::other("a simulated fsync failure"));
         }
@@ -365,7 +366,8 @@ impl SimulatedDisk {
         self.state().directories.values().map(|directory| directory.changes.len()).sum()
     }
 
-    /// The disk before each operation since the previous call, and now.
+    /// Returns a copy of the disk from before each operation since the previous call, followed by
+    /// its current state.
     pub(crate) fn take_history(&self) -> Vec<Self> {
         let mut state = self.state();
         let mut history = state.history.replace(Vec::new()).unwrap_or_default();

@@ -118,7 +118,7 @@ fn write(content: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
     content[offset..end].copy_from_slice(bytes);
 }
 
-/// The number of a file or a directory.
+/// The inode number of a file or directory.
 pub(super) type Inode = u64;
 
 type Names = BTreeMap<String, Inode>;
@@ -165,7 +165,8 @@ impl Directory {
 }
 
 impl Rename {
-    /// Earlier changes may be lost, so the inode can have any name or none.
+    /// Applies the rename. Earlier changes may have been lost, so the inode can have any name or
+    /// none.
     fn apply(&self, names: &mut Names) {
         if self.source.is_some() {
             names.retain(|_, inode| *inode != self.inode);

@@ -1,4 +1,4 @@
-//! Certificates and connections of `rustls`. No other module depends on that crate.
+//! Certificate loading and TLS sessions with `rustls`. No other module depends on that crate.
 
 use std::io::{self, BufRead, ErrorKind, Write};
 use std::net::IpAddr;
@@ -55,7 +55,7 @@ pub(super) struct Client {
     verifier: Option<Arc<WebPkiServerVerifier>>,
 }
 
-/// Accepts the certificates that the standard verifier accepts, and some others.
+/// Extends the standard verifier with the exceptions in [`AlsoAccepted`].
 #[derive(Debug)]
 struct LenientVerifier(Arc<WebPkiServerVerifier>, AlsoAccepted);
 
@@ -147,12 +147,12 @@ fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 
-type Dialling = rustls::ConfigBuilder<ClientConfig, rustls::client::WantsClientCert>;
+type ClientBuilder = rustls::ConfigBuilder<ClientConfig, rustls::client::WantsClientCert>;
 
 fn dialling(
     provider: Arc<CryptoProvider>,
     roots: &Arc<RootCertStore>,
-) -> Result<Dialling, rustls::Error> {
+) -> Result<ClientBuilder, rustls::Error> {
     let builder = ClientConfig::builder_with_provider(provider);
     let builder = builder.with_safe_default_protocol_versions()?;
     Ok(builder.with_root_certificates(Arc::clone(roots)))
@@ -403,7 +403,7 @@ impl Session {
         Ok(())
     }
 
-    /// Encrypts a part of these bytes, and returns its length.
+    /// Encrypts a prefix of `bytes`, and returns its length.
     pub(super) fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self.connection.writer().write(bytes)? {
             0 if !bytes.is_empty() => Err(ErrorKind::WouldBlock.into()),

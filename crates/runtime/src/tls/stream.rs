@@ -44,13 +44,13 @@ impl<S: Read + Write> Stream<S> {
     ///
     /// The system's random number generator fails.
     pub fn accept(socket: S, tls: Option<&Tls>) -> io::Result<Self> {
-        let session = tls.map(|tls| tls.parts().clients.accept());
+        let session = tls.map(|tls| tls.configs().clients.accept());
         Self::new(socket, session)
     }
 
-    /// A connection that a peer has dialled.
+    /// Wraps an inbound peer connection.
     pub(crate) fn accept_peer(socket: S, tls: Option<&Tls>) -> io::Result<Self> {
-        let session = tls.map(|tls| tls.parts().peers.accept());
+        let session = tls.map(|tls| tls.configs().peers.accept());
         Self::new(socket, session)
     }
 
@@ -65,10 +65,10 @@ impl<S: Read + Write> Stream<S> {
         Self::new(socket, session)
     }
 
-    /// A connection to a peer.
+    /// Wraps an outbound peer connection.
     pub(crate) fn connect_peer(socket: S, tls: Option<&Tls>, host: &Host) -> io::Result<Self> {
         let ip = |tls: &Tls| tls.accepts_ip.then_some(host.ip);
-        let session = tls.map(|tls| tls.parts().dialling.0.dial(&host.name, ip(tls)));
+        let session = tls.map(|tls| tls.configs().dialling.0.dial(&host.name, ip(tls)));
         Self::new(socket, session)
     }
 
@@ -77,7 +77,7 @@ impl<S: Read + Write> Stream<S> {
         Ok(Self { socket, session, is_readable: true })
     }
 
-    /// The socket, for its options.
+    /// The underlying socket, for setting options.
     pub const fn socket(&self) -> &S {
         &self.socket
     }
@@ -243,7 +243,8 @@ impl Stream {
     pub fn read_chunk(&mut self, scratch: &mut [u8], out: &mut Vec<u8>) -> io::Result<()> {
         match self.receive(scratch, out) {
             Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
-            // Even after a short read: mio guarantees another event only after `WouldBlock`.
+            // Stay readable even after a short read: mio guarantees another event only after
+            // `WouldBlock`.
             Ok(_) => {
                 self.is_readable = true;
                 Ok(())
@@ -295,7 +296,7 @@ fn keep_alive(socket: &mio::net::TcpStream, after: Duration) -> io::Result<()> {
     let probes = TcpKeepalive::new().with_time(idle).with_interval(second);
     #[cfg(any(target_os = "android", target_os = "linux", target_os = "macos"))]
     let probes = {
-        /// The greatest count that Linux accepts.
+        /// The largest keepalive probe count that Linux accepts.
         const PROBES_MAX: u64 = 127;
         probes.with_retries(idle.as_secs().min(PROBES_MAX) as u32)
     };

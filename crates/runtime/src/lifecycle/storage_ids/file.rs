@@ -13,8 +13,8 @@
 //! removed node has such an entry for itself, whose storage ID field holds the member that reported
 //! the removal.
 //!
-//! All formats are read, but only 2 and 3 are written. A release without epochs must not open
-//! those.
+//! All formats are read, but only formats 2 and 3 are written. A release without epochs must not
+//! open files in these two formats.
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
