@@ -13,7 +13,7 @@ use service::{Config, Context, Node, Service};
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 struct Locks {
     leases: BTreeMap<String, Lease>,
-    /// The same locks, by the end of their lease.
+    /// An index of the locks by lease expiry.
     expiries: BTreeSet<(Duration, String)>,
 }
 

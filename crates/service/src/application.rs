@@ -21,8 +21,8 @@ pub struct Build {
     pub(crate) entry_versions: EntryVersions,
 }
 
-/// The entry version of an empty state, and the newest supported one. Only tests and simulations
-/// deviate from [`CURRENT`](Self::CURRENT).
+/// The initial and the newest supported log entry format version (see `entry`). Only tests and
+/// simulations deviate from [`CURRENT`](Self::CURRENT).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EntryVersions {
     pub(crate) initial: u32,
@@ -58,7 +58,7 @@ impl Build {
     }
 
     pub(crate) fn on_disk<D: DiskService>() -> Self {
-        let kind = Kind::Disk(|directory| Ok(Box::new(Opened(D::open(directory)?))));
+        let kind = Kind::Disk(|directory| Ok(Box::new(DiskAdapter(D::open(directory)?))));
         Self { version: D::VERSION, kind, entry_versions: EntryVersions::CURRENT }
     }
 }
@@ -101,7 +101,7 @@ pub(crate) trait Database: Application {
     fn digest(&mut self) -> Result<Option<u64>, DiskError>;
 }
 
-fn undecodable(context: Context) -> impl FnOnce(String) -> Halt {
+fn decode_error(context: Context) -> impl FnOnce(String) -> Halt {
     move |cause| Halt::Undecodable { index: context.index, cause }
 }
 
@@ -111,7 +111,7 @@ impl<S: Service> Application for S {
     }
 
     fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt> {
-        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(undecodable(context))?;
+        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(decode_error(context))?;
         Ok(codec::encode(&self.apply(command, context)))
     }
 
@@ -139,20 +139,20 @@ impl<S: Service> InMemory for S {
     }
 }
 
-struct Opened<D>(D);
+struct DiskAdapter<D>(D);
 
-fn failed(context: Context) -> impl FnOnce(DiskError) -> Halt {
+fn apply_error(context: Context) -> impl FnOnce(DiskError) -> Halt {
     move |error| Halt::database(format_args!("apply log entry {}", context.index), &*error)
 }
 
-impl<D: DiskService> Application for Opened<D> {
+impl<D: DiskService> Application for DiskAdapter<D> {
     fn state(&self) -> &dyn Any {
         &self.0
     }
 
     fn execute(&mut self, command: &[u8], context: Context) -> Result<Reply, Halt> {
-        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(undecodable(context))?;
-        Ok(codec::encode(&self.0.apply(command, context).map_err(failed(context))?))
+        let command = codec::decode(command, COMMAND_DEPTH_MAX).map_err(decode_error(context))?;
+        Ok(codec::encode(&self.0.apply(command, context).map_err(apply_error(context))?))
     }
 
     fn timer(&self) -> Option<Duration> {
@@ -160,11 +160,11 @@ impl<D: DiskService> Application for Opened<D> {
     }
 
     fn fire_timer(&mut self, context: Context) -> Result<(), Halt> {
-        self.0.on_timer(context).map_err(failed(context))
+        self.0.on_timer(context).map_err(apply_error(context))
     }
 }
 
-impl<D: DiskService> Database for Opened<D> {
+impl<D: DiskService> Database for DiskAdapter<D> {
     fn applied(&self) -> Result<u64, DiskError> {
         self.0.applied()
     }

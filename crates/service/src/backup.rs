@@ -30,7 +30,7 @@ pub struct Backup {
     pub index: u64,
     /// The cluster version at that index. A build must support it to restore the backup.
     pub version: u32,
-    /// Whether it is the backup of a [`DiskService`](crate::DiskService).
+    /// Whether the backup was taken from a [`DiskService`](crate::DiskService).
     pub is_on_disk: bool,
 }
 
@@ -65,7 +65,7 @@ pub enum BackupError {
     Io {
         /// The kind of the I/O error.
         kind: io::ErrorKind,
-        /// Its text.
+        /// The error message.
         reason: String,
     },
     /// The state cannot be encoded, decoded or read. A running node continues.

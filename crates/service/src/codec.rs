@@ -18,7 +18,8 @@ use std::io::{BufReader, BufWriter, Read, Write};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The deepest nesting of a command. A state may be deeper, so that it can contain any command.
+/// The maximum nesting depth of a command. A state may be deeper, so that it can contain any
+/// command.
 pub(crate) const COMMAND_DEPTH_MAX: usize = 128;
 pub(crate) const STATE_DEPTH_MAX: usize = 256;
 

@@ -33,7 +33,7 @@ pub struct Config {
     initial_members: Vec<(u32, String)>,
     /// The addresses of the initial members, for a node without a configured ID.
     names: Option<Vec<String>>,
-    /// The result of the bootstrap, for such a node.
+    /// The ID and membership that the bootstrap assigned to a node without a configured ID.
     assignment: Option<Assignment>,
     cluster_id: Option<NonZeroU64>,
     listen: Option<String>,
@@ -91,7 +91,7 @@ impl Config {
         }
     }
 
-    /// Configures a node without an ID. With an empty data directory it founds the cluster with the
+    /// Configures a node without an ID. With an empty data directory it creates the cluster with the
     /// initial members, joins it, or replaces a lost node at its address: see the
     /// [guide](crate::docs::operations). Give every node the same list, in the same order.
     ///
@@ -125,10 +125,10 @@ impl Config {
         self
     }
 
-    /// States the ID of the existing cluster, from [`Node::cluster_id`](crate::Node::cluster_id).
+    /// Sets the ID of the existing cluster, from [`Node::cluster_id`](crate::Node::cluster_id).
     /// Set it on every node after the first start.
     ///
-    /// The node then never founds a cluster, and joins no other. With an empty data directory, an
+    /// The node then never creates a cluster, and joins no other. With an empty data directory, an
     /// initial member does not start; [by name](Self::by_name) it waits until it is admitted.
     pub const fn cluster_id(mut self, id: NonZeroU64) -> Self {
         self.cluster_id = Some(id);
@@ -287,7 +287,8 @@ impl Config {
         (self.id, self.assignment) = (assignment.id.0, Some(assignment));
     }
 
-    /// Divides a configuration that [`bind`](Self::bind) has validated.
+    /// Splits a configuration that [`bind`](Self::bind) has validated into runtime and server
+    /// settings.
     pub(crate) fn open(self, build: Build, listener: TcpListener) -> Result<Parts, Failure> {
         let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
         let is_initial = self.initial_voters().contains(&raft.id());
@@ -300,7 +301,7 @@ impl Config {
             .advertise(&self.address)
             .origin(origin)
             .step_limit(self.step_limit)
-            // One more, for the leadership transfer of a shutdown.
+            // Reserve one extra slot for the leadership transfer at shutdown.
             .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);
         for (id, address) in &self.initial_members {
             runtime = runtime.peer_by_name(NodeId(*id), address);
@@ -327,7 +328,7 @@ impl Config {
             ),
             (
                 self.names.is_none() || self.initial_members.is_empty(),
-                "`by_name` excludes `initial_members`",
+                "`by_name` cannot be combined with `initial_members`",
             ),
             (timeout >= Duration::from_millis(100), "`timeout` must be at least 100 ms"),
             ((1..=65_536).contains(&requests_max), "`requests_max` must be 1 to 65,536"),
@@ -343,7 +344,7 @@ impl Config {
                 !self.imports || matches!(build.kind, Kind::Disk(_)),
                 "`import` needs a `DiskService`",
             ),
-            (!self.imports || self.backup.is_none(), "`import` excludes `restore`"),
+            (!self.imports || self.backup.is_none(), "`import` cannot be combined with `restore`"),
             (
                 !self.imports
                     || self.names.is_some()
@@ -375,7 +376,7 @@ impl Config {
         Ok(())
     }
 
-    /// Empty at a node that has joined by name.
+    /// The IDs of the initial voters. Empty if this node joined through a bootstrap by name.
     fn initial_voters(&self) -> Vec<NodeId> {
         let listed = self.initial_members.iter().map(|it| NodeId(it.0));
         self.assignment.as_ref().map_or(listed.collect(), |it| it.initial_members.clone())

@@ -10,7 +10,7 @@ use serde::de::DeserializeOwned;
 
 use crate::Context;
 
-/// An error of a database. `?` converts any error into it.
+/// A database error. `?` converts any error into it.
 pub type DiskError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A replicated service whose state stays in an embedded database, and may be larger than memory.
@@ -26,7 +26,7 @@ pub type DiskError = Box<dyn std::error::Error + Send + Sync>;
 ///
 /// # Errors
 ///
-/// An error of any method stops this node with [`Failure::Database`](crate::Failure::Database), and
+/// An error from any method stops this node with [`Failure::Database`](crate::Failure::Database), and
 /// the other nodes continue. So return only errors of this node's disk. An invalid command would
 /// stop every node: reject it in the reply.
 pub trait DiskService: Sized + Send + 'static {

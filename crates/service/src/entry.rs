@@ -40,7 +40,7 @@ pub(crate) const COMPARES_REPLICAS: u32 = 2;
 /// From this entry version on, the tables record the IDs of removed nodes.
 pub(crate) const RETIRES_IDS: u32 = 3;
 
-/// An upper bound for the encoding of everything besides the byte strings.
+/// An upper bound on the encoded size of an entry, excluding its byte strings.
 const OVERHEAD_BYTES: usize = 96;
 
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
@@ -73,12 +73,13 @@ pub(crate) enum Action {
     Forget(NodeId),
     /// Puts the next version in force.
     Upgrade(u32),
-    /// Allocates a node ID above this one, and above all allocated before.
+    /// Allocates a node ID greater than the given one and than all previously allocated IDs.
     Reserve(u32),
     /// Puts this entry version in force.
     EntryVersion(u32),
-    /// A write with a key, for which the leader found the key table full. It has no command: it
-    /// returns the outcome that its session or its key already has, or is rejected.
+    /// A write with an idempotency key, logged while the leader's key table was full. It carries no
+    /// command: it returns the outcome already recorded for its session or key, and is otherwise
+    /// rejected.
     WriteIfKnown(Write),
     /// Like `Open`, for a node that must not be promoted during this session.
     OpenLearner(Open),
@@ -138,7 +139,7 @@ pub(crate) enum Call {
     },
     /// Makes this node the leader.
     Transfer(NodeId),
-    /// Sent only as a note, which gets no response.
+    /// Sent only as a note: an out-of-band message that gets no response.
     Digests(Digests),
 }
 
@@ -164,7 +165,7 @@ pub(crate) enum Outcome {
     KeyTableFull,
     SessionExpired,
     Opened(u64),
-    /// The node's session is this one, not `Open::previous`.
+    /// The node's current session ID, which differs from `Open::previous`.
     OtherSession(u64),
     /// The leader has rejected a membership change.
     Invalid(String),

@@ -65,7 +65,7 @@ pub enum Reason {
         in_force: u32,
     },
     /// The idempotency keys have reached [`Config::key_bytes_max`](crate::Config::key_bytes_max).
-    #[error("the table of idempotency keys is full")]
+    #[error("the idempotency key table is full")]
     KeyTableFull,
     /// The cluster has discarded this node's session, so it cannot recognise a retry.
     #[error("the session of this node has expired")]
@@ -116,7 +116,7 @@ pub enum Failure {
     Undecodable {
         /// The index of the command, or the last index of the snapshot.
         index: u64,
-        /// The error of the decoder.
+        /// The decoding error.
         cause: String,
     },
     /// A method of the [`DiskService`](crate::DiskService) has returned an error, or its database
@@ -178,7 +178,8 @@ pub(crate) enum Halt {
 }
 
 impl Halt {
-    /// Includes the sources of the error, unless its own text has them.
+    /// Describes a database error. Its source errors are appended, unless the message already
+    /// includes them.
     pub(crate) fn database(action: fmt::Arguments<'_>, error: &dyn std::error::Error) -> Self {
         let mut text = format!("cannot {action}: {error}");
         for source in std::iter::successors(error.source(), |it| it.source()).take(8) {

@@ -47,7 +47,8 @@ use tables::Admission;
 
 const SNAPSHOT_PART_BYTES: usize = 256 << 10;
 
-/// The cost of a log entry, in bytes of snapshot: a large state is written less often.
+/// The snapshot interval grows by one log entry per this many bytes of snapshot, so that a large
+/// state is written less often.
 const SNAPSHOT_BYTES_PER_ENTRY: usize = 256;
 
 /// While a timer is set, an entry records the log time at this interval. A restarted leader resumes
@@ -62,21 +63,22 @@ pub(crate) struct StateMachine {
     state: State,
     tables: Tables,
     applied: u64,
-    /// Counts the changes of the tables that a status shows.
+    /// Incremented whenever the tables change in a way that affects the node's status.
     revision: u64,
     halt: Option<Halt>,
     is_timer_stuck: bool,
     incoming: Incoming,
     outgoing: Option<Outgoing>,
-    /// Where a large state is encoded.
+    /// The path of the temporary file into which a large state is encoded.
     spool: Option<PathBuf>,
     snapshot_bytes: usize,
     /// The index and the cause of the last snapshot that could not be taken.
     snapshot_error: Option<(u64, String)>,
-    /// At a leader: the entry version that all members support, if it is not in force. It is
-    /// proposed as an alarm, because a call could be forwarded to a leader that cannot decode it.
+    /// On the leader, the next entry version to activate once all members support it. It is
+    /// proposed through `Machine::alarm`, because a call could be forwarded to a leader that cannot
+    /// decode it.
     next_entry_version: Cell<Option<u32>>,
-    /// At a leader: the members that hold back the newest entry version.
+    /// On the leader, the members that are not known to support the newest entry version.
     pub(crate) outdated: RefCell<Vec<NodeId>>,
     pub(crate) comparison: RefCell<Progress<Scan>>,
     /// The log time of the entry at which the last scan began.
@@ -166,7 +168,7 @@ impl StateMachine {
         self.next_entry_version.set(version);
     }
 
-    /// `Ok(None)`: the action had no effect, and its request waits.
+    /// Applies an action. Returns `Ok(None)` if it had no effect and its request must wait.
     fn apply_action(
         &mut self,
         index: u64,
@@ -331,8 +333,8 @@ impl Machine for StateMachine {
         Outcome::Done
     }
 
-    /// Every call may be repeated. The caller in turn does not take a rejection by `replica` as
-    /// proof that no attempt was executed.
+    /// Every call is safe to repeat. Consequently, a rejection by `replica` does not prove to the
+    /// caller that no attempt was executed.
     fn is_read(_: &Call) -> bool {
         true
     }

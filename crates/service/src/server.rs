@@ -10,7 +10,7 @@
 //! |---|---|
 //! | write | propose |
 //! | read | barrier; then the query runs on the local state |
-//! | a change of the cluster | see `changes` |
+//! | a cluster change | see `changes` |
 //! | none, at each start | open a session |
 //! | none, at the leader | forget a removed node |
 //!
@@ -67,29 +67,30 @@ pub(crate) struct Server {
     replica: Inner,
     agreement: Agreement,
     comparisons: Comparisons<Digest>,
-    /// A restored backup, until the start.
+    /// The log records of a restored backup, held until the process starts.
     seed: Option<Seed>,
     /// The outbox of the replica, empty between steps.
     effects: Effects<Inner>,
-    /// By task number, which is also the request ID of its attempts.
+    /// The open tasks by task number, which is also the request ID of a task's attempts.
     tasks: BTreeMap<u64, Task>,
     task_count: u64,
     /// The tasks without an attempt in flight, and when to resume them.
     paused: BTreeSet<u64>,
     resume_at: Option<Time>,
-    /// Attempts that have ended, with the record that their response must wait for. Between steps
-    /// it has items only after a slow query.
+    /// Completed attempts, each with the log record that must be durable before its response is
+    /// sent. Empty between steps, unless a slow query made the step yield.
     finished: VecDeque<(u64, Option<Outcome>, Token)>,
     attempt_count: u64,
     /// Attempts up to this number were open while a leader was known, and may be in its log.
     exposed_to: u64,
     session: Option<u64>,
-    /// Until when writes with a key wait for the entry version, after a node's very first session.
+    /// After a node opens its first session, writes with an idempotency key wait until this time
+    /// for the newest entry version to be activated.
     keys_wait_until: Time,
     write_count: u64,
     /// The sequence numbers of the writes that have not ended.
     open_writes: BTreeSet<u64>,
-    /// The requests that end with the handover.
+    /// The step-down requests that complete when the leadership handover ends.
     handovers: Vec<RequestId>,
     stale_reads: StaleReads,
     reported: Reported,
@@ -172,7 +173,8 @@ impl Server {
         self.give_up_all(cx);
     }
 
-    /// The session of a removed node would hold back the next version.
+    /// Discards the sessions of removed nodes, which would otherwise block the next version
+    /// upgrade.
     fn forget_removed(&mut self, status: &Status, cx: &Cx<'_>) {
         if !self.replica.leads() {
             return;
@@ -263,7 +265,8 @@ impl Process for Server {
         for request in queued {
             tasks::reject(request.id, Reason::Stopped, cx);
         }
-        // The replica makes a database durable. Its events concern the tasks that have just ended.
+        // Shut the replica down, so that it syncs the database. Its events can be ignored, because
+        // their tasks have just been completed.
         cx.nested(&mut self.effects, |cx| self.replica.shut_down(Vec::new(), cx));
         self.effects.drain().for_each(drop);
         if let Some(halt) = self.machine().halt().filter(|_| !self.is_halted) {
@@ -271,7 +274,8 @@ impl Process for Server {
         }
     }
 
-    /// Only the version in force binds the data directory, so a node can be rolled back until then.
+    /// The data directory requires only the active cluster version, so a node can be rolled back
+    /// until a newer version is activated.
     fn rules(&self) -> Rules {
         let in_force = self.machine().tables().version().min(self.settings.build.version);
         Rules { stated: in_force, begun: in_force }
@@ -318,7 +322,8 @@ impl Recover for Server {
         Self::recover_from(settings, &mut records.into_iter())
     }
 
-    /// A log that cannot be read looks empty here. Opening a database loses nothing even then.
+    /// An unreadable log looks empty here. That is safe, because opening the database destroys no
+    /// data.
     fn recover_from(
         settings: &Settings,
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,

@@ -1,7 +1,7 @@
 //! Deterministic simulation of a user's service, with fault injection.
 //!
-//! The simulator runs `Server`, the process that `Node` runs. `scenario` has the parameters that a
-//! seed selects, and `seed` its run.
+//! The simulator runs `Server`, the same process that `Node` runs. The `scenario` module derives a
+//! run's parameters from its seed, and the `seed` module executes the run.
 //!
 //! A reply can depend on the log index and time, which no sequential model can predict. So
 //! linearizability is shown in two parts. The state counts its commands, every reply and read
@@ -84,7 +84,7 @@ impl<D: Inspect<Reply: Debug + PartialEq>> Simulated for OnDisk<D> {
 /// The runs have crashes, partitions, lost and repeated messages, slow disks, clock faults,
 /// retries, snapshots, leadership transfers, membership changes, lost disks and sustained load. It
 /// checks linearizability, and for most seeds it compares the replicas and restores a snapshot
-/// after every entry. [`Simulation`] adds upgrades and commands that quote a reply, and the
+/// after every entry. [`Simulation`] adds upgrades and commands that depend on replies, and the
 /// [guide](crate::docs::testing) has an example.
 ///
 /// A state on disk runs on real files in a temporary directory. Its commits fail at random, and a
@@ -204,7 +204,7 @@ impl<S: Simulated> Simulation<S> {
         self.run_with_replies(seeds, |random, _| command(random))
     }
 
-    /// Like [`run`](Self::run), for commands that quote a receipt, token or ID from a reply.
+    /// Like [`run`](Self::run), for commands that reuse a receipt, token or ID from a reply.
     /// `command` also receives the last 16 completed commands of the run, each with its
     /// reply, the newest last.
     ///
@@ -238,7 +238,8 @@ impl<S: Simulated> Simulation<S> {
             return Err(Violation::new(first_seed, "divergence", detail));
         }
 
-        // These come last, because the other runs describe a bug of the service better.
+        // Life cycle runs come last, because the main runs give better diagnostics for a bug in the
+        // service.
         for seed in seeds {
             report.add(&life_cycle::run::<S>(seed, &command)?);
         }
@@ -248,7 +249,7 @@ impl<S: Simulated> Simulation<S> {
             return Err(Violation::new(first_seed, "inconclusive", "no write was applied"));
         }
         if report.has_set_timer && report.timers_fired == 0 {
-            let why = "`next_timer` has returned a time, and `on_timer` has run in no seed";
+            let why = "`next_timer` returned a time, but `on_timer` never ran in any seed";
             return Err(Violation::new(first_seed, "inconclusive", why));
         }
         Ok(report)

@@ -38,8 +38,8 @@ pub struct Status {
     pub awaited: Vec<u32>,
     /// The state from which the cluster began.
     pub origin: Origin,
-    /// Whether [`Config::restore`](crate::Config::restore) names a backup from which the cluster is
-    /// known not to have begun.
+    /// Whether [`Config::restore`](crate::Config::restore) is set, but the cluster definitely was
+    /// not created from that backup.
     pub is_restore_ignored: bool,
     /// The entries of the log that no snapshot has replaced.
     pub log_entries: u64,
@@ -49,9 +49,10 @@ pub struct Status {
     pub is_disk_full: bool,
     /// The idempotency keys that the cluster remembered at the last applied entry.
     pub keys: u64,
-    /// Their size, as [`Config::key_bytes_max`](crate::Config::key_bytes_max) counts it.
+    /// The size of the idempotency keys, as [`Config::key_bytes_max`](crate::Config::key_bytes_max)
+    /// counts it.
     pub key_bytes: u64,
-    /// That limit at this node.
+    /// The key table size limit configured on this node.
     pub key_bytes_max: u64,
     /// Snapshots written since the start of this node.
     pub snapshots_taken: u64,
@@ -63,12 +64,12 @@ pub struct Status {
     pub compared: u64,
     /// The [warnings](crate::docs::monitoring#warnings) that have not cleared, newest last.
     pub warnings: Vec<Warning>,
-    /// The message of the newest of them.
+    /// The message of the newest warning.
     pub last_warning: Option<String>,
     /// The server's readiness, before the disk is considered.
     #[serde(skip)]
     pub(crate) readiness: Readiness,
-    /// The warnings of the server that last until it no longer reports them.
+    /// The server's persistent warnings, which stay active for as long as it reports them.
     #[serde(skip)]
     pub(crate) problems: Vec<transport::Warning>,
     #[serde(skip)]
@@ -136,8 +137,12 @@ impl Status {
             ("concord_cluster_version", "The cluster version in force.", self.version.into()),
             ("concord_entry_version", "The entry version in force.", self.entry_version.into()),
             ("concord_idempotency_keys", "Idempotency keys that are remembered.", self.keys),
-            ("concord_key_table_bytes", "The size of those keys.", self.key_bytes),
-            ("concord_key_table_limit_bytes", "The limit of that size.", self.key_bytes_max),
+            ("concord_key_table_bytes", "The size of the idempotency key table.", self.key_bytes),
+            (
+                "concord_key_table_limit_bytes",
+                "The size limit of the key table.",
+                self.key_bytes_max,
+            ),
         ] {
             page.add(name, "gauge", help, value as f64);
         }

@@ -1,4 +1,5 @@
-//! The two campaigns: leases in memory, and sums in a file. Half of the seeds have an upgrade.
+//! Simulation campaigns for an in-memory lease service and an on-disk service that keeps sums. Half
+//! of the seeds include an upgrade.
 
 #[path = "../../tests/behaviour/journal.rs"]
 mod journal;
@@ -83,7 +84,7 @@ fn run_block(
     }
 }
 
-/// Runs a selection of the short sequences of an operator's actions.
+/// Runs the short operator action sequences that `selection` specifies.
 pub(crate) fn enumerate(state: State, selection: &str) -> Result<Enumeration, Box<dyn Error>> {
     let rerun = |state| format!("cargo run -p service --example campaign -- {state}");
     match state {

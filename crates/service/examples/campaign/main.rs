@@ -4,7 +4,7 @@
 //!
 //! `--nodes`, `--clients` and `--seconds` may follow, each with a number.
 //!
-//! Instead of seeds it takes sequences of an operator's actions, such as `running:2` or
+//! Instead of seeds it takes operator action sequences, such as `running:2` or
 //! `founding:4`: see the README of `simulator-lifecycle`.
 //!
 //! Without arguments it runs a few seeds in memory. It exits with 1 at the first violation, and

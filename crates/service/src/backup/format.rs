@@ -1,4 +1,4 @@
-//! The format of a backup: a first line, and frames with the entries of a snapshot.
+//! The backup file format: a magic line, followed by frames that contain snapshot entries.
 //!
 //! `docs/backup.md` describes it byte by byte. The checksum of a frame covers all earlier frames
 //! too, so it also detects one that is lost, repeated or taken from another backup.
@@ -6,7 +6,7 @@
 //! # Invariants
 //!
 //! - A reader returns only bytes whose checksum it has verified, and allocates one frame at most.
-//! - Only a complete backup has the last frame.
+//! - Only a complete backup has an `END` frame.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
@@ -22,7 +22,7 @@ const FORMAT: &[u8] = b"1\n";
 
 const PAYLOAD_BYTES_MAX: usize = 256 << 10;
 
-/// The kinds of frames.
+/// Frame type tags.
 const HEADER: u8 = b'H';
 const TABLES: u8 = b'T';
 const STATE: u8 = b'S';
@@ -59,7 +59,7 @@ impl<'a> Writer<'a> {
     }
 
     fn frame(&mut self, kind: u8, payload: &[u8]) -> io::Result<()> {
-        assert!(payload.len() <= PAYLOAD_BYTES_MAX, "a part of a snapshot fits into a frame");
+        assert!(payload.len() <= PAYLOAD_BYTES_MAX, "snapshot part exceeds the frame size limit");
         let mut frame = [&[kind], &(payload.len() as u32).to_le_bytes()[..], payload].concat();
         self.checksum.update(&frame);
         frame.extend(self.checksum.clone().finalize().to_le_bytes());
@@ -93,7 +93,7 @@ impl<'a> Reader<'a> {
         Ok((backup.ok_or_else(|| invalid("it has no valid header"))?, reader))
     }
 
-    /// The next entry. `None`: the backup is complete.
+    /// Returns the next entry, or `None` at the end of the backup.
     pub(crate) fn next(&mut self) -> Result<Option<Entry>, BackupError> {
         let (kind, payload) = self.frame()?;
         Ok(Some(match kind {
@@ -101,7 +101,7 @@ impl<'a> Reader<'a> {
             STATE => Entry::State(payload.into()),
             PART_END => Entry::PartEnd(payload.into()),
             END if self.input.take(1).read_to_end(&mut Vec::new())? == 0 => return Ok(None),
-            END => return Err(invalid("other bytes follow its end")),
+            END => return Err(invalid("it has trailing bytes")),
             _ => return Err(invalid("it has an unknown kind of frame")),
         }))
     }
@@ -151,7 +151,8 @@ pub(crate) fn fingerprint(mut file: File) -> io::Result<u64> {
     Ok(combine(len, u32::from_le_bytes(checksum)))
 }
 
-/// The result exceeds `u32::MAX`, even if the length is a multiple of 4 GiB.
+/// Combines a length and a checksum into a fingerprint. The result always exceeds `u32::MAX`, even
+/// if the length is a multiple of 4 GiB.
 fn combine(len: u64, checksum: u32) -> u64 {
     (len << 32).max(1 << 32) | u64::from(checksum)
 }

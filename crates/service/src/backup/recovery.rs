@@ -23,7 +23,7 @@ use crate::application::{Build, Kind};
 use crate::entry::Entry;
 use crate::machine::{Location, StateMachine};
 
-const NEEDS_ACCESS: &str = "forced recovery needs write access to the data directory and its files";
+const ACCESS_HINT: &str = "forced recovery needs write access to the data directory and its files";
 
 /// The result of [`Node::force_recovery`](crate::Node::force_recovery). `Display` explains to an
 /// operator which writes may be lost.
@@ -72,13 +72,13 @@ pub(crate) fn recover(
     writer: &mut dyn Write,
 ) -> Result<Recovery, BackupError> {
     // The log locks the directory until it is dropped.
-    let (log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(inaccessible)?;
+    let (log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(with_access_hint)?;
     let scratch = Scratch(directory.join("state.recovering"));
     let copy = Location::new(&scratch.0, false);
     scratch.empty()?;
     if let Some(database) = Location::new(directory, false).database() {
         runtime::files::create_private_directory(&scratch.0)
-            .map_err(|error| io::Error::new(error.kind(), format!("{error}; {NEEDS_ACCESS}")))?;
+            .map_err(|error| io::Error::new(error.kind(), format!("{error}; {ACCESS_HINT}")))?;
         copy_directory(&database, &copy.state())?;
     }
     let mut machine = StateMachine::open(build, &copy, true).map_err(Failure::from)?;
@@ -111,9 +111,9 @@ pub(crate) fn recover(
 }
 
 /// Adds a hint to an I/O error: the log is opened for writing, although recovery only reads it.
-fn inaccessible(mut error: runtime::Error) -> Failure {
+fn with_access_hint(mut error: runtime::Error) -> Failure {
     if let runtime::Error::Io { reason, .. } = &mut error {
-        *reason = format!("{reason}; {NEEDS_ACCESS}");
+        *reason = format!("{reason}; {ACCESS_HINT}");
     }
     error.into()
 }
@@ -128,7 +128,7 @@ fn replay(raft: &Raft<Entry>, machine: &mut StateMachine) -> Result<Position, Fa
         machine.loaded(position.index);
     }
 
-    // After a crash during an installation, the database is newer than the whole log.
+    // After a crash during snapshot installation, the database is newer than the whole log.
     let log = raft.log();
     let continues = log.term_at(position.index) == Some(position.term);
     let last = if continues { log.last().index } else { position.index };

@@ -1,9 +1,12 @@
-//! Restoring a backup: every initial member begins its log with the same snapshot.
+//! Restoring a backup: every initial member starts its log with the same snapshot.
+//!
+//! The log records that hold this snapshot are called the *seed*. The *origin* is the backup's
+//! fingerprint.
 //!
 //! | at the start, the log | with a backup | without one |
 //! |---|---|---|
-//! | is empty | it is restored | the node starts empty |
-//! | has only the beginning of a [`Seed`] | it is restored again | an error |
+//! | is empty | the backup is restored | the node starts empty |
+//! | has only the beginning of a [`Seed`] | the backup is restored again | an error |
 //! | has anything else | the file is not read | the node starts as usual |
 //!
 //! # Invariants
@@ -36,9 +39,9 @@ use crate::server::Settings;
 
 /// The first record of a seed. Raft never writes it, because it stores only a ballot that has
 /// changed.
-const BEGINNING: Record<Entry> = Record::Ballot { term: Term(0), vote: None };
+const SEED_START: Record<Entry> = Record::Ballot { term: Term(0), vote: None };
 
-/// [`Checkpoint::commands`] of a state on disk.
+/// The value of [`Checkpoint::commands`] that marks an on-disk state.
 const EXTERNAL: Index = Index(u64::MAX);
 
 /// The backup that an initial member is configured with.
@@ -57,7 +60,7 @@ pub(crate) struct Seed {
 }
 
 impl Restore {
-    /// The fingerprint of the file as it is now. Zero: the file cannot be read.
+    /// The current fingerprint of the backup file, or zero if it cannot be read.
     pub(crate) fn origin(&self) -> u64 {
         File::open(&self.path).and_then(format::fingerprint).unwrap_or(0)
     }
@@ -114,14 +117,16 @@ impl Restore {
 }
 
 impl Seed {
-    /// Restores the backup, if the node has one and its log has not begun. It then takes the
-    /// `records` of an earlier attempt, and the caller recovers from [`records`](Self::records).
+    /// Restores the backup, if one is configured and the log is empty or holds only an interrupted
+    /// restore. In that case `records` is consumed, and the caller must recover from
+    /// [`Self::records`] instead.
     pub(crate) fn prepare(
         settings: &Settings,
         records: &mut Peekable<impl Iterator<Item = Stored<Record<Entry>>>>,
     ) -> Result<Option<Self>, Unrecoverable> {
-        // A checkpoint would come first.
-        let is_interrupted = records.peek().is_some_and(|first| first.record == BEGINNING);
+        // Recovery yields the checkpoint first, so a completed restore never starts with this
+        // record.
+        let is_interrupted = records.peek().is_some_and(|first| first.record == SEED_START);
         if records.peek().is_some() && !is_interrupted {
             return Ok(None);
         }
@@ -162,7 +167,7 @@ impl Seed {
         let parts = batches.map(|commands| Record::Snapshot { position, commands });
 
         let mut records = Vec::new();
-        for record in [BEGINNING].into_iter().chain(parts) {
+        for record in [SEED_START].into_iter().chain(parts) {
             newest = newest.next();
             records.push(Stored { token: newest, record });
         }

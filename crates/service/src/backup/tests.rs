@@ -31,7 +31,7 @@ fn truncated_or_extended_backup_is_rejected() {
         let why = rejection(&FIXTURE[..len]);
         assert!(len < 23 || why == "it is truncated", "{len} bytes: {why}");
     }
-    assert_eq!(rejection(&[FIXTURE, b"\n"].concat()), "other bytes follow its end");
+    assert_eq!(rejection(&[FIXTURE, b"\n"].concat()), "it has trailing bytes");
 }
 
 #[test]

@@ -1,20 +1,21 @@
 //! The digest of a CBOR document, which is computed as the document is written.
 //!
-//! It ignores what may differ between correct replicas: the order of the items in a collection,
-//! a text key whose value is null, and the bits of a NaN. An item still counts only inside its own
-//! collection, and a value only with its own key.
+//! The digest ignores details that may differ between correct replicas: the order of items in a
+//! collection, text keys with null values, and NaN bit patterns. Moving an item to another
+//! collection, or a value to another key, still changes it.
 //!
-//! Nodes of different builds compare these numbers. A change of the definition needs a new
-//! [`DEFINITION`], and the hash must not depend on the compiler, as that of `std` does.
+//! Nodes running different builds compare digests. Any change to the algorithm therefore needs a
+//! new [`DEFINITION`]. The `std` hasher is unsuitable, because its output can change between
+//! compiler versions.
 
 use std::io::{self, ErrorKind, Write};
 
 use ciborium_ll::{Decoder, Header, simple};
 
-/// The version of this definition.
+/// The version of the digest algorithm.
 pub(crate) const DEFINITION: u32 = 1;
 
-/// The initial byte, and a 64-bit argument.
+/// The maximum size of a CBOR header: the initial byte and a 64-bit argument.
 const HEADER_BYTES_MAX: usize = 9;
 
 /// Computes the digest of the one document that is written to it, in pieces of any size.
@@ -52,21 +53,22 @@ struct Item {
 struct OpenString {
     kind: Kind,
     len: usize,
-    missing: usize,
+    remaining: usize,
     checksum: crc32fast::Hasher,
 }
 
 struct Collection {
     kind: Kind,
-    /// The items, or the pairs of a map, that are still to come. `None`: a break ends it.
-    missing: Option<usize>,
+    /// The number of items or map pairs still to come, or `None` for an indefinite-length
+    /// collection.
+    remaining: Option<usize>,
     /// In a map: the key whose value comes next.
     key: Option<Item>,
     sum: u64,
 }
 
 impl Digester {
-    /// `None`: the document is incomplete.
+    /// Returns the digest, or `None` if the document is incomplete.
     pub(crate) const fn finish(&self) -> Option<u64> {
         self.digest
     }
@@ -74,13 +76,13 @@ impl Digester {
     /// Takes bytes from the front of `bytes`, up to the end of one header or string.
     fn take(&mut self, bytes: &mut &[u8]) -> Option<()> {
         if let Some(string) = &mut self.string {
-            let piece = bytes.split_off(..string.missing.min(bytes.len()))?;
+            let piece = bytes.split_off(..string.remaining.min(bytes.len()))?;
             string.checksum.update(piece);
-            string.missing -= piece.len();
+            string.remaining -= piece.len();
         } else {
             let first = *self.header.first().or(bytes.first())?;
-            let missing = header_len(first) - self.header.len();
-            self.header.extend_from_slice(bytes.split_off(..missing.min(bytes.len()))?);
+            let remaining = header_len(first) - self.header.len();
+            self.header.extend_from_slice(bytes.split_off(..remaining.min(bytes.len()))?);
             if self.header.len() == header_len(first) {
                 let header = Decoder::from(&self.header[..]).pull().ok()?;
                 self.header.clear();
@@ -88,7 +90,7 @@ impl Digester {
             }
         }
 
-        if let Some(string) = self.string.take_if(|string| string.missing == 0) {
+        if let Some(string) = self.string.take_if(|string| string.remaining == 0) {
             let number = (string.len as u64) << 32 | u64::from(string.checksum.finalize());
             self.complete(Item::new(string.kind, number));
         }
@@ -112,26 +114,27 @@ impl Digester {
             Header::Map(len) => self.enter(Kind::Map, len, 0),
             Header::Tag(tag) => self.enter(Kind::Tag, Some(1), tag),
             Header::Break => {
-                let ended = self.open.pop().filter(|it| it.missing.is_none())?;
+                let ended = self.open.pop().filter(|it| it.remaining.is_none())?;
                 self.complete(Item::new(ended.kind, ended.sum));
             }
         }
         Some(())
     }
 
-    fn enter(&mut self, kind: Kind, missing: Option<usize>, sum: u64) {
-        if missing == Some(0) {
+    fn enter(&mut self, kind: Kind, remaining: Option<usize>, sum: u64) {
+        if remaining == Some(0) {
             self.complete(Item::new(kind, sum));
         } else {
-            self.open.push(Collection { kind, missing, key: None, sum });
+            self.open.push(Collection { kind, remaining, key: None, sum });
         }
     }
 
-    /// Adds an item to its collection, and so on for each collection that it completes.
+    /// Adds an item to the innermost collection. If that completes the collection, adds it to its
+    /// parent in turn.
     fn complete(&mut self, mut item: Item) {
         while let Some(parent) = self.open.last_mut() {
             parent.add(item);
-            if parent.missing != Some(0) {
+            if parent.remaining != Some(0) {
                 return;
             }
             item = Item::new(parent.kind, parent.sum);
@@ -165,7 +168,7 @@ impl Item {
 
 impl OpenString {
     fn new(kind: Kind, len: usize) -> Self {
-        Self { kind, len, missing: len, checksum: crc32fast::Hasher::new() }
+        Self { kind, len, remaining: len, checksum: crc32fast::Hasher::new() }
     }
 }
 
@@ -182,7 +185,7 @@ impl Collection {
             Some(key) => mix(mix(key.hash) ^ item.hash),
         };
         self.sum = self.sum.wrapping_add(hash);
-        self.missing = self.missing.map(|missing| missing - 1);
+        self.remaining = self.remaining.map(|remaining| remaining - 1);
     }
 }
 

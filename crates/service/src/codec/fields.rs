@@ -16,7 +16,8 @@ use super::STATE_DEPTH_MAX;
 
 /// Describes the first value of `original` that `reencoded` does not have.
 pub(crate) fn first_lost(original: &[u8], reencoded: &[u8]) -> Result<Option<String>, String> {
-    // Usually only the order differs, and that needs no table.
+    // Fast path: usually only the order differs, which the digests show without building the
+    // multiset.
     let digest = |bytes| {
         let mut sum = 0_u64;
         walk(bytes, &mut |value| sum = sum.wrapping_add(value.hash)).map(|()| sum)

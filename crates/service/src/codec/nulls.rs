@@ -3,21 +3,21 @@
 use serde::ser::{self, Error as _, Serialize, Serializer};
 
 type Error = serde::de::value::Error;
-type Checked = Result<(), Error>;
+type CheckResult = Result<(), Error>;
 
 /// Fails if the value has a `Some` that would be decoded as `None`.
-pub(super) fn check<T: Serialize + ?Sized>(value: &T) -> Checked {
+pub(super) fn check<T: Serialize + ?Sized>(value: &T) -> CheckResult {
     value.serialize(Checker { is_in_some: false })
 }
 
-/// A serializer without output.
+/// A serializer that only validates, and produces no output.
 struct Checker {
     is_in_some: bool,
 }
 
 macro_rules! scalars {
     ($($method:ident: $type:ty),+) => {$(
-        fn $method(self, _: $type) -> Checked {
+        fn $method(self, _: $type) -> CheckResult {
             Ok(())
         }
     )+};
@@ -52,7 +52,7 @@ impl Serializer for Checker {
     openers!(serialize_struct(Name, usize), serialize_struct_variant(Name, u32, Name, usize));
     openers!(serialize_tuple_struct(Name, usize), serialize_tuple_variant(Name, u32, Name, usize));
 
-    fn serialize_none(self) -> Checked {
+    fn serialize_none(self) -> CheckResult {
         if self.is_in_some {
             let why = "CBOR cannot tell `Some(None)` or `Some(())` from `None`: use an enum";
             return Err(Error::custom(why));
@@ -60,27 +60,27 @@ impl Serializer for Checker {
         Ok(())
     }
 
-    fn serialize_unit(self) -> Checked {
+    fn serialize_unit(self) -> CheckResult {
         self.serialize_none()
     }
 
-    fn serialize_unit_struct(self, _: Name) -> Checked {
+    fn serialize_unit_struct(self, _: Name) -> CheckResult {
         self.serialize_none()
     }
 
-    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Checked {
+    fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> CheckResult {
         value.serialize(Self { is_in_some: true })
     }
 
-    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> Checked {
+    fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: Name, value: &T) -> CheckResult {
         value.serialize(self)
     }
 
-    fn serialize_unit_variant(self, _: Name, _: u32, _: Name) -> Checked {
+    fn serialize_unit_variant(self, _: Name, _: u32, _: Name) -> CheckResult {
         Ok(())
     }
 
-    fn serialize_newtype_variant<T>(self, _: Name, _: u32, _: Name, value: &T) -> Checked
+    fn serialize_newtype_variant<T>(self, _: Name, _: u32, _: Name, value: &T) -> CheckResult
     where
         T: Serialize + ?Sized,
     {
@@ -98,11 +98,11 @@ macro_rules! collection {
             type Ok = ();
             type Error = Error;
 
-            $(fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> Checked {
+            $(fn $method<T: Serialize + ?Sized>(&mut self, $(_: $name,)? value: &T) -> CheckResult {
                 check(value)
             })+
 
-            fn end(self) -> Checked {
+            fn end(self) -> CheckResult {
                 Ok(())
             }
         }

@@ -12,8 +12,8 @@ use crate::application::Build;
 use crate::backup::Restore;
 use crate::machine::Location;
 
-/// The longest interval of comparisons. A greater one could overflow a time.
-const YEAR: Duration = Duration::from_secs(365 * 86_400);
+/// The maximum comparison interval. A longer one could overflow time arithmetic.
+const COMPARISON_INTERVAL_MAX: Duration = Duration::from_secs(365 * 86_400);
 
 impl Config {
     /// Begins a new cluster from the [backup](crate::docs::backup) in this file. Give every initial
@@ -35,11 +35,12 @@ impl Config {
         self
     }
 
-    /// Sets the pause between two [comparisons of the replicas](crate::docs::divergence) while this
-    /// node leads. It is at least a hundred times as long as the last one took. Default: 60 s. Zero
-    /// turns them off.
+    /// Sets the interval between [replica comparisons](crate::docs::divergence) while this node is
+    /// the leader. The actual interval is at least 100 times the duration of the last comparison.
+    /// Default: 60 s. Zero disables comparisons.
     pub fn comparison_interval(mut self, interval: Duration) -> Self {
-        self.limits.comparison_interval = (!interval.is_zero()).then(|| interval.min(YEAR));
+        self.limits.comparison_interval =
+            (!interval.is_zero()).then(|| interval.min(COMPARISON_INTERVAL_MAX));
         self
     }
 
@@ -55,8 +56,8 @@ impl Config {
         &self.cluster
     }
 
-    /// The failure of a waiting node whose backup is unusable, once another initial member turns
-    /// out to be empty too. There is then no cluster to join, and this node cannot found one.
+    /// Returns a failure if this node's backup is unusable and another initial member is also
+    /// empty. There is then no cluster to join, and this node cannot create one.
     pub(crate) fn restore_failure(&self, waiting: Option<&Waiting>) -> Option<Failure> {
         let Some(Waiting::InitialMembers(missing)) = waiting else { return None };
         let would_found = missing.iter().any(|(_, why)| why == OTHER_ORIGIN);
@@ -75,7 +76,7 @@ impl Config {
             return Ok(bootstrap);
         }
 
-        // Only this node has the database, so it founds the cluster alone.
+        // Only this node has the database, so it creates the cluster alone.
         if self.imports && Location::new(&self.directory, true).database().is_some() {
             if !is_first {
                 let why = "by name, only the first of the initial members can `import`";
@@ -86,14 +87,17 @@ impl Config {
         }
 
         self.backup_error = self.backup().and_then(|backup| backup.verify(build).err());
-        // With an origin that no other node has, this node can only join.
+        // If the backup is unusable, pick a unique origin, so that this node can join a cluster but
+        // never create one.
         let unique = self.backup_error.as_ref().map(|error| RandomState::new().hash_one(error));
         Ok(bootstrap.origin(unique.unwrap_or_else(|| self.origin())))
     }
 
-    /// The number that the initial members must agree on, and that marks an import.
+    /// The origin: a fingerprint of the initial state (a backup or an import), on which all initial
+    /// members must agree.
     pub(super) fn origin(&self) -> u64 {
-        // With an origin, a sole member that has lost its disk would not yield to its cluster.
+        // A sole initial member with an origin is never detected as having lost its disk, so it
+        // would keep running beside its original cluster.
         let listed = self.names.as_ref().map_or(self.initial_members.len(), Vec::len);
         match self.backup() {
             Some(backup) if listed > 1 => backup.origin(),

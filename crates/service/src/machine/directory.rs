@@ -1,4 +1,4 @@
-//! The directories of a database, and its atomic replacement.
+//! Directory layout of an on-disk state, and atomic replacement of its database.
 //!
 //! | inside the data directory | contents | after a crash |
 //! |---|---|---|
@@ -54,7 +54,8 @@ impl Location {
         [self.complete(), self.state()].into_iter().find(has_files)
     }
 
-    /// The name for a temporary file. A simulated state in memory has no directory.
+    /// The path for a temporary file, or `None` for a simulated in-memory state, which has no
+    /// directory.
     pub(super) fn spool(&self) -> Option<PathBuf> {
         (!self.data.as_os_str().is_empty()).then(|| self.data.join("spool"))
     }
@@ -160,7 +161,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn sync(&self, directory: &Path) -> io::Result<()> {
-        // Other systems cannot open a directory.
+        // Non-Unix systems cannot open a directory.
         if cfg!(unix) { File::open(directory)?.sync_all() } else { Ok(()) }
     }
 }

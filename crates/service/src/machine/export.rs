@@ -1,11 +1,11 @@
 //! Export of the state into a backup, and restore from a backup.
 //!
-//! A backup has the entries of a snapshot. A state in memory is encoded at once, and one on disk is
-//! read from a view while commands continue.
+//! A backup consists of snapshot entries. An in-memory state is encoded in one step. An on-disk
+//! state is read from a *view* (a point-in-time read handle) while commands continue to be applied.
 //!
 //! # Invariants
 //!
-//! - A view is closed before its database. The backup then fails.
+//! - A view is always closed before its database. A backup that is still reading the view fails.
 //! - A state in memory enters a backup, or a new cluster, only after this build has decoded it.
 //! - A new cluster inherits no session, address or node ID.
 
@@ -41,7 +41,7 @@ enum Source {
     Disk(ViewGuard),
 }
 
-/// The view of a backup. `None`: it is closed.
+/// The database view that a backup reads. It holds `None` once it is closed.
 #[derive(Clone)]
 pub(crate) struct SharedView(Arc<Mutex<Option<View>>>);
 
@@ -68,8 +68,8 @@ impl StateMachine {
         Ok(Export { index: self.applied, version: self.tables.version(), source })
     }
 
-    /// Turns the entries of a backup into the first state of a cluster, at `position`. It returns
-    /// the snapshot of a state in memory, and installs one on disk.
+    /// Turns the entries of a backup into the initial state of a cluster, at `position`. For an
+    /// in-memory state it returns the snapshot. For an on-disk state it installs the database.
     pub(crate) fn restore(
         build: Build,
         location: &Location,
@@ -153,7 +153,7 @@ impl SharedView {
         view.as_mut().ok_or_else(|| BackupError::State(why.to_owned()))?.next().map_err(unreadable)
     }
 
-    /// After a panic of the user's view, the lock serves only to close it.
+    /// Ignores poisoning: after the user's view has panicked, the lock is taken only to close it.
     fn lock(&self) -> MutexGuard<'_, Option<View>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -161,7 +161,8 @@ impl SharedView {
 
 impl Drop for ViewGuard {
     fn drop(&mut self) {
-        // The view is dropped under the lock, so the database waits for that.
+        // Drop the view while holding the lock, so that the database cannot close until the drop
+        // has finished.
         *self.0.lock() = None;
     }
 }

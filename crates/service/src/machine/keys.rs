@@ -1,4 +1,4 @@
-//! The table of idempotency keys: the first outcome for each key, until its window ends.
+//! The idempotency key table: stores the first outcome for each key until the key expires.
 //!
 //! A key leaves the table only when the log time reaches its expiry, never to make room.
 
@@ -23,7 +23,7 @@ pub(super) struct Keys {
 }
 
 impl Keys {
-    /// The key must be absent.
+    /// Inserts a key, which must not already be present.
     pub(super) fn insert(&mut self, name: Bytes, expiry: Time, outcome: Outcome) {
         self.bytes += cost(&name, &outcome);
         self.expiries.insert((expiry, name.clone()));
@@ -52,7 +52,7 @@ impl Keys {
         self.outcomes.keys()
     }
 
-    /// Whether the keys that are still valid at `now` cost at least `bytes_max`.
+    /// Whether the keys that are still valid at `now` take up at least `bytes_max`.
     pub(super) fn is_full_at(&self, now: Time, bytes_max: u64) -> bool {
         // Keys are removed only when an entry is applied, so an idle cluster may hold expired ones.
         let mut expired = self.expiries.iter().take_while(|(expiry, _)| *expiry <= now);
@@ -66,7 +66,7 @@ impl Keys {
         false
     }
 
-    /// The names with their expiries.
+    /// The key names, ordered by expiry.
     #[cfg(feature = "simulate")]
     pub(super) const fn expiries(&self) -> &BTreeSet<(Time, Bytes)> {
         &self.expiries
@@ -76,8 +76,8 @@ impl Keys {
         self.expiries.len()
     }
 
-    /// The cost of all keys. It depends on how this build, and the one that wrote its last
-    /// snapshot, encodes replies.
+    /// The accounted size of all keys. It depends on how replies are encoded by this build, and by
+    /// the build that wrote the last snapshot.
     pub(super) const fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -87,7 +87,7 @@ fn cost(name: &Bytes, outcome: &Outcome) -> u64 {
     (KEY_OVERHEAD_BYTES + name.len() + outcome.weight_bytes()) as u64
 }
 
-/// A list of name, expiry and outcome.
+/// Serializes as a list of `(name, expiry, outcome)` tuples.
 impl Serialize for Keys {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let rows = self.expiries.iter().map(|(expiry, name)| (name, expiry, self.get(name)));

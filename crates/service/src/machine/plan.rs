@@ -1,7 +1,8 @@
-//! Planning at the leader: from a call to a log entry, or to a change that `replica` plans.
+//! Request planning at the leader: turns a call into a log entry, or into a cluster change for
+//! `replica` to plan.
 //!
-//! A write is never rejected here: an earlier copy may have been executed, which only its session
-//! records. If the key table is full, the entry is marked instead.
+//! A write is never rejected here, because an earlier attempt may have been executed, which only
+//! its session can show. If the key table is full, the write is logged as `WriteIfKnown` instead.
 
 use raft_core::Raft;
 use replica::{ClusterChange, Plan, Rejection};
@@ -11,13 +12,14 @@ use super::tables::Admission;
 use super::{StateMachine, Tables};
 use crate::entry::{Action, Call, Entry, Outcome, Write};
 
-/// The change that a call requests. `None`: it is another call, or the tables do not allow the
-/// change yet.
+/// Returns the cluster change that a call requests, or `None` if it requests none or the change is
+/// not allowed yet.
 pub(super) fn cluster_change(tables: &Tables, call: &Call) -> Option<ClusterChange> {
     match *call {
         Call::AddLearner(node) => Some(ClusterChange::AddLearner(node)),
         Call::Join { node, replaces } => Some(ClusterChange::Join { node, replaces }),
-        // The session shows that the node runs, and supports the version in force.
+        // Promotion requires a session, which proves that the node has started and supports the
+        // active version.
         Call::Promote(node) if tables.version_of(node).is_none() => None,
         Call::Promote(node) if tables.stays_learner(node) => None,
         Call::Promote(node) => Some(ClusterChange::Promote(node)),

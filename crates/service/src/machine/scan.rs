@@ -1,8 +1,8 @@
 //! The digest of the user's state, for the comparison of replicas.
 //!
-//! A state in memory is encoded at the entry and hashed as a [`Job`], unless it supplies its own
-//! digest, as a database does. The tables do not count: they hold replies as each build has encoded
-//! them.
+//! An in-memory state is encoded when the comparison entry is applied, and then hashed in a
+//! [`Job`]. A service can supply its own digest instead, as a database does. This crate's tables
+//! are excluded, because they hold replies whose encoding differs between builds.
 
 use std::fmt;
 use std::path::Path;
@@ -19,14 +19,15 @@ use crate::codec::DIGEST_DEFINITION;
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::Halt;
 
-/// The interval after a comparison, as a multiple of its duration. A comparison pauses all nodes at
+/// The cooldown after a comparison, as a multiple of its duration. A comparison pauses all nodes at
 /// once.
-const REST_FACTOR: u32 = 100;
+const COOLDOWN_FACTOR: u32 = 100;
 
-/// A node that is still scanning when it applies a comparison this much later is catching up.
+/// If a scan is still running when a comparison with a log time this much later is applied, the
+/// node is considered to be catching up.
 const BACKLOG_GAP: Duration = Duration::from_secs(10);
 
-/// The definition of the results of `Service::digest`. Earlier releases drop notes that have it.
+/// The digest algorithm ID for `Service::digest`. Earlier releases ignore digests with this ID.
 const CUSTOM_DEFINITION: u32 = u32::MAX;
 
 type FromHash = fn(u64) -> Digest;
@@ -57,7 +58,7 @@ impl fmt::Display for Digest {
     }
 }
 
-/// `None`: the state has no digest.
+/// A finished or running digest computation. Its result is `None` if the state has no digest.
 pub(crate) enum Scan {
     Hashing(Job<Option<u64>>),
     Known(Option<Digest>),
@@ -70,7 +71,7 @@ impl Scan {
         }
         match Encoded::of(state, spool) {
             Ok(encoded) => Self::Hashing(Job::start(encoded, |encoded| encoded.digest())),
-            // The next snapshot warns of this.
+            // The next snapshot reports the encoding error.
             Err(_) => Self::Known(None),
         }
     }
@@ -88,12 +89,12 @@ impl comparison::Scan for Scan {
                 Poll::Failed => None,
             },
         };
-        Some(Scanned::new(digest, elapsed.saturating_mul(REST_FACTOR)))
+        Some(Scanned::new(digest, elapsed.saturating_mul(COOLDOWN_FACTOR)))
     }
 }
 
 impl StateMachine {
-    /// The plan for a call, if a running scan or a fenced member decides it.
+    /// Overrides the plan for a call that is affected by a running scan or a fenced member.
     pub(super) fn plan_for_comparison(
         &self,
         call: &Call,

@@ -1,10 +1,11 @@
-//! Snapshots of a state in memory: `Tables` entries, and then `State` entries.
+//! Snapshots of an in-memory state. A snapshot consists of `Tables` entries followed by `State`
+//! entries.
 //!
 //! | state | event | next |
 //! |---|---|---|
 //! | none | a snapshot is due | *verifying*. The node's thread has encoded the state |
-//! | verifying | the job has decoded it | *writing* |
-//! | verifying | it does not decode | none; Raft keeps the log |
+//! | verifying | the verification job has decoded the state | *writing* |
+//! | verifying | the state does not decode | none; Raft keeps the log |
 //! | writing | the last part is taken | none |
 //! | any | a peer's snapshot arrives, or Raft rejects a part | none |
 //!
@@ -25,8 +26,9 @@ use crate::codec::{self, STATE_DEPTH_MAX};
 use crate::entry::Entry;
 use crate::error::Halt;
 
-/// How many entries of a snapshot are written for one fsync: 4 MiB. Both snapshots are in memory
-/// meanwhile, and the log grows, so this must outpace the writes.
+/// The number of snapshot entries written per fsync (4 MiB). Until the snapshot is complete, both
+/// the old and the new one are in memory and the log keeps growing, so it must be written faster
+/// than client writes arrive.
 const STEP_ENTRIES_MAX: usize = 16;
 
 /// The snapshot that is being loaded. Its state shares the memory of Raft's copy.
@@ -42,7 +44,7 @@ pub(super) enum Outgoing {
     Writing(VecDeque<Entry>),
 }
 
-/// A state in memory as of one entry, which is not verified yet.
+/// An encoded point-in-time copy of an in-memory state that is not verified yet.
 pub(super) struct Frozen {
     pub(super) tables: Vec<u8>,
     pub(super) state: Encoded,
@@ -71,7 +73,7 @@ impl StateMachine {
         check_versions(&tables, self.build, index)?;
 
         let State::Memory(application, load) = &mut self.state else {
-            return Err(undecodable("it is that of a `Service` in memory".to_owned()));
+            return Err(undecodable("it was taken from a `Service` in memory".to_owned()));
         };
         *application = state.decode(*load).map_err(undecodable)?;
         self.tables = tables;
@@ -142,15 +144,15 @@ impl StateMachine {
     }
 }
 
-/// The entries of a snapshot, if its state decodes.
+/// Checks that the state decodes, and returns the snapshot entries.
 fn verified(tables: &[u8], state: &Encoded, load: Load) -> Result<Vec<Entry>, String> {
-    // The entries reuse the memory of the decoded copy.
+    // Drop the decoded copy first, so that the entries can reuse its memory.
     drop(state.decode(load)?);
     let state = state.chunks().map(|chunk| chunk.map(Entry::State));
     table_entries(tables).map(Ok).chain(state).collect()
 }
 
-/// The entries for the encoding of the tables.
+/// Splits the encoded tables into snapshot entries.
 pub(super) fn table_entries(tables: &[u8]) -> impl Iterator<Item = Entry> {
     tables.chunks(SNAPSHOT_PART_BYTES).map(|part| Entry::Tables(part.into()))
 }

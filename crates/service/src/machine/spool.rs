@@ -1,4 +1,5 @@
-//! An encoded state: encoding it on the node's thread, and decoding or hashing it on another.
+//! Spooling of an encoded state, which is written on the node's thread and decoded or hashed on
+//! another.
 //!
 //! A large state is encoded into an unlinked file. So a node never holds a new encoding in
 //! memory beside the decoded copy that verifies it. If the disk has no room, memory is used.
@@ -14,10 +15,11 @@ use super::SNAPSHOT_PART_BYTES;
 use crate::application::{InMemory, Load};
 use crate::codec::{self, Digester};
 
-/// A smaller state stays in memory, and is decoded within milliseconds on the node's thread.
+/// A state up to this size stays in memory, and is decoded within milliseconds on the node's
+/// thread.
 const SMALL_BYTES_MAX: usize = 1 << 20;
 
-/// The CBOR of a state in memory.
+/// The CBOR encoding of an in-memory state.
 pub(crate) struct Encoded {
     storage: Storage,
     len: usize,
@@ -56,7 +58,7 @@ impl Encoded {
         let state = load(&mut self.reader().map_err(unreadable)?)?;
         // Each check is slower than the one before, and only the last one needs memory.
         let expected = self.reader().map_err(unreadable)?;
-        if state.save(&mut Expect { expected, buffer: Vec::new() }).is_ok() {
+        if state.save(&mut ComparingWriter { expected, buffer: Vec::new() }).is_ok() {
             return Ok(state);
         }
         let mut digester = Digester::default();
@@ -71,14 +73,14 @@ impl Encoded {
         codec::first_lost(&original, &kept)?.map_or(Ok(state), Err)
     }
 
-    /// `None`: the file cannot be read.
+    /// Returns the digest, or `None` if the temporary file cannot be read.
     pub(crate) fn digest(&self) -> Option<u64> {
         let mut digester = Digester::default();
         io::copy(&mut self.reader().ok()?, &mut digester).ok()?;
         digester.finish()
     }
 
-    /// The bytes, in parts of a snapshot.
+    /// The encoded bytes, split into snapshot chunks.
     pub(crate) fn chunks(&self) -> impl Iterator<Item = Result<Bytes, String>> {
         let mut reader = self.reader();
         (0..self.len).step_by(SNAPSHOT_PART_BYTES).map(move |offset| {
@@ -216,12 +218,12 @@ impl Read for Chunks<'_> {
 
 /// A writer that fails unless its input matches a reader. One CBOR document is never a prefix of
 /// another, so the lengths need no check.
-struct Expect<'a> {
+struct ComparingWriter<'a> {
     expected: Box<dyn Read + 'a>,
     buffer: Vec<u8>,
 }
 
-impl Write for Expect<'_> {
+impl Write for ComparingWriter<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let bytes = &bytes[..bytes.len().min(SNAPSHOT_PART_BYTES)];
         self.buffer.resize(bytes.len(), 0);

@@ -1,6 +1,6 @@
-//! A state on disk: opening the user's database, committing to it, and transferring it.
+//! On-disk state: opening the user's database, committing to it, and transferring it.
 //!
-//! | at the start, `state` has | the log is empty | the log has records |
+//! | at startup, the `state` directory has | the log is empty | the log has records |
 //! |---|---|---|
 //! | nothing | a database is created; with an import, an error | a database is created, and the log must begin at entry 1 |
 //! | a database without metadata | adopted with an import, otherwise an error | an error |
@@ -33,8 +33,8 @@ use crate::entry::Entry;
 use crate::error::Halt;
 use crate::{Commit, DiskError};
 
-/// An incoming database gets a durable commit after this many bytes. That bounds the last fsync,
-/// and what the database keeps in memory.
+/// An incoming database gets a durable commit after this many bytes. This bounds the duration of
+/// the final fsync, and the database's memory use.
 const UNSYNCED_BYTES_MAX: usize = 16 << 20;
 
 pub(super) struct Store {
@@ -50,7 +50,7 @@ pub(super) struct Store {
 }
 
 pub(super) struct View {
-    /// The rest of the tables, or of the current part.
+    /// The unsent entries of the tables, or of the current part.
     entries: VecDeque<Entry>,
     parts: Parts,
 }
@@ -63,7 +63,7 @@ struct Incoming {
     unsynced_bytes: usize,
 }
 
-fn failed<E: Into<DiskError>>(action: &str) -> impl FnOnce(E) -> Halt {
+fn database_error<E: Into<DiskError>>(action: &str) -> impl FnOnce(E) -> Halt {
     move |error| Halt::database(format_args!("{action}"), &*error.into())
 }
 
@@ -74,7 +74,7 @@ impl Store {
         has_log: bool,
     ) -> Result<(Self, Tables), Halt> {
         let action = format!("open {}", location.state().display());
-        Self::try_open(open, location, has_log).map_err(failed(&action))
+        Self::try_open(open, location, has_log).map_err(database_error(&action))
     }
 
     fn try_open(
@@ -102,7 +102,7 @@ impl Store {
         {
             let why = "`commit` must store both in one transaction";
             return Err(format!(
-                "`applied` is {applied}, and the metadata is of entry {index}: {why}"
+                "`applied` is {applied}, and the metadata is for entry {index}: {why}"
             )
             .into());
         }
@@ -180,13 +180,13 @@ impl Store {
 
 #[cfg(feature = "simulate")]
 impl StateMachine {
-    /// Transfers a snapshot of this state on disk to another one.
+    /// Transfers a snapshot of this on-disk state to `target`.
     pub(crate) fn copy_to(&self, target: &mut Self) -> Result<(), Halt> {
         let State::Disk(store) = &self.state else {
             return Ok(());
         };
-        let mut view = View::open(store, &self.tables).map_err(failed("open a view"))?;
-        while let Some(entry) = view.next().map_err(failed("read a view"))? {
+        let mut view = View::open(store, &self.tables).map_err(database_error("open a view"))?;
+        while let Some(entry) = view.next().map_err(database_error("read a view"))? {
             target.receive(store.position, &entry)?;
         }
         target.install_incoming(store.position)
@@ -214,7 +214,8 @@ impl View {
 }
 
 impl Incoming {
-    /// Takes the tables, which are complete once anything else arrives.
+    /// Takes the received tables. They are sent first, so they are complete once any other entry
+    /// arrives.
     fn take_tables(&mut self, at: Position, build: Build) -> Result<Tables, Halt> {
         if let Some(tables) = self.tables.take() {
             return Ok(tables);
@@ -265,14 +266,14 @@ impl StateMachine {
     pub(super) fn receive(&mut self, position: Position, entry: &Entry) -> Result<(), Halt> {
         let build = self.build;
         let (store, _) = self.store()?;
-        let incoming = store.take_incoming().map_err(failed("receive a snapshot"))?;
+        let incoming = store.take_incoming().map_err(database_error("receive a snapshot"))?;
         let incoming = store.incoming.insert(incoming);
         match entry {
             Entry::Tables(chunk) => incoming.encoded_tables.extend_from_slice(chunk),
             Entry::State(chunk) => incoming.part.extend_from_slice(chunk),
             Entry::PartEnd(chunk) => {
                 incoming.tables = Some(incoming.take_tables(position, build)?);
-                incoming.load(chunk).map_err(failed("load a snapshot"))?;
+                incoming.load(chunk).map_err(database_error("load a snapshot"))?;
             }
             Entry::Stamped(..) | Entry::Supports(..) | Entry::NoSnapshot => {}
         }
@@ -283,11 +284,11 @@ impl StateMachine {
         const ACTION: &str = "install a snapshot";
         let build = self.build;
         let (store, own) = self.store()?;
-        let mut incoming = store.take_incoming().map_err(failed(ACTION))?;
+        let mut incoming = store.take_incoming().map_err(database_error(ACTION))?;
         let mut tables = incoming.take_tables(position, build)?;
         tables.mark_all();
-        let commit = tables.commit(position, true).map_err(failed(ACTION))?;
-        store.install(incoming.database, &commit).map_err(failed(ACTION))?;
+        let commit = tables.commit(position, true).map_err(database_error(ACTION))?;
+        store.install(incoming.database, &commit).map_err(database_error(ACTION))?;
 
         (store.position, *own) = (position, tables);
         self.applied = position.index.0;
@@ -305,14 +306,14 @@ impl replica::Database<Entry> for StateMachine {
     fn commit(&mut self, position: Position, is_durable: bool) -> Result<(), DatabaseFailed> {
         self.attempt(|machine| {
             let (store, tables) = machine.store()?;
-            store.commit(tables, position, is_durable).map_err(failed("commit"))
+            store.commit(tables, position, is_durable).map_err(database_error("commit"))
         })
     }
 
     fn open_view(&mut self, view: ViewId) -> Result<(), DatabaseFailed> {
         self.attempt(|machine| {
             let (store, tables) = machine.store()?;
-            let opened = View::open(store, tables).map_err(failed("open a view"))?;
+            let opened = View::open(store, tables).map_err(database_error("open a view"))?;
             store.views.insert(view, opened);
             Ok(())
         })
@@ -321,7 +322,7 @@ impl replica::Database<Entry> for StateMachine {
     fn read_view(&mut self, view: ViewId) -> Result<(Vec<Entry>, bool), DatabaseFailed> {
         self.attempt(|machine| {
             let view = machine.store()?.0.views.get_mut(&view).ok_or("it is closed".into());
-            let entry = view.and_then(View::next).map_err(failed("read a view"))?;
+            let entry = view.and_then(View::next).map_err(database_error("read a view"))?;
             let is_last = entry.is_none();
             Ok((entry.into_iter().collect(), is_last))
         })
@@ -346,7 +347,7 @@ impl replica::Database<Entry> for StateMachine {
         self.attempt(|machine| {
             let (store, _) = machine.store()?;
             store.incoming = None;
-            store.location.discard().map_err(failed("delete a partial snapshot"))
+            store.location.discard().map_err(database_error("delete a partial snapshot"))
         })
     }
 

@@ -38,7 +38,8 @@ use crate::entry::{
 };
 use rows::{Changes, Row};
 
-/// How many retired IDs are listed. A full list also stands for all lower IDs.
+/// The maximum number of retired IDs stored. Once the list is full, all lower IDs also count as
+/// retired.
 const RETIRED_MAX: usize = 1_024;
 
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -49,7 +50,7 @@ pub(crate) struct Tables {
     addresses: BTreeMap<NodeId, String>,
     sessions: BTreeMap<NodeId, Session>,
     keys: Keys,
-    /// The last node ID that was allocated. Zero: none.
+    /// The last node ID that was allocated, or zero if there is none.
     #[serde(default, skip_serializing_if = "is_zero")]
     reserved: u32,
     /// A build that supports only entry version 1 rejects this field.
@@ -72,7 +73,7 @@ struct Session {
     /// The newest version that the node supports.
     version: u32,
     ended_below: u64,
-    /// By sequence number, from `ended_below` on.
+    /// The write outcomes by sequence number, starting at `ended_below`.
     outcomes: BTreeMap<u64, Outcome>,
 }
 
@@ -102,7 +103,7 @@ impl Default for Tables {
 }
 
 impl Tables {
-    /// The tables of a backup, without the nodes of its cluster.
+    /// Prepares the tables of a backup for a new cluster, by dropping all data about the old nodes.
     pub(super) fn for_new_cluster(self) -> Self {
         Self {
             addresses: BTreeMap::new(),
@@ -119,7 +120,7 @@ impl Tables {
         self.keys.expire(self.time, |name| self.changes.mark(|| Row::Key(name)));
     }
 
-    /// Calls `execute` unless the write is a repetition or is rejected.
+    /// Calls `execute` unless the write is a duplicate or is rejected.
     pub(super) fn write<E>(
         &mut self,
         write: &Write,
@@ -194,7 +195,7 @@ impl Tables {
         outcome
     }
 
-    /// The address that a node has reported itself takes precedence.
+    /// Records a node's address, unless the node has already reported one itself.
     pub(super) fn set_address(&mut self, node: NodeId, address: &str) -> Outcome {
         if !self.sessions.contains_key(&node) {
             self.addresses.insert(node, address.to_owned());
@@ -228,7 +229,7 @@ impl Tables {
         }
     }
 
-    /// Frees the IDs that the source of an import has retired. Returns whether there were any.
+    /// Clears the retired IDs that an imported database inherited. Returns whether there were any.
     pub(super) fn clear_retired(&mut self) -> bool {
         !std::mem::take(&mut self.retired).is_empty()
     }
@@ -302,7 +303,7 @@ impl Tables {
         (self.keys.len() as u64, self.keys.bytes())
     }
 
-    /// Every node that has a session has an address too.
+    /// The node addresses. Every node with a session has one.
     pub(crate) const fn addresses(&self) -> &BTreeMap<NodeId, String> {
         &self.addresses
     }

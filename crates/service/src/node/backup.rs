@@ -30,7 +30,8 @@ impl<S: Replicated> Node<S> {
         let (node, (sender, receiver)) = (self.clone(), oneshot::channel());
         thread::Builder::new().name("backup".to_owned()).spawn(move || {
             let backup = catch_unwind(AssertUnwindSafe(|| node.backup_blocking(&mut writer)));
-            // The caller may rely on holding the last handle.
+            // Drop this clone before responding, because the caller may rely on holding the last
+            // handle.
             drop(node);
             let _ = sender.send((backup, writer));
         })?;
@@ -50,12 +51,13 @@ impl<S: Replicated> Node<S> {
         let export = Self::inspect(|it| handle.submit(Operation::Read(it)), StateMachine::export);
         let export = handle.block_on(export);
 
-        // A node that was starting has reported its stored verdict by now.
+        // Check for divergence after the read: a node that was starting has reported its stored
+        // verdict by now.
         self.check_verdict()?;
         let export = export??;
 
-        // Use the budget of watches, so that a busy node delays the next part instead of rejecting
-        // it.
+        // Use the request budget for watches, so that a busy node delays the next part instead of
+        // rejecting it.
         let mut read = |view: SharedView| {
             let submit = |query| handle.submit_for_watch(Operation::ReadStale(query));
             let part = handle.block_on(Self::inspect(submit, move |_| view.next()));

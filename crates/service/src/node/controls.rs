@@ -18,9 +18,9 @@ impl<S: Replicated> Node<S> {
         self.handle.submit(Operation::Transfer(NodeId(id))).await.map(drop)
     }
 
-    /// Puts the version and the entry version of this node's build in force, in a cluster that
-    /// [waits for the request](crate::Config::raise_version_on_request). Afterwards no node can be
-    /// rolled back.
+    /// Activates the cluster version and the entry version of this node's build, in a cluster that
+    /// is configured for [manual upgrades](crate::Config::raise_version_on_request). Afterwards no
+    /// node can be rolled back.
     ///
     /// # Errors
     ///

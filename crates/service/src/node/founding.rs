@@ -6,7 +6,7 @@ use transport::Warning;
 
 pub(super) const RESTORE_IGNORED: &str = "`Config::restore` is ignored, because the cluster exists and did not begin from this backup. To restore it, stop all nodes and empty their data directories";
 
-/// The text of a warning, with the remedy in the options of this crate.
+/// Appends a remedy to a runtime warning, in terms of this crate's configuration options.
 pub(super) fn with_remedy(warning: &Warning) -> String {
     match warning.kind {
         "cluster-id-unstated" => {
@@ -23,8 +23,8 @@ pub(super) fn with_remedy(warning: &Warning) -> String {
     }
 }
 
-/// Whether the cluster is known not to have begun from the configured backup. The fingerprint of a
-/// missing file is 0: it may have been deleted after its restore.
+/// Whether the cluster definitely was not created from the configured backup. `fingerprint` is 0 if
+/// the file is missing, which is normal if it was deleted after the restore.
 pub(super) const fn is_restore_ignored(fingerprint: u64, origin: Origin) -> bool {
     match origin {
         Origin::Empty => true,

@@ -11,7 +11,7 @@ impl<S: Replicated> Node<S> {
     ///
     /// # Errors
     ///
-    /// Those of [`read`](Self::read).
+    /// The same errors as [`read`](Self::read).
     pub async fn read_with_context<T: Send + 'static>(
         &self,
         query: impl FnOnce(&S::State, Context) -> T + Send + 'static,
@@ -28,7 +28,7 @@ impl<S: Replicated> Node<S> {
     /// # Errors
     ///
     /// [`Reason::Timeout`] if the entry is not applied within the
-    /// [timeout](crate::Config::timeout), and those of [`read_stale`](Self::read_stale).
+    /// [timeout](crate::Config::timeout), and any error from [`read_stale`](Self::read_stale).
     pub async fn read_stale_after<T: Send + 'static>(
         &self,
         index: u64,

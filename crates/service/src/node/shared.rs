@@ -24,14 +24,14 @@ use crate::{Error, Failure, Reason, Status};
 /// The limit on the total size of the commands in open requests.
 const OPEN_BYTES_MAX: usize = 64 << 20;
 
-/// The limit on the open reads of watches. They have their own budget, so that they do not displace
-/// other requests.
+/// The maximum number of in-flight reads for watches. Watches have their own budget, so that they
+/// do not displace other requests.
 pub(crate) const WATCH_READS_MAX: usize = 64;
 
 /// The limit that a request counts against.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Budget {
-    /// At most this many requests of callers may be open.
+    /// Ordinary requests, of which at most this many may be open.
     Requests(usize),
     Watches,
 }
@@ -62,7 +62,7 @@ pub(super) struct Shared {
     pub(super) loop_thread: OnceLock<ThreadId>,
 }
 
-/// The parts of a status, by their source.
+/// The inputs from which the node's status is assembled.
 #[derive(Default)]
 pub(super) struct View {
     pub(super) server: Status,
@@ -217,7 +217,7 @@ impl Shared {
         set_problem(view, "hung", is_hung.then_some(MESSAGE));
     }
 
-    /// Takes a status of the server, and returns the previous one.
+    /// Stores a new server status, and returns the previous one.
     fn set_status(&self, status: &Status) -> Status {
         let mut view = lock(&self.view);
         let previous = mem::replace(&mut view.server, status.clone());

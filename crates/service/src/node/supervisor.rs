@@ -29,14 +29,15 @@ use crate::server::{Operation, Request, Server};
 use crate::{Config, Error, Failure, Reason, Status};
 
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
-/// While the supervisor waits for the cluster to form, or for open requests to end.
+/// The polling interval while waiting for the cluster to form, or for open requests to complete.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
-/// Added to the longest time that the server may take for a request.
+/// A margin added to the server's longest request timeout, before the supervisor abandons a
+/// request.
 const HANG_MARGIN: Duration = Duration::from_secs(5);
 /// A busy node counts as hung if it reports no status for this long, and for twice its step limit.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// Added to the step limit, for the last fsync of a node that stops.
+/// A margin added to the step limit, to allow for the final fsync at shutdown.
 const STOP_MARGIN: Duration = Duration::from_secs(30);
 
 /// Owns the threads of a node.
@@ -63,7 +64,7 @@ struct Supervisor {
     shared: Arc<Shared>,
     queue: Arc<Queue>,
     timeout: Duration,
-    /// For a node that has started by name.
+    /// The bootstrap controller, if the node was configured by name.
     controller: Option<Controller>,
     /// The fingerprint of the configured backup.
     backup: Option<u64>,

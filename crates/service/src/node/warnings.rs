@@ -12,34 +12,34 @@ use crate::Warning;
 
 const EVENT_LIFETIME: Duration = Duration::from_secs(60);
 
-/// The kind of the warnings of a node that waits for its cluster.
+/// The warning kind used while a node waits for its cluster.
 pub(super) const STARTING: &str = "starting";
 
 /// At most one warning of each kind, with the most recently raised last.
 #[derive(Default)]
-pub(super) struct Warnings(Vec<Active>);
+pub(super) struct Warnings(Vec<ActiveWarning>);
 
-struct Active {
+struct ActiveWarning {
     warning: Warning,
-    /// `None`: it lasts until it is cleared.
+    /// When the warning expires, or `None` if it lasts until it is cleared.
     expiry: Option<Instant>,
 }
 
 impl Warnings {
     /// Raises a warning about an event.
     pub(super) fn raise(&mut self, kind: &'static str, message: String, now: Instant) {
-        self.0.retain(|active| active.lasts(now));
+        self.0.retain(|active| active.is_active(now));
         let old = self.position(kind).map(|position| self.0.remove(position));
 
         let persists = kind == STARTING || old.as_ref().is_some_and(|old| old.expiry.is_none());
         let since = old.map_or_else(SystemTime::now, |old| old.warning.since);
         let expiry = (!persists).then(|| now + EVENT_LIFETIME);
-        self.0.push(Active { warning: Warning { kind, message, since }, expiry });
+        self.0.push(ActiveWarning { warning: Warning { kind, message, since }, expiry });
     }
 
     /// Raises a warning that lasts until it is cleared. Returns whether it is new.
     pub(super) fn hold(&mut self, kind: &'static str, message: &str, now: Instant) -> bool {
-        let is_held = |active: &Active| {
+        let is_held = |active: &ActiveWarning| {
             let Warning { kind: held, message: text, .. } = &active.warning;
             active.expiry.is_none() && *held == kind && text == message
         };
@@ -59,7 +59,7 @@ impl Warnings {
     }
 
     pub(super) fn active(&self, now: Instant) -> Vec<Warning> {
-        let active = self.0.iter().filter(|active| active.lasts(now));
+        let active = self.0.iter().filter(|active| active.is_active(now));
         active.map(|active| active.warning.clone()).collect()
     }
 
@@ -68,8 +68,8 @@ impl Warnings {
     }
 }
 
-impl Active {
-    fn lasts(&self, now: Instant) -> bool {
+impl ActiveWarning {
+    fn is_active(&self, now: Instant) -> bool {
         self.expiry.is_none_or(|expiry| now < expiry)
     }
 }

@@ -47,7 +47,7 @@ impl<S: Replicated, T: Clone + PartialEq + Send + 'static> Watch<S, T> {
     ///
     /// # Errors
     ///
-    /// Those of [`Node::read`], except overload. The watch remains usable.
+    /// The same errors as [`Node::read`], except overload. The watch remains usable.
     pub async fn next(&mut self) -> Result<T, Error> {
         let (handle, shared) = (&self.node.handle, &self.node.handle.shared);
         loop {

@@ -16,7 +16,7 @@ use super::{Cx, Event, Server};
 use crate::entry::{Action, Call, HAS_CONTROLS};
 use crate::{Error, Reason};
 
-/// The ID of the one request with which the environment admits nodes.
+/// The request ID that the runtime uses to admit joining nodes, one at a time.
 pub(super) const ADMISSION: RequestId = RequestId(u64::MAX);
 
 type Calls = Result<Vec<Call>, Reason>;
@@ -74,8 +74,8 @@ impl Server {
         replaces: Option<NodeId>,
         address: String,
     ) -> Vec<Call> {
-        // An imported state has the sessions of another cluster. One with this ID would keep its
-        // address, and let the node be promoted before it runs.
+        // An imported state contains another cluster's sessions. A stale session with this node ID
+        // would keep its old address, and let the node be promoted before it has started.
         let mut calls = vec![Call::Propose(Action::Forget(node))];
 
         // A repeated `Join` cannot undo a removal. If this node has seen the removal, the caller is
@@ -83,7 +83,8 @@ impl Server {
         if self.has_controls() && !self.replica.was_removed(node) {
             calls.push(Call::Join { node, replaces });
         } else {
-            // The successor comes first, so that the cluster never looks complete without it.
+            // Add the replacement before removing the old node, so that the cluster never looks
+            // complete without it.
             calls.push(Call::AddLearner(node));
             calls.extend(replaces.map(Call::Remove));
         }
@@ -96,7 +97,7 @@ impl Server {
         self.machine().tables().entry_version() >= HAS_CONTROLS
     }
 
-    /// Ends the requests to step down, once the handover is over.
+    /// Completes the step-down requests once the handover is over.
     pub(super) fn end_handovers(&mut self, cx: &mut Cx<'_>) {
         if self.replica.is_handing_over() {
             return;
@@ -113,7 +114,7 @@ impl Server {
     }
 }
 
-/// The outcome of a step of the bootstrap. The reply to `Reserve` is the ID, little-endian.
+/// The outcome of a bootstrap step. The reply to `Reserve` is the ID, little-endian.
 pub(super) fn admission_outcome(event: &Event) -> Option<Result<NodeId, String>> {
     let Event::Ended(ADMISSION, result) = event else {
         return None;

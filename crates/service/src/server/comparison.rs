@@ -1,6 +1,7 @@
 //! Detection of diverged replicas: this crate's side of [`replica::comparison`].
 //!
-//! The entry is [`Action::Compare`], and a note is [`Call::Digests`].
+//! An [`Action::Compare`] log entry starts a comparison. Nodes exchange the results as
+//! [`Call::Digests`] in *notes* (out-of-band messages). A diverged node may be *fenced*:
 //!
 //! | request | at a fenced node, in addition to the fencing of Raft |
 //! |---|---|
@@ -10,7 +11,7 @@
 //! # Invariants
 //!
 //! - *No false alarm*: only builds of one `VERSION` compare their digests. Another version may
-//!   encode an equal state differently. A note has the rows of one definition of the digest.
+//!   encode an equal state differently. All digests in a note use the same algorithm.
 //! - *Earlier releases see nothing*: the entry is proposed only once its entry version is in force.
 
 use replica::comparison::{Comparison, Comparisons};
@@ -63,7 +64,7 @@ impl Server {
         }
     }
 
-    /// The verdict on this node, and the entry of its comparison.
+    /// This node's verdict, and the log index of the comparison that produced it.
     pub(super) fn verdict(&self) -> (Verdict, u64) {
         let own = self.comparisons.rows().iter().find(|row| row.node == self.id());
         own.map(Comparison::verdict).map_or((Verdict::Unknown, 0), |(it, index)| (it, index.0))

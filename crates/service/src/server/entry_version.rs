@@ -1,9 +1,10 @@
 //! Agreement on the entry version, between nodes that may run different releases of this crate.
 //!
-//! Until the next entry version is in force, the log, the snapshots and the messages hold nothing
-//! that an earlier release cannot decode. So nodes report their support in notes, outside the log.
-//! (The agreement of `replica` is unsuitable: its reports are log entries, and have one number.)
-//! A note has the form of an `Open` that names the sender's session, and earlier releases drop it.
+//! Until the next entry version is active, the log, snapshots and messages must contain nothing
+//! that an earlier release cannot decode. Nodes therefore report their support in *notes*:
+//! out-of-band messages that bypass the log. (The version agreement in `replica` is unsuitable,
+//! because its reports are log entries and carry only one version number.) A note is encoded as an
+//! `Open` with the sender's session ID, which earlier releases ignore.
 //!
 //! | node | when | action |
 //! |---|---|---|
@@ -34,7 +35,7 @@ use crate::machine::StateMachine;
 const NOTE_INTERVAL: Duration = Duration::from_millis(250);
 const NOTE_LIFETIME: Duration = Duration::from_secs(1);
 
-/// When a proposal is repeated, because Raft may have rejected it.
+/// The retry interval for a proposal, which Raft may have rejected.
 const PROPOSAL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Default)]

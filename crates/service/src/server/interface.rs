@@ -25,7 +25,7 @@ pub(crate) struct Settings {
     pub(crate) address: String,
     pub(crate) limits: Limits,
     pub(crate) location: Location,
-    /// Only at an initial member.
+    /// The backup to restore. Set only on an initial member.
     pub(crate) restore: Option<Restore>,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct Limits {
     pub(crate) snapshot_entries: u64,
     pub(crate) stays_learner: bool,
     pub(crate) raises_version_on_request: bool,
-    /// `None`: no periodic comparisons.
+    /// The time between replica comparisons, or `None` to disable them.
     pub(crate) comparison_interval: Option<Duration>,
     pub(crate) fences_diverged: bool,
 }
@@ -75,15 +75,15 @@ pub(crate) enum Operation {
     },
     Read(Query),
     ReadStale(Query),
-    /// A stale read, once this entry is applied.
+    /// A stale read that waits until the given log index is applied.
     ReadStaleAfter(u64, Query),
     Add(NodeId, String),
     Remove(NodeId),
-    /// A step of the bootstrap by name.
+    /// A membership change that admits a node during its bootstrap.
     Admit(Change),
     Transfer(NodeId),
     RaiseVersion,
-    /// Hands the leadership over, as before a stop.
+    /// Transfers the leadership to another node, for example before a shutdown.
     StepDown,
 }
 

@@ -1,4 +1,4 @@
-//! The reports of a server: its status, its peers, and the problems that persist.
+//! Status reporting: the server's status, its peers, and its active warnings.
 
 use std::mem;
 use std::time::Duration;
@@ -19,7 +19,7 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(250);
 /// The utilization of the key table at which a node warns.
 const KEY_TABLE_WARNING_PERCENT: u64 = 90;
 
-/// The last reports.
+/// The most recently reported values, used to detect changes.
 #[derive(Default)]
 pub(super) struct Reported {
     applied: u64,
@@ -32,7 +32,7 @@ pub(super) struct Reported {
 #[derive(PartialEq)]
 struct Fingerprint {
     leadership: (Term, Option<NodeId>),
-    /// The entry with the newest members, and whether it is committed.
+    /// The index of the latest membership entry, and whether it is committed.
     members: (Index, bool),
     revision: u64,
     newest_address: Option<Index>,
@@ -140,14 +140,14 @@ impl Server {
         }
     }
 
-    /// The members, with the newest addresses of the log.
+    /// The members, each with its latest address in the log.
     pub(super) fn members(&self) -> Peers {
         let tables = self.machine().tables();
         let mut peers = self.replica.members();
         for peer in &mut peers.members {
             let mut address = tables.addresses().get(&peer.id);
 
-            // The address that a node has reported itself takes precedence over that of `add`.
+            // A node's self-reported address takes precedence over the one passed to `add`.
             let mut is_own = tables.version_of(peer.id).is_some();
             for (_, entry) in self.replica.unapplied_addresses() {
                 match entry {
@@ -185,7 +185,7 @@ impl Server {
         if key_bytes > 0 && key_bytes >= key_bytes_max / 100 * KEY_TABLE_WARNING_PERCENT {
             let state = if key_bytes < key_bytes_max { "nearly full" } else { "full" };
             let advice = "raise `key_bytes_max`, or shorten `key_window`";
-            let why = format_args!("the table of idempotency keys is {state}: {advice}");
+            let why = format_args!("the idempotency key table is {state}: {advice}");
             problems.push(Warning::new("key-table", why));
         }
         problems

@@ -9,7 +9,7 @@ use crate::Reason;
 
 #[derive(Default)]
 pub(super) struct StaleReads {
-    /// By the index that they wait for, with their deadlines.
+    /// The pending queries and their deadlines, keyed by the log index that they wait for.
     waiting: BTreeMap<(u64, RequestId), (Query, Time)>,
     /// A lower bound on the deadlines. It is in the past while reads are left over from a long
     /// step.

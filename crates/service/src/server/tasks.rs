@@ -9,8 +9,8 @@
 //! | in flight | no response for the resend interval | in flight, with one more copy |
 //! | in flight | the attempt fails, or the timeout passes | paused |
 //!
-//! A caller's task has the configured timeout. The node's own tasks have constants, so that a short
-//! timeout cannot keep it from becoming ready.
+//! A caller's task uses the configured timeout. Internal tasks use fixed timeouts, so that a short
+//! configured timeout cannot keep the node from becoming ready.
 //!
 //! # Invariants
 //!
@@ -32,13 +32,13 @@ use crate::entry::{Action, Call, Key, LEADER_ADMITS_KEYS, Open, Outcome, Write};
 use crate::error::Halt;
 use crate::{Error, Reason};
 
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// A caller's call is resent after this time, or after half of its remaining time if that is
 /// shorter. This matters only if a message is lost without a leader change.
 const RESEND_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
-/// The timeout and the resend interval of an attempt of the node's own calls.
+/// The per-attempt timeout and the resend interval for internal tasks.
 pub(super) const INTERNAL_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) const INTERNAL_RESEND_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -54,16 +54,16 @@ const WINDOW_FACTOR: u64 = 64;
 const VERSION_WAIT_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Task {
-    /// `None`: the node's own task, which is never given up.
+    /// The caller's request ID, or `None` for an internal task, which is retried forever.
     caller: Option<RequestId>,
     call: Call,
-    /// The calls that follow, last first.
-    rest: Vec<Call>,
+    /// The remaining calls, in reverse order.
+    remaining_calls: Vec<Call>,
     query: Option<Query>,
     deadline: Time,
-    /// `Replica::stalled` at the start. Its growth postpones the deadline.
+    /// The value of `Replica::stalled` when the task began. Any increase extends the deadline.
     stalled: Duration,
-    /// The end of its wait for a version.
+    /// When the task stops waiting for a version to be activated.
     version_due: Option<Time>,
     /// The numbers of its first and its latest attempt.
     attempts: Option<(u64, u64)>,
@@ -179,7 +179,7 @@ impl Server {
         &mut self,
         id: RequestId,
         call: Call,
-        rest: Vec<Call>,
+        remaining_calls: Vec<Call>,
         query: Option<Query>,
         cx: &mut Cx<'_>,
     ) {
@@ -189,8 +189,13 @@ impl Server {
             _ => INTERNAL_TIMEOUT,
         };
         let deadline = cx.now() + timeout;
-        let number =
-            self.insert(Task { caller: Some(id), rest, query, deadline, ..self.task(call, cx) });
+        let number = self.insert(Task {
+            caller: Some(id),
+            remaining_calls,
+            query,
+            deadline,
+            ..self.task(call, cx)
+        });
         self.attempt(number, cx);
     }
 
@@ -215,7 +220,7 @@ impl Server {
         Task {
             caller: None,
             call,
-            rest: Vec::new(),
+            remaining_calls: Vec::new(),
             query: None,
             deadline: Time::MAX,
             stalled: self.replica.stalled(cx),
@@ -264,7 +269,7 @@ impl Server {
     /// rejects it if that lasts. Returns whether it did either.
     fn hold_upgrade(&mut self, number: u64, cx: &mut Cx<'_>) -> bool {
         if self.replica.raft().leader().is_none() {
-            self.pause(number, cx.now() + PAUSE);
+            self.pause(number, cx.now() + RETRY_DELAY);
             return true;
         }
         let outdated = self.outdated_with_leader(cx.now());
@@ -274,7 +279,7 @@ impl Server {
 
         let due = *task.version_due.get_or_insert(cx.now() + version_wait(&self.settings.limits));
         if cx.now() < due {
-            self.pause(number, cx.now() + PAUSE);
+            self.pause(number, cx.now() + RETRY_DELAY);
         } else {
             self.give_up(number, Reason::Invalid(Rejection::HeldBack(outdated).to_string()), cx);
         }
@@ -312,7 +317,7 @@ impl Server {
             }
         }
         if !is_possible {
-            return self.pause(number, cx.now() + PAUSE);
+            return self.pause(number, cx.now() + RETRY_DELAY);
         }
 
         self.attempt_count += 1;
@@ -342,17 +347,18 @@ impl Server {
         };
 
         let result = match outcome {
-            None | Some(Outcome::Skipped) => return self.pause(number, cx.now() + PAUSE),
-            // Raft reports the end of the term. Another node may have won the election.
+            None | Some(Outcome::Skipped) => return self.pause(number, cx.now() + RETRY_DELAY),
+            // Raft only reports that the old term has ended. A node other than the target may have
+            // won the election.
             Some(Outcome::Done) if matches!(task.call, Call::Transfer(to) if self.replica.raft().leader() != Some(to)) =>
             {
-                return self.pause(number, cx.now() + PAUSE);
+                return self.pause(number, cx.now() + RETRY_DELAY);
             }
             // This node is behind, or the call was passed on to a leader of an earlier release.
             Some(Outcome::Done) if task.is_upgrade() && has_new_version => {
-                return self.pause(number, cx.now() + PAUSE);
+                return self.pause(number, cx.now() + RETRY_DELAY);
             }
-            Some(Outcome::Done) => match task.rest.pop() {
+            Some(Outcome::Done) => match task.remaining_calls.pop() {
                 Some(next) => {
                     // `Forget` is only a preparation, so its attempts do not count towards the
                     // change.
@@ -400,8 +406,9 @@ impl Server {
                 _ => Err(Error::NotExecuted(Reason::Invalid(why))),
             },
             Some(Outcome::Opened(session)) => {
-                // A new cluster reaches the newest entry version within moments. Keys that were
-                // logged before would be admitted by each replica's own count, in every replay.
+                // Delay writes with a key briefly, until a new cluster has activated the newest
+                // entry version. For keys logged before that, each replica would decide by its own
+                // count whether the table is full, in every replay.
                 if matches!(task.call, Call::Propose(Action::Open(Open { previous: 0, .. }))) {
                     self.keys_wait_until = cx.now() + version_wait(&self.settings.limits);
                 }

@@ -1,4 +1,4 @@
-//! The backup that the initial members of some runs restore.
+//! A backup fixture, for simulation runs that start with a restore.
 //!
 //! Its state is empty, because the clients' history starts from an empty state. The run then checks
 //! that a restore survives crashes, and that a cluster works when its log begins with a snapshot.

@@ -14,18 +14,19 @@ use crate::Error;
 use crate::codec::{self, COMMAND_DEPTH_MAX, STATE_DEPTH_MAX};
 use crate::server::{Event, Operation, Query, Request};
 
-/// How many of the latest replies the generator of commands sees.
+/// The number of recent replies passed to the command generator.
 const REPLIES_MAX: usize = 16;
 
-/// An operation of the counter. Both return the count.
+/// An operation on the command counter, which is the model for the linearizability check. Both
+/// variants return the count.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) enum Access {
     Read,
     Write,
 }
 
-/// A rule that the service violates, and how.
-pub(super) type Unusable = (&'static str, String);
+/// The name of a check that the service fails, and a description of the failure.
+pub(super) type ServiceDefect = (&'static str, String);
 
 pub(super) struct Clients<'a, S: Simulated> {
     generator: Generator<'a, S>,
@@ -38,7 +39,7 @@ pub(super) struct Clients<'a, S: Simulated> {
     command_variants: Variants,
     reply_variants: Variants,
     pub(super) report: Report,
-    pub(super) unusable: Option<Unusable>,
+    pub(super) defect: Option<ServiceDefect>,
 }
 
 impl<'a, S: Simulated> Clients<'a, S> {
@@ -61,11 +62,11 @@ impl<'a, S: Simulated> Clients<'a, S> {
             command_variants,
             reply_variants,
             report: Report { commands, replies, ..Report::default() },
-            unusable: None,
+            defect: None,
         }
     }
 
-    /// Forgets the replies. The simulator repeats a run that has failed.
+    /// Clears the recorded replies, because the simulator reruns a failed seed.
     pub(super) fn restart(&mut self) {
         self.open.clear();
         self.replies.clear();
@@ -79,7 +80,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
         if choices.choose(3) > 0 {
             match self.write(id, choices) {
                 Ok(operation) => return (Access::Write, Request { id, operation }),
-                Err(unusable) => self.unusable = Some(unusable),
+                Err(defect) => self.defect = Some(defect),
             }
         }
         (Access::Read, Request { id, operation: Operation::Read(self.read.clone()) })
@@ -119,7 +120,11 @@ impl<'a, S: Simulated> Clients<'a, S> {
     }
 
     /// Draws a write. If the previous build supports the command too, either build may encode it.
-    fn write(&mut self, id: RequestId, choices: &mut dyn Choose) -> Result<Operation, Unusable> {
+    fn write(
+        &mut self,
+        id: RequestId,
+        choices: &mut dyn Choose,
+    ) -> Result<Operation, ServiceDefect> {
         let key = id.0.to_be_bytes();
         let key = (self.has_retries || choices.choose(3) == 1).then_some(&key[..]);
         let command = (self.generator)(&mut Random(choices), &self.replies);
@@ -142,7 +147,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
     }
 }
 
-/// The query for the count of commands, at a node with any of these builds.
+/// Builds a query that returns the command count on a node running any of `builds`.
 pub(super) fn count_query<C>(builds: &[&Candidate<C>]) -> Query {
     let counts: Vec<_> = builds.iter().map(|build| build.count).collect();
     Query(Arc::new(move |machine| {

@@ -1,5 +1,5 @@
-//! The controls of the simulated operator: leadership transfers to a given node, manual version
-//! raises, permanent learners, and stale reads that wait for an entry.
+//! Administrative operations of the simulated operator: leadership transfers to a given node,
+//! manual version upgrades, permanent learners, and stale reads that wait for an entry.
 
 use std::sync::Arc;
 
@@ -60,7 +60,7 @@ impl Controls {
         Operation::RaiseVersion
     }
 
-    /// Checks an event of a node. `is_upgraded`: it runs the new build.
+    /// Checks an event from a node. `is_upgraded` is true if the node runs the new build.
     pub(super) fn check(
         &mut self,
         node: NodeId,
@@ -75,7 +75,8 @@ impl Controls {
                 return Err(Violation::new("stale read", detail));
             }
             Event::Status(status) => {
-                // An initial member without a log founds the cluster, which needs no request.
+                // An initial member without a log creates the cluster, and so activates its version
+                // without a request.
                 if is_upgraded && node != self.spare && status.commit + status.log_entries == 0 {
                     self.held_version = None;
                 }

@@ -6,25 +6,25 @@
 use std::collections::HashMap;
 use std::fmt::Debug;
 
-pub(super) fn describe(one: &impl Debug, other: &impl Debug) -> String {
-    let (one, other) = (leaves(&format!("{one:#?}")), leaves(&format!("{other:#?}")));
-    let (only_one, only_other) = (surplus(&one, &other), surplus(&other, &one));
-    if let Some((_, cause)) = one.iter().chain(&other).find(|it| it.0 == "cannot_be_decoded") {
+pub(super) fn describe(left: &impl Debug, right: &impl Debug) -> String {
+    let (left, right) = (leaves(&format!("{left:#?}")), leaves(&format!("{right:#?}")));
+    let (only_left, only_right) = (surplus(&left, &right), surplus(&right, &left));
+    if let Some((_, cause)) = left.iter().chain(&right).find(|it| it.0 == "cannot_be_decoded") {
         return format!("the state cannot be encoded and decoded: {cause}");
     }
 
-    let Some((path, _)) = only_one.first().or(only_other.first()) else {
-        return match one.iter().zip(&other).find(|(one, other)| one != other) {
+    let Some((path, _)) = only_left.first().or(only_right.first()) else {
+        return match left.iter().zip(&right).find(|(left, right)| left != right) {
             Some(((path, _), _)) => format!("first difference: the order of `{path}`"),
             None => "the difference does not show in `Debug`".to_owned(),
         };
     };
 
     let value = |leaves: &[&Leaf]| {
-        let leaf = leaves.iter().find(|(other, _)| other == path);
+        let leaf = leaves.iter().find(|(leaf_path, _)| leaf_path == path);
         leaf.map_or("nothing".to_owned(), |(_, value)| value.chars().take(200).collect())
     };
-    format!("first difference: `{path}` is {}, against {}", value(&only_one), value(&only_other))
+    format!("first difference: `{path}` is {}, against {}", value(&only_left), value(&only_right))
 }
 
 /// A path and a value.
@@ -49,13 +49,13 @@ fn leaves(text: &str) -> Vec<Leaf> {
     leaves
 }
 
-/// The multiset difference: the leaves of `one` that have no match in `other`.
-fn surplus<'a>(one: &'a [Leaf], other: &[Leaf]) -> Vec<&'a Leaf> {
+/// The multiset difference: the leaves of `left` that have no match in `right`.
+fn surplus<'a>(left: &'a [Leaf], right: &[Leaf]) -> Vec<&'a Leaf> {
     let mut unmatched: HashMap<&Leaf, usize> = HashMap::new();
-    other.iter().for_each(|leaf| *unmatched.entry(leaf).or_default() += 1);
+    right.iter().for_each(|leaf| *unmatched.entry(leaf).or_default() += 1);
     let mut take_match = |leaf: &Leaf| {
         let count = unmatched.get_mut(leaf).filter(|count| **count > 0);
         count.map(|count| *count -= 1).is_some()
     };
-    one.iter().filter(|leaf| !take_match(leaf)).collect()
+    left.iter().filter(|leaf| !take_match(leaf)).collect()
 }

@@ -1,4 +1,5 @@
-//! A state on disk in the simulation: the wrapper that connects a user's database to its `volume`.
+//! Simulation of an on-disk service: a wrapper that connects the user's database to its simulated
+//! data directory (`volume`).
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -18,10 +19,10 @@ use crate::{Commit, Context, DiskError, DiskService, MetadataRow, OnDisk};
 /// The text of an injected error.
 pub(super) const INJECTED: &str = "a simulated disk error";
 
-/// No key of the tables has this encoding.
+/// The metadata key of the command count. It cannot collide with an encoded table key.
 const COUNT_KEY: &[u8] = b"\xffcount";
 
-/// How many commits with commands pass between two checks of a view.
+/// The number of state-changing commits between two view isolation checks (see `late_view`).
 const LATE_VIEW_GAP: u32 = 4;
 
 /// A [`DiskService`] whose state [`simulate`](crate::simulate) can compare between nodes.
@@ -61,7 +62,7 @@ struct Wrapped<D: Inspect> {
     /// It is declared first, so that it is dropped before its database.
     late_view: Option<LateView<D>>,
     service: D,
-    /// `None` for a database that only this run's checks use.
+    /// The simulated data directory, or `None` for a scratch database that only the checks use.
     volume: Option<Arc<Volume>>,
     directory: PathBuf,
     count: u64,
@@ -77,7 +78,7 @@ impl<D: Inspect> Wrapped<D> {
         Ok(codec::encode(&(self.count, self.timers))?)
     }
 
-    /// Advances the check of a view, after a commit that has changed the state.
+    /// Advances the view isolation check, after a commit that changed the state.
     fn check_view(&mut self) -> Result<(), DiskError> {
         if let Some(view) = &mut self.late_view {
             if view.advance(&self.directory.with_extension("scratch"))? {

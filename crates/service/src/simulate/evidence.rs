@@ -1,4 +1,5 @@
-//! The evidence of a failed run: the final state of each node, and a timeline without repetitions.
+//! Diagnostics for a failed run: the final state of each node, and a timeline with repeated entries
+//! folded.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +9,14 @@ use transport::NodeId;
 
 use crate::server::Server;
 
-/// The entries that a run records. The load after the faults must not displace them.
+/// The maximum number of timeline entries recorded. It is large, so that the load phase does not
+/// evict the entries of the fault phase.
 pub(super) const RECORDED_MAX: usize = 100_000;
 
 /// The number of entries that remain after folding. The middle of a longer timeline is omitted.
 const SHOWN_MAX: usize = 2_000;
 
-/// How often similar entries are shown between two faults or actions of the operator.
+/// How many similar entries are shown between two faults or operator actions.
 const REPETITIONS_MAX: usize = 2;
 
 /// The final entries, which are never folded because they lead to the violation.
@@ -45,7 +47,7 @@ pub(super) fn describe(node: NodeId, server: Option<&Server>) -> String {
     parts.join(", ")
 }
 
-/// Replaces each run of entries that resemble earlier ones by their number.
+/// Replaces each sequence of entries that resemble earlier ones with a count.
 pub(super) fn fold(timeline: &Timeline) -> String {
     let mut entries: Vec<&TimelineEntry> = timeline.entries().collect();
     let gap = timeline.last.front().filter(|_| timeline.omitted > 0).map(|next| TimelineEntry {
@@ -82,7 +84,7 @@ pub(super) fn fold(timeline: &Timeline) -> String {
     folded.to_string()
 }
 
-/// A request or an event without its numbers, except those of its node and its payload.
+/// Normalizes a request or event line by removing all digits outside its node name and payload.
 fn client_pattern(text: &str) -> Option<String> {
     let (node, rest) = text.split_once(" is asked ").or_else(|| text.split_once(" tells its "))?;
     let (head, payload) = match rest.split_once('"') {

@@ -1,7 +1,8 @@
-//! The check that later commits do not change a view.
+//! View isolation check: later commits must not change an open database view.
 //!
-//! In production, commits pass between the opening of a view and its first part, and between its
-//! parts. So two views are opened together: one is read at once, and the other one slowly.
+//! In production, commits happen before and between the reads of a view's parts. The check
+//! therefore opens two views together, reads one immediately and the other across several commits,
+//! and compares them.
 
 use std::fs;
 use std::path::Path;
@@ -37,7 +38,8 @@ impl<D: Inspect> LateView<D> {
             return Ok(false);
         }
 
-        // The pace doubles, so that a view of many parts ends within the run.
+        // Double the number of parts read each time, so that a large view is finished within the
+        // run.
         for _ in 0..self.parts.len().max(1) {
             match self.view.next() {
                 Some(part) => self.parts.push(part?),
@@ -62,7 +64,7 @@ impl<D: Inspect> LateView<D> {
     }
 }
 
-/// The contents of an empty database that has loaded these parts.
+/// Loads `parts` into an empty database, and returns its contents.
 fn contents<D: Inspect>(parts: &[Vec<u8>], scratch: &Path) -> Result<D::Contents, DiskError> {
     super::empty_directory(scratch);
     fs::create_dir_all(scratch)?;

@@ -2,7 +2,7 @@
 //! `simulator-lifecycle`.
 //!
 //! Every fourth seed has such a run in addition to its main run. It uses the user's commands and
-//! database, but does not compare replicas: it tests founding, joining, dialling and readiness.
+//! database, but does not compare replicas: it tests bootstrap, joining, dialling and readiness.
 
 use std::cell::{Cell, OnceCell};
 use std::collections::BTreeMap;
@@ -32,14 +32,14 @@ use crate::machine::{Location, StateMachine};
 use crate::server::{Event, Limits, Operation, Query, Request, Server, Settings};
 use crate::{BackupError, Error, Failure};
 
-/// The streams of a seed for the plan and the commands, after that of the scenario.
+/// The random stream IDs for the plan and the commands. They follow the scenario's stream ID.
 const PLAN_STREAM: u64 = 101;
 const COMMAND_STREAM: u64 = 102;
 
 const CLUSTER: &str = "simulated";
 
 impl<S: Simulated> Simulation<S> {
-    /// Runs sequences of an operator's actions, to test this crate itself. Not a stable API.
+    /// Runs operator action sequences, to test this crate itself. Not a stable API.
     #[doc(hidden)]
     pub fn enumerate(
         selection: &str,
@@ -53,7 +53,7 @@ impl<S: Simulated> Simulation<S> {
     }
 }
 
-/// Runs the life cycle of a seed, if it has one.
+/// Runs the life cycle simulation for a seed, if that seed includes one.
 pub(super) fn run<S: Simulated>(
     seed: u64,
     generator: Generator<'_, S>,
@@ -72,7 +72,7 @@ fn run_seed(seed: u64, fixture: &Rc<Fixture>) -> Result<Report, Violation> {
     let (outcome, _) = simulation.run(seed).map_err(|error| inconclusive(error.to_string()))?;
 
     if let Some(violation) = outcome.violation {
-        // Some rules describe the hosts of their cluster themselves.
+        // Some violation messages already include the host states.
         let nodes = simulation.host_states();
         let is_new = |line: &&str| nodes.iter().all(|state| state != line.trim_start());
         let detail = violation.detail.lines().filter(is_new).collect::<Vec<_>>().join("\n");

@@ -27,7 +27,7 @@ const CLIENTS_MIN: u32 = 16;
 
 const SLOWDOWN: u32 = 4;
 
-/// Long enough for the leader to compact the entries that the node lacks.
+/// How long the late node stays down: long enough for the leader to compact the entries it lacks.
 const DOWNTIME: Duration = Duration::from_millis(900);
 
 const STALL_MAX: Duration = Duration::from_millis(1_200);
@@ -60,7 +60,8 @@ impl<'a> Load<'a> {
             cx.note(format!("{node} is much slower than the others"));
             self.slow = Some(node);
         } else {
-            // A later crash would leave many writes unknown, and their history too hard to check.
+            // Crash the node at the start. A later crash would leave many writes with unknown
+            // outcomes, which makes the history too expensive to check.
             cx.restart(node, DOWNTIME);
         }
     }
@@ -71,7 +72,8 @@ impl<'a> Load<'a> {
         let cost = match self.slow {
             Some(slow) if slow == node => cost * SLOWDOWN,
             _ if leads => cost,
-            // A leader that has to wait for its quorum would empty its backlog.
+            // The other followers are faster, because a leader that waits for its quorum would
+            // drain its backlog.
             _ => cost / SLOWDOWN,
         };
         cx.slow_step(node, cost);

@@ -7,8 +7,8 @@
 //! | repair | completes the membership changes and the upgrade | when they are in force |
 //! | probes | sends each member a read and a write | when all have succeeded |
 //!
-//! It also watches for nodes that halt. Two halts are legitimate: one after an injected disk error,
-//! and that of an old build which started too late to hold a new version back.
+//! The operator also watches for nodes that halt. A halt is legitimate after an injected disk
+//! error, or if an old build started too late to prevent the activation of a new version.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -37,7 +37,7 @@ const DOWNTIME: Duration = Duration::from_millis(20);
 /// One in this many crashes is followed by a rollback of the database.
 const CRASHES_PER_ROLLBACK: u64 = 6;
 
-/// Part of the error of a node whose database lacks entries that its log has compacted.
+/// A fragment of the startup error for a database that lacks entries which the log has compacted.
 const STATE_BEHIND_LOG: &str = "it was lost, rolled back or replaced";
 
 pub(super) type Cx<'a> = WorkloadContext<'a, Server>;
@@ -46,22 +46,22 @@ pub(super) struct Operator<'a> {
     scenario: Scenario<'a>,
     report: &'a RefCell<Report>,
     nodes: Vec<NodeState>,
-    /// The membership changes that remain, last first.
+    /// The remaining membership changes, in reverse order.
     changes: Vec<Operation>,
-    /// The request for the next change, and its node.
+    /// The in-flight membership change request, and the node that received it.
     open: Option<(RequestId, NodeId)>,
     removed: Option<NodeId>,
     request_count: u64,
     /// The newest version that any node has reported in force.
-    in_force: u32,
+    active_version: u32,
     entry_version: u32,
     /// The last entry at which a node has reported that the digests agree.
     compared: u64,
     load: Option<Load<'a>>,
     controls: Option<Controls>,
-    /// Only during the load after the faults.
+    /// The liveness check. Present only during the load phase.
     progress: Option<ProgressCheck<progress::Kind>>,
-    /// The query of the probes, which returns the `Timers`.
+    /// The query that read probes use. It returns the `Timers`.
     timers: Query,
     probes: Option<Probes>,
 }
@@ -87,7 +87,7 @@ impl<'a> Operator<'a> {
             open: None,
             removed: None,
             request_count: 0,
-            in_force: 1,
+            active_version: 1,
             entry_version: ENTRY_VERSION_FIRST,
             compared: 0,
             load: has_load.then(|| Load::new(&scenario)),
@@ -118,7 +118,7 @@ impl<'a> Operator<'a> {
 
     fn change_build(&mut self, previous: Build, cx: &mut Cx<'_>) {
         let node = self.any_node(cx);
-        let can_roll_back = self.in_force <= previous.version
+        let can_roll_back = self.active_version <= previous.version
             && self.entry_version <= previous.entry_versions.supported;
         if self.nodes[node.0 as usize].is_old {
             self.restart(node, false, cx);
@@ -127,7 +127,7 @@ impl<'a> Operator<'a> {
         }
     }
 
-    /// Disturbs the cluster, while there are faults.
+    /// Performs a random operator action during the fault phase.
     fn interfere(&mut self, cx: &mut Cx<'_>) {
         if cx.choose(4) == 1 {
             self.request(Operation::StepDown, cx);
@@ -201,7 +201,7 @@ impl<'a> Operator<'a> {
     fn has_finished_changes(&self) -> bool {
         let current = self.scenario.current;
         self.changes.is_empty()
-            && self.in_force == current.version
+            && self.active_version == current.version
             && self.entry_version == current.entry_versions.supported
     }
 
@@ -318,7 +318,7 @@ impl Workload<Server> for Operator<'_> {
                 self.report.borrow_mut().snapshots_loaded += loaded;
                 state.snapshots_loaded = status.snapshots_loaded;
                 state.was_ready |= status.is_ready;
-                self.in_force = self.in_force.max(status.version);
+                self.active_version = self.active_version.max(status.version);
                 self.entry_version = self.entry_version.max(status.entry_version);
                 self.check_verdict(node, &status, cx);
             }

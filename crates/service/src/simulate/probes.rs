@@ -87,8 +87,8 @@ impl Probes {
     }
 }
 
-/// A write that passes through the log, and is rejected when it is applied. So it is not part of
-/// the history.
+/// A write that passes through the log but is rejected when applied, so that it does not affect the
+/// checked history.
 pub(super) fn rejected_write() -> Operation {
     Operation::Write { command: Bytes::default(), required_version: u32::MAX, key: None }
 }

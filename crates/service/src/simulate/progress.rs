@@ -1,7 +1,7 @@
 //! Liveness under continuing load: sends the requests of `ProgressCheck` after the faults have
 //! ended.
 //!
-//! None of them reaches the user's service, so its commands cannot cause a false alarm.
+//! These requests never reach the user's service, so its commands cannot cause a false alarm.
 
 use std::sync::Arc;
 
@@ -63,8 +63,8 @@ pub(super) fn tick(
     Ok(())
 }
 
-/// The entries after which a snapshot is due: more for a large state. `None`: the state cannot be
-/// encoded, which the rule `snapshot` explains better.
+/// The snapshot interval in log entries, which grows with the state size. Returns `None` if the
+/// state cannot be encoded. The `snapshot` check reports that failure with a better message.
 pub(super) fn snapshot_interval(server: &Server) -> Option<u64> {
     let machine = server.machine();
     let entries = SNAPSHOT_ENTRIES.max(machine.keys_len().unwrap_or(0) as u64);

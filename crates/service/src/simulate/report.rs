@@ -25,7 +25,7 @@ pub struct Report {
     pub upgrades: u64,
     /// Restarts of an upgraded node with the old build.
     pub rollbacks: u64,
-    /// Commits and installations of a state on disk that were made to fail. Each is a crash.
+    /// Injected failures of database commits and snapshot installations. Each crashes the node.
     pub disk_errors: u64,
     /// Starts with a database that was deleted or replaced by an earlier one.
     pub databases_rolled_back: u64,
@@ -42,7 +42,7 @@ pub struct Report {
     /// The completed commands, by variant. A variant that never ran has the count zero.
     /// It is empty unless the command is an enum.
     pub commands: BTreeMap<String, u64>,
-    /// The same for their replies, under names such as `Ok(None)` or `Err(Expired)`.
+    /// The replies by variant, under names such as `Ok(None)` or `Err(Expired)`.
     pub replies: BTreeMap<String, u64>,
     pub(super) has_set_timer: bool,
     pub(super) faults: FaultCounts,

@@ -1,4 +1,4 @@
-//! The write-ahead log of `runtime` as the simulator's stored log.
+//! Adapts the `runtime` write-ahead log to the simulator's `StoredLog` trait.
 
 use runtime::simulated::SimulatedLog;
 use simulator::StoredLog;

@@ -15,8 +15,8 @@
 //! that apply entries in batches. One seed in seven begins from a backup. One ordinary run in seven
 //! also uses the operator's `controls`.
 //!
-//! A run with an upgrade begins at the newest entry version, as the guide demands; the others agree
-//! on it first.
+//! A run with an upgrade starts at the newest entry version, as the upgrade guide requires. In
+//! other runs, the nodes negotiate the entry version first.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,7 +33,7 @@ use crate::server::{Limits, Settings};
 
 pub(super) const SNAPSHOT_ENTRIES: u64 = 8;
 
-/// The operations of all clients in a second, unless the run has sustained load.
+/// The combined request rate of all clients, unless the run has sustained load.
 const OPERATIONS_PER_S: f64 = 50.0;
 
 /// The longest latency between distant nodes. Elections need several round trips within 150 ms.
@@ -44,7 +44,7 @@ const LATENCIES_PER_TIMEOUT: u32 = 6;
 
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(300);
 
-/// The simulator draws from the first streams of a seed.
+/// The random stream ID for the scenario. The simulator itself uses the lowest stream IDs.
 const STREAM: u64 = 100;
 
 /// The parameters that the user has set. The seed selects the others.
@@ -62,7 +62,7 @@ pub(super) struct Options {
 pub(super) enum Profile {
     /// A few clients on a fast network, with all faults.
     Ordinary,
-    /// The same on a network so slow that a request needs most of its timeout.
+    /// Like `Ordinary`, but the network is so slow that a request needs most of its timeout.
     Distant,
     /// Many clients that never pause, and commands that take time: see `load`.
     Load,
@@ -88,8 +88,8 @@ pub(super) struct Scenario<'a> {
     /// service has a simple timeline.
     faults: FaultSet,
     limits: Limits,
-    /// Whether the leader of a state on disk keeps entries for a silent peer as long as in
-    /// production. That outlasts the run, so few peers need a snapshot then.
+    /// Whether a leader with an on-disk state retains log entries for an unresponsive peer as long
+    /// as in production. That is longer than the run, so few peers need a snapshot if this is set.
     waits_for_silent_peers: bool,
     /// Whether the records also pass through the write-ahead log of `runtime`.
     pub(super) stores_log: bool,
@@ -220,11 +220,11 @@ impl<'a> Scenario<'a> {
             raft_core::Config::new(node, (0..self.spare.0).map(NodeId))
         };
         if self.profile == Profile::Load {
-            // An append must be small against the snapshot interval, as it is in production.
+            // An append must be small relative to the snapshot interval, as it is in production.
             raft = raft.and_then(|raft| raft.append_entries_max(SNAPSHOT_ENTRIES as usize));
         }
 
-        // Without kept entries, a follower that lags behind a snapshot receives it.
+        // Retain no entries after a snapshot, so that a lagging follower must receive the snapshot.
         let mut raft = raft.expect("the simulated configuration is valid").kept_bytes_max(0);
         if !self.waits_for_silent_peers {
             raft = raft.transfer_patience(Duration::ZERO);
@@ -254,8 +254,8 @@ pub(super) fn address(node: NodeId) -> String {
     format!("{node}:1")
 }
 
-/// Room for one to three keys. Consecutive seeds spread over that range, so that some limit falls
-/// between the sizes that two builds give to the same keys.
+/// A key table limit with room for one to three keys. Consecutive seeds cover that range, so that
+/// some limit falls between the sizes that two builds compute for the same keys.
 const fn key_bytes_max(seed: u64) -> u64 {
     130 + seed % 300 * 37 % 300
 }

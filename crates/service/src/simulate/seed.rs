@@ -1,4 +1,4 @@
-//! The run of one seed: its clients, its operator, and the comparison of its replicas.
+//! Runs the simulation for one seed: its clients, its operator, and the replica comparison.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use simulator::{Campaign, Environment, SimulationReport, SlowSteps, Specification};
 
-use super::clients::{Access, Clients, Unusable};
+use super::clients::{Access, Clients, ServiceDefect};
 use super::operator::Operator;
 use super::scenario::{Profile, Scenario};
 use super::view::{Candidate, View};
@@ -28,7 +28,7 @@ const STEP_LIMIT: Duration = Duration::from_millis(250);
 /// The result of one seed.
 pub(super) struct Run<S: Simulated> {
     pub(super) report: Report,
-    /// The first view after each entry.
+    /// The first replica state that was observed at each log index.
     pub(super) views: BTreeMap<u64, View<S>>,
 }
 
@@ -105,7 +105,7 @@ impl<S: Simulated> Simulation<S> {
 
         let (clients, comparison) = (clients.into_inner(), comparison.into_inner());
         let nodes = states.into_inner().into_values().collect();
-        if let Some((rule, detail)) = clients.unusable.or(comparison.unusable) {
+        if let Some((rule, detail)) = clients.defect.or(comparison.defect) {
             return Err(Violation { nodes, ..Violation::new(seed, rule, detail) });
         }
         let SimulationReport { failure, unknown, operations, faults, .. } =
@@ -142,7 +142,7 @@ fn campaign<'a>(scenario: &'a Scenario<'_>) -> Campaign<'a, Server> {
     if scenario.has_retries { campaign.retry_requests() } else { campaign }
 }
 
-/// The query for the `Timers` of any of these builds.
+/// Builds a query that returns the `Timers` on a node running any of `builds`.
 fn timers_query<C>(builds: &[&Candidate<C>]) -> Query {
     let readers: Vec<_> = builds.iter().map(|build| build.timers).collect();
     Query(Arc::new(move |machine| {
@@ -158,15 +158,15 @@ struct Comparison<'a, S: Simulated> {
     views: BTreeMap<u64, View<S>>,
     /// The entries after which a state on disk was transferred.
     transferred: BTreeSet<u64>,
-    /// The part of the state behind the first violation.
+    /// A description of the state difference that caused the first violation.
     difference: Option<String>,
-    unusable: Option<Unusable>,
+    defect: Option<ServiceDefect>,
 }
 
 impl<'a, S: Simulated> Comparison<'a, S> {
     fn new(scenario: Scenario<'a>, builds: &'a [&'a Candidate<S::Contents>]) -> Self {
         let (views, transferred) = (BTreeMap::new(), BTreeSet::new());
-        Self { scenario, builds, views, transferred, difference: None, unusable: None }
+        Self { scenario, builds, views, transferred, difference: None, defect: None }
     }
 
     fn replica(&mut self, server: &Server) -> View<S> {
@@ -185,7 +185,7 @@ impl<'a, S: Simulated> Comparison<'a, S> {
             self.difference.get_or_insert_with(|| difference::describe(first, &own));
         }
         if let Some(cause) = own.error() {
-            self.unusable.get_or_insert(("encoding", cause.to_owned()));
+            self.defect.get_or_insert(("encoding", cause.to_owned()));
         }
         own
     }

@@ -14,13 +14,13 @@ use crate::machine::TIMER_STUCK;
 
 const JUMPS_MAX: u32 = 16;
 
-/// A timer that is closer fires without a jump.
+/// A timer that is due sooner than this fires without a time jump.
 const DISTANCE_MIN: Duration = Duration::from_millis(500);
 
 /// A jump ends this long before the timer, so that a command can still come first.
-const LEAD: Duration = Duration::from_millis(1);
+const JUMP_MARGIN: Duration = Duration::from_millis(1);
 
-/// Time jumps after one in this many commands, and after one in this many timers.
+/// The average number of commands, and of fired timers, per time jump.
 const COMMANDS_PER_JUMP: u64 = 8;
 const TIMERS_PER_JUMP: u64 = 2;
 
@@ -71,7 +71,7 @@ impl Timers {
         };
         let distance = due.saturating_sub(self.shift(context).time);
         if distance >= DISTANCE_MIN && self.jumps < JUMPS_MAX {
-            self.offset += distance - LEAD;
+            self.offset += distance - JUMP_MARGIN;
             self.jumps += 1;
         }
     }

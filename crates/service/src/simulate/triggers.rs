@@ -6,10 +6,10 @@ use transport::environment::EffectOf;
 
 use crate::server::Server;
 
-/// A node after its previous step.
+/// The Raft state of a node, as observed after its previous step.
 #[derive(Clone, Copy)]
 struct Observation {
-    led: Option<Term>,
+    leader_term: Option<Term>,
     members_since: Index,
     last: Position,
 }
@@ -20,14 +20,14 @@ pub(super) fn detector()
     move |server, effects| {
         let raft = server.raft();
         let now = Observation {
-            led: (raft.leader() == Some(raft.config().id())).then(|| raft.term()),
+            leader_term: (raft.leader() == Some(raft.config().id())).then(|| raft.term()),
             members_since: raft.members_since(),
             last: raft.log().last(),
         };
         let before: Observation = seen.replace(now)?;
 
         let is_compacted = before.last.index < raft.log().base().index;
-        if now.led.is_some() && now.led != before.led {
+        if now.leader_term.is_some() && now.leader_term != before.leader_term {
             Some("wins an election")
         } else if effects.iter().any(hands_over) {
             Some("starts a transfer")

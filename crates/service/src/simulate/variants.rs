@@ -13,7 +13,7 @@ use serde::{Deserializer, Serialize, forward_to_deserialize_any};
 /// How many nested enums, options and booleans a name covers.
 const DEPTH_MAX: usize = 2;
 
-/// The bound on the names of a type that does not list its variants.
+/// The maximum number of distinct names counted for a type that does not list its variants.
 const TAGS_MAX: usize = 64;
 
 /// The variants of a type.
@@ -101,7 +101,8 @@ fn join(outer: &str, inner: Option<String>) -> String {
     inner.map_or_else(|| outer.to_owned(), |inner| format!("{outer}({inner})"))
 }
 
-/// A deserializer that follows a path into a type, and fails with what the type expects there.
+/// A deserializer that follows a path into a type, and returns the kind of value expected there as
+/// its error.
 struct Probe<'a>(&'a [usize]);
 
 #[derive(Debug, thiserror::Error)]
@@ -120,7 +121,7 @@ impl de::Error for Expected {
     }
 }
 
-type Probed<T> = Result<T, Expected>;
+type ProbeResult<T> = Result<T, Expected>;
 
 impl<'de> Deserializer<'de> for Probe<'_> {
     type Error = Expected;
@@ -130,34 +131,39 @@ impl<'de> Deserializer<'de> for Probe<'_> {
         _: &str,
         names: &'static [&'static str],
         visitor: V,
-    ) -> Probed<V::Value> {
+    ) -> ProbeResult<V::Value> {
         let (position, rest) = self.0.split_first().ok_or(Expected::Enum(names))?;
-        visitor.visit_enum(Chosen(names[*position], Probe(rest)))
+        visitor.visit_enum(SelectedVariant(names[*position], Probe(rest)))
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Probed<V::Value> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> ProbeResult<V::Value> {
         let (_, rest) = self.0.split_first().ok_or(Expected::Option)?;
         visitor.visit_some(Probe(rest))
     }
 
-    fn deserialize_bool<V: Visitor<'de>>(self, _: V) -> Probed<V::Value> {
+    fn deserialize_bool<V: Visitor<'de>>(self, _: V) -> ProbeResult<V::Value> {
         Err(Expected::Boolean)
     }
 
-    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Probed<V::Value> {
+    fn deserialize_any<V: Visitor<'de>>(self, _: V) -> ProbeResult<V::Value> {
         Err(Expected::Anything)
     }
 
     // The first field of a map or a struct is data, not a tag.
-    fn deserialize_map<V: Visitor<'de>>(self, _: V) -> Probed<V::Value> {
+    fn deserialize_map<V: Visitor<'de>>(self, _: V) -> ProbeResult<V::Value> {
         Err(Expected::Other)
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, _: &[&str], _: V) -> Probed<V::Value> {
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        _: &[&str],
+        _: V,
+    ) -> ProbeResult<V::Value> {
         Err(Expected::Other)
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, _: V) -> Probed<V::Value> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &str, _: V) -> ProbeResult<V::Value> {
         Err(Expected::Other)
     }
 
@@ -172,13 +178,13 @@ impl<'de> Deserializer<'de> for Probe<'_> {
 }
 
 /// The variant that a path selects, and the probe of its content.
-struct Chosen<'a>(&'static str, Probe<'a>);
+struct SelectedVariant<'a>(&'static str, Probe<'a>);
 
-impl<'de, 'a> EnumAccess<'de> for Chosen<'a> {
+impl<'de, 'a> EnumAccess<'de> for SelectedVariant<'a> {
     type Error = Expected;
     type Variant = Probe<'a>;
 
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Probed<(V::Value, Probe<'a>)> {
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> ProbeResult<(V::Value, Probe<'a>)> {
         Ok((seed.deserialize(StrDeserializer::new(self.0))?, self.1))
     }
 }
@@ -186,19 +192,19 @@ impl<'de, 'a> EnumAccess<'de> for Chosen<'a> {
 impl<'de> VariantAccess<'de> for Probe<'_> {
     type Error = Expected;
 
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Probed<T::Value> {
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> ProbeResult<T::Value> {
         seed.deserialize(self)
     }
 
-    fn unit_variant(self) -> Probed<()> {
+    fn unit_variant(self) -> ProbeResult<()> {
         Err(Expected::Other)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Probed<V::Value> {
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> ProbeResult<V::Value> {
         Err(Expected::Other)
     }
 
-    fn struct_variant<V: Visitor<'de>>(self, _: &[&str], _: V) -> Probed<V::Value> {
+    fn struct_variant<V: Visitor<'de>>(self, _: &[&str], _: V) -> ProbeResult<V::Value> {
         Err(Expected::Other)
     }
 }

@@ -54,14 +54,15 @@ impl<S: Service> Service for Counted<S> {
     }
 }
 
-/// A build in a simulation that compares values of `S`. Its functions return `None` for the state
-/// of another build. It is public only for the hidden method of [`Simulated`].
+/// A build under test, whose states are compared as values of `S`. Its functions return `None` for
+/// the state of another build. It is public only for the hidden method of [`Simulated`].
 #[derive(Debug)]
 pub struct Candidate<S> {
     pub(super) build: Build,
     pub(super) count: fn(&dyn Any) -> Option<u64>,
     pub(super) timers: fn(&dyn Any) -> Option<Timers>,
-    /// Turns an encoded command into the nearest write of this build, if it has one.
+    /// Re-encodes a command as a write of this build. Returns `None` if the build has no such
+    /// command.
     pub(super) rewrite: Rewrite,
     pub(super) state: fn(&dyn Any) -> Option<Converted<S>>,
 }
@@ -80,7 +81,7 @@ impl<S: Service + Clone> Candidate<S> {
         }
     }
 
-    /// The state of an earlier build is viewed as `S` would load it.
+    /// The candidate for an earlier build. Its state is converted by decoding it as `S`.
     pub(super) fn previous<Old: Service>() -> Self {
         Self {
             build: Build::of::<Counted<Old>>(),
@@ -117,10 +118,10 @@ fn timers<S: Service>(state: &dyn Any) -> Option<Timers> {
 pub(super) struct View<S: Simulated> {
     /// The last entry that the observed machine has applied.
     index: u64,
-    viewed: Option<Viewed<S>>,
+    viewed: Option<ViewResult<S>>,
 }
 
-type Viewed<S> = Result<Parts<<S as Simulated>::Contents, <S as Replicated>::Reply>, String>;
+type ViewResult<S> = Result<Parts<<S as Simulated>::Contents, <S as Replicated>::Reply>, String>;
 
 #[derive(PartialEq)]
 struct Parts<S, R> {
@@ -148,7 +149,7 @@ impl<S: Simulated> View<S> {
         Self { index: machine.applied_index(), viewed }
     }
 
-    fn parts(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> Viewed<S> {
+    fn parts(machine: &StateMachine, builds: &[&Candidate<S::Contents>]) -> ViewResult<S> {
         let counted = builds.iter().find_map(|build| (build.state)(machine.state()));
         let counted = counted.unwrap_or_else(|| Err("the state of an unknown build".to_owned()));
         let tables = machine.tables();
@@ -196,7 +197,8 @@ impl<S: Simulated> View<S> {
         Self { index: machine.applied_index(), viewed: Some(viewed) }
     }
 
-    /// The same for a state on disk. The new database is in `directory`, which must be empty.
+    /// Like `restored`, for an on-disk state. The new database is created in `directory`, which
+    /// must be empty.
     pub(super) fn transferred(
         machine: &StateMachine,
         directory: &Path,
@@ -218,8 +220,9 @@ impl<S: Simulated> PartialEq for View<S> {
     fn eq(&self, other: &Self) -> bool {
         match self.viewed.as_ref().zip(other.viewed.as_ref()) {
             None => true,
-            // One step may apply an entry and then install a later snapshot. The simulator files
-            // its view under that entry.
+            // One step may apply an entry and then install a later snapshot. The simulator records
+            // the resulting view under the earlier entry, so views with different indexes are not
+            // compared.
             Some((Ok(one), Ok(two))) => self.index != other.index || one == two,
             Some(_) => false,
         }

@@ -11,8 +11,8 @@
 //! | fault | the node |
 //! |---|---|
 //! | a commit fails | halts, and is restarted |
-//! | a crash between two file operations of a commit, an installation or a start | the same |
-//! | the database is deleted or rolled back, and the log stays | catches up, or rejects it at the start and gets the right one back |
+//! | a crash between two file operations of a commit, an installation or a start | halts, and is restarted |
+//! | the database is deleted or rolled back, and the log stays | catches up, or rejects the database at startup, after which the original is put back |
 //!
 //! Installations are too rare for random crashes to hit each of their steps. So every rename and
 //! deletion is followed by a crash check: copies of the disk lose power, and each must recover a
@@ -36,10 +36,11 @@ use crate::machine::{FileSystem, Location};
 const STATE: &str = "state";
 const IMAGE: &str = "image";
 
-/// An image is written atomically, so this has no effect.
+/// The sector size is irrelevant, because an image is written atomically.
 const SECTOR_BYTES: usize = 512;
 
-/// About the number of file operations of an installation, and of a start that completes one.
+/// The approximate number of file operations in a snapshot installation, and in a startup that
+/// completes an interrupted installation.
 const INSTALLATION_OPERATIONS: u64 = 14;
 const START_OPERATIONS: u64 = 6;
 
@@ -78,7 +79,7 @@ struct State {
 
 /// A real file or directory.
 #[derive(Deserialize, Serialize)]
-enum Packed {
+enum FileTree {
     File(Bytes),
     Directory(Vec<(PathBuf, Self)>),
 }
@@ -108,7 +109,7 @@ impl Volume {
         let packed = match self.disk().read(&self.image_path(directory)) {
             Ok(image) if !image.is_empty() => Bincode.decode(&image).map_err(io::Error::other)?,
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => Packed::Directory(Vec::new()),
+            _ => FileTree::Directory(Vec::new()),
         };
         empty_directory(directory);
         packed.write(directory)
@@ -117,7 +118,7 @@ impl Volume {
     /// Stores the real files of an open database as its image.
     pub(super) fn pack(&self, directory: &Path, is_durable: bool) -> io::Result<()> {
         let mut image = Vec::new();
-        let packed = Packed::read(directory)?;
+        let packed = FileTree::read(directory)?;
         Bincode.encode(&packed, &mut image, usize::MAX).map_err(io::Error::other)?;
 
         let mut state = self.state();
@@ -197,7 +198,7 @@ impl Volume {
         Ok(())
     }
 
-    /// Returns `false` if the database was not rolled back.
+    /// Restores the disk from before the rollback. Returns `false` if there was no rollback.
     pub(super) fn undo_rollback(&self) -> bool {
         let mut state = self.state();
         state.original.take().map(|original| state.disk = original).is_some()
@@ -297,7 +298,7 @@ impl State {
     }
 }
 
-impl Packed {
+impl FileTree {
     fn read(path: &Path) -> io::Result<Self> {
         if !path.is_dir() {
             return Ok(Self::File(fs::read(path)?.into()));

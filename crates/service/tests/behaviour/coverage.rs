@@ -67,7 +67,7 @@ fn reaches_distant_timer_and_lists_unused_variants() {
 fn timer_that_never_fires_is_inconclusive() {
     let violation = simulate::<Leases>(1, |_| Command::Take(Duration::MAX)).unwrap_err();
     assert_eq!(violation.rule, "inconclusive");
-    assert!(violation.detail.contains("`on_timer` has run in no seed"), "{violation}");
+    assert!(violation.detail.contains("`on_timer` never ran in any seed"), "{violation}");
 }
 
 #[test]

@@ -34,7 +34,7 @@ struct Head {
     time: Time,
     version: u32,
     addresses: BTreeMap<NodeId, String>,
-    /// The ID, the version and `ended_below`.
+    /// Each node's session ID, supported version and `ended_below`.
     sessions: BTreeMap<NodeId, (u64, u32, u64)>,
     #[serde(default, skip_serializing_if = "super::is_zero")]
     reserved: u32,
@@ -70,7 +70,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
 }
 
 impl Tables {
-    /// Reads the rows of a database. `None`: it has none.
+    /// Rebuilds the tables from a database's metadata rows. Returns `None` if there are no rows.
     pub(crate) fn from_rows(rows: Vec<MetadataRow>) -> Result<Option<(Self, Position)>, String> {
         if rows.is_empty() {
             return Ok(None);
@@ -134,7 +134,7 @@ impl Tables {
         }
     }
 
-    /// The commit with the changes since the last one.
+    /// Builds a commit with the rows that have changed since the last one.
     pub(crate) fn commit(
         &mut self,
         position: Position,
