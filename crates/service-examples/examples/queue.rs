@@ -1,4 +1,4 @@
-//! One node of a job queue in memory that measures its own pauses, for `cargo xtask bench state`.
+//! One node of an in-memory job queue that measures its own pauses, for `cargo xtask bench state`.
 //!
 //! It prints one line of output for each line of input. Pauses are measured in CPU time, as Linux
 //! reports it.
@@ -27,7 +27,8 @@ impl Service for Queue {
     }
 }
 
-/// The most CPU time that the node's thread has spent between two queries, and the entry after it.
+/// The longest pause: the most CPU time that the node's thread has spent between two queries, and
+/// the log index observed afterwards.
 #[derive(Clone, Copy, Default)]
 struct Pause {
     cpu_ns: u64,
@@ -42,7 +43,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     let id: u32 = id.parse()?;
     let address = addresses.get((id as usize).wrapping_sub(1)).ok_or(USAGE)?;
-    // A comparison would pause the node too.
+    // Disable replica comparisons, because they would pause the node too.
     let config = Config::new("queue", id, address, directory)
         .initial_members((1..).zip(addresses))
         .comparison_interval(Duration::ZERO);

@@ -10,7 +10,7 @@ pub(crate) struct Ledger {
     pub(crate) balances: BTreeMap<String, u64>,
 }
 
-/// Without `from`, it is a deposit.
+/// A transfer between two accounts, or a deposit if `from` is `None`.
 #[derive(Deserialize, Serialize)]
 pub(crate) struct Transfer {
     from: Option<String>,

@@ -1,13 +1,13 @@
 //! A ledger with an HTTP API, as three processes: `cargo run -p service-examples --example ledger`.
 //!
 //! `curl -X PUT localhost:21411/transfers/key-1 --json '{"to": "ann", "amount": 100}'`
-//! deposits once for each key, and `curl localhost:21412/balances` reads at another node.
-//! `curl localhost:21413/backup -o ledger.backup` takes a backup, and the program restores the one
-//! that is its argument. `/metrics` is for Prometheus.
+//! deposits once per idempotency key, and `curl localhost:21412/balances` reads from another node.
+//! `curl localhost:21413/backup -o ledger.backup` takes a backup. To restore it, pass the file as
+//! the program's argument. `/metrics` serves Prometheus metrics.
 //!
 //! `ledger ID DIRECTORY` runs one node that keeps its data. After the first start, and after a
-//! restore, state the cluster ID: set `LEDGER_CLUSTER_ID` to the output of
-//! `curl localhost:21411/cluster-id` for every node. None of them then founds an empty cluster
+//! restore, pin the cluster ID: set `LEDGER_CLUSTER_ID` to the output of
+//! `curl localhost:21411/cluster-id` for every node. None of them then creates an empty cluster
 //! after losing its disk.
 
 mod ledger;

@@ -16,7 +16,7 @@ const APPLIED: TableDefinition<'_, (), u64> = TableDefinition::new("applied");
 const CACHE_BYTES: usize = 32 << 20;
 const PART_BYTES: usize = 128 << 10;
 
-/// The most data that `digest` reads, while the node waits.
+/// The maximum amount of data that `digest` reads. The node is blocked meanwhile.
 const DIGEST_BYTES_MAX: u64 = 32 << 20;
 
 #[derive(Deserialize, Serialize)]
@@ -128,8 +128,8 @@ impl DiskService for Store {
         Ok(())
     }
 
-    /// A store above [`DIGEST_BYTES_MAX`] is not compared. To support one, keep this sum in a
-    /// table, and update it with each row.
+    /// Sums the row hashes. A store larger than [`DIGEST_BYTES_MAX`] is not compared. To support
+    /// larger stores, keep the sum in a table, and update it whenever a row changes.
     fn digest(&mut self) -> Result<Option<u64>, DiskError> {
         // A read transaction would miss the commands since the last commit.
         let table = self.transaction()?.open_table(DATA)?;
