@@ -1,7 +1,7 @@
 //! A [`Cluster`] with delayed, lost and duplicated messages, and slow disks.
 //!
-//! Time jumps from event to event. An event is the arrival of a message, the end of an fsync, or a
-//! timer; those of the same instant happen in that order.
+//! Time jumps from event to event. An event is a message arrival, an fsync completion or a timer.
+//! Simultaneous events are executed in that order.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
@@ -24,11 +24,11 @@ pub struct Network<P: Recover, M> {
     messages_sent: u64,
     /// When the fsyncs in progress end.
     syncs: BTreeMap<NodeId, Time>,
-    /// The source of all faults.
+    /// The random number generator that drives all faults.
     pub random: Seeded,
     /// Nodes that take no step. Messages to them are queued.
     pub paused: BTreeSet<NodeId>,
-    /// The longest delay of a message.
+    /// The maximum message delay.
     pub delay_max_ns: u64,
     /// The probability that a message is lost.
     pub loss_per_mille: u64,
@@ -74,7 +74,7 @@ impl<P: Recover<Message: Clone, Record: Clone>, M: Monitor<P>> Network<P, M> {
         self.schedule_syncs();
     }
 
-    /// True with this probability.
+    /// Returns `true` with probability `per_mille / 1000`.
     pub fn happens(&mut self, per_mille: u64) -> bool {
         self.random.choose(1_000) < per_mille
     }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 /// mutation testing requires a test to fail within that time.
 pub const PATIENCE: Duration = Duration::from_secs(45);
 
-/// Enough for dozens of concurrent clusters.
+/// The open file limit to request: enough for dozens of concurrent clusters.
 const OPEN_FILES: u64 = 8_192;
 
 /// Raises the soft limit on open files. `cargo test` runs many tests in one process, and the
@@ -29,9 +29,9 @@ pub fn listen() -> TcpListener {
 
 /// Polls until a condition holds.
 #[track_caller]
-pub fn wait(what: &str, mut holds: impl FnMut() -> bool) {
+pub fn wait(what: &str, mut condition: impl FnMut() -> bool) {
     let begin = Instant::now();
-    while !holds() {
+    while !condition() {
         assert!(begin.elapsed() < PATIENCE, "timed out: {what}");
         std::thread::sleep(Duration::from_millis(2));
     }
