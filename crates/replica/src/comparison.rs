@@ -78,9 +78,9 @@ pub struct Scanned<D> {
 }
 
 impl<D> Scanned<D> {
-    /// Creates a result. Without a `digest`, this node does not take part in the comparison. `cooldown`
-    /// is the cooldown before it requests the next periodic comparison, and should grow with the
-    /// cost of the scan.
+    /// Creates a result. Without a `digest`, this node does not take part in the comparison.
+    /// `cooldown` is the cooldown before it requests the next periodic comparison, and should grow
+    /// with the cost of the scan.
     pub const fn new(digest: Option<D>, cooldown: Duration) -> Self {
         Self { digest, cooldown }
     }

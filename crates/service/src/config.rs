@@ -91,8 +91,8 @@ impl Config {
         }
     }
 
-    /// Configures a node without an ID. With an empty data directory it creates the cluster with the
-    /// initial members, joins it, or replaces a lost node at its address: see the
+    /// Configures a node without an ID. With an empty data directory it creates the cluster with
+    /// the initial members, joins it, or replaces a lost node at its address: see the
     /// [guide](crate::docs::operations). Give every node the same list, in the same order.
     ///
     /// ```

@@ -26,9 +26,9 @@ pub type DiskError = Box<dyn std::error::Error + Send + Sync>;
 ///
 /// # Errors
 ///
-/// An error from any method stops this node with [`Failure::Database`](crate::Failure::Database), and
-/// the other nodes continue. So return only errors of this node's disk. An invalid command would
-/// stop every node: reject it in the reply.
+/// An error from any method stops this node with [`Failure::Database`](crate::Failure::Database),
+/// and the other nodes continue. So return only errors of this node's disk. An invalid command
+/// would stop every node: reject it in the reply.
 pub trait DiskService: Sized + Send + 'static {
     /// See [`Service::VERSION`](crate::Service::VERSION).
     const VERSION: u32 = 1;

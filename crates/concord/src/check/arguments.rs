@@ -163,8 +163,8 @@ pub(crate) struct Check {
     /// Allow negative balances in a bank.
     #[arg(long)]
     overdraft: bool,
-    /// Where an event's key is stored: in the field `key`, or in a value of the form [key value], as in
-    /// Jepsen's independent workloads.
+    /// Where an event's key is stored: in the field `key`, or in a value of the form [key value],
+    /// as in Jepsen's independent workloads.
     #[arg(long, value_name = "PLACE", value_enum, default_value_t = Keys::Auto)]
     keys: Keys,
     /// How to order events: by line, unless timestamps decrease, while whole operations are always

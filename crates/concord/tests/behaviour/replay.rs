@@ -12,7 +12,7 @@ fn invalid_file_is_rejected_with_location() {
         ("empty.json", "", "line 1"),
         ("noise.json", "{\"format\": 1,", "line 1"),
         ("other.json", "{\"answer\": 42}", "format"),
-        ("older.json", "{\"format\": 1, \"planned\": 3}", "is of format 1"),
+        ("older.json", "{\"format\": 1, \"planned\": 3}", "has format 1"),
     ] {
         std::fs::write(dir.join(file), text).expect("a test file");
         let output = concord(&dir, &["replay", file]);

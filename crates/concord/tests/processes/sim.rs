@@ -48,7 +48,7 @@ fn unsupported_faults_are_excluded_and_reported() {
     assert!(output.out.contains("tested nothing"), "{}", output.out);
     let alone = concord(&dir, &["sim", "--protocol", "snapshot", "--faults", "torn"]);
     assert_eq!(alone.code, 2, "{alone:?}");
-    assert!(alone.err.contains("torn is not for snapshot"), "{alone:?}");
+    assert!(alone.err.contains("torn does not apply to snapshot"), "{alone:?}");
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn lost_disk_campaign_covers_rejected_rejoin() {
 
     let output = run("raft");
     assert_eq!(output.code, 2, "{output:?}");
-    assert!(output.err.contains("lost-disk is not for raft"), "{output:?}");
+    assert!(output.err.contains("lost-disk does not apply to raft"), "{output:?}");
 }
 
 #[test]

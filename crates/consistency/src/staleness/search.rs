@@ -1,8 +1,8 @@
 //! Backtracking search for a k-atomic order of one *piece*, an independent part of a key's history
 //! (see [`super::zones`]). Each *member* of a piece is a write with the reads of its value.
 //!
-//! Members are numbered in the order of their first returns, so a member with an urgent constraint is
-//! always among the first unplaced ones. A placed member with `within` = p requires the first p
+//! Members are numbered in the order of their first returns, so a member with an urgent constraint
+//! is always among the first unplaced ones. A placed member with `within` = p requires the first p
 //! members to be placed within the next d slots. A state consists of the placed members and the
 //! open requirements. Equal states have equal continuations, so each is tried once.
 //!

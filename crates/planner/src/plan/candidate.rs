@@ -214,8 +214,8 @@ impl Candidate {
     }
 }
 
-/// Whether every quorum of `quorums` contains a quorum of `other`, which holds if and only if `quorums`
-/// intersects the dual of `other`.
+/// Whether every quorum of `quorums` contains a quorum of `other`, which holds if and only if
+/// `quorums` intersects the dual of `other`.
 fn is_within(quorums: &Expression<NodeId>, other: &Expression<NodeId>) -> bool {
     quorums == other || QuorumSystem::new(quorums.clone(), other.dual()).is_ok()
 }

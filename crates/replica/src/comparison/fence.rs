@@ -6,7 +6,8 @@
 //! | votes for it, and `TimeoutNow` | dropped, so it wins no election | accepted |
 //! | its snapshots | withheld, because they would spread its state. Its log is still served | withheld, but released to voters if no other node has been able to lead for [`WITHHOLDING_MAX`] |
 //!
-//! If all voters have diverged, one of them may lead: only a new comparison can clear their verdicts.
+//! If all voters have diverged, one of them may lead: only a new comparison can clear their
+//! verdicts.
 //!
 //! To Raft, the fence looks like message loss, so it cannot affect Raft's safety.
 

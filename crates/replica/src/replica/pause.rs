@@ -11,8 +11,8 @@
 //! | a reply, at a follower that is in a long step | a series of its keepalives | stays within [`COUNTED_WAIT_MAX`] of that command |
 //!
 //! The second row also covers the followers, which apply a slow command after their leader, and a
-//! backlog of many short commands. [`COUNTED_WAIT_MAX`] keeps log time from stopping under sustained
-//! load: it advances by that much for each pass through the backlog.
+//! backlog of many short commands. [`COUNTED_WAIT_MAX`] keeps log time from stopping under
+//! sustained load: it advances by that much for each pass through the backlog.
 //!
 //! # Invariants
 //!

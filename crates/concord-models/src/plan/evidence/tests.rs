@@ -144,7 +144,7 @@ fn star_partition_allows_response_from_deposed_leader() {
         row.availability = Availability::None;
         let disputed = attested(&evidence, &star, &row);
         assert!(!disputed.is_agreed);
-        let prefix = "the key-value store on Raft does otherwise, only {a";
+        let prefix = "the key-value store on Raft disagrees with the model, only {a";
         assert!(disputed.witness.starts_with(prefix), "{disputed:?}");
     }
 }
