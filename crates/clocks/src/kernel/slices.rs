@@ -36,6 +36,8 @@ pub(super) fn meet(target: Target, own: &mut [u64], other: &[u64]) -> bool {
 pub(super) fn join_into(target: Target, out: &mut [u64], left: &[u64], right: &[u64]) {
     let (out, left) = loops::shared(out, left);
     let (out, right) = loops::shared(out, right);
+    let left = left.get(..out.len()).unwrap_or_default();
+
     let (out, out_rest) = out.as_chunks_mut();
     let (left, left_rest) = left.as_chunks();
     let (right, right_rest) = right.as_chunks();

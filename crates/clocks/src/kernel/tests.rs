@@ -340,3 +340,17 @@ fn join_bounded_and_join_line_match_reference() {
         }
     }
 }
+
+#[test]
+fn join_into_stops_at_shortest_slice() {
+    for kernel in Kernel::available() {
+        for lengths in [[10, 20, 20], [20, 10, 20], [20, 20, 10]] {
+            let mut out = alloc::vec![0; lengths[0]];
+            let left: Vec<u64> = (1..).take(lengths[1]).collect();
+            kernel.join_into(&mut out, &left, &alloc::vec![5; lengths[2]]);
+
+            assert_eq!(out[..10], [5, 5, 5, 5, 5, 6, 7, 8, 9, 10], "{lengths:?}");
+            assert!(out[10..].iter().all(|entry| *entry == 0), "{lengths:?}");
+        }
+    }
+}
