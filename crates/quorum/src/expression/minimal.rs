@@ -81,9 +81,11 @@ impl Formula {
                 let mut ways = vec![0_u128; needed + 1];
                 *ways.first_mut()? = 1;
 
-                for part in parts {
+                for (position, part) in parts.iter().enumerate() {
                     let part = (*part)?;
-                    for taken in (1..=needed).rev() {
+                    // Smaller picks cannot reach the threshold, and their counts could overflow.
+                    let fewest = needed.saturating_sub(parts.len() - position - 1);
+                    for taken in (fewest.max(1)..=needed).rev() {
                         let before = *ways.get(taken - 1)?;
                         let more = before.checked_mul(part)?;
                         let ways = ways.get_mut(taken)?;

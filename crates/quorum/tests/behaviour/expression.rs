@@ -259,3 +259,11 @@ fn cheapest_price_is_monotonic_in_failures() {
         assert_eq!(expression.surviving(usize::MAX), Ok(None));
     });
 }
+
+#[test]
+fn high_threshold_count_does_not_overflow() {
+    for (needed, count) in [(200, 1), (199, 200)] {
+        let expression = Expression::choose(needed, (0..200).map(Expression::node)).unwrap();
+        assert_eq!(expression.minimal_quorums_count(), Ok(count));
+    }
+}
