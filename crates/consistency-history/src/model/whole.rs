@@ -127,12 +127,20 @@ fn hash(value: &impl Hash) -> u64 {
 impl<M: Notation<Key: Hash>> Notation for Whole<M> {
     const NAME: &'static str = M::NAME;
 
+    fn name(&self) -> &'static str {
+        self.parts.name()
+    }
+
     fn read_call(&self, invoke: &Event) -> Result<M::Input, &'static str> {
         self.parts.read_call(invoke)
     }
 
     fn read_ok(&self, input: &M::Input, ok: &Event) -> Result<M::Output, &'static str> {
         self.parts.read_ok(input, ok)
+    }
+
+    fn can_refuse(&self, input: &M::Input) -> bool {
+        self.parts.can_refuse(input)
     }
 
     fn read_fail(&self, input: &M::Input, fail: &Event) -> Option<M::Output> {
@@ -145,5 +153,9 @@ impl<M: Notation<Key: Hash>> Notation for Whole<M> {
 
     fn write_output(&self, input: &M::Input, output: &M::Output) -> (EventKind, Value) {
         self.parts.write_output(input, output)
+    }
+
+    fn write_error(&self, input: &M::Input, output: &M::Output) -> Option<Value> {
+        self.parts.write_error(input, output)
     }
 }

@@ -5,7 +5,7 @@ use consistency::history::{EventKind, OperationId};
 use consistency::model::{Object, Set};
 use consistency::properties::{Workload, visibility_with_final_reads};
 use consistency::verdict::{Consistency, Judgement};
-use consistency::{Format, History, Limits, Value, parse};
+use consistency::{KeyValue, KvInput, KvOutput, Notation, Whole, Format, History, Limits, Value, parse};
 
 /// A call and its `ok`, each with these further fields.
 fn operation(process: u8, function: &str, call: &str, ok: &str) -> String {
@@ -134,4 +134,16 @@ fn slow_check_does_not_starve_others() {
         assert_eq!(map.strongest(), [Consistency::Sequential], "{endless}: {map}");
         assert!(map.staleness.as_ref().is_some_and(Judgement::holds), "{endless}: {map}");
     }
+}
+
+#[test]
+fn whole_model_keeps_notation_of_its_parts() {
+    let parts = KeyValue::new(Value::Nil);
+    let whole = Whole::new(parts.clone());
+
+    let rejected = history(&[operation(0, "cas", ", :key 1, :value [1 2]", ", :key 1, :value false")]);
+    let expected = rejected.operations(&parts).unwrap().len();
+    assert_eq!(rejected.operations(&whole).unwrap().len(), expected);
+
+    assert!(whole.write_error(&KvInput::cas(1, 1, 2), &KvOutput::Mismatch).is_some());
 }
