@@ -215,10 +215,7 @@ fn unsynced_dot_is_never_exposed() {
 
     cluster.run_for(Duration::from_secs(1));
     assert!(!cluster.responses().contains_key(&read), "a read must not return unsynced state");
-    assert_eq!(
-        (cluster.monitor.versions_sent, cluster.monitor.compares_sent),
-        (0, cluster.monitor.compares_sent)
-    );
+    assert_eq!(cluster.monitor.versions_sent, 0);
     assert!(cluster.responses().is_empty());
 
     // Crash so that the record is lost.
