@@ -263,7 +263,7 @@ fn client_above_limit_receives_error() {
     }
     node.assert_replies(b"", "-ERR max number of clients reached\r\n");
     drop(clients);
-    eventually("a free slot", || node.connect().write_all(b"PING\r\n").is_ok());
+    eventually("a free slot", || responds_to_ping(node.connect()));
 }
 
 #[test]
@@ -273,13 +273,13 @@ fn short_connections_do_not_leak_slots() {
         // Ignore errors: the server may already have rejected the connection.
         let _ = node.connect().write_all(b"\r\n");
     }
-    let responds = || {
-        let mut client = node.connect();
-        let mut reply = [0; 7];
-        let result = client.write_all(b"PING\r\n").and_then(|()| client.read_exact(&mut reply));
-        result.is_ok() && reply == *b"+PONG\r\n"
-    };
-    eventually("the slots to be freed", responds);
+    eventually("the slots to be freed", || responds_to_ping(node.connect()));
+}
+
+fn responds_to_ping(mut client: impl Read + Write) -> bool {
+    let mut reply = [0; 7];
+    let result = client.write_all(b"PING\r\n").and_then(|()| client.read_exact(&mut reply));
+    result.is_ok() && reply == *b"+PONG\r\n"
 }
 
 #[test]

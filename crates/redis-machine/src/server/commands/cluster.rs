@@ -170,7 +170,7 @@ mod tests {
     fn key_slots_match_redis() {
         assert_eq!(key_slot(b"123456789"), 0x31c3);
         assert_eq!(key_slot(b"{user1000}.following"), key_slot(b"{user1000}.followers"));
-        assert_eq!(key_slot(b"foo{}{bar}"), key_slot(b"foo{}{bar}"));
+        assert_eq!(key_slot(b"foo{}{bar}"), 8_363, "an empty tag hashes the whole key");
         assert_ne!(key_slot(b"foo{}{bar}"), key_slot(b"bar"));
     }
 }
