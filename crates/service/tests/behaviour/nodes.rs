@@ -470,3 +470,17 @@ fn handles_and_futures_can_move_between_threads() {
     drop((node, release));
     assert_eq!(was_dropped.recv_timeout(PATIENCE), Err(mpsc::RecvTimeoutError::Disconnected));
 }
+
+#[test]
+fn initial_member_removed_right_after_join_reports_removed() {
+    let cluster = Cluster::new(1);
+    let [first, second] = [0, 1].map(|id| cluster.start(id));
+    (0..25).for_each(|_| drop(first.write_blocking(Command::Increment)));
+    let cluster_id = first.cluster_id();
+    first.add_blocking(1, cluster.address(1)).unwrap();
+    first.remove_blocking(0).unwrap();
+
+    assert_eq!(first.stopped_blocking(), Err(Failure::Removed));
+    assert_eq!(count(&second), 25);
+    assert!(cluster_id.is_none() || second.cluster_id() == cluster_id);
+}
