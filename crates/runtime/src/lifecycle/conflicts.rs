@@ -26,6 +26,7 @@
 //! | a node that created a single-node cluster, is still alone and has no configured cluster ID is dialled by a peer with a quorum, which knows it as a member with a different storage ID | the single node, despite its quorum, because it has lost its disk: `OtherFolder` |
 //! | members of different clusters (`cluster_id`) | neither; the link is rejected. Only the operator can distinguish a stale address from an old data directory |
 //! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
+//! | a new node and a member that dials it, both with an unexpected storage ID | neither, because they belong to different clusters |
 //! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
 //! | one node has an unexpected storage ID | the node without a quorum; a node without a log always exits: `OtherFolder` |
 //! | one node has lost records that the other has seen | the node without a quorum: `PeerRolledBack` or `OldFolder`. If neither has a quorum, the node that lost the records |
@@ -151,7 +152,14 @@ impl Pair {
         let are_established =
             matches!(own.stage, Stage::Member | Stage::Silent) && peer.stage == Stage::Member;
         let is_unproven = *storage == Storage::Replaced && are_established && !own.shares_id(peer);
-        let is_foreign = own.is_foreign(peer) || is_unproven;
+
+        // A new node and a member that each know another node under the other's ID have no past
+        // in common.
+        let are_strangers = *storage == Storage::Replaced
+            && peer.expects_other_storage
+            && own.is_new()
+            && peer.stage == Stage::Member;
+        let is_foreign = own.is_foreign(peer) || is_unproven || are_strangers;
 
         // A cluster without an ID gets one after a forced recovery, so its former members can look
         // foreign.
@@ -605,6 +613,16 @@ mod tests {
         assert_eq!(exit(sole_member, Claim { leadership: None, ..original }), None);
         assert_eq!(exit(sole_member, Claim { has_peer: false, ..original }), None);
         assert_eq!(exit(sole_member, Claim { expects_other_storage: false, ..original }), None);
+    }
+
+    #[test]
+    fn new_node_survives_foreign_namesake_of_its_peer() {
+        let exit = |caller| {
+            compare((ONE, &claim(Stage::Begun)), (TWO, &caller), Storage::Replaced)?.own_exit
+        };
+        let member = identified(6, 7, Some(TWO));
+        assert_eq!(exit(member), Some(Response::OtherHistory));
+        assert_eq!(exit(Claim { expects_other_storage: true, ..member }), None);
     }
 
     #[test]
