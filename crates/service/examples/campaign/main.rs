@@ -85,7 +85,7 @@ fn parse_options(flags: &[String]) -> Option<Options> {
     let mut options = Options::default();
     for pair in flags.chunks(2) {
         let (option, max) = match pair[0].as_str() {
-            "--nodes" => (&mut options.nodes, 63),
+            "--nodes" => (&mut options.nodes, 64),
             "--clients" => (&mut options.clients, 1_000),
             "--seconds" => (&mut options.seconds, 3_600),
             _ => return None,

@@ -78,12 +78,12 @@ impl<'a> Load<'a> {
         };
         cx.slow_step(node, cost);
 
-        let progress = &mut self.nodes[node.0 as usize];
-        progress.applied = applied;
-        progress.at = cx.now();
+        // The entry is recorded after the check, because the others lag behind it only from now on.
+        self.nodes[node.0 as usize].at = cx.now();
         if let Err(violation) = self.check_log(node, cx).and_then(|()| self.check_progress(cx)) {
             cx.violate(violation);
         }
+        self.nodes[node.0 as usize].applied = applied;
     }
 
     fn check_log(&self, node: NodeId, cx: &Cx<'_>) -> Result<(), Violation> {

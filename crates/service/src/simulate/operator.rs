@@ -253,8 +253,10 @@ fn next_id(request_count: &mut u64) -> RequestId {
 impl Workload<Server> for Operator<'_> {
     fn start(&mut self, cx: &mut Cx<'_>) {
         if self.scenario.changes_members {
-            let removed = self.any_node(cx);
+            // The last voter cannot be removed.
             let spare = self.scenario.spare;
+            let has_one_voter = spare == NodeId(1) && self.scenario.has_learner();
+            let removed = if has_one_voter { spare } else { self.any_node(cx) };
             self.changes = vec![Operation::Remove(removed), Operation::Add(spare, address(spare))];
         }
         if let Some(load) = &mut self.load {

@@ -88,3 +88,23 @@ fn new_member_rejects_foreign_node() {
 fn new_leader_finds_moved_node() {
     enumerate(State::InMemory, &["by-id,1+2,stated,foreign-node:3,replace:1"]);
 }
+
+fn run_seed(state: State, nodes: u32, seed: u64) {
+    let options = Options { nodes: Some(nodes), ..Options::default() };
+    campaigns::run(state, options, seed..seed + 1).unwrap();
+}
+
+#[test]
+fn operator_keeps_the_last_voter() {
+    run_seed(State::InMemory, 1, 150);
+}
+
+#[test]
+fn late_first_election_is_not_a_stall() {
+    run_seed(State::OnDisk, 2, 32);
+}
+
+#[test]
+fn operator_gives_backup_to_awaited_member() {
+    run_seed(State::InMemory, 3, 179_842_186_312_410);
+}
