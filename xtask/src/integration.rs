@@ -86,6 +86,9 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     if matrix.is_empty() {
         return Err("none of these faults applies to these protocols and cluster sizes".to_owned());
     }
+    if let Some(fault) = plan::untested_fault(&matrix, args) {
+        return Err(format!("--faults: {fault} applies to none of these protocols and sizes"));
+    }
     let programs = Programs::build(&workspace, concord, &matrix)?;
 
     let mut summary = Summary::new(&matrix);

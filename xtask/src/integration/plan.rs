@@ -2,9 +2,9 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::Args;
 use super::job::{Job, Load};
 use super::subject::Subject;
+use super::{Args, FAULT_SETS};
 
 /// The default length of a run. Jobs with longer runs get fewer seeds.
 const DEFAULT_OPERATIONS: u64 = 200;
@@ -14,6 +14,9 @@ const SOAK_OPERATIONS: [u64; 6] = [50, 100, 200, 200, 500, 2_000];
 
 /// With fewer seeds, a service may apply no write or fire no timer, which is inconclusive.
 const SOAK_SEEDS_MIN: u64 = 12;
+
+/// The campaign of a service splits its seeds at the multiples of this number, and checks each part.
+const SERVICE_BLOCK_SEEDS: u64 = 125;
 
 /// Every applicable combination of subject, cluster size and fault set.
 pub(super) fn matrix<'a>(subjects: &'a [Subject], args: &Args) -> Vec<Job<'a>> {
@@ -31,7 +34,16 @@ pub(super) fn matrix<'a>(subjects: &'a [Subject], args: &Args) -> Vec<Job<'a>> {
     jobs
 }
 
-/// Short variations of the jobs in `matrix`, with consecutive seeds. The subjects take turns, and
+/// A fault that the user has named, and that no job injects.
+pub(super) fn untested_fault<'a>(matrix: &[Job<'_>], args: &'a Args) -> Option<&'a str> {
+    if args.faults == FAULT_SETS {
+        return None;
+    }
+    let is_tested = |fault| matrix.iter().any(|job| job.faults.split(',').any(|it| it == fault));
+    args.faults.iter().flat_map(|set| set.split(',')).map(str::trim).find(|it| !is_tested(*it))
+}
+
+/// Short variations of the jobs in `matrix`, with increasing seeds. The subjects take turns, and
 /// the first seed of a job determines its parameters.
 pub(super) fn soak<'a>(
     matrix: &[Job<'a>],
@@ -57,7 +69,9 @@ fn vary<'a>(jobs: &[Job<'a>], seed_count: Option<u64>, seed: u64) -> Job<'a> {
     let scaled = job.subject.seeds / 5 * DEFAULT_OPERATIONS / operations.max(DEFAULT_OPERATIONS);
     let count = seed_count.unwrap_or(scaled.max(SOAK_SEEDS_MIN));
 
-    Job { seeds: seed..seed + count, load: Some(Load { clients, operations }), ..job.clone() }
+    let alignment = if job.subject.service_kind().is_some() { SERVICE_BLOCK_SEEDS } else { 1 };
+    let first = seed.next_multiple_of(alignment);
+    Job { seeds: first..first + count, load: Some(Load { clients, operations }), ..job.clone() }
 }
 
 /// A pseudorandom item, which is independent for each seed and parameter.
@@ -111,13 +125,26 @@ mod tests {
     }
 
     #[test]
+    fn named_fault_must_be_tested_somewhere() {
+        for (line, expected) in [
+            ("--nodes 2 --faults partial,loss", Some("partial")),
+            ("--nodes 2,3 --faults partial,loss", None),
+            ("--nodes 1", None),
+        ] {
+            let args = args(line);
+            assert_eq!(untested_fault(&matrix(&subjects(), &args), &args), expected, "{line}");
+        }
+    }
+
+    #[test]
     fn soak_varies_parameters_over_fresh_seeds() {
         let subjects = subjects();
         let matrix = matrix(&subjects, &args(""));
         let jobs: Vec<_> = soak(&matrix, None, 9_000).take(1_000).collect();
 
         assert_eq!(jobs[0].seeds.start, 9_000);
-        assert!(jobs.windows(2).all(|pair| pair[0].seeds.end == pair[1].seeds.start));
+        assert!(jobs.windows(2).all(|pair| pair[0].seeds.end <= pair[1].seeds.start));
+        assert!(jobs.iter().skip(1).step_by(2).all(|service| service.seeds.start % 125 == 0));
         assert!(soak(&matrix, None, 9_000).take(1_000).eq(jobs.iter().cloned()));
 
         let sizes: BTreeSet<_> = jobs.iter().map(|job| (&job.subject.name, job.nodes)).collect();
