@@ -196,6 +196,7 @@ pub trait Machine: Sized {
     }
 
     /// Returns the command to propose when the time of [`due`](Self::due) has come.
+    /// At most one such command is in flight.
     fn alarm(&self, _now: Time) -> Option<Self::Command> {
         None
     }

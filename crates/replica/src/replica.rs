@@ -90,7 +90,7 @@ const PART_POLL_INTERVAL: Duration = Duration::from_millis(5);
 const PLANS_MAX: usize = 256;
 const TRIES_MAX: usize = 64;
 
-/// The minimum time between two alarms (state machine timers), so that the first one's command can
+/// The minimum time between two alarms, which limits the rate of their log entries.
 /// commit.
 const ALARM_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -133,7 +133,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     alarm_at: Option<Time>,
     /// The replica's own deadline, cached because it is queried after every step.
     wake_at: Option<Time>,
-    /// The earliest time for the next alarm, since the previous command may still be in flight.
+    /// The earliest time for the next alarm.
     alarm_from: Time,
     /// The requests with the ID [`ALARM`] that have not ended.
     open_alarms: usize,

@@ -26,10 +26,14 @@ impl<M: Machine, W> Replica<M, W> {
         if !self.leads() || self.is_behind() {
             return None;
         }
+
+        // A timer or correction stays due until its command is applied, which may take long.
+        if self.open_alarms > 0 {
+            return None;
+        }
+
         let now = self.time(cx);
         let due = match self.correction(now, cx) {
-            // A correction stays due until it is applied, and may be queued behind slow commands.
-            Some(_) if self.open_alarms > 0 => return None,
             Some(_) => now,
             None if self.awaits_wall_clock(now, cx) => return None,
             None => self.machine.due()?,

@@ -254,3 +254,18 @@ fn leases_never_overlap_under_random_faults() {
     }
     assert!(grants > 40, "{grants}");
 }
+
+#[test]
+fn due_timer_is_proposed_once() {
+    let leader = NodeId(1);
+    let last_index = |cluster: &Nodes| cluster.process(leader).unwrap().raft().log().last().index.0;
+    let mut cluster = idle(2, 0);
+    acquire(&mut cluster, leader, 1);
+    cluster.run(TICK - Duration::from_millis(50)).unwrap();
+    let before = last_index(&cluster);
+
+    // The timer's command cannot commit.
+    cluster.crash(NodeId(2), usize::MAX).unwrap();
+    cluster.run(Duration::from_millis(300)).unwrap();
+    assert_eq!(last_index(&cluster), before + 1);
+}
