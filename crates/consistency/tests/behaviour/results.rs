@@ -5,7 +5,9 @@ use consistency::history::{EventKind, OperationId};
 use consistency::model::{Object, Set};
 use consistency::properties::{Workload, visibility_with_final_reads};
 use consistency::verdict::{Consistency, Judgement};
-use consistency::{KeyValue, KvInput, KvOutput, Notation, Whole, Format, History, Limits, Value, parse};
+use consistency::{
+    Format, History, KeyValue, KvInput, KvOutput, Limits, Notation, Value, Whole, parse,
+};
 
 /// A call and its `ok`, each with these further fields.
 fn operation(process: u8, function: &str, call: &str, ok: &str) -> String {
@@ -141,7 +143,8 @@ fn whole_model_keeps_notation_of_its_parts() {
     let parts = KeyValue::new(Value::Nil);
     let whole = Whole::new(parts.clone());
 
-    let rejected = history(&[operation(0, "cas", ", :key 1, :value [1 2]", ", :key 1, :value false")]);
+    let rejected =
+        history(&[operation(0, "cas", ", :key 1, :value [1 2]", ", :key 1, :value false")]);
     let expected = rejected.operations(&parts).unwrap().len();
     assert_eq!(rejected.operations(&whole).unwrap().len(), expected);
 
