@@ -16,8 +16,8 @@ fn main() -> Result<(), ClockError> {
     println!("bob's clock is {SKEW_MS} ms behind, and the message takes {DELAY_MS} ms");
     println!("wall clocks:   sent at {alice_ms}, received at {bob_ms}: the order is wrong");
 
-    // A hybrid stamp is `milliseconds+count`. The receiver's stamp always exceeds that of the
-    // message.
+    // A hybrid timestamp prints as `milliseconds+counter`. The receiver's timestamp always exceeds
+    // the message's.
     let policy = DriftPolicy::Reject { ahead_max_ms: 500 };
     let (mut alice, mut bob) = (Hlc::new(policy), Hlc::new(policy));
     let sent = alice.send(alice_ms)?;
@@ -25,7 +25,7 @@ fn main() -> Result<(), ClockError> {
     println!("hybrid clocks: sent at {sent}, received at {received}: the order is right");
     assert!(sent < received);
 
-    // Once Bob's wall clock has caught up, his stamps follow it again.
+    // Once Bob's wall clock has caught up, his timestamps follow it again.
     println!("{SKEW_MS} ms later, bob stamps an event {}", bob.tick(bob_ms + SKEW_MS)?);
 
     // The drift policy keeps one broken clock from moving all others into the future.

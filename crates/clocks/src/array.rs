@@ -360,7 +360,7 @@ impl<const N: usize> From<ArrayClock<N>> for [u64; N] {
 
 /// Converts to a dynamically sized clock in epoch 0.
 ///
-/// Rejected above [`VectorClock::SLOTS_MAX`] with [`ClockError::TooManySlots`].
+/// Fails with [`ClockError::TooManySlots`] if `N` exceeds [`VectorClock::SLOTS_MAX`].
 ///
 /// ```
 /// use clocks::{ArrayClock, VectorClock};

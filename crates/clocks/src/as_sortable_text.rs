@@ -1,7 +1,7 @@
 //! Serializes an HLC timestamp as sortable text: `#[serde(with = "clocks::as_sortable_text")]`.
 //!
 //! The text has a fixed width of 21 bytes, as `format!("{stamp:#}")` prints it. Use it where
-//! timestamps are compared as strings: in JavaScript, in a text column of SQL, in file names. The
+//! timestamps are compared as strings: in JavaScript, in an SQL text column, in file names. The
 //! shorter text of [`as_text`](crate::as_text) does not sort, because `"1020+10"` comes before
 //! `"1020+2"`.
 //!

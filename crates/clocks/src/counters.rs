@@ -19,7 +19,7 @@ use core::slice;
 use crate::Causality;
 use crate::kernel::{self, LINE, Line};
 
-/// The most padding entries needed to reach a cache line boundary.
+/// The maximum number of padding entries needed to reach a cache line boundary.
 const PADDING_MAX: usize = LINE - 1;
 
 /// A slice of counters whose length never changes.
@@ -130,8 +130,8 @@ impl Counters {
         }
     }
 
-    /// As [`lines`](Self::lines). Entries beyond the slots must stay zero, and the bound must be
-    /// maintained.
+    /// The mutable version of [`lines`](Self::lines). The caller must keep the padding at zero, and
+    /// update `bound`.
     #[inline]
     fn lines_mut(&mut self) -> &mut [Line] {
         match &mut self.storage {
@@ -172,7 +172,8 @@ impl Counters {
         }
     }
 
-    /// [`join`](Self::join) for a caller that also sets single counters.
+    /// A variant of [`join`](Self::join), optimized for callers that also write individual
+    /// counters.
     #[inline]
     pub(crate) fn join_between_ticks(&mut self, other: &Self) {
         match (&mut self.storage, &other.storage) {

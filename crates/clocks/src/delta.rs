@@ -47,7 +47,7 @@ impl<A> Span<A> {
         Some(Self { actor, after, last })
     }
 
-    /// The number of the last event before the span, 0 if it begins with the first.
+    /// The counter of the event just before the span, or 0 if the span starts at the first event.
     ///
     /// ```
     /// assert_eq!(clocks::delta::Span::new("a", 3, 5).unwrap().after(), 3);
@@ -57,7 +57,7 @@ impl<A> Span<A> {
         self.after
     }
 
-    /// The number of the last event of the span.
+    /// The counter of the span's last event.
     ///
     /// ```
     /// assert_eq!(clocks::delta::Span::new("a", 3, 5).unwrap().last(), 5);
@@ -106,7 +106,8 @@ impl<A: fmt::Display> fmt::Display for Span<A> {
     }
 }
 
-/// A delta: the events of one [`VectorClock`](crate::VectorClock) that another of its epoch lacks.
+/// A delta: the events of one [`VectorClock`](crate::VectorClock) that another clock of the same
+/// epoch lacks.
 ///
 /// [`VectorClock::diff`](crate::VectorClock::diff) creates it, and
 /// [`VectorClock::apply`](crate::VectorClock::apply) applies it. It is not a clock and has no
@@ -276,7 +277,7 @@ impl<A> Delta<A> {
     }
 }
 
-/// The delta without events.
+/// Creates an empty delta.
 impl<A> Default for Delta<A> {
     fn default() -> Self {
         Self { spans: Vec::new() }

@@ -30,7 +30,7 @@ pub enum ClockError {
     BeyondReserve {
         /// The timestamp that would be needed, or was issued already.
         stamp: HlcStamp,
-        /// The bound.
+        /// The reserved bound.
         reserved: HlcStamp,
     },
     /// A counter of events, incarnations, frames or Bloom hits would overflow 64 bits.
@@ -69,7 +69,7 @@ pub enum ClockError {
     EpochMismatch {
         /// The epoch of `self`.
         own: u64,
-        /// The epoch of the other clock, delta or cut, or the one that a roster follows.
+        /// The epoch of the other clock, delta or cut, or the previous epoch of a roster.
         other: u64,
     },
     /// The epochs match, but the rosters do not: a cut belongs to another roster, or a roster is
@@ -77,7 +77,7 @@ pub enum ClockError {
     RosterMismatch,
     /// The roster has no such actor.
     UnknownActor,
-    /// A roster would have an actor twice.
+    /// A roster would contain a duplicate actor.
     DuplicateActor {
         /// The index of the duplicate among the sorted actors.
         index: usize,
@@ -88,30 +88,30 @@ pub enum ClockError {
     WidthMismatch {
         /// The width of `self`.
         own: usize,
-        /// The width of the other.
+        /// The width of the other operand.
         other: usize,
     },
     /// The actor cannot be retired because it has not left, and may still have events.
     StillMember,
     /// The last member cannot leave, because stability would then have no reports.
     LastMember,
-    /// The actor has left already, with another final count.
+    /// The actor has already left, with a different final event count.
     LeftAlready {
-        /// The number of its events, as announced first.
+        /// The final event count that was recorded first.
         last: u64,
     },
     /// Some events of a departed actor are not known yet. Retiring it would hide that.
     MissingEvents {
-        /// The number of the last known event of that actor.
+        /// The counter of the actor's latest known event.
         known: u64,
-        /// The number of events that it had.
+        /// The actor's final event count.
         last: u64,
     },
     /// A clock contains events beyond the final count of a departed actor.
     BeyondLast {
         /// The count that the clock claims.
         counter: u64,
-        /// How many events the actor had.
+        /// The actor's final event count.
         last: u64,
     },
     /// The sender's entry in a message's timestamp is zero.
@@ -121,14 +121,14 @@ pub enum ClockError {
     },
     /// A timestamp counts a message that this actor never sent, or sent before it lost its state.
     UnsentMessage {
-        /// The message's number.
+        /// The message's sequence number.
         counter: u64,
         /// The number of messages that this actor has sent.
         sent: u64,
     },
     /// The causal buffer is full.
     BufferFull {
-        /// The maximum.
+        /// The maximum number of held messages.
         messages_max: u32,
         /// The missing dependency to fetch next. `None` if the message only lacks space, or if its
         /// next dependencies are all buffered and wait for each other, which only forged timestamps
@@ -137,16 +137,16 @@ pub enum ClockError {
     },
     /// The clock lacks events that precede the delta.
     DeltaGap {
-        /// The delta continues after this event of some actor.
+        /// The counter after which the delta starts, for the actor with the gap.
         after: u64,
-        /// The last event of that actor in this clock.
+        /// That actor's counter in this clock.
         known: u64,
     },
     /// A dot is contained in its own causal past.
     DotInPast {
-        /// The number of the dot.
+        /// The dot's counter.
         counter: u64,
-        /// The number of its actor's last event in the past.
+        /// The counter of the dot's actor in the causal past.
         known: u64,
     },
     /// A context has seen writes of a server that the server itself does not know: it is forged, or
@@ -175,9 +175,9 @@ pub enum ClockError {
     },
     /// Two Bloom clocks differ in their number of counters or hash functions.
     BloomMismatch {
-        /// The counters and the hashes of `self`.
+        /// The number of counters and hash functions of `self`.
         own: (usize, u8),
-        /// The counters and the hashes of the other clock.
+        /// The number of counters and hash functions of the other clock.
         other: (usize, u8),
     },
     /// The identities of two interval tree clocks overlap.
@@ -203,20 +203,20 @@ pub enum ClockError {
     },
     /// The base of a delta frame was never received, or has left the window.
     MissingBase {
-        /// The number of the frame.
+        /// The frame number.
         frame: u64,
-        /// The number of its base.
+        /// The number of the base frame.
         base: u64,
     },
     /// Two frames with the same number carry different timestamps: the sender has lost its state.
     FrameConflict {
-        /// The number.
+        /// The frame number.
         frame: u64,
     },
     /// An unsent frame was acknowledged: the receiver read a forged frame, or the sender has lost
     /// its state. The sender writes full frames until the receiver is recreated.
     UnknownFrame {
-        /// The number of the frame.
+        /// The acknowledged frame number.
         frame: u64,
         /// The number of the newest frame sent, 0 before the first.
         last: u64,
@@ -259,7 +259,7 @@ pub enum Defect {
     NotText,
     /// A tree is deeper than allowed.
     TooDeep,
-    /// The value can be written shorter: it is not in its canonical form.
+    /// The value is not in canonical form: it has a shorter encoding.
     NotCanonical,
     /// A tag byte has no known meaning.
     UnknownTag,
@@ -267,9 +267,9 @@ pub enum Defect {
     NotAllowed,
     /// The text is not in the `Display` format of this type.
     NotPrinted,
-    /// In a text, a counter is followed by another entry without a comma between them.
+    /// In text input, a counter is followed by another entry without a comma between them.
     MissingComma,
-    /// In a text, a name in quotes is not exactly one string with valid escapes.
+    /// In text input, a quoted name is not exactly one string with valid escapes.
     BadQuotes,
 }
 
@@ -279,14 +279,14 @@ impl fmt::Display for ClockError {
             Self::TimeExhausted => f.write_str("the time would exceed its range"),
             Self::TooFarAhead { ahead_ms, ahead_max_ms } => write!(
                 f,
-                "the time is {ahead_ms} ms ahead of the wall clock, more than {ahead_max_ms}"
+                "the time is {ahead_ms} ms ahead of the wall clock, above the limit of {ahead_max_ms} ms"
             ),
             Self::BeyondReserve { stamp, reserved } => {
                 write!(f, "the stamp {stamp} is above the reserved bound {reserved}")
             }
             Self::CounterExhausted => f.write_str("the counter would exceed 64 bits"),
             Self::UnknownSlot { slot, slots } => {
-                write!(f, "slot {slot} is unknown to a clock of {slots} slots")
+                write!(f, "slot {slot} is out of range for a clock with {slots} slots")
             }
             Self::TooManySlots { slots, slots_max } => {
                 write!(f, "{slots} slots exceed the limit of {slots_max}")
@@ -295,10 +295,13 @@ impl fmt::Display for ClockError {
                 write!(f, "{actors} actors exceed the limit of {actors_max}")
             }
             Self::TooManyRuns { runs_max } => {
-                write!(f, "the dots leave more gaps than the limit of {runs_max} runs allows")
+                write!(f, "the dot set would exceed the limit of {runs_max} runs")
             }
             Self::EpochMismatch { own, other } => {
-                write!(f, "epoch {other} is not epoch {own}: its slots may belong to other actors")
+                write!(
+                    f,
+                    "epoch {other} does not match epoch {own}: its slots may belong to other actors"
+                )
             }
             Self::RosterMismatch => {
                 f.write_str("the epoch matches, but the roster is a different one")
@@ -314,10 +317,10 @@ impl fmt::Display for ClockError {
             Self::StillMember => f.write_str("the actor has not left"),
             Self::LastMember => f.write_str("the last member cannot leave"),
             Self::LeftAlready { last } => {
-                write!(f, "the actor has left already, after event {last}")
+                write!(f, "the actor has already left, after event {last}")
             }
             Self::MissingEvents { known, last } => {
-                write!(f, "of the {last} events of an actor that left, only {known} are known")
+                write!(f, "the departed actor had {last} events, but only {known} are known")
             }
             Self::BeyondLast { counter, last } => {
                 write!(
@@ -326,7 +329,7 @@ impl fmt::Display for ClockError {
                 )
             }
             Self::NoEvent { slot } => {
-                write!(f, "the stamp counts no message of its sender in slot {slot}")
+                write!(f, "the sender's entry in the stamp (slot {slot}) is zero")
             }
             Self::UnsentMessage { counter, sent } => {
                 write!(
@@ -347,7 +350,10 @@ impl fmt::Display for ClockError {
                 "event {counter} is in its own causal past, which has the actor's events up to {known}"
             ),
             Self::ContextAhead { claimed, known } => {
-                write!(f, "the context has seen write {claimed} of a server that has made {known}")
+                write!(
+                    f,
+                    "the context contains write {claimed} of a server whose latest write is {known}"
+                )
             }
             Self::TooManySiblings { siblings, siblings_max } => {
                 write!(f, "{siblings} siblings exceed the limit of {siblings_max}")
@@ -377,7 +383,7 @@ impl fmt::Display for ClockError {
                 write!(f, "frame {frame} was already received with a different stamp")
             }
             Self::UnknownFrame { frame, last } => {
-                write!(f, "frame {frame} was acknowledged, but the last that was sent is {last}")
+                write!(f, "frame {frame} was acknowledged, but the last frame sent is {last}")
             }
             Self::Malformed { offset, defect } => write!(f, "byte {offset}: {defect}"),
         }
@@ -403,7 +409,7 @@ impl fmt::Display for Defect {
             Self::NotAllowed => "a component is invalid for this type",
             Self::NotPrinted => "expected the form that `Display` prints for this type",
             Self::MissingComma => "expected a comma after the counter, or quotes around the name",
-            Self::BadQuotes => "expected one quoted name, with the escapes of JSON",
+            Self::BadQuotes => "expected one quoted name, with JSON escapes",
         })
     }
 }

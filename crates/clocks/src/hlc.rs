@@ -28,7 +28,7 @@ pub use stamp::HlcStamp;
 
 use crate::ClockError;
 
-/// A hybrid logical clock. The caller passes in the time of the wall clock.
+/// A hybrid logical clock. The caller passes in the wall-clock time.
 ///
 /// If event `a` happened before event `b`, then `stamp(a) < stamp(b)`. The converse does not hold:
 /// a smaller timestamp may belong to a concurrent event. A timestamp also approximates wall time,
@@ -133,7 +133,7 @@ impl Hlc {
     /// Restores a clock after a restart. It continues above `bound`, the last persisted bound.
     ///
     /// It issues nothing until a new bound is [reserved](Self::reserve_until). A caller that
-    /// persists every timestamp, instead of a bound ahead, reserves [`HlcStamp::MAX`].
+    /// persists every timestamp, instead of a future bound, reserves [`HlcStamp::MAX`].
     ///
     /// `ahead_max_ms` limits how far `bound` may be ahead of `now_ms`. Use the margin with which it
     /// was persisted, plus how far the wall clock may have jumped back since. Continuing from a
@@ -236,7 +236,7 @@ impl Hlc {
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooFarAhead`] by the [`DriftPolicy`]; [`ClockError::BeyondReserve`] and
+    /// [`ClockError::TooFarAhead`] if the [`DriftPolicy`] rejects `remote`; [`ClockError::BeyondReserve`] and
     /// [`ClockError::TimeExhausted`] as for [`tick`](Self::tick). The clock is then unchanged.
     ///
     /// ```
@@ -255,7 +255,7 @@ impl Hlc {
     pub fn receive(&mut self, now_ms: u64, remote: HlcStamp) -> Result<HlcStamp, ClockError> {
         let start = HlcStamp::start_of(now_ms)?;
         let latest = if remote > self.last {
-            if self.last.is_near_by_count(remote) {
+            if self.last.shares_ms_with_headroom(remote) {
                 remote
             } else {
                 // The drift bound may be below the last stamp, which must still be exceeded.
@@ -360,7 +360,8 @@ impl Hlc {
 
     /// Sets the drift policy for subsequent receives.
     ///
-    /// Use it after a wall clock was wrong; see [the type](Self).
+    /// Use it to recover from an incorrect wall clock, as described in the [type
+    /// documentation](Self).
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc, HlcStamp};
@@ -378,7 +379,7 @@ impl Hlc {
 
     /// How many milliseconds the last timestamp is ahead of `now_ms`, 0 if it is not.
     ///
-    /// Monitor it: a value near the bound of the policy means that some wall clock is wrong. It is
+    /// Monitor it: a value near the drift bound means that some wall clock is wrong. It is
     /// also the time to wait until no timestamp is ahead of `now_ms`.
     ///
     /// ```
@@ -394,7 +395,7 @@ impl Hlc {
         self.last.physical_ms().saturating_sub(now_ms)
     }
 
-    /// Issues the timestamp after `latest`, or `start` if that is greater.
+    /// Issues the successor of `latest`, or `start` if that is greater.
     #[inline]
     fn advance_past(&mut self, latest: HlcStamp, start: HlcStamp) -> Result<HlcStamp, ClockError> {
         let stamp = latest.next().ok_or(ClockError::TimeExhausted)?.max(start);

@@ -13,8 +13,8 @@
 //!
 //! Invariants:
 //! - no two stamps in use own the same point;
-//! - every stamp owns something;
-//! - both parts are in their canonical form;
+//! - every stamp owns a non-empty part of the interval;
+//! - the identity and event trees are in canonical form;
 //! - no tree is deeper than [`DEPTH_MAX`] or has more than [`LEAVES_MAX`] leaves;
 //! - a failed operation changes nothing.
 //!
@@ -153,7 +153,7 @@ impl Stamp {
     ///
     /// # Errors
     ///
-    /// Those of [`join`](Self::join) and [`fork`](Self::fork). Both stamps are then unchanged.
+    /// Any error of [`join`](Self::join) and [`fork`](Self::fork). Both stamps are then unchanged.
     ///
     /// ```
     /// let mut alice = clocks::itc::Stamp::seed();
@@ -195,7 +195,7 @@ impl Stamp {
     ///
     /// # Errors
     ///
-    /// As [`event`](Self::event). The stamp is then unchanged.
+    /// The same as for [`event`](Self::event). The stamp is then unchanged.
     ///
     /// ```
     /// let mut clock = clocks::itc::Stamp::seed();
@@ -211,7 +211,7 @@ impl Stamp {
     ///
     /// # Errors
     ///
-    /// Those of [`merge`](Self::merge) and [`event`](Self::event). It also returns
+    /// Any error of [`merge`](Self::merge) and [`event`](Self::event). It also returns
     /// [`ClockError::CounterExhausted`] if the following event would overflow. The stamp is then
     /// unchanged.
     ///
@@ -329,14 +329,14 @@ impl Stamp {
         self.id.steps().leaves().len()
     }
 
-    /// The number of leaves in the tree of the identity after a [`join`](Self::join). Use it to
-    /// choose the stamp that takes over another.
+    /// The number of leaves that the identity tree would have after a [`join`](Self::join). Use it
+    /// to choose which stamp should absorb a departing one.
     ///
     /// O(leaves of both).
     ///
     /// # Errors
     ///
-    /// Those of [`join`](Self::join), as far as the identities are concerned.
+    /// Any error that [`join`](Self::join) would return when combining the identities.
     ///
     /// ```
     /// let mut alice = clocks::itc::Stamp::seed();

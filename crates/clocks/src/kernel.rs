@@ -49,8 +49,8 @@ pub(crate) type Line = [u64; LINE];
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum Kernel {
-    /// The instructions of every processor of the compiler's target: SSE2 on x86-64, unless a flag
-    /// such as `target-cpu` allows the whole program more.
+    /// The instructions that every CPU of the compilation target supports: SSE2 on x86-64, unless a
+    /// flag such as `target-cpu` enables more.
     Baseline,
     /// x86-64 with SSE4.2, which compares signed 64-bit numbers.
     Sse42,
@@ -58,7 +58,7 @@ pub enum Kernel {
     Avx2,
     /// x86-64 with AVX-512, which has an unsigned 64-bit maximum. It processes eight counters at
     /// once on Ice Lake, Zen 4 and later, and four on older CPUs, which throttle on wider vectors.
-    /// A merge of up to eight slots always takes four.
+    /// A merge of up to eight slots always processes four at once.
     Avx512,
 }
 
@@ -154,8 +154,8 @@ impl Kernel {
     }
 }
 
-/// The name of the instructions: `baseline`, `SSE4.2`, `AVX2`, `AVX-512`; on a processor that runs
-/// AVX-512 in narrow vectors, `AVX-512 (256 bits)`.
+/// The instruction set name: `baseline`, `SSE4.2`, `AVX2` or `AVX-512`. On a CPU for which the
+/// kernel uses 256-bit vectors, the last is `AVX-512 (256 bits)`.
 impl fmt::Display for Kernel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
@@ -292,7 +292,7 @@ fn detect_and_call<L, R, T>(left: L, right: R, operation: fn(Target, L, R) -> T)
     operation(find_best(), left, right)
 }
 
-/// The event of `actor` that follows its event number `counter`.
+/// The dot of `actor` that follows `counter`. Fails on overflow.
 pub(crate) fn next<A>(actor: A, counter: u64) -> Result<Dot<A>, ClockError> {
     let next = counter.checked_add(1).ok_or(ClockError::CounterExhausted)?;
     // `next` is never zero.

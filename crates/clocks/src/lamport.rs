@@ -123,7 +123,7 @@ impl Lamport {
     }
 }
 
-/// The time alone, as a number.
+/// Formats the time as a number.
 impl fmt::Display for Lamport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(&self.time, f)
@@ -162,7 +162,7 @@ pub struct LamportStamp<A> {
 }
 
 impl<A> LamportStamp<A> {
-    /// The timestamp of the event that `actor` had at `time`.
+    /// Creates the timestamp of an event of `actor` at `time`.
     ///
     /// ```
     /// use clocks::LamportStamp;

@@ -89,7 +89,7 @@ pub mod kernel;
 
 mod counters;
 
-// The paths of earlier releases.
+// Re-exports that keep the import paths of earlier releases working.
 #[doc(hidden)]
 pub use broadcast::{CausalBuffer, CausalMessage, Receipt, Stability, StableCut};
 #[doc(hidden)]

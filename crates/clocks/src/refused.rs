@@ -21,7 +21,7 @@ pub struct Refused<V> {
     pub error: ClockError,
 }
 
-// Neither form shows the value: it may be large, or secret, and need not be printable.
+// Neither `Debug` nor `Display` shows the value, which may be large, secret or not printable.
 impl<V> fmt::Debug for Refused<V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Refused").field("error", &self.error).finish_non_exhaustive()

@@ -42,7 +42,7 @@ pub enum Succession<A> {
     First,
     /// An actor was added.
     Admitted {
-        /// Its slot.
+        /// The new actor's slot.
         slot: usize,
     },
     /// An actor was removed.
@@ -69,7 +69,7 @@ pub enum Succession<A> {
 /// epoch is then ambiguous, so prefer a new incarnation ([`Actor`](crate::Actor)) to reusing a
 /// name.
 ///
-/// Space: the actors. [`slot`](Self::slot) is O(log actors), [`actor`](Self::actor) O(1).
+/// Space: O(actors). [`slot`](Self::slot) is O(log actors), [`actor`](Self::actor) O(1).
 ///
 /// ```
 /// use clocks::Roster;
@@ -281,9 +281,9 @@ impl<A: Ord> Roster<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] if it is not of this epoch, or there is none before;
-    /// [`ClockError::UnknownSlot`] if it has events beyond the width, or of an actor that the epoch
-    /// before does not have.
+    /// [`ClockError::EpochMismatch`] if the clock is not from this epoch, or there is no previous
+    /// epoch; [`ClockError::UnknownSlot`] if it has events beyond the width, or events of an actor
+    /// that is not in the previous epoch.
     ///
     /// ```
     /// use clocks::broadcast::Stability;
@@ -473,7 +473,7 @@ impl<A> Roster<A> {
     fn previous_epoch(&self) -> u64 {
         match self.succession {
             Succession::First => self.epoch,
-            // A roster that followed another has an epoch above 0.
+            // A roster with a predecessor has an epoch above 0.
             Succession::Admitted { .. } | Succession::Retired { .. } => {
                 self.epoch.saturating_sub(1)
             }
@@ -511,13 +511,13 @@ fn check_events_within(clock: &VectorClock, slots: usize) -> Result<(), ClockErr
     }
 }
 
-/// The entries with one more at `slot`.
+/// Collects `entries`, with `entry` inserted at `slot`.
 fn insert(entries: impl Iterator<Item = u64> + Clone, slot: usize, entry: u64) -> Vec<u64> {
     let tail = entries.clone().skip(slot);
     entries.take(slot).chain([entry]).chain(tail).collect()
 }
 
-/// The entries without the one at `slot`.
+/// Collects `entries`, omitting the entry at `slot`.
 fn remove(entries: impl Iterator<Item = u64>, slot: usize) -> Vec<u64> {
     let others = entries.enumerate().filter(|&(other, _)| other != slot);
     others.map(|(_, entry)| entry).collect()

@@ -3,7 +3,7 @@
 //! The text may come from people or logs, so entries may be in any order and surrounding spaces are
 //! ignored. Errors report a byte offset.
 //!
-//! [`name`] has the rules for the names of actors, and for the commas between entries.
+//! [`name`] defines the rules for actor names and for the commas between entries.
 
 mod dots;
 mod itc;
@@ -174,7 +174,7 @@ impl<A: FromStr> FromStr for LamportStamp<A> {
     }
 }
 
-/// Parses the `Display` format: `actor:counter`. The name of the actor may contain colons.
+/// Parses the `Display` format: `actor:counter`. The actor name may contain colons.
 ///
 /// ```
 /// use clocks::{ClockError, Defect, Dot};
@@ -215,10 +215,10 @@ impl<I: FromStr> FromStr for Actor<I> {
 /// Parses the `Display` format: `{a:1, b:4}`, in any order. A counter of 0 means that there is no
 /// event.
 ///
-/// The space after a comma is optional. A name may be in double or single quotes, with the escapes
-/// of JSON, so the clocks in the logs of ShiViz and GoVector are read too. A name needs quotes if
-/// it contains `, `, or `:digits` before a comma, a semicolon or whitespace, or if it begins or
-/// ends with whitespace. `Display` adds them.
+/// The space after a comma is optional. A name may be in double or single quotes, with JSON
+/// escapes, so clocks from ShiViz and GoVector logs can be parsed too. A name needs quotes if it
+/// contains `, `, or `:digits` before a comma, a semicolon or whitespace, or if it begins or ends
+/// with whitespace. `Display` adds them.
 ///
 /// # Errors
 ///
@@ -260,7 +260,7 @@ impl<A: FromStr + Ord + Clone> FromStr for NamedClock<A> {
     }
 }
 
-/// Parses the `Display` format: `epoch 4: a, b`, the actors in any order.
+/// Parses the `Display` format: `epoch 4: a, b`, with the actors in any order.
 ///
 /// The text does not record the last membership change, so the result has no predecessor, as with
 /// [`Roster::new`].

@@ -112,7 +112,7 @@ impl VectorClock {
     /// Sets the epoch. Use it if you assign slots manually, or receive the epoch separately from
     /// the counters.
     ///
-    /// A clock over a [`Roster`](crate::Roster) never needs this.
+    /// A clock created by a [`Roster`](crate::Roster) never needs this.
     ///
     /// ```
     /// use clocks::{ClockError, VectorClock};
@@ -236,11 +236,11 @@ impl VectorClock {
     /// Overwrites this clock with the join of `left` and `right`. It takes their epoch and the
     /// larger of their widths.
     ///
-    /// O(slots). Allocates only if this clock has another width.
+    /// O(slots). Allocates only if this clock has a different width.
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] between the two. This clock is then unchanged.
+    /// [`ClockError::EpochMismatch`] if `left` and `right` have different epochs. This clock is then unchanged.
     ///
     /// ```
     /// use clocks::VectorClock;
@@ -266,7 +266,8 @@ impl VectorClock {
     /// Sets this clock to the pointwise minimum (meet) with `other`, and returns whether it
     /// changed.
     ///
-    /// O(slots), no allocation. The width stays; entries beyond that of `other` become zero.
+    /// O(slots), no allocation. The width is unchanged, and entries beyond the width of `other`
+    /// become zero.
     ///
     /// # Errors
     ///
@@ -496,7 +497,7 @@ impl VectorClock {
         Ok(Self::from_counters(&counters)?.with_epoch(epoch))
     }
 
-    /// Sets the counter in `slot`, for decoders. Nothing happens beyond the width.
+    /// Sets the counter in `slot`, for decoders. Does nothing if `slot` is out of range.
     #[inline]
     pub(crate) fn set(&mut self, slot: usize, counter: u64) {
         self.counters.set(slot, counter);
@@ -563,7 +564,7 @@ impl<'a> IntoIterator for &'a VectorClock {
     }
 }
 
-/// The clock of 0 slots, in epoch 0.
+/// Creates a clock with 0 slots, in epoch 0.
 impl Default for VectorClock {
     fn default() -> Self {
         Self { epoch: 0, counters: Counters::zeros(0) }
@@ -583,7 +584,7 @@ impl Clone for VectorClock {
     }
 }
 
-/// The same epoch and equal counters in every slot; entries beyond a width count as zero.
+/// Clocks are equal if their epochs and all counters match. Entries beyond the width count as zero.
 impl PartialEq for VectorClock {
     #[inline]
     fn eq(&self, other: &Self) -> bool {
@@ -594,7 +595,7 @@ impl PartialEq for VectorClock {
 
 impl Eq for VectorClock {}
 
-/// Equal clocks hash alike, whatever their widths.
+/// Equal clocks have equal hashes, regardless of their widths.
 impl Hash for VectorClock {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.epoch.hash(state);

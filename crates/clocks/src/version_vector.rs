@@ -49,7 +49,7 @@ pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 /// [`compare`](Self::compare) to distinguish all four relations.
 ///
 /// An entry is never removed, so the vector grows with the number of actors that ever had an event:
-/// use servers as actors, not sessions. [`merge`](Self::merge) takes in every actor of the other
+/// use servers as actors, not sessions. [`merge`](Self::merge) adds every actor of the other
 /// vector; [`merge_within`](Self::merge_within) is for vectors from untrusted peers.
 ///
 /// Space: up to 4 entries inline. Beyond that, the actor plus 8 bytes per entry on the heap.
@@ -311,7 +311,7 @@ impl<A: Ord + Clone> VersionVector<A> {
     /// # Ok::<(), ClockError>(())
     /// ```
     pub fn merge_within(&mut self, other: &Self, actors_max: usize) -> Result<bool, ClockError> {
-        // A count is needed only if the sum of both lengths exceeds the limit.
+        // Count the actors exactly only if the sum of both lengths exceeds the limit.
         if self.len().saturating_add(other.len()) > actors_max {
             let missing = order::missing(self.entries.as_slice(), other.entries.as_slice());
             let actors = self.len().saturating_add(missing);
@@ -506,7 +506,7 @@ impl<A: Ord + Clone> VersionVector<A> {
         }
     }
 
-    /// The vector of these dots, whose actors must be in strictly increasing order.
+    /// Creates a vector from dots that are strictly sorted by actor.
     pub(crate) fn from_sorted(dots: impl Iterator<Item = Dot<A>>) -> Self {
         let mut entries = Entries::with_capacity(dots.size_hint().0);
         for dot in dots {

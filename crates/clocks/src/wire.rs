@@ -103,7 +103,7 @@ pub fn write_u64(mut number: u64, out: &mut Vec<u8>) {
     out.push(number as u8);
 }
 
-/// Appends the number of the items that follow, as LEB128.
+/// Appends an item count as LEB128.
 pub fn write_count(count: usize, out: &mut Vec<u8>) {
     write_u64(count as u64, out);
 }

@@ -458,7 +458,7 @@ impl<M> CausalBuffer<M> {
         self.held.iter().filter_map(|(handle, held)| {
             let (slot, counter) = held.waits_for()?;
             let key = self.index.get(slot, counter, &self.scheduled);
-            // Several messages may wait for the same one: only the first reports it.
+            // Several messages may wait for the same dependency. Only the first waiter reports it.
             let is_first = key.waiters == handle && key.message == NONE;
             Dot::new(slot, counter).filter(|_| is_first)
         })
@@ -524,8 +524,8 @@ impl<M> CausalBuffer<M> {
         Ok(Disposition::Early { counter })
     }
 
-    /// Finds a dependency of a message from `from` that is its sender's next message and is not
-    /// buffered.
+    /// Finds a dependency to fetch for a message from `from`: one that is next in its own sender's
+    /// sequence and is not buffered.
     ///
     /// Among the next messages of all needed actors, one is causally minimal. It would be
     /// deliverable, so it cannot be held in the buffer. Such a message therefore exists if
@@ -568,15 +568,16 @@ impl<M> CausalBuffer<M> {
         Some(key.message).filter(|&handle| handle != NONE)
     }
 
-    /// Registers a message on its first missing dependency. If there is none, the message becomes
-    /// ready, and so do those that waited only for it.
+    /// Adds a message to the waiter list of its first missing dependency. If there is none, the
+    /// message becomes ready, and so do the messages that waited only for it.
     fn wait_or_schedule(&mut self, handle: u32) {
         if !self.wait(handle) {
             self.schedule(handle);
         }
     }
 
-    /// Registers a message on its first missing dependency, and returns whether there is one.
+    /// Adds a message to the waiter list of its first missing dependency. Returns `false` if no
+    /// dependency is missing.
     fn wait(&mut self, handle: u32) -> bool {
         let scheduled = self.scheduled.as_slice();
         let Some((slot, counter)) = self.held.get_mut(handle).and_then(|h| h.await_next(scheduled))
@@ -625,7 +626,7 @@ impl<M> CausalBuffer<M> {
     }
 }
 
-/// The treatment of a message that is not rejected.
+/// How the buffer handles a message that is not rejected.
 enum Disposition {
     Duplicate,
     /// All dependencies are satisfied.

@@ -12,7 +12,7 @@
 //!
 //! Invariants:
 //! - no report exceeds the final count of a departed actor;
-//! - a member remains, unless the roster is empty;
+//! - at least one member remains, unless the roster is empty;
 //! - within an epoch the cut never decreases if the reports are truthful.
 
 use alloc::vec::Vec;
@@ -190,11 +190,13 @@ impl<A: Ord> Stability<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] if `next` does not follow an epoch of this number;
-    /// [`ClockError::RosterMismatch`] if it follows another roster of that number, or none;
-    /// [`ClockError::TooManySlots`] above [`SLOTS_MAX`](Self::SLOTS_MAX); those of
-    /// [`leave`](Self::leave) for the actor that was dropped, such as [`ClockError::LeftAlready`]
-    /// if it left with another count; those of [`Roster::carry_forward`].
+    /// - [`ClockError::EpochMismatch`] if the previous epoch of `next` is not the current epoch.
+    /// - [`ClockError::RosterMismatch`] if the epochs match, but `next` was not derived from the
+    ///   current roster.
+    /// - [`ClockError::TooManySlots`] above [`SLOTS_MAX`](Self::SLOTS_MAX).
+    /// - Any error of [`leave`](Self::leave) for the retired actor, such as
+    ///   [`ClockError::LeftAlready`] if it left with a different final count.
+    /// - Any error of [`Roster::carry_forward`].
     ///
     /// ```
     /// use clocks::broadcast::Stability;
@@ -269,7 +271,7 @@ impl<A> Stability<A> {
         }
     }
 
-    /// The members whose reports count.
+    /// The roster of the tracked members.
     #[must_use]
     pub const fn roster(&self) -> &Roster<A> {
         &self.roster
@@ -306,7 +308,7 @@ impl<A> Stability<A> {
         report.ok_or(ClockError::UnknownSlot { slot, slots })?.merge(clock)
     }
 
-    /// Rejects a clock with events of a member after that member left.
+    /// Rejects a clock that exceeds the final event count of a departed member.
     fn check_final_counts(&self, clock: &VectorClock) -> Result<(), ClockError> {
         if clock.epoch() != self.roster.epoch() {
             let (own, other) = (self.roster.epoch(), clock.epoch());
@@ -363,7 +365,7 @@ impl<'a, A> StableCut<'a, A> {
         &self.clock
     }
 
-    /// The roster to which its slots belong.
+    /// The roster that defines the cut's slots.
     #[must_use]
     pub const fn roster(&self) -> &'a Roster<A> {
         self.roster

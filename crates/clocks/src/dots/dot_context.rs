@@ -1,7 +1,7 @@
 //! Causal contexts: a version vector plus the events that arrived out of order.
 //!
 //! This is a "version vector with exceptions" (Malkhi and Terry 2005), which stores the runs of
-//! known events beyond each gap:
+//! known events (ranges of consecutive counters) beyond each gap:
 //! - for each actor, the vector covers the events before the first gap, and the set those after it;
 //! - an event that closes a gap moves the now contiguous events from the set to the vector.
 //!
@@ -411,7 +411,7 @@ impl<A: Ord + Clone> DotContext<A> {
         self.compare(other) == Causality::Concurrent
     }
 
-    /// All its events as spans, sorted by actor, then by counter.
+    /// All events as spans, sorted by actor, then by counter.
     ///
     /// ```
     /// use clocks::delta::Span;

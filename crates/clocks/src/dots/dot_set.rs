@@ -114,7 +114,7 @@ impl<A> DotSet<A> {
         })
     }
 
-    /// Appends an actor that comes after all others, with its runs.
+    /// Appends an actor with its runs. The actor must sort after all existing actors.
     pub(crate) fn push(&mut self, actor: A, runs: Vec<Run>) -> Result<(), ClockError> {
         let total = self.runs.saturating_add(runs.len());
         if total > Self::RUNS_MAX {
@@ -127,7 +127,7 @@ impl<A> DotSet<A> {
 }
 
 impl<A: Ord + Clone> DotSet<A> {
-    /// The set of the events of these spans, in any order; they may overlap. O(spans · log spans).
+    /// Creates a set from spans, which may be unsorted and may overlap. O(spans · log spans).
     ///
     /// # Errors
     ///
@@ -225,7 +225,7 @@ impl<A: Ord + Clone> DotSet<A> {
         run.is_some_and(|run| run.after < dot.number())
     }
 
-    /// Sets this set to the union with `other`, and returns whether it changed.
+    /// Replaces this set with its union with `other`, and returns whether it changed.
     ///
     /// # Errors
     ///
@@ -270,7 +270,7 @@ impl<A: Ord + Clone> DotSet<A> {
         Ok(())
     }
 
-    /// Sets this set to the intersection with `other`, and returns whether it changed.
+    /// Replaces this set with its intersection with `other`, and returns whether it changed.
     ///
     /// # Errors
     ///
@@ -293,7 +293,7 @@ impl<A: Ord + Clone> DotSet<A> {
         Ok(has_changed)
     }
 
-    /// The events of this set that `base` does not have; [`apply`](Self::apply) adds them to it.
+    /// The events of this set that `base` lacks. Use [`apply`](Self::apply) to add them to `base`.
     ///
     /// # Errors
     ///
@@ -450,7 +450,7 @@ pub(crate) fn spans<'a, A: 'a>(
     })
 }
 
-/// The spans, such as `{a:1-3, a:5-5, b:1-1}`.
+/// Formats spans, such as `{a:1-3, a:5-5, b:1-1}`.
 pub(crate) fn write_spans<'a, A: fmt::Display + 'a>(
     spans: impl Iterator<Item = Span<&'a A>>,
     f: &mut fmt::Formatter<'_>,

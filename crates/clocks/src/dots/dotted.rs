@@ -26,13 +26,13 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 /// contain each other's event, at least one is forged. They then compare as concurrent, so that
 /// neither replaces the other.
 ///
-/// Equality, order and hash are those of the event, which its dot identifies.
+/// Equality, ordering and hashing refer to the event, which is identified by its dot.
 ///
 /// Space: the actor, 8 bytes, and the [`VersionVector`]. A store with several values of a key at a
 /// time keeps them in a [`DvvSet`](crate::dots::DvvSet), which shares one vector among them.
 ///
 /// Sources: Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted Version Vectors: Logical
-/// Clocks for Optimistic Replication" (2010); the same, "Dotted Version Vectors: Efficient
+/// Clocks for Optimistic Replication" (2010); by the same authors, "Dotted Version Vectors: Efficient
 /// Causality Tracking for Distributed Key-Value Stores" (2012).
 ///
 /// ```
@@ -64,7 +64,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::DotInPast`] if `past` has the dot; both are returned.
+    /// [`ClockError::DotInPast`] if `past` contains the dot. The error returns both arguments.
     ///
     /// ```
     /// use clocks::dots::DottedVersionVector;
@@ -158,7 +158,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
         known
     }
 
-    /// Whether the event is this one, or one of its past. O(log entries).
+    /// Whether `event` is this event or is in its causal past. O(log entries).
     ///
     /// ```
     /// use clocks::dots::DottedVersionVector;
@@ -215,7 +215,7 @@ impl<A: Ord + Clone> DottedVersionVector<A> {
         self.compare(other) == Causality::Before
     }
 
-    /// Whether these are two events and neither happened before the other.
+    /// Whether the events are distinct and neither happened before the other.
     ///
     /// ```
     /// use clocks::dots::DottedVersionVector;
@@ -248,7 +248,7 @@ impl<A> DottedVersionVector<A> {
         &self.dot
     }
 
-    /// The events that happened before it.
+    /// The events that happened before this event.
     ///
     /// ```
     /// use clocks::dots::DottedVersionVector;

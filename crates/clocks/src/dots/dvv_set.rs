@@ -351,7 +351,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         Ok(outcome.is_change && self.merge_entries(entries(), <[V]>::to_vec))
     }
 
-    /// Compares the knowledge of this replica with that of the other. O(actors).
+    /// Compares the causal history of this replica with that of `other`. O(actors).
     ///
     /// A replica is before another if the other knows all its writes, and all its overwrites and
     /// removals.
@@ -452,7 +452,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         write.number() <= self.get(&write.actor)
     }
 
-    /// The number of the last known write of the actor, 0 if there is none. O(log actors).
+    /// The counter of the actor's latest known write, or 0 if there is none. O(log actors).
     ///
     /// ```
     /// assert_eq!(clocks::dots::DvvSet::<_, &str>::new().get(&"server"), 0);
@@ -475,7 +475,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         Ok(set)
     }
 
-    /// The dot that a write of `actor` would get, if it is allowed.
+    /// Validates a write by `actor`, and returns the dot that it would get.
     fn prepare(&self, context: &ReadContext<A>, actor: A) -> Result<Dot<A>, ClockError> {
         self.check_ahead(context, &actor)?;
         let (known, is_new) = (self.get(&actor), self.search(&actor).is_err());
@@ -509,13 +509,13 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
     }
 
     /// Computes the outcome of merging `others`, which are sorted by actor, without applying it.
-    fn preview_merge<'a>(&self, others: impl Iterator<Item = EntryRef<'a, A, V>>) -> Outcome
+    fn preview_merge<'a>(&self, others: impl Iterator<Item = EntryRef<'a, A, V>>) -> MergeOutcome
     where
         A: 'a,
         V: 'a,
     {
         let mut outcome =
-            Outcome { actors: self.entries.len(), siblings: self.len(), is_change: false };
+            MergeOutcome { actors: self.entries.len(), siblings: self.len(), is_change: false };
 
         for other in others {
             let own = self.search(other.actor).ok();
@@ -582,7 +582,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
         true
     }
 
-    /// Adds the value of a write that comes right after the last known one of its actor.
+    /// Appends a value. Its dot must directly follow the latest known write of the same actor.
     fn push(&mut self, dot: Dot<A>, value: V) {
         let Dot { actor, counter } = dot;
         match self.search(&actor) {
@@ -611,7 +611,7 @@ impl<A: Ord + Clone, V> DvvSet<A, V> {
 }
 
 /// The outcome of a merge.
-struct Outcome {
+struct MergeOutcome {
     actors: usize,
     siblings: usize,
     is_change: bool,

@@ -41,9 +41,9 @@ pub enum DriftPolicy {
     },
     /// Receives the message as if its timestamp were at the bound.
     ///
-    /// The receive event is still stamped above everything this clock issued or accepted, and
-    /// within the bound. The order against this one message is lost: the receive event is **not**
-    /// above its timestamp. A caller detects it by `received <= remote`.
+    /// The receive timestamp still exceeds every timestamp that this clock issued or accepted, and
+    /// stays within the bound. However, it does **not** exceed the message's timestamp, so causal
+    /// order is lost for this message. The caller can detect this with `received <= remote`.
     Clamp {
         /// How many milliseconds ahead of `now` the receive event may be stamped.
         ahead_max_ms: u64,
@@ -60,7 +60,7 @@ impl DriftPolicy {
         let (Self::Reject { ahead_max_ms } | Self::Clamp { ahead_max_ms }) = self else {
             return Ok(remote);
         };
-        let bound = HlcStamp::last_followed_within(now_ms.saturating_add(ahead_max_ms));
+        let bound = HlcStamp::penultimate_of(now_ms.saturating_add(ahead_max_ms));
         match self {
             _ if remote <= bound => Ok(remote),
             Self::Clamp { .. } => Ok(bound),

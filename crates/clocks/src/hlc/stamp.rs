@@ -129,7 +129,7 @@ impl HlcStamp {
 
     const LOGICAL_MAX: u64 = (1 << Self::LOGICAL_BITS) - 1;
 
-    /// The first count in the second half of a millisecond.
+    /// The midpoint of the logical counter's range.
     const LOGICAL_HALF: u16 = 1 << (Self::LOGICAL_BITS - 1);
 
     /// The first timestamp of a millisecond.
@@ -139,7 +139,7 @@ impl HlcStamp {
 
     /// The last timestamp whose successor still lies in this millisecond; `HlcStamp::MAX` if there
     /// is no later millisecond.
-    pub(super) const fn last_followed_within(physical_ms: u64) -> Self {
+    pub(super) const fn penultimate_of(physical_ms: u64) -> Self {
         if physical_ms >= Self::PHYSICAL_MS_MAX {
             return Self::MAX;
         }
@@ -151,11 +151,11 @@ impl HlcStamp {
     ///
     /// The upper half is headroom before a carry. If every counter were accepted, two events could
     /// advance the clock by a millisecond.
-    pub(super) const fn is_near_by_count(self, later: Self) -> bool {
+    pub(super) const fn shares_ms_with_headroom(self, later: Self) -> bool {
         self.physical_ms() == later.physical_ms() && later.logical() < Self::LOGICAL_HALF
     }
 
-    /// The millisecond in which the next timestamp lies.
+    /// The physical part of this timestamp's successor.
     pub(super) const fn next_physical_ms(self) -> u64 {
         let has_carry = self.0 & Self::LOGICAL_MAX == Self::LOGICAL_MAX;
         self.physical_ms().saturating_add(has_carry as u64)
@@ -170,8 +170,8 @@ impl HlcStamp {
     }
 }
 
-/// `milliseconds+count`. This text does not sort; that of `{:#}` has a fixed width, and sorts as
-/// the timestamps do.
+/// Formats as `milliseconds+count`, which does not sort as a string. The alternate format, `{:#}`,
+/// has a fixed width and sorts in timestamp order.
 ///
 /// ```
 /// let stamp = clocks::HlcStamp::new(1_020, 2)?;
@@ -184,7 +184,7 @@ impl fmt::Display for HlcStamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (physical_ms, logical) = (self.physical_ms(), self.logical());
         if f.alternate() {
-            // The digits of 2^48 - 1 and of 2^16 - 1.
+            // The widths fit the largest values, 2^48 - 1 and 2^16 - 1.
             write!(f, "{physical_ms:015}+{logical:05}")
         } else {
             write!(f, "{physical_ms}+{logical}")

@@ -170,7 +170,7 @@ impl Events {
         self.0.leaves().len()
     }
 
-    /// The depth of its deepest leaf. O(leaves).
+    /// The depth of the deepest leaf. O(leaves).
     ///
     /// ```
     /// assert_eq!(clocks::itc::Events::none().depth(), 0);

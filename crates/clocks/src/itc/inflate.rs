@@ -1,4 +1,4 @@
-//! The `event` operation of interval tree clocks (section 5.3 of the paper).
+//! The `event` operation of interval tree clocks (Almeida, Baquero and Fonte 2008, section 5.3).
 //!
 //! Any increase confined to the owned part of the interval would be correct. This one keeps the
 //! tree small. `fill` collapses each owned node into one leaf with its maximum count, and raises it
@@ -82,7 +82,8 @@ struct GrowSite {
     cost: (u16, u16),
     /// The index of the event leaf to increment.
     leaf: usize,
-    /// The index of the piece, in the order in which `overlay` visits them.
+    /// The index of the piece (the intersection of an event leaf and an identity leaf), in the
+    /// order in which `overlay` visits them.
     piece: usize,
 }
 
@@ -140,7 +141,7 @@ fn fill(id: &Steps<bool>, events: &Steps<u64>) -> Steps<u64> {
 fn combine(left: Node, right: Node, leaves: &mut Vec<Leaf<u64>>) -> Node {
     let (left_min, right_min) = (left.raised(&right), right.raised(&left));
     for (node, min) in [(left, left_min), (right, right_min)] {
-        // Only a node that is one leaf is raised.
+        // Only a node that consists of a single leaf is raised.
         if min > node.min
             && let Some(leaf) = leaves.get_mut(node.start)
         {

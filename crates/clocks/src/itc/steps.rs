@@ -195,7 +195,7 @@ pub(super) fn deeper<A, B, V>(left: &Leaf<A>, right: &Leaf<B>, value: V) -> Leaf
     if left.depth() < right.depth() { right.with(value) } else { left.with(value) }
 }
 
-/// Assembles steps from untrusted leaves, and rejects a form that is not canonical.
+/// Assembles steps from untrusted leaves, and rejects non-canonical input.
 #[derive(Debug)]
 pub(crate) struct Builder<V> {
     steps: Vec<Leaf<V>>,

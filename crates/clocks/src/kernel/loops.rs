@@ -10,8 +10,8 @@ const PEEK: usize = 4;
 /// Sets `own` to the pointwise maximum with `other`, up to the shorter length. Returns whether any
 /// entry changed.
 ///
-/// Avoids `max`, which compiles to masked stores on some targets, and to SSE2 code that is a
-/// seventh slower.
+/// Avoids `max`, which compiles to masked stores on some targets, and to SSE2 code that is about
+/// 14% slower.
 #[inline(always)]
 pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     let mut difference = 0;
@@ -150,7 +150,7 @@ pub(super) fn lower(own: &mut u64, other: u64) -> u64 {
     decrease
 }
 
-/// As [`less`], for a few entries.
+/// The scalar version of [`less`], for short slices.
 #[inline(always)]
 pub(super) fn less_scalar(left: &[u64], right: &[u64]) -> (bool, bool) {
     let (mut left_less, mut right_less) = (false, false);
@@ -161,7 +161,7 @@ pub(super) fn less_scalar(left: &[u64], right: &[u64]) -> (bool, bool) {
     (left_less, right_less)
 }
 
-/// Both slices, up to the shorter length.
+/// Truncates both slices to the shorter length.
 #[inline(always)]
 pub(super) fn shared<'a, 'b>(own: &'a mut [u64], other: &'b [u64]) -> (&'a mut [u64], &'b [u64]) {
     let shared = own.len().min(other.len());

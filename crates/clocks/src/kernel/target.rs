@@ -209,7 +209,7 @@ impl Target {
     }
 }
 
-/// The portable loops with the instructions that the whole program is compiled for.
+/// The portable loops, compiled with the program's default target features.
 mod baseline {
     use super::{Line, loops};
 

@@ -22,7 +22,7 @@ use archmage::{X64V2Token, X64V3Token, X64V4Token, arcane};
 
 use super::{LINE, Line, loops};
 
-/// The portable loops, compiled for SSE4.2: it compares signed 64-bit numbers, two at once.
+/// The portable loops, compiled for SSE4.2, which compares signed 64-bit numbers, two at once.
 pub(super) mod sse42 {
     use super::{Line, X64V2Token, arcane, loops};
 
@@ -156,7 +156,7 @@ pub(super) mod avx2 {
 
     simd_loops!(X64V3Token, 4);
 
-    /// [`join`] of entries below 2^32. AVX2 has a maximum of 32-bit numbers, which replaces four
+    /// [`join`] for entries below 2^32. AVX2 has a 32-bit maximum instruction, which replaces four
     /// instructions.
     #[arcane]
     pub(in crate::kernel) fn join_small(_: X64V3Token, own: &mut [Line], other: &[Line]) -> bool {
@@ -230,8 +230,8 @@ pub(super) mod avx2 {
     }
 }
 
-/// AVX-512 has a maximum of unsigned 64-bit numbers, and one instruction for
-/// `changes | (own ^ joined)`.
+/// Defines the AVX-512 primitives. AVX-512 has an unsigned 64-bit maximum instruction, and computes
+/// `changes | (own ^ joined)` in one instruction.
 macro_rules! avx512 {
     (
         $lanes:literal, $vector:ident, $load:ident, $store:ident, $zero:ident, $max:ident, $min:ident,

@@ -109,6 +109,6 @@ impl<'de, A: Deserialize<'de> + Ord + Clone> Deserialize<'de> for DotContext<A> 
         }
         let Form { vector, beyond } = Form::deserialize(deserializer)?;
         let context = Self::from_parts(vector, beyond);
-        context.ok_or_else(|| D::Error::custom("a run touches the vector"))
+        context.ok_or_else(|| D::Error::custom("a run overlaps or adjoins the vector"))
     }
 }

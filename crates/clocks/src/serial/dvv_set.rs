@@ -10,7 +10,7 @@ use super::bounded::Bounded;
 use crate::dots::DvvSet;
 use crate::dots::dvv_set::Entry;
 
-/// The limits of every set: they do not depend on the type parameters.
+/// The size limits of `DvvSet`, which do not depend on its type parameters.
 const ACTORS_MAX: usize = DvvSet::<(), ()>::ACTORS_MAX;
 const SIBLINGS_MAX: usize = DvvSet::<(), ()>::SIBLINGS_MAX;
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::HlcStamp;
 
-/// A number near 2^57. JavaScript rounds it: see [`as_text`](crate::as_text).
+/// Serializes as a number near 2^57, which JavaScript rounds: see [`as_text`](crate::as_text).
 impl Serialize for HlcStamp {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_u64(self.as_u64())
@@ -32,7 +32,7 @@ impl Visitor<'_> for StampVisitor {
     type Value = HlcStamp;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a hybrid stamp: a number of 64 bits, or text such as \"1020+1\"")
+        f.write_str("a hybrid stamp: a 64-bit integer, or text such as \"1020+1\"")
     }
 
     fn visit_u64<E: Error>(self, number: u64) -> Result<HlcStamp, E> {

@@ -125,7 +125,7 @@ impl<'de> Deserialize<'de> for VectorDelta {
         let spans = spans.into_spans();
         match spans.last() {
             Some(last) if last.actor >= VectorClock::SLOTS_MAX => {
-                Err(D::Error::custom(format_args!("a clock has no slot {}", last.actor)))
+                Err(D::Error::custom(format_args!("slot {} is out of range", last.actor)))
             }
             _ => Ok(Self::new(epoch, spans)),
         }

@@ -33,6 +33,6 @@ impl<'de, A: Deserialize<'de> + Ord + Clone> Deserialize<'de> for Truncated<A> {
         }
         let Form { kept, dropped } = Form::deserialize(deserializer)?;
         Self::from_parts(kept, dropped)
-            .ok_or_else(|| D::Error::custom("more entries than a vector may have"))
+            .ok_or_else(|| D::Error::custom("too many entries for a version vector"))
     }
 }

@@ -144,7 +144,7 @@ impl BloomClock {
     ///
     /// # Errors
     ///
-    /// Those of [`merge`](Self::merge) and [`tick`](Self::tick); nothing is merged then.
+    /// Any error of [`merge`](Self::merge) and [`tick`](Self::tick). The clock is then unchanged.
     ///
     /// ```
     /// use clocks::specialized::BloomClock;
@@ -373,7 +373,7 @@ fn hit_count(hits: &[usize], slot: usize) -> u64 {
     hits.iter().filter(|&&hit| hit == slot).count() as u64
 }
 
-/// The hashes and the counters, such as `BloomClock/3[1, 0, 4]`.
+/// The number of hash functions and the counters, such as `BloomClock/3[1, 0, 4]`.
 impl fmt::Debug for BloomClock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "BloomClock/{}", self.hashes)?;

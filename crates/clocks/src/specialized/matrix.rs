@@ -50,7 +50,7 @@ use crate::{ClockError, Defect, Dot, Roster, VectorClock};
 pub struct MatrixClock {
     slot: usize,
     own: VectorClock,
-    /// The rows of all others, in the order of their slots.
+    /// The rows of all other actors, in slot order.
     others: Vec<VectorClock>,
 }
 
@@ -115,7 +115,7 @@ impl MatrixClock {
     ///
     /// # Errors
     ///
-    /// Those of [`merge`](Self::merge); [`ClockError::CounterExhausted`]. The clock is then
+    /// Any error of [`merge`](Self::merge); [`ClockError::CounterExhausted`]. The clock is then
     /// unchanged.
     ///
     /// ```
@@ -221,7 +221,7 @@ impl MatrixClock {
         if slot == self.slot {
             return Some(&self.own);
         }
-        // The local row is not among the others.
+        // The local row is not stored in `others`.
         self.others.get(slot - usize::from(slot > self.slot))
     }
 
@@ -276,7 +276,7 @@ impl MatrixClock {
         Ok(Self { slot, own, others })
     }
 
-    /// The rows of all others, in the order of their slots.
+    /// The rows of all other actors, in slot order.
     #[cfg(feature = "serde")]
     pub(crate) fn others(&self) -> &[VectorClock] {
         &self.others

@@ -266,7 +266,7 @@ impl TreeClock {
         self.touched = self.nodes.len();
     }
 
-    /// Compares the state of this clock with that of `other`. O(1): the root's count is enough.
+    /// Compares the state of this clock with that of `other`. O(1): the root counters suffice.
     ///
     /// # Errors
     ///

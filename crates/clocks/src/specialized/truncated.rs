@@ -59,7 +59,7 @@ pub struct Truncated<A> {
     dropped: usize,
 }
 
-/// The order of two vectors, as far as it is certain when at least one is truncated.
+/// The result of comparing two vectors, at least one of which is truncated.
 ///
 /// ```
 /// use clocks::specialized::TruncatedOrder;
@@ -72,13 +72,13 @@ pub struct Truncated<A> {
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum TruncatedOrder {
-    /// The order of the originals.
+    /// The causal order of the original vectors is known.
     Certain(Causality),
     /// The first is after the second, or they are concurrent: not equal, and not before.
     NotBefore,
     /// The first is before the second, or they are concurrent: not equal, and not after.
     NotAfter,
-    /// Nothing is certain.
+    /// The order cannot be determined.
     Unknown,
 }
 
@@ -193,7 +193,7 @@ impl<A> Truncated<A> {
 }
 
 impl<A: Ord + Clone> Truncated<A> {
-    /// Compares the original with `other`, as far as that is certain. O(entries).
+    /// Compares the original vector with `other`, returning only what is certain. O(entries).
     ///
     /// ```
     /// use clocks::specialized::TruncatedOrder;
@@ -210,7 +210,7 @@ impl<A: Ord + Clone> Truncated<A> {
         order((&self.kept, self.dropped), (other, 0))
     }
 
-    /// Compares the original with that of `other`, as far as that is certain. O(entries).
+    /// Compares the originals of two truncated vectors, returning only what is certain. O(entries).
     ///
     /// ```
     /// use clocks::specialized::TruncatedOrder;
@@ -243,8 +243,7 @@ impl<A: Ord + Clone> Truncated<A> {
     }
 }
 
-/// The certain order of two originals, each given by its kept entries and the number of dropped
-/// ones.
+/// Compares two original vectors, given the kept entries and the number of dropped entries of each.
 fn order<A: Ord + Clone>(
     (left, left_dropped): (&VersionVector<A>, usize),
     (right, right_dropped): (&VersionVector<A>, usize),
@@ -280,9 +279,9 @@ fn order<A: Ord + Clone>(
 /// The entry-by-entry comparison of two vectors.
 #[derive(Default)]
 struct EntryComparison {
-    /// The left counter of an actor that both have is smaller.
+    /// Whether some actor in both vectors has a smaller counter on the left.
     is_less: bool,
-    /// The left counter of an actor that both have is greater.
+    /// Whether some actor in both vectors has a greater counter on the left.
     is_greater: bool,
     /// How many actors only the left side has.
     left_only: usize,
@@ -319,7 +318,7 @@ impl EntryComparison {
     }
 }
 
-/// Such as `{a:5, c:2, and 1 more}`.
+/// Formats the kept entries and the number dropped, such as `{a:5, c:2, and 1 more}`.
 impl<A: fmt::Display> fmt::Display for Truncated<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;

@@ -1,10 +1,10 @@
 //! Actor names in text: where a name ends, and when it needs quotes.
 //!
-//! A name is printed bare wherever it can be read back bare, so `thread[x,5,main]:10` and
-//! `10.0.0.1:2379:3` have no quotes. The rules for reading:
+//! A name is printed bare (unquoted) whenever it parses back unchanged, so `thread[x,5,main]:10`
+//! and `10.0.0.1:2379:3` have no quotes. The parsing rules:
 //!
-//! 1. A name in double or single quotes is a string with the escapes of JSON.
-//! 2. An item of a list ends at a comma that precedes a space, or follows a counter (`:3`) or a
+//! 1. A name in double or single quotes is a string with JSON escapes.
+//! 2. A list item ends at a comma that precedes a space, or follows a counter (`:3`) or a
 //!    quoted name.
 //! 3. A bare name in which a counter precedes a comma, a semicolon or whitespace is rejected: it is
 //!    two entries without the comma between them.
@@ -23,13 +23,13 @@ const QUOTES: [char; 2] = ['"', '\''];
 /// The context of a name, which determines the characters that could end it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Form {
-    /// The only name of a text: `7@name`, `name#2`.
+    /// A name that is not in a list: `7@name`, `name#2`.
     Alone,
-    /// `name:3`.
+    /// A name followed by a counter: `name:3`.
     Counter,
-    /// `name:3-5`.
+    /// A name followed by a range: `name:3-5`.
     Span,
-    /// An item of `name, name`.
+    /// An item in a member list: `name, name`.
     Member,
 }
 
@@ -70,7 +70,7 @@ impl Form {
         let has_separator = match self {
             Self::Alone => false,
             Self::Counter | Self::Span => name.contains(", "),
-            // `a,b` is one member. The quotes show that to a reader who meant two.
+            // `a,b` parses as one member. Quoting it makes that clear to a user who intended two.
             Self::Member => name.contains(','),
         };
         has_separator

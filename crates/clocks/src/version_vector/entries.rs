@@ -35,7 +35,7 @@ impl<A> Entries<A> {
         if capacity <= INLINE { Self::new() } else { Self::Heap(Vec::with_capacity(capacity)) }
     }
 
-    /// Appends an entry that comes after all others.
+    /// Appends an entry whose actor sorts after all existing actors.
     pub(super) fn push(&mut self, dot: Dot<A>) {
         let length = self.as_slice().len();
         match self {

@@ -14,7 +14,7 @@ use super::entries::{Entries, Entry, INLINE};
 use super::order::{SKEW, missing, seek};
 use crate::Dot;
 
-/// The length from which an extra pass to size the result exactly is worth the saved memory.
+/// The minimum length at which the saved memory justifies an extra pass to size the result exactly.
 const EXACT_SIZE_THRESHOLD: usize = 128;
 
 /// Sets `own` to the pointwise maximum with `other`, adding missing actors. Returns whether it

@@ -106,7 +106,7 @@ pub(super) fn missing<A: Ord>(own: &[Entry<A>], other: &[Entry<A>]) -> usize {
     missing + other.len().saturating_sub(from)
 }
 
-/// The position, from `start` on, where the actor's entry is or belongs. It uses exponential
+/// The index of the actor's entry, or its insertion point, at or after `start`. Uses exponential
 /// search, in O(log distance).
 pub(super) fn seek<A: Ord>(entries: &[Entry<A>], start: usize, actor: &A) -> usize {
     let is_before = |entry: &Entry<A>| entry.as_ref().is_some_and(|dot| dot.actor < *actor);

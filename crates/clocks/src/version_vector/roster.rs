@@ -14,7 +14,7 @@ use crate::{ClockError, Dot, Roster, VectorClock};
 /// concurrent clocks could appear ordered. Instead, convert it with the roster of its own epoch,
 /// and [carry it forward](Roster::carry_forward).
 ///
-/// Space: 8 bytes and those of its [`VersionVector`].
+/// Space: 8 bytes plus the [`VersionVector`].
 ///
 /// ```
 /// use clocks::{ClockError, Roster};

@@ -10,7 +10,7 @@ use super::iter::{VersionVectorIntoIter, VersionVectorIter};
 use crate::Dot;
 use crate::text::{Form, Name};
 
-/// Joins with every dot: the least vector that contains the events of this one, and the dots.
+/// Raises each actor's counter so that the vector contains all the given dots.
 ///
 /// O(entries + dots · log dots).
 impl<A: Ord + Clone> Extend<Dot<A>> for VersionVector<A> {

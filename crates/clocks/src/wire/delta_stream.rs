@@ -13,8 +13,8 @@
 //!   rejected.
 //! - If the receiver cannot decode the newest frame, it has lost its state. It acknowledges 0 until
 //!   it decodes a newer one.
-//! - After a 0, only frames sent since then can be a base. So a new receiver can decode every frame
-//!   sent after its 0 arrived.
+//! - After an acknowledgement of 0, only frames sent since then can be a base. So a new receiver
+//!   can decode every frame sent after that acknowledgement arrived.
 //!
 //! A frame consists of the stream and the frame number, followed by either 0 and the clock, or the
 //! distance to the base, the number of changed slots, and for each the gap to the previous slot and

@@ -8,7 +8,7 @@ use crate::dots::DvvSet;
 use crate::dots::dvv_set::Entry;
 use crate::{ClockError, Defect};
 
-/// A value must take at least one byte.
+/// The encoding of each value must be at least one byte long.
 impl<A: WireActor, V: Wire> Wire for DvvSet<A, V> {
     fn encode(&self, out: &mut Vec<u8>) {
         write_count(self.entries().len(), out);

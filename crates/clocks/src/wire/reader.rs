@@ -106,7 +106,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     ///
-    /// Those of [`u64`](Self::u64); [`Defect::TooMany`].
+    /// Any error of [`u64`](Self::u64); [`Defect::TooMany`].
     pub fn count(&mut self, bytes_min: usize, count_max: usize) -> Result<usize, ClockError> {
         let count = self.u64()?;
         let possible = self.left().checked_div(bytes_min).unwrap_or(usize::MAX);
@@ -150,14 +150,14 @@ impl<'a> Reader<'a> {
         self.offset
     }
 
-    /// The error for a defect of the next byte.
+    /// Creates an error located at the next byte.
     #[must_use]
     pub const fn malformed(&self, defect: Defect) -> ClockError {
         let offset = self.offset;
         ClockError::Malformed { offset, defect }
     }
 
-    /// The error for a defect of the byte just read.
+    /// Creates an error located at the byte just read.
     #[must_use]
     pub const fn malformed_before(&self, defect: Defect) -> ClockError {
         let offset = self.offset.saturating_sub(1);

@@ -171,23 +171,20 @@ fn error_messages_match_expected_text() {
         (E::TimeExhausted, "the time would exceed its range"),
         (
             E::TooFarAhead { ahead_ms: 9, ahead_max_ms: 8 },
-            "the time is 9 ms ahead of the wall clock, more than 8",
+            "the time is 9 ms ahead of the wall clock, above the limit of 8 ms",
         ),
         (
             E::BeyondReserve { stamp: stamp(2), reserved: stamp(1) },
             "the stamp 7+2 is above the reserved bound 7+1",
         ),
         (E::CounterExhausted, "the counter would exceed 64 bits"),
-        (E::UnknownSlot { slot: 3, slots: 2 }, "slot 3 is unknown to a clock of 2 slots"),
+        (E::UnknownSlot { slot: 3, slots: 2 }, "slot 3 is out of range for a clock with 2 slots"),
         (E::TooManySlots { slots: 9, slots_max: 8 }, "9 slots exceed the limit of 8"),
         (E::TooManyActors { actors: 9, actors_max: 8 }, "9 actors exceed the limit of 8"),
-        (
-            E::TooManyRuns { runs_max: 8 },
-            "the dots leave more gaps than the limit of 8 runs allows",
-        ),
+        (E::TooManyRuns { runs_max: 8 }, "the dot set would exceed the limit of 8 runs"),
         (
             E::EpochMismatch { own, other },
-            "epoch 2 is not epoch 1: its slots may belong to other actors",
+            "epoch 2 does not match epoch 1: its slots may belong to other actors",
         ),
         (E::RosterMismatch, "the epoch matches, but the roster is a different one"),
         (E::UnknownActor, "the roster has no such actor"),
@@ -196,16 +193,16 @@ fn error_messages_match_expected_text() {
         (E::WidthMismatch { own: 1, other: 2 }, "expected a width of 1 slots, found 2"),
         (E::StillMember, "the actor has not left"),
         (E::LastMember, "the last member cannot leave"),
-        (E::LeftAlready { last: 4 }, "the actor has left already, after event 4"),
+        (E::LeftAlready { last: 4 }, "the actor has already left, after event 4"),
         (
             E::MissingEvents { known: 3, last: 4 },
-            "of the 4 events of an actor that left, only 3 are known",
+            "the departed actor had 4 events, but only 3 are known",
         ),
         (
             E::BeyondLast { counter: 5, last: 4 },
             "the clock contains event 5 of an actor that left after event 4",
         ),
-        (E::NoEvent { slot: 3 }, "the stamp counts no message of its sender in slot 3"),
+        (E::NoEvent { slot: 3 }, "the sender's entry in the stamp (slot 3) is zero"),
         (
             E::UnsentMessage { counter: 5, sent: 4 },
             "the stamp counts 5 messages of this actor, which has sent 4",
@@ -224,7 +221,7 @@ fn error_messages_match_expected_text() {
         ),
         (
             E::ContextAhead { claimed: 5, known: 4 },
-            "the context has seen write 5 of a server that has made 4",
+            "the context contains write 5 of a server whose latest write is 4",
         ),
         (E::TooManySiblings { siblings: 9, siblings_max: 8 }, "9 siblings exceed the limit of 8"),
         (
@@ -246,7 +243,7 @@ fn error_messages_match_expected_text() {
         (E::FrameConflict { frame: 5 }, "frame 5 was already received with a different stamp"),
         (
             E::UnknownFrame { frame: 5, last: 4 },
-            "frame 5 was acknowledged, but the last that was sent is 4",
+            "frame 5 was acknowledged, but the last frame sent is 4",
         ),
         (E::Malformed { offset: 3, defect: Defect::Ended }, "byte 3: the encoding ends too early"),
     ];
@@ -276,7 +273,7 @@ fn defect_messages_match_expected_text() {
             (D::NotAllowed, "a component is invalid for this type"),
             (D::NotPrinted, "expected the form that `Display` prints for this type"),
             (D::MissingComma, "expected a comma after the counter, or quotes around the name"),
-            (D::BadQuotes, "expected one quoted name, with the escapes of JSON"),
+            (D::BadQuotes, "expected one quoted name, with JSON escapes"),
         ],
     );
 }

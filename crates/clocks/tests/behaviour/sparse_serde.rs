@@ -90,12 +90,12 @@ fn non_canonical_input_is_rejected() {
     assert_rejected::<DotSet<u8>>("[[7,[[1,3]]],[7,[[5,5]]]]", "not strictly sorted");
     assert_rejected::<DotContext<u8>>(
         r#"{"vector":[[7,3]],"beyond":[[7,[[4,5]]]]}"#,
-        "a run touches the vector",
+        "a run overlaps or adjoins the vector",
     );
 
     assert_rejected::<VectorDelta>(
         r#"{"epoch":0,"spans":[{"actor":65536,"after":5,"last":6}]}"#,
-        "a clock has no slot 65536",
+        "slot 65536 is out of range",
     );
 }
 

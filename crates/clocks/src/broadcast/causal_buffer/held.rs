@@ -73,7 +73,7 @@ impl<M> Slab<M> {
             *entry = Some(held);
             return handle;
         }
-        // The limit on messages keeps this below `LENGTH_MAX`.
+        // The buffer's message limit keeps this below `LENGTH_MAX`.
         let handle = self.entries.len() as u32;
         self.entries.push(Some(held));
         handle

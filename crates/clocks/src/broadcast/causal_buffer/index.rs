@@ -1,9 +1,9 @@
 //! The dependency index: maps an event to its buffered message and to the messages that wait for
 //! it.
 //!
-//! Events within a window after the known ones are in a per-actor table, indexed by counter. Unlike
-//! in a hash table, a peer cannot choose counters that collide. Events beyond the window are in a
-//! map.
+//! An event is *known* once its message is ready or delivered. The next `window` events of each
+//! actor are stored in a per-actor table, indexed by counter, so a peer cannot cause collisions as
+//! it could in a hash table. Events beyond the window are stored in a map.
 //!
 //! Invariant: an event has one entry, in the table or in the map; events already known have none.
 
@@ -80,7 +80,7 @@ impl Index {
         self.set(slot, counter, known, Entry { waiters, ..entry });
     }
 
-    /// Removes an event that is about to be known, and returns its state.
+    /// Removes and returns the entry of an event whose message is becoming ready.
     pub(super) fn take(&mut self, slot: usize, counter: u64, known: &VectorClock) -> Entry {
         let entry = self.get(slot, counter, known);
         if entry != EMPTY {

@@ -54,7 +54,7 @@ impl<A> ReadContext<A> {
         Self { vector }
     }
 
-    /// Each server with the number of its last seen write, in increasing order.
+    /// Each server with the counter of its latest seen write, in actor order.
     ///
     /// ```
     /// assert_eq!(clocks::dots::ReadContext::<u64>::new().iter().len(), 0);
@@ -63,7 +63,7 @@ impl<A> ReadContext<A> {
         self.vector.iter()
     }
 
-    /// Whether nothing was seen.
+    /// Whether the context contains no write.
     ///
     /// ```
     /// assert!(clocks::dots::ReadContext::<u64>::new().is_empty());
@@ -75,7 +75,7 @@ impl<A> ReadContext<A> {
 }
 
 impl<A: Ord + Clone> ReadContext<A> {
-    /// Adds the writes that another read has seen, and returns whether one was new.
+    /// Merges the context of another read, and returns whether this context changed.
     ///
     /// ```
     /// use clocks::dots::{DvvSet, ReadContext};
@@ -94,7 +94,7 @@ impl<A: Ord + Clone> ReadContext<A> {
         self.vector.merge(&other.vector)
     }
 
-    /// Whether the write was seen.
+    /// Whether the context contains the write.
     ///
     /// ```
     /// use clocks::dots::ReadContext;
@@ -107,7 +107,7 @@ impl<A: Ord + Clone> ReadContext<A> {
         self.vector.contains(write)
     }
 
-    /// The number of the server's last write that was seen, 0 for none.
+    /// The counter of the server's latest write in this context, or 0 if there is none.
     ///
     /// ```
     /// assert_eq!(clocks::dots::ReadContext::new().get(&"server"), 0);
@@ -126,7 +126,7 @@ impl<A: Ord + Clone> ReadContext<A> {
         })
     }
 
-    /// The context of a reader that has seen the writes of each actor up to its dot.
+    /// Creates a context from the latest dot of each actor. The dots must be sorted by actor.
     pub(super) fn from_sorted(dots: impl Iterator<Item = Dot<A>>) -> Self {
         let vector = VersionVector::from_sorted(dots);
         Self { vector }

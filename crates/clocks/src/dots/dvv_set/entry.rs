@@ -131,7 +131,7 @@ fn last<V>(values: &[V], count: usize) -> &[V] {
     values.get(start..).unwrap_or_default()
 }
 
-/// The count and the values, newest first, such as `3 [v3, v2]`.
+/// Formats the counter and the values, newest first, such as `3 [v3, v2]`.
 impl<A, V: fmt::Debug> fmt::Debug for Entry<A, V> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} ", self.counter)?;

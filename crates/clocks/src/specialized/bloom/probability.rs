@@ -4,7 +4,7 @@
 /// result is an upper bound.
 const COUNTER_MAX: u64 = 1 << 16;
 
-/// The probability that `hits` random hits raise every slot to at least its counter, assuming that
+/// The probability that `hits` random increments raise every slot to at least its counter, assuming that
 /// the slots are independent. `counters` must be sorted in ascending order.
 pub(super) fn dominates_by_chance(counters: &[u64], hits: u64) -> f64 {
     if counters.len() < 2 {
