@@ -11,7 +11,7 @@ use raft_core::{Config, Event, Raft, Request, Role};
 
 const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-/// Lets five seconds of virtual time pass, in which an election timeout expires.
+/// Advances virtual time by five seconds, so that an election timeout expires. Returns the leader.
 fn elect(cluster: &mut Cluster<Raft<String>>) -> Result<NodeId, Box<dyn Error>> {
     cluster.run(Duration::from_secs(5))?;
     let mut leader = None;

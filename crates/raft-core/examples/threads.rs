@@ -37,7 +37,8 @@ fn run(
         }
         while let Some(output) = driver.next_output(&mut endpoint)? {
             match output {
-                // These nodes never restart. The example `udp` has a log file.
+                // These nodes never restart, so writes are dropped. The `udp` example has a log
+                // file.
                 Output::Write { .. } => {}
                 Output::Sync(token) => driver.durable(token, clock.now())?,
                 Output::Event(event) => events.send((node, event))?,

@@ -31,7 +31,7 @@ pub(crate) fn count_within<T: Command>(
 }
 
 /// The length of the longest prefix within both limits; at least 1. Each command costs its weight
-/// plus `overhead` bytes.
+/// (estimated encoded size) plus `overhead` bytes.
 fn prefix<T: Command>(
     commands: &[T],
     entries_max: usize,
@@ -71,7 +71,7 @@ pub trait Command: Sized {
     /// an environment that encodes records, such as the `runtime` crate.
     const VERIFY_ENCODING: bool = true;
 
-    /// The encoded size of the command's fields in bytes, or more. Raft adds room for one length
+    /// An upper bound on the encoded size of the fields, in bytes. Raft adds room for one length
     /// prefix.
     ///
     /// The default is the size in memory, which depends on the target's pointer width and
@@ -81,8 +81,9 @@ pub trait Command: Sized {
         size_of_val(self)
     }
 
-    /// Whether applying the command can take long. A slow command ends a page of committed entries,
-    /// so that the node processes messages before it applies the next command.
+    /// Whether applying the command can take a long time. The node pauses delivery of committed
+    /// entries after a slow command, so that it processes messages before the next command is
+    /// applied.
     fn is_slow(&self) -> bool {
         false
     }
@@ -485,10 +486,10 @@ pub struct Entries<T> {
 #[non_exhaustive]
 pub enum EntriesError {
     /// A batch does not start right after the previous one.
-    #[error("a batch does not begin where the one before it ends")]
+    #[error("a batch does not start right after the previous batch")]
     Gap,
     /// A batch has a lower term than the previous one.
-    #[error("a term is lower than the one before it")]
+    #[error("a batch has a lower term than the previous batch")]
     TermFalls,
     /// A batch is empty, begins at index 0, or overflows the index space.
     #[error("a batch is empty, begins at index 0, or overflows the index space")]

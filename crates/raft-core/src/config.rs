@@ -49,7 +49,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `heartbeat_interval` | 30 ms | To reduce idle traffic. Keep it below a third of the election timeout. |
 /// | `append_entries_max` | 1,024 | To make messages smaller. |
 /// | `append_bytes_max` | 1 MiB, or the frame size | To make messages smaller. |
-/// | `command_bytes_max` | 64 MiB, or the frame size | To reject smaller commands. A command above `append_bytes_max` is sent alone. |
+/// | `command_bytes_max` | 64 MiB, or the frame size | To lower the command size limit. A command above `append_bytes_max` is sent alone. |
 /// | `appends_in_flight_max` | 64 | Raise it for links with a long round trip. |
 /// | `open_bytes_max` | 64 MiB | To limit the memory of proposals that are not yet durable or committed. |
 /// | `requests_max` | 65,536 | To limit the memory of pending requests. |
@@ -60,8 +60,8 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `last_applied` | none | The state machine is persistent. |
 /// | `external_snapshots` | off | The state machine is a database, perhaps larger than memory. |
 /// | `import_state` | off | A new cluster starts from an existing database. |
-/// | `transfer_log_bytes_max` | 64 MiB | More is written during one transfer of an external snapshot. |
-/// | `transfer_patience` | 10 s | Such a transfer should outlast longer outages of its receiver. |
+/// | `transfer_log_bytes_max` | 64 MiB | The log grows by more than this during one external snapshot transfer. |
+/// | `transfer_patience` | 10 s | External snapshot transfers should survive longer receiver outages. |
 /// | `members_change` | off | To allow membership changes. |
 /// | `follower_reads` | off | To serve reads on followers. |
 /// | `lease_reads` | off | To serve reads without a round trip, if clock drift is bounded. |
@@ -90,23 +90,24 @@ pub struct Config {
     pub(crate) append_bytes_max: usize,
     pub(crate) appends_in_flight_max: usize,
     pub(crate) requests_max: usize,
-    pub(crate) fate_patience_ns: u64,
+    pub(crate) outcome_timeout_ns: u64,
     pub(crate) command_bytes_max: usize,
     pub(crate) open_bytes_max: usize,
-    pub(crate) disk_patience_ns: u64,
+    pub(crate) disk_timeout_ns: u64,
     pub(crate) kept_bytes_max: usize,
     pub(crate) election_delay_ns: u64,
-    /// A node raises it in its own copy when it installs an external snapshot.
+    /// The last index that a persistent state machine has applied. A node raises it in its own copy
+    /// of the configuration when it installs an external snapshot.
     pub(crate) last_applied: Index,
-    /// With external snapshots: the position of the database on startup.
+    /// With external snapshots, the last entry that the database had applied on startup.
     pub(crate) external_state: Option<Position>,
     pub(crate) imports_state: bool,
     pub(crate) transfer_log_bytes_max: usize,
-    pub(crate) transfer_patience_ns: u64,
+    pub(crate) transfer_timeout_ns: u64,
     /// Membership changes are enabled, so messages may come from members that this node does not
     /// know yet.
-    pub(crate) is_open: bool,
-    /// The node learns the membership from the log.
+    pub(crate) allows_membership_changes: bool,
+    /// Whether the node joins a running cluster, and so learns the membership from the log.
     is_joining: bool,
     pub(crate) follower_reads: bool,
     /// The lease duration, measured on the leader's clock from the start of a heartbeat round.
@@ -151,18 +152,18 @@ impl Config {
             append_bytes_max: APPEND_BYTES_MAX,
             appends_in_flight_max: 64,
             requests_max: 65_536,
-            fate_patience_ns: 10_000_000_000,
+            outcome_timeout_ns: 10_000_000_000,
             command_bytes_max: COMMAND_BYTES_MAX,
             open_bytes_max: 64 << 20,
-            disk_patience_ns: 5_000_000_000,
+            disk_timeout_ns: 5_000_000_000,
             kept_bytes_max: 16 << 20,
             election_delay_ns: 0,
             last_applied: Index(0),
             external_state: None,
             imports_state: false,
             transfer_log_bytes_max: 64 << 20,
-            transfer_patience_ns: 10_000_000_000,
-            is_open: false,
+            transfer_timeout_ns: 10_000_000_000,
+            allows_membership_changes: false,
             is_joining: false,
             follower_reads: false,
             lease_ns: None,
@@ -231,7 +232,7 @@ impl Config {
     ///
     /// Never fails.
     pub fn joining(id: NodeId) -> Result<Self, ConfigError> {
-        Ok(Self { is_open: true, is_joining: true, ..Self::new(id, [id])? })
+        Ok(Self { allows_membership_changes: true, is_joining: true, ..Self::new(id, [id])? })
     }
 
     /// Replaces majorities with another quorum system, which must be the same on every node.
@@ -348,7 +349,7 @@ impl Config {
     /// [`Outcome::Unknown`](crate::Outcome::Unknown).
     #[must_use]
     pub fn fate_patience(mut self, patience: Duration) -> Self {
-        self.fate_patience_ns = nanos(patience);
+        self.outcome_timeout_ns = nanos(patience);
         self
     }
 
@@ -381,7 +382,7 @@ impl Config {
     /// entries that are durable on a quorum of followers.
     #[must_use]
     pub fn disk_patience(mut self, patience: Duration) -> Self {
-        self.disk_patience_ns = nanos(patience);
+        self.disk_timeout_ns = nanos(patience);
         self
     }
 
@@ -408,7 +409,7 @@ impl Config {
     /// has not received yet.
     #[must_use]
     pub const fn members_change(mut self) -> Self {
-        self.is_open = true;
+        self.allows_membership_changes = true;
         self
     }
 
@@ -445,7 +446,7 @@ impl Config {
     }
 
     /// Shortens the lease of [`lease_reads`](Self::lease_reads), which by default lasts for this
-    /// node's election timeout. The allowance for clock drift is deducted from either.
+    /// node's election timeout. The allowance for clock drift is deducted in both cases.
     ///
     /// **It must not exceed the election timeout of any voter**, and a node can check only its own.
     /// Set it before the timeouts differ: see the
@@ -454,7 +455,7 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// The duration exceeds the election timeout, so set that first.
+    /// The duration exceeds the election timeout, so set the election timeout first.
     ///
     /// ```
     /// use core::time::Duration;
@@ -484,8 +485,8 @@ impl Config {
         self
     }
 
-    /// The maximum size of a message or record under this configuration, in bytes of
-    /// `transport::codec::Bincode`.
+    /// The maximum size of a message or record under this configuration, in bytes, when encoded
+    /// with `transport::codec::Bincode`.
     ///
     /// The `runtime` crate passes its frame size to [`Process::fit`](transport::Process::fit), and
     /// the node lowers its limits to match. In another environment, call `fit` or allow frames of
@@ -517,11 +518,11 @@ impl Config {
 
         // A default is lowered silently, but a conflict between two explicit limits is reported as
         // an error.
-        let is_chosen = |value: usize, default: usize| limits.is_chosen() && value != default;
-        let of_command = (self.command_bytes_max, COMMAND_BYTES_MAX, "command_bytes_max");
-        let of_append = (self.append_bytes_max, APPEND_BYTES_MAX, "append_bytes_max");
-        for (value, default, limit) in [of_command, of_append] {
-            if room == 0 || value > room && is_chosen(value, default) {
+        let is_explicit = |value: usize, default: usize| limits.is_chosen() && value != default;
+        let command_limit = (self.command_bytes_max, COMMAND_BYTES_MAX, "command_bytes_max");
+        let append_limit = (self.append_bytes_max, APPEND_BYTES_MAX, "append_bytes_max");
+        for (value, default, limit) in [command_limit, append_limit] {
+            if room == 0 || value > room && is_explicit(value, default) {
                 let bytes = value.saturating_add(OVERHEAD_BYTES);
                 return Err(LimitError { limit, bytes, bytes_max });
             }

@@ -138,9 +138,9 @@ impl<T> Request<T> {
 pub enum Event<T> {
     /// The next committed entries, to be applied to the state machine.
     ///
-    /// Entries are delivered in order and without gaps, starting at index 1 or after a snapshot,
-    /// and once between restarts. One step delivers a bounded page of them. A batch precedes the
-    /// [`Event::Proposed`] of the proposals in it.
+    /// Entries are delivered in order and without gaps, starting at index 1 or after a snapshot. No
+    /// entry is delivered twice unless the node restarts. Each step delivers a bounded number of
+    /// entries. A batch precedes the [`Event::Proposed`] events of the proposals in it.
     Committed(Batch<T>),
     /// A proposal that was appended to the log has completed.
     Proposed {
@@ -231,9 +231,9 @@ impl<T> Ends for Event<T> {
 pub enum Outcome {
     /// The entry is committed, and every node will apply it.
     Committed {
-        /// Its index.
+        /// The entry's index.
         index: Index,
-        /// Its term.
+        /// The entry's term.
         term: Term,
     },
     /// An entry of a newer term was committed at or before the proposal's index. The command was
@@ -274,7 +274,7 @@ pub enum Refusal {
     /// environment's frame size.
     #[error("a command of {bytes} bytes is larger than the {bytes_max} allowed")]
     TooLarge {
-        /// The command's weight.
+        /// The command's weight: its estimated size in bytes.
         bytes: usize,
         /// The limit.
         bytes_max: usize,
@@ -299,7 +299,8 @@ pub enum Refusal {
     #[error("no other voter took over the leadership")]
     NoSuccessor,
     /// The snapshot's index is not applied yet, or is not newer than the latest snapshot, complete
-    /// or abandoned. With external snapshots also: the request has commands, or lacks `is_last`.
+    /// or abandoned. With external snapshots, this is also returned if the request has commands or
+    /// does not set `is_last`.
     #[error("the snapshot's index is not applied yet, or is not newer than the last snapshot")]
     BadSnapshot,
     /// A command does not survive encoding and decoding: see

@@ -26,7 +26,7 @@ pub enum SnapshotTask<T> {
         is_first: bool,
         /// The suggested number of commands. Raft splits a longer result.
         commands_max: usize,
-        /// Their suggested total weight. Raft splits a larger result.
+        /// The suggested total size of the commands, in bytes. Raft splits a larger result.
         bytes_max: usize,
     },
     /// Drop a view. Every opened view gets this task, which needs no report.

@@ -79,7 +79,7 @@ impl<T: Command> Rescue<T> {
     /// # Errors
     ///
     /// The records are inconsistent, or lack an entry that the application's database has applied.
-    /// `config` must state that with [`Config::last_applied`] or [`Config::external_snapshots`].
+    /// `config` must specify the applied entry with [`Config::last_applied`] or [`Config::external_snapshots`].
     /// With the former, also call [`verify_applied`](Self::verify_applied).
     pub fn plan(
         config: &Config,
@@ -117,7 +117,7 @@ impl<T: Command> Rescue<T> {
         lost_voters.dedup();
 
         Ok(Self {
-            members: members.settled(),
+            members: members.final_configuration(),
             term: durable.term,
             loss: Loss { last: durable.log.last(), certain, lost_voters },
             log: durable.log,
@@ -159,9 +159,9 @@ impl<T: Command> Rescue<T> {
 
     /// Whether another survivor may keep its data, given a plan from its own records.
     ///
-    /// It may not if its snapshot or database contains an entry that this recovery loses. A greater
-    /// last position does not rule that out (figure 8). Treat such a survivor as lost, and likewise
-    /// one whose [`plan`](Self::plan) fails.
+    /// Returns `false` if the survivor's snapshot or database contains an entry that this recovery
+    /// loses. That can happen even if this plan has the greater last position (figure 8). Treat
+    /// such a survivor as lost, as well as any survivor whose [`plan`](Self::plan) fails.
     #[must_use]
     pub fn admits(&self, survivor: &Self) -> bool {
         // Committed entries never conflict, and one matching entry implies all earlier ones.

@@ -41,7 +41,7 @@ pub enum InvariantViolation {
         term: Term,
         /// One leader.
         first: NodeId,
-        /// The other.
+        /// The other leader.
         second: NodeId,
     },
     /// Log Matching: two logs have the same term at an index, but differ at or before it.
@@ -227,7 +227,7 @@ pub fn agreement<'a, T: Command + PartialEq + 'a>(
         for other in nodes.iter().skip(offset + 1) {
             log_matching(node.log(), other.log())?;
 
-            // With Log Matching established, one index stands for the whole committed prefix.
+            // With Log Matching established, comparing one index covers the whole committed prefix.
             let index = node.commit().min(other.commit());
             if differ_at(node.log(), other.log(), index) {
                 let node = other.config().id();
@@ -293,8 +293,8 @@ pub fn last_batch_matches<T: Command + PartialEq>(
     }
 }
 
-/// The first index in the range at which two logs differ. Of compacted entries only the last term
-/// is known.
+/// The first index in the range at which two logs differ. For compacted entries, only the term of
+/// the last one is known.
 fn first_difference<T: Command + PartialEq>(
     a: &Log<T>,
     b: &Log<T>,
@@ -349,7 +349,7 @@ pub struct InvariantChecker<T> {
     /// The latest snapshots, by last included index.
     snapshots: BTreeMap<Index, Snapshot<T>>,
     /// Whether snapshots of one state may have different commands.
-    has_any_layout: bool,
+    ignores_snapshot_layout: bool,
     seen: SortedMap<NodeId, Observation>,
 }
 
@@ -384,7 +384,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
             active_members: None,
             members: BTreeMap::new(),
             snapshots: BTreeMap::new(),
-            has_any_layout: false,
+            ignores_snapshot_layout: false,
             seen: SortedMap::new(),
         }
     }
@@ -393,7 +393,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
     /// state as different commands.
     #[must_use]
     pub const fn any_snapshot_layout(mut self) -> Self {
-        self.has_any_layout = true;
+        self.ignores_snapshot_layout = true;
         self
     }
 
@@ -523,7 +523,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         // The first node to commit an entry defines it for all others.
         let fresh: Vec<Batch<T>> =
             node.log().range(self.committed.last().index.next(), node.commit()).collect();
-        let can_change = !fresh.is_empty() && node.config().is_open;
+        let can_change = !fresh.is_empty() && node.config().allows_membership_changes;
         if can_change && self.active_members.as_ref() != node.members() {
             self.active_members = node.members().cloned();
         }
@@ -540,7 +540,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
     }
 }
 
-/// Membership and snapshots.
+/// Safety checks for membership changes and snapshots.
 impl<T: Command + PartialEq> InvariantChecker<T> {
     fn members_safety(&mut self, node: &Raft<T>, from: Index) -> Result<(), InvariantViolation> {
         for (index, members) in node.changes(from, node.commit()) {
@@ -565,7 +565,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
 
         let is_same = known.position() == snapshot.position()
             && known.members() == snapshot.members()
-            && (self.has_any_layout
+            && (self.ignores_snapshot_layout
                 || known.commands().last() == snapshot.commands().last()
                     && first_difference(
                         known.commands(),

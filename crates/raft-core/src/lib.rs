@@ -80,7 +80,7 @@ pub mod status;
 #[doc(no_inline)]
 pub use {quorum::QuorumSystem, transport};
 
-// The paths of earlier releases.
+// Re-exports that keep the import paths of earlier releases working.
 #[doc(hidden)]
 pub use compaction::{Snapshot, SnapshotReport, SnapshotSchedule, SnapshotTask, Turn, ViewId};
 #[doc(hidden)]

@@ -9,7 +9,7 @@ use crate::batch::MESSAGE_BYTES;
 use crate::parts::Entries;
 use crate::{Batch, Command, Index, Position, Term};
 
-/// The memory of a batch without its commands, on a 64-bit target. It is a constant, so that a node
+/// The size of a batch without its commands, on a 64-bit target. It is a constant, so that a node
 /// retains the same entries on every platform.
 const BATCH_MEMORY_BYTES: usize = 48;
 
@@ -116,7 +116,7 @@ impl<T> Log<T> {
         end.or(base).unwrap_or_default().min(limit)
     }
 
-    /// Replaces each batch by an equal one.
+    /// Maps each batch through `replace`, which must preserve its entries.
     pub(crate) fn replace_batches(&mut self, replace: impl Fn(Batch<T>) -> Batch<T>) {
         for batch in &mut self.batches {
             *batch = replace(batch.clone());
@@ -142,13 +142,13 @@ impl<T> Log<T> {
         let last = self.batches.len().checked_sub(1)?;
         let begins = |slot: &usize| self.batches.get(*slot).is_some_and(|it| it.first() <= index);
         let near = [Some(last), last.checked_sub(1)].into_iter().flatten().find(begins);
-        near.or_else(|| self.older_slot(index))
+        near.or_else(|| self.search_from_end(index))
     }
 
     /// Exponential search from the end: the first probes hit the cache, and an old index still
     /// costs O(log batches).
     #[cold]
-    fn older_slot(&self, index: Index) -> Option<usize> {
+    fn search_from_end(&self, index: Index) -> Option<usize> {
         let mut end = self.batches.len();
         let mut width = 1_usize;
         loop {
@@ -229,7 +229,7 @@ impl<T: Command> Log<T> {
 
     /// The index just before the longest run of batches that ends at `to` and fits into `bytes_max`
     /// bytes of memory.
-    pub(crate) fn start_of_last_bytes(&self, to: Index, bytes_max: usize) -> Index {
+    pub(crate) fn retention_start(&self, to: Index, bytes_max: usize) -> Index {
         let end = self.batches.partition_point(|batch| batch.first() <= to);
         let mut bytes_left = bytes_max;
         let mut start = to;
@@ -274,8 +274,8 @@ impl<T: Command> Log<T> {
         self.chain_between(from, self.last().index, entries_max, bytes_max, |slice| slice)
     }
 
-    /// Like [`chain_from`](Self::chain_from), up to index `to`. `weigh` corrects the weight of a
-    /// slice, which is only the estimate of its commands.
+    /// Like [`chain_from`](Self::chain_from), but stops at index `to`. The weight (size in bytes)
+    /// of a sliced batch is only an estimate, so `weigh` is called to correct it.
     pub(crate) fn chain_between(
         &self,
         from: Index,
@@ -295,8 +295,8 @@ impl<T: Command> Log<T> {
                 piece = weigh(piece);
             }
 
-            // The cut relied on estimates. A later piece can wait for the next request, but the
-            // first one must shrink until it fits.
+            // The slice was sized from estimates, and may be too large. A later slice can wait for
+            // the next request, but the first one must shrink until it fits.
             while chain.is_empty() && piece.len() > 1 && piece.message_bytes() > bytes_left {
                 piece = weigh(piece.beginning(piece.len() / 2, usize::MAX));
             }
@@ -344,7 +344,7 @@ mod tests {
         for index in 1..=100 {
             assert!(log.append(Batch::blank(Term(1), Index(index))));
         }
-        assert_eq!(log.start_of_last_bytes(Index(100), 960), Index(80));
+        assert_eq!(log.retention_start(Index(100), 960), Index(80));
     }
 
     #[test]

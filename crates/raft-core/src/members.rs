@@ -19,7 +19,7 @@ use transport::{NodeId, weakness};
 use crate::config::error::VOTERS_MAX;
 use crate::{ConfigError, Index};
 
-/// Upper bound on an encoded membership: two systems of 64 weighted voters, and 64 learners.
+/// Upper bound on an encoded membership: two quorum systems of 64 weighted voters, and 64 learners.
 pub(crate) const MEMBERS_BYTES: usize = 2_048;
 
 /// The membership of a cluster (the paper's *configuration*): voters with their quorum system, and
@@ -165,12 +165,12 @@ impl Members {
 
     /// The first entry of a change to `next`: the joint configuration, unless the voters are
     /// unchanged.
-    pub(crate) fn towards(&self, next: &Self) -> Self {
+    pub(crate) fn transition_to(&self, next: &Self) -> Self {
         Self { outgoing: (self.voters != next.voters).then(|| self.voters.clone()), ..next.clone() }
     }
 
     /// The final configuration of a change, `C_new`.
-    pub(crate) fn settled(&self) -> Self {
+    pub(crate) fn final_configuration(&self) -> Self {
         Self { outgoing: None, ..self.clone() }
     }
 }
@@ -195,7 +195,7 @@ struct Voters {
 impl Roster {
     pub(crate) fn of(members: &Members) -> Self {
         let ids = members.ids();
-        debug_assert!(ids.len() <= VOTERS_MAX, "votes fit into a word");
+        debug_assert!(ids.len() <= VOTERS_MAX, "votes fit into a 64-bit mask");
 
         let slot = |id: &NodeId| {
             let slot = ids.binary_search(id);
@@ -225,7 +225,7 @@ impl Roster {
     }
 
     /// Whether the nodes in these slots form a read quorum, which elects a leader.
-    pub(crate) fn may_elect(&self, has: impl Fn(usize) -> bool) -> bool {
+    pub(crate) fn has_election_quorum(&self, has: impl Fn(usize) -> bool) -> bool {
         if weakness("half-the-voters-elect") {
             return 2 * (0..self.ids.len()).filter(|&slot| has(slot)).count() >= self.ids.len();
         }
@@ -238,15 +238,15 @@ impl Roster {
 
     /// Whether the nodes in these slots form a write quorum, which commits entries and confirms
     /// leadership.
-    pub(crate) fn may_commit(&self, has: impl Fn(usize) -> bool) -> bool {
-        self.all(|voters| voters.may_commit(&has))
+    pub(crate) fn has_commit_quorum(&self, has: impl Fn(usize) -> bool) -> bool {
+        self.all(|voters| voters.has_commit_quorum(&has))
     }
 
     /// Whether a quorum of the new voters has stored an entry after `index`. If not, the commit
     /// index cannot advance. Cheaper than [`stored_by_quorum`](Self::stored_by_quorum).
     #[inline]
     pub(crate) fn stores_after(&self, index: Index, stored: impl Fn(usize) -> Index) -> bool {
-        let stores = |voters: &Voters| voters.may_commit(|slot| stored(slot) > index);
+        let stores = |voters: &Voters| voters.has_commit_quorum(|slot| stored(slot) > index);
         self.voters.as_ref().is_some_and(stores)
     }
 
@@ -258,25 +258,25 @@ impl Roster {
     #[inline]
     pub(crate) fn stored_by_quorum(&self, stored: impl Fn(usize) -> Index) -> Index {
         let index = self.voters.as_ref();
-        let index = index.map_or(Index(0), |voters| voters.reached(&stored));
+        let index = index.map_or(Index(0), |voters| voters.quorum_index(&stored));
 
         // In a joint configuration, neither the old nor the new voters decide alone (§6).
         match &self.outgoing {
-            Some(outgoing) => outgoing.reached(&stored).min(index),
+            Some(outgoing) => outgoing.quorum_index(&stored).min(index),
             None => index,
         }
     }
 }
 
 impl Voters {
-    fn may_commit(&self, has: impl Fn(usize) -> bool) -> bool {
+    fn has_commit_quorum(&self, has: impl Fn(usize) -> bool) -> bool {
         let mut slots = self.slots.iter();
         let next = |_: &NodeId| slots.next().is_some_and(|&slot| has(slot.into()));
         self.system.is_write_quorum(next)
     }
 
     #[inline]
-    fn reached(&self, stored: &impl Fn(usize) -> Index) -> Index {
+    fn quorum_index(&self, stored: &impl Fn(usize) -> Index) -> Index {
         let mut slots = self.slots.iter();
         let next = |_: &NodeId| slots.next().map_or(Index(0), |&slot| stored(slot.into()));
         self.system.write_watermark(next)

@@ -1,4 +1,4 @@
-//! Terms, log indexes, and the position that identifies a log entry by both.
+//! Terms, log indexes, and positions: the term and index that identify a log entry.
 
 use core::fmt;
 

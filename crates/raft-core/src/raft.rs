@@ -89,7 +89,7 @@ use follower::Payload;
 use keepalive::Stalls;
 use leader::Leadership;
 use membership::Membership;
-use requests::Waiting;
+use requests::PendingRequests;
 use sizing::Sizer;
 use snapshots::{Chunk, Snapshots, Source};
 
@@ -132,7 +132,7 @@ pub struct Raft<T> {
     /// The latest record that overwrites entries, until it is durable: see `apply`.
     overwriting: Option<Token>,
     role: RoleState,
-    waiting: Waiting<T>,
+    waiting: PendingRequests<T>,
     /// `Unwanted` while the node has a leader, is the leader, or is a candidate.
     catch_up: CatchUp,
     sizer: Sizer<T>,
@@ -140,11 +140,12 @@ pub struct Raft<T> {
     election_due: Time,
     /// When this node last received a request from the current leader.
     leader_contact: Option<Time>,
-    /// When this node last acknowledged any leader, whose lease may depend on that.
+    /// When this node last acknowledged any leader. That leader's lease may depend on the
+    /// acknowledgement.
     leader_acked_at: Option<Time>,
     /// When the disk last acknowledged a record or was last idle.
     disk_acked_at: Time,
-    /// The node's [`Context::busy_time`] at that moment.
+    /// The value of [`Context::busy_time`] at `disk_acked_at`.
     disk_acked_busy: Duration,
     stalls: Stalls,
     /// The node could not campaign because its state machine is ahead of its log.
@@ -179,7 +180,7 @@ struct KnownLeader {
     leader: Option<NodeId>,
 }
 
-/// A set of voters, by slot.
+/// A set of voters, as a bit mask indexed by slot (a member's index in the roster).
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 struct Votes(u64);
 
@@ -383,9 +384,12 @@ impl<T: Command> Process for Raft<T> {
         // A new term must reach the disk even if this step sent no response that needed it.
         self.persist_ballot(cx);
 
-        debug_assert!(self.commit <= self.log.last().index, "commit within log");
-        debug_assert!(self.applied <= self.commit, "applied within commit");
-        debug_assert!(self.durability.index() <= self.log.last().index, "durable within log");
+        debug_assert!(self.commit <= self.log.last().index, "commit index is within the log");
+        debug_assert!(self.applied <= self.commit, "applied index does not exceed commit index");
+        debug_assert!(
+            self.durability.index() <= self.log.last().index,
+            "durable index is within the log"
+        );
     }
 
     #[inline]
@@ -415,7 +419,7 @@ impl<T: Command> Process for Raft<T> {
     }
 
     fn shut_down(&mut self, queued: Vec<Request<T>>, cx: &mut Context<'_, Self>) {
-        self.end_requests(queued, cx);
+        self.complete_all_requests(queued, cx);
     }
 }
 
@@ -427,7 +431,7 @@ impl<T: Command> Raft<T> {
             self.record_import(cx);
         }
 
-        // Before the crash it may have acknowledged a leader whose lease is still running.
+        // Before the crash, this node may have acknowledged a leader whose lease is still running.
         self.leader_acked_at = (self.term > Term(0)).then_some(cx.now());
         self.reset_election(cx);
     }
@@ -436,7 +440,7 @@ impl<T: Command> Raft<T> {
     fn on_message(&mut self, from: NodeId, message: Message<T>, cx: &mut Context<'_, Self>) {
         let slot = self.members.roster().slot(from);
         // With membership changes, the sender may have joined in an entry that this node lacks.
-        let is_unknown = slot.is_none() && !self.config.is_open;
+        let is_unknown = slot.is_none() && !self.config.allows_membership_changes;
         if is_unknown || from == self.config.id() {
             return self.ignore();
         }
@@ -447,7 +451,7 @@ impl<T: Command> Raft<T> {
             return;
         }
 
-        // Any higher term ends this node's role (§5.1). A pre-vote and its grant only name a term
+        // Any higher term makes this node a follower (§5.1). A pre-vote and its grant only name a term
         // that the pre-candidate has not entered, so they must not disrupt the cluster
         // (dissertation §9.6).
         let adopts_term = !matches!(
@@ -536,12 +540,12 @@ impl<T: Command> Raft<T> {
     fn on_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         self.durability.advance(token);
         self.reset_disk_timer(cx);
-        self.close_snapshot(token, cx);
+        self.compact_if_durable(token, cx);
         if self.overwriting.take_if(|record| *record <= token).is_some() {
             self.deliver(cx);
         }
 
-        // The local disk is one member of the quorum, and this is its response.
+        // A durable write is this node's own acknowledgement, which counts towards the quorum.
         match self.role {
             RoleState::Candidate { ballot, .. } if ballot <= token => self.count_own_vote(cx),
             RoleState::Leader(_) if self.durability.index() > self.commit => self.leader_commit(cx),
@@ -566,7 +570,7 @@ impl<T: Command> Raft<T> {
         }
 
         self.request_read_index(cx);
-        self.end_reads(cx);
+        self.complete_reads(cx);
 
         // After a long step, the leader's heartbeats may still be queued. So the timeout is
         // measured against the inputs that were processed, not against the clock.
@@ -587,10 +591,11 @@ impl<T: Command> Raft<T> {
         self.disk_acked_busy = cx.busy_time();
     }
 
-    /// Whether the disk has stalled. The records of a long step reach the disk only when the step
-    /// ends, and then get a quarter of `disk_patience`.
+    /// Whether the disk has stalled. Records written during a long step are submitted only when the
+    /// step ends, so the disk is then allowed at least a quarter of `disk_patience` to persist
+    /// them.
     fn is_disk_stalled(&self, cx: &Context<'_, Self>) -> bool {
-        let timeout = Duration::from_nanos(self.config.disk_patience_ns);
+        let timeout = Duration::from_nanos(self.config.disk_timeout_ns);
         let busy = cx.busy_time().saturating_sub(self.disk_acked_busy).min(cx.step_limit());
         let due = self.disk_acked_at + timeout.max(busy.saturating_add(timeout / 4));
         !self.durability.is_idle() && cx.caught_up_to() >= due
@@ -721,7 +726,7 @@ impl<T: Command> Raft<T> {
             members: Membership::new(first, durable.changes),
             snapshots: Snapshots::recovered(snapshot),
             role: RoleState::Follower { leader: None },
-            waiting: Waiting::new(),
+            waiting: PendingRequests::new(),
             catch_up: CatchUp::Unwanted,
             sizer: Sizer::NONE,
             election_due: Time::MAX,

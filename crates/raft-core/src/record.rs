@@ -64,8 +64,8 @@ pub enum Record<T> {
 }
 
 impl<T> Record<T> {
-    /// The total weight of the record's commands. `transport::groups` uses it to bound the size of
-    /// the log.
+    /// The total weight (estimated size in bytes) of the record's commands. `transport::groups`
+    /// uses it to bound the log size.
     ///
     /// ```
     /// use raft_core::{Batch, Index, Record, Term};
@@ -181,7 +181,7 @@ pub enum RecoverError {
         compacted: Position,
     },
     /// [Forced recovery](crate::forced_recovery::Rescue) would continue a log that lacks the last
-    /// entry of the application's database, as after a crash during an installation. Choose another
+    /// entry of the application's database, as after a crash during snapshot installation. Choose another
     /// survivor.
     #[error("the application's state is at {state}, which this log does not contain")]
     StateNotInLog {
@@ -265,7 +265,8 @@ impl<T: Command> Durable<T> {
                         state.add_part(commands);
                     }
                 }
-                // The chunks of its snapshot have been dropped.
+                // The latest checkpoint must come first, because by now its snapshot's chunks have
+                // been dropped.
                 (Record::Checkpoint(_), _)
                     if latest.is_none_or(|&(written, _)| written < token) =>
                 {
@@ -275,7 +276,7 @@ impl<T: Command> Durable<T> {
                 (Record::Snapshot { .. }, None)
                 | (Record::Checkpoint(_), _)
                 | (Record::Ballot { .. }, Some(_)) => {}
-                (Record::Ballot { term, vote }, None) => state.enter(term, vote)?,
+                (Record::Ballot { term, vote }, None) => state.apply_ballot(term, vote)?,
                 // These entries are compacted or overwritten, or the snapshot replaced their log.
                 (Record::Append(_) | Record::Members { .. }, Some((_, checkpoint)))
                     if token < checkpoint.log_from => {}
@@ -293,14 +294,15 @@ impl<T: Command> Durable<T> {
         }
 
         if let Some((_, checkpoint)) = latest.filter(|_| !state.is_external) {
-            // An empty snapshot has no first chunk that would discard those of an incomplete one.
+            // An empty snapshot has no first chunk, so discard the chunks of any earlier,
+            // incomplete snapshot here.
             if let Some(snapshot) = &mut state.snapshot
                 && checkpoint.commands == Index(0)
             {
                 snapshot.commands = Log::new();
             }
 
-            // The compacted entries are gone, so a snapshot with a missing chunk is lost state.
+            // The compacted entries are gone, so a missing snapshot chunk means data loss.
             let held = state.snapshot.as_ref().map(|it| it.commands.last().index);
             if held != Some(checkpoint.commands) {
                 return Err(incomplete(checkpoint, held.unwrap_or_default()));
@@ -337,7 +339,7 @@ impl<T: Command> Durable<T> {
         }
     }
 
-    fn enter(&mut self, term: Term, vote: Option<NodeId>) -> Result<(), RecoverError> {
+    fn apply_ballot(&mut self, term: Term, vote: Option<NodeId>) -> Result<(), RecoverError> {
         // Accepting a contradictory record could let the node vote twice in one term.
         let second_vote = term == self.term && self.vote.is_some_and(|old| Some(old) != vote);
         if term < self.term || second_vote {

@@ -45,7 +45,7 @@ pub struct SnapshotSchedule {
     bytes: usize,
     /// The size of the last snapshot in bytes.
     size: usize,
-    writing: Option<Writing>,
+    writing: Option<SnapshotInProgress>,
     /// The newest record known to be durable.
     durable: Token,
     taken: u64,
@@ -53,7 +53,7 @@ pub struct SnapshotSchedule {
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Writing {
+struct SnapshotInProgress {
     index: Index,
     /// The record of the last chunk; `None` until the node has reported it.
     part: Option<Token>,
@@ -104,7 +104,8 @@ impl SnapshotSchedule {
         }
     }
 
-    /// Notes an event of the Raft node, which is released when the record `after` is durable.
+    /// Processes an event from the Raft node. `after` is the record that must be durable before the
+    /// event is released.
     pub fn hear<T: Command>(&mut self, event: &Event<T>, after: Token) {
         match event {
             Event::Committed(batch) => self.grow(batch),
@@ -179,7 +180,8 @@ impl SnapshotSchedule {
             self.restart(self.size);
         }
 
-        let mut writing = begun.unwrap_or(Writing { index: applied, part: None, bytes: 0 });
+        let mut writing =
+            begun.unwrap_or(SnapshotInProgress { index: applied, part: None, bytes: 0 });
         let weights = commands.iter().map(Command::weight_bytes);
         writing.bytes = weights.fold(writing.bytes, usize::saturating_add);
 

@@ -10,9 +10,9 @@ use crate::{Index, Position, Role, Term};
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Status {
-    /// Its role.
+    /// The node's role.
     pub role: Role,
-    /// Its term.
+    /// The node's current term.
     pub term: Term,
     /// The leader of that term, if known.
     pub leader: Option<NodeId>,
@@ -36,16 +36,17 @@ pub struct Status {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Peer {
-    /// Its ID.
+    /// The peer's ID.
     pub id: NodeId,
-    /// Whether it is a voter, as opposed to a learner.
+    /// Whether the peer is a voter, as opposed to a learner.
     pub is_voter: bool,
-    /// The paper's `matchIndex`: the last entry known to be durable on it.
+    /// The paper's `matchIndex`: the last entry known to be durable on the peer.
     pub matched: Index,
-    /// The next entry to send to it: the paper's `nextIndex`. Appends are pipelined, so it advances
-    /// before they are acknowledged.
+    /// The paper's `nextIndex`: the next entry to send to the peer. Appends are pipelined, so it
+    /// advances before they are acknowledged.
     pub next: Index,
-    /// When it last responded, on the leader's clock. Initially, when the leader began to track it.
+    /// When the peer last responded, on the leader's clock. Initially, when the leader began to
+    /// track the peer.
     pub heard: Time,
     /// The replication mode.
     pub state: PeerState,

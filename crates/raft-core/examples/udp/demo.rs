@@ -47,7 +47,7 @@ fn kill_and_restart(directory: &Path) -> Result<(), Failure> {
     }
     println!("n{leader} is killed; the others commit 40 kB, which takes several datagrams");
 
-    // A crash in the middle of a write leaves the beginning of a frame.
+    // A crash in the middle of a write leaves a partial frame.
     let torn = nodes[0].id;
     drop(nodes);
     let mut frame = Vec::new();
@@ -79,7 +79,7 @@ fn free_ports() -> io::Result<Vec<String>> {
     sockets.iter().map(|socket| Ok(socket.local_addr()?.port().to_string())).collect()
 }
 
-/// Offers a line to each node in turn until one commits it, and returns the ID of that node.
+/// Proposes a line to each node in turn until one commits it, and returns the ID of that node.
 fn commit(nodes: &mut [Node], line: &str) -> Result<usize, Failure> {
     let start = Instant::now();
     while start.elapsed() < TIMEOUT {

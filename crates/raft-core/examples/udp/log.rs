@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | nothing | a new node | the header is written |
 //! | this node's header | its log | the records are read |
-//! | a record | a log of release 0.1.1 | the same; it gets a header when it is compacted |
+//! | a record | a log from release 0.1.1 | the records are read; compaction adds the header |
 //! | anything else | another node's log, or no log at all | an error; the file is unchanged |
 //!
 //! | after the last valid frame | meaning | on startup |
@@ -31,7 +31,8 @@ use raft_core::transport::{NodeId, Stored, Token};
 
 use super::socket::MESSAGE_BYTES_MAX;
 
-/// The protocol keeps its records within the limit of its messages. A token adds at most 9 bytes.
+/// Records never exceed the message size limit. The token, which numbers a record, adds at most 9
+/// bytes.
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, MESSAGE_BYTES_MAX + 9);
 
 /// The start of the header. A frame with the node's ID follows it.
@@ -44,7 +45,7 @@ pub(crate) struct Log {
     file: File,
     /// The records that no checkpoint has made obsolete, for the next compaction.
     frames: Vec<Frame>,
-    /// The frames since the last sync.
+    /// The frames appended since the last sync.
     buffer: Vec<u8>,
     is_compaction_due: bool,
 }
@@ -93,7 +94,7 @@ impl Log {
         let mut log =
             Self { node, path, file, frames, buffer: Vec::new(), is_compaction_due: false };
         if bytes.is_empty() {
-            // A header that was appended could be torn, and would then look like a foreign file.
+            // Write the header atomically, because a torn header would look like a foreign file.
             log.rewrite()?;
         }
         Ok((log, recovered))
@@ -144,7 +145,8 @@ impl Log {
         file.set_permissions(self.file.metadata()?.permissions())?;
         file.write_all(&bytes)?;
 
-        // The contents must be durable before the name, and the name before any acknowledgement.
+        // The contents must be durable before the rename, and the rename before any
+        // acknowledgement.
         file.sync_all()?;
         fs::rename(&temporary, &self.path)?;
         self.file = file;
@@ -180,7 +182,7 @@ fn sync_directory_of(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Checks that the bytes begin a log of `node`, and returns the length of the header.
+/// Checks that `bytes` is the start of this node's log, and returns the header length.
 fn check_header(bytes: &[u8], node: NodeId) -> io::Result<usize> {
     if bytes.is_empty() || starts_with_frame(bytes) {
         return Ok(0);
@@ -214,7 +216,7 @@ fn parse<R: DeserializeOwned>(
         }
     };
 
-    // The damage may be in a length, so the next frame can start anywhere.
+    // The damage may be in a length field, so the next frame can start anywhere.
     if (0..rest.len()).any(|start| starts_with_frame(&rest[start..])) {
         let offset = bytes.len() - rest.len();
         return Err(invalid(&format!("the record at byte {offset} is unreadable: {error}")));
@@ -222,7 +224,7 @@ fn parse<R: DeserializeOwned>(
     Ok((frames, Recovered { records, torn_bytes: rest.len() }))
 }
 
-/// Whether the bytes start with a frame whose checksum is right, whatever its body is.
+/// Whether the bytes start with a frame that has a valid checksum, regardless of its body.
 fn starts_with_frame(bytes: &[u8]) -> bool {
     matches!(FRAMING.decode_first::<()>(bytes), Ok(_) | Err(FrameError::TrailingBytes { .. }))
 }

@@ -1,4 +1,4 @@
-//! The state machine: the latest lines, like `tail`, and its snapshots.
+//! The state machine and its snapshots. Like `tail`, it keeps the latest lines.
 //!
 //! A snapshot is a list of commands that rebuilds the state, which here is just those lines. The
 //! state is bounded, and so the log is too.

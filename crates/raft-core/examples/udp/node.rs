@@ -22,8 +22,8 @@ use super::socket::{MESSAGE_BYTES_MAX, Socket};
 
 pub(crate) type Failure = Box<dyn Error + Send + Sync>;
 
-/// The maximum number of requests without a final event. The others wait in their channel, which
-/// slows a fast client down before the process would reject it as overload.
+/// The maximum number of requests in flight. Further requests wait in their channel, which applies
+/// backpressure to a fast client before the process would reject requests as overloaded.
 const OPEN_REQUESTS_MAX: usize = 1_024;
 
 /// Recovers a node from the log at `path`, and runs it until the sender of `requests` is dropped
@@ -48,7 +48,7 @@ where
         Log::open(path, node).map_err(|error| format!("{name}: {error}"))?;
     if torn_bytes > 0 {
         eprintln!(
-            "{name}: cut off {torn_bytes} invalid bytes at the end; \
+            "{name}: truncated {torn_bytes} invalid bytes at the end; \
              unless a crash interrupted a write, acknowledged records are lost"
         );
     }
@@ -58,8 +58,9 @@ where
     let mut driver = Driver::<P>::recover(node, config, records, seed)
         .map_err(|error| format!("{name}: {error}"))?;
 
-    // `pump` would pass on the size limit alone. With the codec too, the process rejects a value
-    // that is larger than its weight claims, or that could not be read back from the log.
+    // By default, `pump` gives the process only the size limit. Given the codec as well, the
+    // process also rejects a value that exceeds its weight (its declared size), or that could not
+    // be read back from the log.
     let limits = Limits::new(MESSAGE_BYTES_MAX as usize).chosen();
     driver.fit(limits.measured_by(encoded_bytes).verified_by(Bincode::verify))?;
 
@@ -75,7 +76,7 @@ where
     })
 }
 
-/// The loop's ends of the channels to the disk thread.
+/// The event loop's channels to and from the disk thread.
 struct Disk<R> {
     batches: Sender<Vec<Write<R>>>,
     /// The last durable record after each fsync.
@@ -105,7 +106,7 @@ where
     let mut has_client = true;
 
     while has_client || open_requests > 0 {
-        // Sleeps until a message, a deadline or the waker.
+        // Sleeps until a message arrives, a deadline expires or the waker fires.
         driver.pump(&mut socket, || clock.now())?;
         for result in disk.synced.try_iter() {
             let token = result.map_err(|error| format!("cannot write the log: {error}"))?;

@@ -1,6 +1,6 @@
 //! A transport over UDP: one checksummed frame per datagram.
 //!
-//! UDP loses, duplicates and reorders datagrams, all of which a protocol tolerates. Nothing is
+//! UDP loses, duplicates and reorders datagrams, all of which the protocol tolerates. Nothing is
 //! encrypted, and a sender is known only by its address, so use it on a trusted network.
 
 use std::collections::BTreeMap;
@@ -18,13 +18,14 @@ use raft_core::transport::serde::Serialize;
 use raft_core::transport::serde::de::DeserializeOwned;
 use raft_core::transport::{NodeId, Transport};
 
-/// The size limit of a message. With its header, it fits into the 9,216 bytes that macOS allows in
+/// The message size limit. With its header, a message fits into the 9,216 bytes that macOS allows in
 /// a datagram by default.
 pub(crate) const MESSAGE_BYTES_MAX: u32 = 8_192;
 
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, MESSAGE_BYTES_MAX);
 
-/// The most datagrams that one receive skips, so that stray traffic cannot delay the timers.
+/// The maximum number of datagrams that one receive call skips, so that stray traffic cannot delay
+/// the timers.
 const SKIPPED_MAX: usize = 64;
 
 /// One node's socket, for messages of the type `M`.
@@ -34,7 +35,7 @@ pub(crate) struct Socket<M> {
     members: BTreeMap<NodeId, SocketAddr>,
     outgoing: Vec<u8>,
     incoming: Vec<u8>,
-    /// A waker was used since the last wait began.
+    /// Whether a waker has fired since the last wait began.
     is_woken: Arc<AtomicBool>,
     message: PhantomData<M>,
 }
@@ -64,7 +65,7 @@ impl<M> Socket<M> {
         self.node
     }
 
-    /// Returns a handle with which another thread ends the current or next wait for a message.
+    /// Returns a handle that lets another thread interrupt the current or next wait for a message.
     pub(crate) fn waker(&self) -> io::Result<Waker> {
         let handle = SocketWaker {
             socket: self.socket.try_clone()?,
@@ -76,7 +77,7 @@ impl<M> Socket<M> {
 }
 
 impl<M: DeserializeOwned> Socket<M> {
-    /// Returns the first message of a member among the next `datagrams_max` datagrams.
+    /// Returns the first message from a member among the next `datagrams_max` datagrams.
     fn receive(&mut self, datagrams_max: usize) -> Result<Option<Envelope<M>>, ReceiveError> {
         for _ in 0..datagrams_max {
             let (length, sender) = match self.socket.recv_from(&mut self.incoming) {
@@ -97,7 +98,8 @@ impl<M: DeserializeOwned> Socket<M> {
 impl<M: DeserializeOwned + Serialize> Transport for Socket<M> {
     type Message = M;
 
-    /// The driver passes this on, so the protocol splits batches and rejects larger requests.
+    /// The driver passes this limit to the protocol, which splits batches and rejects oversized
+    /// requests.
     fn bytes_max(&self) -> Option<usize> {
         Some(MESSAGE_BYTES_MAX as usize)
     }
@@ -134,8 +136,8 @@ impl<M: DeserializeOwned + Serialize> Transport for Socket<M> {
     }
 
     fn receive_timeout(&mut self, timeout: Duration) -> Result<Option<Envelope<M>>, ReceiveError> {
-        // The datagram of an earlier wake-up may have been skipped or lost, so the flag decides. A
-        // socket also rejects a timeout of zero.
+        // Check the flag, because an earlier wake-up datagram may have been skipped or lost. A zero
+        // timeout also needs this path, because sockets reject it.
         if self.is_woken.swap(false, Ordering::AcqRel) || timeout.is_zero() {
             return self.try_receive();
         }

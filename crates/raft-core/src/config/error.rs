@@ -52,14 +52,14 @@ pub enum ConfigError {
     },
     /// Two read quorums are disjoint, so each could elect a leader in the same term.
     #[error(
-        "the read quorums {} and {} have no voter in common: both could elect in one term",
+        "the read quorums {} and {} have no voter in common: each could elect a leader in the same term",
         Nodes(.first),
         Nodes(.second)
     )]
     TwoLeaders {
         /// One read quorum.
         first: Vec<NodeId>,
-        /// The other.
+        /// A read quorum that is disjoint from `first`.
         second: Vec<NodeId>,
     },
     /// The heartbeat interval is zero, or not shorter than the election timeout.

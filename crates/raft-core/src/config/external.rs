@@ -1,4 +1,4 @@
-//! The settings of external snapshots.
+//! Settings for external snapshots.
 
 use core::time::Duration;
 
@@ -64,7 +64,7 @@ impl Config {
     /// effective value is at least two election timeouts.
     #[must_use]
     pub fn transfer_patience(mut self, patience: Duration) -> Self {
-        self.transfer_patience_ns = nanos(patience);
+        self.transfer_timeout_ns = nanos(patience);
         self
     }
 

@@ -27,7 +27,7 @@ pub(super) struct Outgoing<T> {
 }
 
 /// The part of a request that can be reused for several peers.
-pub(super) struct Piece<T> {
+pub(super) struct SharedAppend<T> {
     previous: Position,
     entries: Entries<T>,
     last: Index,
@@ -42,7 +42,7 @@ impl<T: Command> Sender<'_, T> {
     pub(super) fn append(
         &self,
         next: Index,
-        shared: &mut Option<Piece<T>>,
+        shared: &mut Option<SharedAppend<T>>,
         should_cache: bool,
     ) -> Option<Outgoing<T>> {
         let Self { log, term, commit, round, .. } = *self;
@@ -69,7 +69,7 @@ impl<T: Command> Sender<'_, T> {
             None => self.piece(next, to)?,
         };
 
-        let Piece { previous, last, weight_bytes, .. } = piece;
+        let SharedAppend { previous, last, weight_bytes, .. } = piece;
         let entries =
             if should_cache { shared.insert(piece).entries.clone() } else { piece.entries };
         let message = Message::Append { term, previous, entries, commit, round };
@@ -86,7 +86,7 @@ impl<T: Command> Sender<'_, T> {
         (is_only && fits && self.members.last_change() < next).then_some(batch)
     }
 
-    /// Builds the request for the [only batch](Self::only_batch).
+    /// Builds the request for the batch that [`only_batch`](Self::only_batch) returned.
     #[inline(always)]
     pub(super) fn append_batch(&self, batch: &Batch<T>) -> Message<T> {
         let Self { log, term, commit, round, .. } = *self;
@@ -102,12 +102,12 @@ impl<T: Command> Sender<'_, T> {
         Message::Append { term, previous, entries: Entries::none(), commit, round }
     }
 
-    fn piece(&self, next: Index, to: Index) -> Option<Piece<T>> {
+    fn piece(&self, next: Index, to: Index) -> Option<SharedAppend<T>> {
         let Self { log, config, sizer, .. } = *self;
         let entries = fitting_entries(log, next, to, config, sizer);
         let last = entries.last()?;
         let weight_bytes = entries.weight_bytes();
-        Some(Piece { previous: position_before(log, next), entries, last, weight_bytes })
+        Some(SharedAppend { previous: position_before(log, next), entries, last, weight_bytes })
     }
 }
 

@@ -11,8 +11,8 @@
 //!
 //! A persistent state machine has already applied some entries: see
 //! [`Config::last_applied`](crate::Config::last_applied). They count as delivered once they are
-//! known to be committed. Its index implies nothing else, because it may be ahead of the durable
-//! log.
+//! known to be committed. Nothing else is inferred from `last_applied`, because it may be ahead of
+//! the durable log.
 //!
 //! Delivery pauses while overwritten entries are still on disk. Otherwise, after a crash, the
 //! applied index could refer to one of them, and a forced recovery could mistake it for the applied
@@ -23,7 +23,7 @@ use transport::{Context, Token};
 use super::Raft;
 use crate::{Command, Event, Index};
 
-/// The limits of a page, in entries and in bytes.
+/// The page size limits, in entries and in bytes.
 const PAGE_ENTRIES_MAX: usize = 1_024;
 const PAGE_BYTES_MAX: usize = 1 << 20;
 
@@ -37,7 +37,8 @@ impl<T: Command> Raft<T> {
     /// Pauses delivery until `record`, which overwrites entries, is durable.
     #[cold]
     pub(super) const fn await_overwrite(&mut self, record: Token) {
-        // The database of an external snapshot stores the term too, which reveals a conflict.
+        // With external snapshots, the database also stores the applied entry's term, so a conflict
+        // is detectable and no pause is needed.
         if !self.config.has_external_snapshots() {
             self.overwriting = Some(record);
         }
@@ -114,8 +115,8 @@ impl<T: Command> Raft<T> {
         }
 
         // Requests complete after their entries, so the application already has the results.
-        self.end_proposals(cx);
-        self.end_reads(cx);
+        self.complete_proposals(cx);
+        self.complete_reads(cx);
     }
 
     /// Delivers the snapshot's commands after `previous`.
@@ -148,7 +149,7 @@ impl<T: Command> Raft<T> {
         let members = snapshot.members.clone().into();
         cx.emit_early(Event::Members { index: position.index, members });
 
-        self.end_proposals(cx);
-        self.end_reads(cx);
+        self.complete_proposals(cx);
+        self.complete_reads(cx);
     }
 }

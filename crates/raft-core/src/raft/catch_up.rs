@@ -60,7 +60,7 @@ pub(super) enum CatchUp {
     From(NodeId),
 }
 
-/// The source's side.
+/// Serving catch-up requests.
 impl<T: Command> Raft<T> {
     /// Handles a request for the entries after `last`.
     #[cold]
@@ -80,8 +80,9 @@ impl<T: Command> Raft<T> {
             return self.serve_chunk(to, Index(0), cx);
         }
 
-        // The message imitates the leader of the last entry, whose log this one is a prefix of. It
-        // carries no commit index, because catch-up commits nothing.
+        // Build the message that the leader of the last entry's term could have sent, since this
+        // log is a prefix of that leader's log. It carries no commit index, because catch-up
+        // commits nothing.
         let sender = Sender {
             log: &self.log,
             members: &self.members,
@@ -130,7 +131,7 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// The requester's side.
+/// Requesting and storing missing entries.
 impl<T: Command> Raft<T> {
     /// Requests the entries after `last`. The source must already have entered `term`.
     pub(super) fn request_log(
@@ -171,7 +172,7 @@ impl<T: Command> Raft<T> {
         if !self.follows(previous) {
             if previous.index > self.commit {
                 self.wait_for(from, cx);
-                self.request_log(from, term, self.shared_with(previous), cx);
+                self.request_log(from, term, self.conflict_hint(previous), cx);
             }
             return;
         }

@@ -13,13 +13,16 @@ use crate::Index;
 /// The maximum number of pending writes. At the limit a leader stops appending, and a follower
 /// merges further writes into the last one, which delays their acknowledgement.
 const PENDING_MAX: usize = 1_024;
-/// The distance between marks, in entries. A checkpoint retains at most this many obsolete entries.
+/// The distance between marks (the samples in the [`Marks`] index), in entries. A checkpoint
+/// retains at most this many obsolete entries.
 const MARK_EVERY: u64 = 1_024;
-/// The same distance in records, which bounds the retained bytes if entries are large.
+/// The distance between marks in records, which bounds the retained bytes if entries are large.
 const MARK_EVERY_RECORDS: u64 = 16;
 
-/// Invariant: the tokens of the pending writes increase, and neither they nor `index` exceed the
-/// log.
+/// Tracks the durable index and the pending writes.
+///
+/// Invariant: the tokens (record sequence numbers) of the pending writes increase, and neither the
+/// writes nor `index` extend past the end of the log.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Durability {
     index: Index,
@@ -55,7 +58,7 @@ impl Durability {
 
     /// Notes that a snapshot replaces the whole log. Only entries up to `committed` are known to be
     /// in it.
-    pub(super) fn emptied(&mut self, committed: Index) {
+    pub(super) fn on_log_reset(&mut self, committed: Index) {
         self.truncated(committed);
         self.marks = Marks::default();
     }
@@ -129,7 +132,7 @@ impl Durability {
     }
 }
 
-/// A sparse index from log index to record. Both fields of the marks increase.
+/// A sparse map from log index to record. The marks are sorted by both index and token.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Marks(VecDeque<Mark>);
 

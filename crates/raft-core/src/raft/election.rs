@@ -106,7 +106,7 @@ impl<T: Command> Raft<T> {
         // Votes are granted for the log as it is now, so catch-up must not change it any more.
         self.catch_up = CatchUp::Unwanted;
 
-        // Its own vote counts once it is durable, like any other: see `on_durable`.
+        // The candidate's own vote counts only once it is durable: see `on_durable`.
         self.role = RoleState::Candidate { granted: Votes::default(), ballot: cx.last_token() };
         self.announce_leader(known, cx);
         self.reset_election(cx);
@@ -169,7 +169,7 @@ impl<T: Command> Raft<T> {
         let granted = would_vote && !self.leader_is_alive_besides(from, cx);
 
         // A grant echoes the requested term, which identifies the attempt. A rejection carries the
-        // real one, so that a node that is behind adopts it.
+        // voter's term, so that a node that is behind adopts it.
         let term = if granted { term } else { self.term };
         self.reply(from, Message::PreVoteReply { term, granted }, cx);
     }
@@ -227,7 +227,8 @@ impl<T: Command> Raft<T> {
     /// Whether this node could win the election and then commit entries.
     fn would_lead(&self, granted: Votes, responded: Votes) -> bool {
         let roster = self.members.roster();
-        roster.may_elect(|slot| granted.has(slot)) && roster.may_commit(|slot| responded.has(slot))
+        roster.has_election_quorum(|slot| granted.has(slot))
+            && roster.has_commit_quorum(|slot| responded.has(slot))
     }
 
     /// Whether this node must withhold its vote because a leader's lease may depend on it
@@ -288,7 +289,7 @@ impl<T: Command> Raft<T> {
         granted: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        // A delayed vote of an earlier term proves nothing: its voter is free again in this one.
+        // A delayed vote of an earlier term proves nothing: the voter may vote again in this term.
         let term = if weakness("stale-vote-counted") { self.term } else { term };
         if granted && term == self.term {
             self.count_vote(slot, cx);
@@ -306,7 +307,7 @@ impl<T: Command> Raft<T> {
     fn count_vote(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
         if let RoleState::Candidate { granted, .. } = &mut self.role {
             granted.add(slot);
-            if self.members.roster().may_elect(|slot| granted.has(slot)) {
+            if self.members.roster().has_election_quorum(|slot| granted.has(slot)) {
                 self.become_leader(cx);
             }
         }

@@ -10,8 +10,9 @@
 //!   compaction only for a durable state, and an installation changes the database first. Recovery
 //!   verifies this.
 //! - The database may be ahead of the log, as with `Config::last_applied`.
-//! - The task queue is bounded even if it is never drained: a view has one `Read` and one `Close`,
-//!   a view that was never opened leaves nothing, and each `Discard` follows a `Store`.
+//! - The task queue is bounded even if it is never drained. Each view (a read-only copy of the
+//!   state) has at most one `Read` and one `Close` queued, a view that was never opened leaves no
+//!   task behind, and each `Discard` follows a `Store`.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -26,19 +27,19 @@ use crate::compaction::{Snapshot, SnapshotReport, SnapshotTask, ViewId};
 use crate::record::Durable;
 use crate::{Command, Config, Index, Log, Position, RecoverError, Term};
 
-/// The maximum number of unacknowledged parts of a transfer.
+/// The maximum number of unacknowledged parts (snapshot chunks) per transfer.
 pub(super) const WINDOW_PARTS: u64 = 4;
 
-/// The transfers of external snapshots. Everything is empty without that option.
+/// The state of external snapshot transfers. Empty unless external snapshots are enabled.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct External<T> {
     pub(super) tasks: VecDeque<SnapshotTask<T>>,
     /// At most one view per peer.
     pub(super) views: Vec<View<T>>,
-    /// No view is opened before this time, because the application's last one was unusable.
+    /// No view is opened before this time, because the application's last view was unusable.
     pub(super) retry_at: Time,
     pub(super) incoming: Option<Box<Incoming>>,
-    /// The pending `Store` tasks, including those of abandoned transfers.
+    /// The number of pending `Store` tasks, including those of abandoned transfers.
     pub(super) storing: u64,
     /// The application is replacing its state with `incoming`.
     pub(super) is_installing: bool,
@@ -57,8 +58,8 @@ impl<T> External<T> {
     }
 }
 
-/// An offset in a transfer. In a message it is one integer: a set top bit, 23 bits for the transfer
-/// and 40 bits for the parts.
+/// An offset in a transfer. Messages encode it as one integer: the top bit is set, followed by 23
+/// bits for the transfer ID and 40 bits for the part count.
 ///
 /// Two views of one state may order their commands differently, so the position does not identify
 /// a transfer.
@@ -70,24 +71,26 @@ pub(crate) struct Offset {
 }
 
 impl Offset {
-    const MARK: u64 = 1 << 63;
+    const EXTERNAL_FLAG: u64 = 1 << 63;
     const PARTS_BITS: u32 = 40;
     const PARTS_MASK: u64 = (1 << Self::PARTS_BITS) - 1;
 
     pub(super) const fn new(view: ViewId, parts: u64) -> Self {
-        Self { transfer: view.0 % (Self::MARK >> Self::PARTS_BITS), parts }
+        Self { transfer: view.0 % (Self::EXTERNAL_FLAG >> Self::PARTS_BITS), parts }
     }
 
     /// `None` for an offset in an ordinary snapshot.
     pub(crate) const fn decode(Index(bits): Index) -> Option<Self> {
-        if bits & Self::MARK == 0 {
+        if bits & Self::EXTERNAL_FLAG == 0 {
             return None;
         }
         Some(Self::new(ViewId(bits >> Self::PARTS_BITS), bits & Self::PARTS_MASK))
     }
 
     pub(super) const fn encode(self) -> Index {
-        Index(Self::MARK | self.transfer << Self::PARTS_BITS | self.parts & Self::PARTS_MASK)
+        Index(
+            Self::EXTERNAL_FLAG | self.transfer << Self::PARTS_BITS | self.parts & Self::PARTS_MASK,
+        )
     }
 }
 
@@ -124,7 +127,7 @@ impl<T: Command> Raft<T> {
 
     /// Whether a chunk at `offset` matches this node's snapshot kind (external or ordinary). Warns
     /// on a mismatch.
-    pub(super) fn is_own_kind(&self, offset: Index, cx: &mut Context<'_, Self>) -> bool {
+    pub(super) fn check_snapshot_kind(&self, offset: Index, cx: &mut Context<'_, Self>) -> bool {
         let is_own = Offset::decode(offset).is_some() == self.config.has_external_snapshots();
         if !is_own {
             let reason = "a peer sent another kind of snapshot: \
@@ -135,8 +138,8 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// Checks a recovered log against the application's database, or begins the log of an imported
-/// one. Returns the last index that is known to be committed.
+/// Checks a recovered log against the application's database, or initializes the log for an
+/// imported database. Returns the last index that is known to be committed.
 pub(super) fn reconcile<T>(
     config: &Config,
     durable: &mut Durable<T>,

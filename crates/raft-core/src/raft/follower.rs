@@ -1,9 +1,9 @@
 //! The follower's side of log replication: the AppendEntries receiver (§5.3, figure 2).
 //!
-//! | request | response is sent | with |
+//! | request | response is sent | response contains |
 //! |---|---|---|
 //! | has new entries | when they are durable | the index of its last entry |
-//! | has no new entries, such as a heartbeat | immediately | the same, capped at the durable index |
+//! | has no new entries, such as a heartbeat | immediately | the matched index, capped at the durable index |
 //! | fails the consistency check | immediately | a hint for backtracking |
 //!
 //! Heartbeats do not wait for log writes, so a follower's slow disk neither fails CheckQuorum nor
@@ -285,12 +285,12 @@ impl<T: Command> Raft<T> {
     }
 
     fn conflict(&self, previous: Position) -> Verdict {
-        Verdict::Conflict { previous: previous.index, hint: self.shared_with(previous) }
+        Verdict::Conflict { previous: previous.index, hint: self.conflict_hint(previous) }
     }
 
     /// The last position at which this log may match a log that contains `previous`. Backtracking
     /// with this hint skips a whole term per round trip (end of §5.3).
-    pub(super) fn shared_with(&self, previous: Position) -> Position {
+    pub(super) fn conflict_hint(&self, previous: Position) -> Position {
         let index = self.log.last_index_at_most(previous.term, previous.index);
         // The term of a compacted entry is unknown. Term 0 only makes the sender go further back.
         Position { term: self.log.term_at(index).unwrap_or_default(), index }

@@ -8,7 +8,7 @@
 //! | fewer than [`IN_FLIGHT_MAX`] chunks are unacknowledged | sends the next chunk |
 //! | no progress for an election timeout | sends a *probe*: an empty chunk in a new round, queued behind the others |
 //! | a response in that round or later lacks commands sent before the probe | resumes from the peer's offset |
-//! | a response has a lower offset than an earlier one | the same: the peer has restarted |
+//! | a response has a lower offset than an earlier one | resumes from that offset, because the peer has restarted |
 //!
 //! If the link reorders messages, a probe can overtake a chunk. That only causes a retransmission.
 
@@ -33,7 +33,7 @@ pub(super) struct Install {
     sent: Option<Index>,
     /// The last command of each unacknowledged chunk.
     in_flight: [Option<Index>; IN_FLIGHT_MAX],
-    /// The weight of the largest chunk sent.
+    /// The weight (estimated size in bytes) of the largest chunk sent.
     part_bytes: usize,
     /// The oldest unacknowledged probe.
     probe: Option<Probe>,
@@ -115,7 +115,7 @@ impl Install {
 
     /// How long one chunk may occupy the link. Meanwhile the peer receives no heartbeat, and so
     /// sends no response.
-    pub(super) const fn silence_ns(&self) -> u64 {
+    pub(super) const fn transmit_time_ns(&self) -> u64 {
         (self.part_bytes as u64).saturating_mul(BYTE_NS_MAX)
     }
 }

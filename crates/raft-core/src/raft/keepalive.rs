@@ -7,7 +7,7 @@
 //! | sender | message | registered | withdrawn |
 //! |---|---|---|---|
 //! | leader | an empty AppendEntries at index 0, in round 0 | on election; for a new member, with its first heartbeat | when the term or leader changes |
-//! | follower | a conflict response at index 0, in round 0 | on voting, and on accepting a leader | the same |
+//! | follower | a conflict response at index 0, in round 0 | on voting, and on accepting a leader | when the term or leader changes |
 //!
 //! A step that changes the keepalives delivers no entries to the application, so they are
 //! registered before the next long step.
@@ -16,7 +16,7 @@
 //! A leader whose quorum is busy relays that to its idle followers. [`Raft::peer_busy_time`] sums
 //! these periods, for request timeouts.
 //!
-//! Keepalives are disabled in an environment without a step limit.
+//! Keepalives are disabled in an environment without a step limit (a maximum step duration).
 
 use core::time::Duration;
 
@@ -28,7 +28,7 @@ use crate::parts::{Entries, Verdict};
 use crate::{Command, Index, Message, Position, Term};
 
 const START: Position = Position { term: Term(0), index: Index(0) };
-const NO_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START };
+const KEEPALIVE_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START };
 
 /// The periods in which this node waited for busy peers.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -103,7 +103,8 @@ impl<T: Command> Raft<T> {
     ) {
         if !cx.step_limit().is_zero() {
             self.persist_ballot(cx);
-            let response = Message::AppendReply { term: self.term, round: 0, verdict: NO_VERDICT };
+            let response =
+                Message::AppendReply { term: self.term, round: 0, verdict: KEEPALIVE_VERDICT };
             let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
             cx.keep_alive(leader, response, self.ballot, interval);
         }
@@ -121,7 +122,7 @@ impl<T: Command> Raft<T> {
             Message::Append { previous: START, entries, commit: Index(0), round: 0, .. } => {
                 entries.is_empty()
             }
-            Message::AppendReply { round: 0, verdict: NO_VERDICT, .. } => true,
+            Message::AppendReply { round: 0, verdict: KEEPALIVE_VERDICT, .. } => true,
             _ => false,
         };
         if is_keepalive && message.term() == self.term && !cx.step_limit().is_zero() {

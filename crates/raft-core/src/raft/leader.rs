@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 
 use transport::{Context, Time, weakness};
 
-use super::appends::{Piece, Sender, position_before};
+use super::appends::{Sender, SharedAppend, position_before};
 use super::progress::{Mode, Progress};
 use super::rounds::RoundStarts;
 use super::transfer::Transfer;
@@ -23,12 +23,12 @@ use super::{Raft, RoleState};
 use crate::parts::{Entries, Verdict};
 use crate::{Batch, Command, Index, Message, Term};
 
-/// The maximum size of the entries in a probe, which may be rejected or sent twice. A larger probe
-/// is sent empty.
+/// The maximum size of the entries in a probe, an append that searches for the peer's match index
+/// and may be rejected or sent twice. A larger probe is sent without entries.
 const PROBE_BYTES_MAX: usize = 64 << 10;
-/// The same limit for a probe that is resent with every heartbeat, which must not saturate a slow
+/// The size limit for a probe that is resent with every heartbeat, which must not saturate a slow
 /// link.
-const REPEATED_BYTES_MAX: usize = 1 << 10;
+const RESENT_PROBE_BYTES_MAX: usize = 1 << 10;
 
 /// The leader's volatile state.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -43,7 +43,7 @@ pub(super) struct Leadership {
     /// Reads may be served by lease.
     pub(super) has_lease: bool,
     /// A membership change may be in progress.
-    pub(super) watches_change: bool,
+    pub(super) may_have_pending_change: bool,
     pub(super) transfer: Option<Transfer>,
 }
 
@@ -78,7 +78,7 @@ impl<T: Command> Raft<T> {
             starts: RoundStarts::new(self.config.lease_ns),
             has_lease: true,
             // An earlier leader may have left a change unfinished.
-            watches_change: true,
+            may_have_pending_change: true,
             transfer: None,
         });
         self.announce_leader(known, cx);
@@ -97,8 +97,8 @@ impl<T: Command> Raft<T> {
     pub(super) fn lead(&mut self, cx: &mut Context<'_, Self>) {
         let now = cx.now();
         if !self.passes_checks(cx) {
-            // Step down before appending the buffered proposals, so that they are rejected and not
-            // left unknown.
+            // Step down before appending the buffered proposals, so that they are rejected instead
+            // of ending with an unknown outcome.
             return self.become_follower(self.term, cx);
         }
 
@@ -129,7 +129,7 @@ impl<T: Command> Raft<T> {
         }
 
         // The leader may be a quorum by itself, as the only voter or by weight.
-        self.end_reads(cx);
+        self.complete_reads(cx);
     }
 
     /// Runs CheckQuorum and the disk check, once per election timeout. Returns `false` if the
@@ -159,13 +159,13 @@ impl<T: Command> Raft<T> {
     /// snapshot chunk. Without that allowance, a leader that needs the peer for its quorum would
     /// step down during each chunk and restart the transfer.
     pub(super) fn is_alive(&self, peer: &Progress, now: Time) -> bool {
-        let silence_ns = match &peer.mode {
-            Mode::Installing(install) => install.silence_ns(),
+        let transmit_time_ns = match &peer.mode {
+            Mode::Installing(install) => install.transmit_time_ns(),
             _ => 0,
         };
         now <= peer
             .last_contact
-            .plus_nanos(self.config.election_timeout_ns.saturating_add(silence_ns))
+            .plus_nanos(self.config.election_timeout_ns.saturating_add(transmit_time_ns))
     }
 
     /// Whether the peers that satisfy `test`, plus this node if it is a voter, form a write quorum.
@@ -176,7 +176,7 @@ impl<T: Command> Raft<T> {
     ) -> bool {
         let own = self.members.roster().slot(self.config.id());
         let meets = |slot| Some(slot) == own || peers.get(slot).is_some_and(&test);
-        self.members.roster().may_commit(meets)
+        self.members.roster().has_commit_quorum(meets)
     }
 
     /// Sends each peer its missing entries, as far as its window allows.
@@ -191,7 +191,7 @@ impl<T: Command> Raft<T> {
 
     #[inline]
     fn replicate_to(&mut self, slot: usize, cx: &mut Context<'_, Self>) {
-        // Most responses leave nothing to send, which is cheaper to find out before the call.
+        // Most responses leave nothing to send, so check that first and avoid the call.
         if let RoleState::Leader(leadership) = &self.role
             && leadership.peers.get(slot).is_some_and(|it| it.is_fully_sent(self.log.last().index))
         {
@@ -205,7 +205,7 @@ impl<T: Command> Raft<T> {
     fn send_entries(
         &mut self,
         slot: usize,
-        shared: &mut Option<Piece<T>>,
+        shared: &mut Option<SharedAppend<T>>,
         should_cache: bool,
         cx: &mut Context<'_, Self>,
     ) {
@@ -239,7 +239,7 @@ impl<T: Command> Raft<T> {
         };
         // Each iteration sends at least one entry, so the window bounds the loop.
         while progress.next <= last
-            && progress.is_open(self.config.appends_in_flight_max, self.config.open_bytes_max)
+            && progress.can_send(self.config.appends_in_flight_max, self.config.open_bytes_max)
         {
             // The usual case: a peer that keeps up lacks only the newest batch.
             if matches!(progress.mode, Mode::Streaming)
@@ -287,7 +287,7 @@ impl<T: Command> Raft<T> {
                 continue;
             }
 
-            let is_small = progress.probe_bytes <= REPEATED_BYTES_MAX;
+            let is_small = progress.probe_bytes <= RESENT_PROBE_BYTES_MAX;
             let previous = match &mut progress.mode {
                 // The probe or its response may be lost, and nothing else would resend it.
                 Mode::Probing { waiting } if repeats && is_small && progress.next <= last => {
@@ -379,19 +379,19 @@ impl<T: Command> Raft<T> {
                 }
             }
             Verdict::Conflict { previous, hint } => {
-                // Up to its hint, the peer has no term above the hint's. So no entry of a higher
-                // term can match, and all of them are skipped in one round trip.
+                // The peer's entries up to the hint have terms of at most `hint.term`. So no entry
+                // with a higher term can match, and all such entries are skipped in one round trip.
                 let limit = hint.index.min(previous.previous());
                 let shared = self.log.last_index_at_most(hint.term, limit);
                 progress.conflicts(previous, shared);
             }
         }
 
-        // The response may have opened the window, completed a successor's log, or confirmed a read
-        // round.
+        // The response may have opened the window, shown that a leadership transfer target has
+        // caught up, or confirmed a read round.
         self.replicate_to(slot, cx);
         self.advance_transfer(cx);
-        self.end_reads(cx);
+        self.complete_reads(cx);
     }
 
     /// Advances the commit index to the last entry that is durable on a write quorum, if that entry

@@ -52,11 +52,11 @@ pub(super) struct Membership {
 impl Membership {
     pub(super) fn new(first: Option<Members>, changes: Vec<(Index, Members)>) -> Self {
         let mut membership = Self { first, changes, roster: Roster::default() };
-        membership.renew();
+        membership.rebuild_roster();
         membership
     }
 
-    fn renew(&mut self) {
+    fn rebuild_roster(&mut self) {
         self.roster = self.current().map(Roster::of).unwrap_or_default();
     }
 
@@ -98,14 +98,14 @@ impl Membership {
 
     pub(super) fn append(&mut self, index: Index, members: Members) {
         self.changes.push((index, members));
-        self.renew();
+        self.rebuild_roster();
     }
 
     /// Reverts the configuration entries at and after `from`.
     pub(super) fn truncate(&mut self, from: Index) {
         if self.last_change() >= from && !self.changes.is_empty() {
             self.changes.retain(|&(index, _)| index < from);
-            self.renew();
+            self.rebuild_roster();
         }
     }
 
@@ -146,8 +146,8 @@ impl<T: Command> Raft<T> {
         self.members.may_campaign(self.config.id(), self.commit) && !self.external.is_installing
     }
 
-    /// Whether the latest configuration lacks this voter. A leader steps down when that commits,
-    /// and may never learn the outcome of any later entry.
+    /// Whether this node is not a voter in the latest configuration. A leader steps down when that
+    /// configuration commits, and may never learn the outcome of any later entry.
     #[cold]
     pub(super) fn is_removed(&self) -> bool {
         self.members.current().is_some_and(|members| !members.is_voter(self.config.id()))
@@ -174,9 +174,9 @@ impl<T: Command> Raft<T> {
 
     /// Validates the change to `next` and decides its first step.
     fn first_step(&self, next: &Members, now: Time) -> Result<Step, Refusal> {
-        let current = self.members.current().filter(|_| self.config.is_open);
+        let current = self.members.current().filter(|_| self.config.allows_membership_changes);
         let current = current.ok_or(Refusal::FixedMembers)?;
-        let first = current.towards(next);
+        let first = current.transition_to(next);
         if next.is_joint() || first.ids().len() > VOTERS_MAX {
             return Err(Refusal::BadMembers);
         }
@@ -187,9 +187,9 @@ impl<T: Command> Raft<T> {
             return Ok(Step::Wait);
         }
 
-        // One change at a time, for the same reason. A retry of the current one joins it.
+        // One change at a time, for the same reason. A retry shares the current change's outcome.
         if current.is_joint() || self.members.last_change() > self.commit {
-            let is_same = current.settled() == *next;
+            let is_same = current.final_configuration() == *next;
             return if is_same { Ok(Step::Join) } else { Err(Refusal::ChangeUnderWay) };
         }
 
@@ -208,11 +208,11 @@ impl<T: Command> Raft<T> {
     }
 
     /// Completes the current change once `C_new` has been delivered.
-    pub(super) fn end_changes(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn complete_changes(&mut self, cx: &mut Context<'_, Self>) {
         let index = self.members.last_change();
         let is_joint = self.members.current().is_some_and(Members::is_joint);
         if !is_joint && index <= self.applied {
-            // A former leader may have begun it.
+            // A former leader may have started the change.
             let term = self.log.term_at(index).unwrap_or(self.term);
             for id in core::mem::take(&mut self.waiting.changes.open) {
                 let outcome = Outcome::Committed { index, term };
@@ -223,7 +223,7 @@ impl<T: Command> Raft<T> {
 
     /// Handles the loss of leadership. The outcome of a change is unknown unless `C_new` has
     /// committed.
-    pub(super) fn leave_changes(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
+    pub(super) fn abandon_changes(&mut self, refusal: Refusal, cx: &mut Context<'_, Self>) {
         let Changes { early, open } = core::mem::take(&mut self.waiting.changes);
         for (id, members) in early {
             self.reject(Request::Change { id, members }, refusal, cx);
@@ -280,7 +280,7 @@ impl<T: Command> Raft<T> {
             leadership.peers.push(progress.unwrap_or_else(new));
         }
 
-        leadership.watches_change = true;
+        leadership.may_have_pending_change = true;
     }
 
     /// Appends a configuration entry to the log in memory and on disk.
@@ -312,10 +312,10 @@ impl<T: Command> Raft<T> {
         let RoleState::Leader(leadership) = &mut self.role else {
             return;
         };
-        if !leadership.watches_change || self.members.last_change() > self.commit {
+        if !leadership.may_have_pending_change || self.members.last_change() > self.commit {
             return;
         }
-        leadership.watches_change = false;
+        leadership.may_have_pending_change = false;
 
         let Some(current) = self.members.current() else {
             return;
@@ -323,8 +323,8 @@ impl<T: Command> Raft<T> {
         if current.is_joint() {
             // `C_old,new` is committed, so every later leader has it, and `C_old` can no longer
             // decide alone (§6).
-            let settled = current.settled();
-            self.append_members(settled, cx);
+            let final_configuration = current.final_configuration();
+            self.append_members(final_configuration, cx);
             self.replicate(cx);
         } else if !current.is_voter(self.config.id()) {
             // Announce the commit, and transfer leadership to avoid an election timeout.

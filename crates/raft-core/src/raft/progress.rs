@@ -15,6 +15,8 @@ use transport::Time;
 use super::install::Install;
 use crate::{Index, Position};
 
+/// The leader's replication state for one peer.
+///
 /// Invariant: `matched < next`, and the in-flight indexes increase.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Progress {
@@ -25,11 +27,13 @@ pub(super) struct Progress {
     pub(super) mode: Mode,
     /// When the peer last responded in this term.
     pub(super) last_contact: Time,
-    /// When its last keepalive arrived. It counts as busy until it sends another response.
+    /// When the peer's last keepalive arrived. The peer counts as busy until it sends another
+    /// response.
     pub(super) last_keepalive: Option<Time>,
-    /// Whether a keepalive is registered for it.
+    /// Whether a keepalive is registered for the peer.
     pub(super) has_keepalive: bool,
-    /// The latest heartbeat round that it acknowledged, and a lower bound on that round's start.
+    /// The latest heartbeat round that the peer acknowledged, and a lower bound on that round's
+    /// start time.
     pub(super) round: u64,
     pub(super) round_began: Time,
     /// The unacknowledged appends.
@@ -77,7 +81,7 @@ impl Progress {
     }
 
     /// Whether an append with entries may be sent now.
-    pub(super) fn is_open(&self, appends_max: usize, bytes_max: usize) -> bool {
+    pub(super) fn can_send(&self, appends_max: usize, bytes_max: usize) -> bool {
         match self.mode {
             Mode::Probing { waiting } => !waiting,
             Mode::Streaming => {
@@ -96,7 +100,7 @@ impl Progress {
                 self.probe_bytes = bytes;
             }
             Mode::Streaming => {
-                // Pipelining: the next append leaves without waiting for this one's response
+                // Pipelining: the next append is sent without waiting for this one's response
                 // (dissertation §10.2.2).
                 self.next = last.next();
                 self.in_flight.push_back(Extent { last, bytes });

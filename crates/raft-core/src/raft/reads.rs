@@ -8,9 +8,9 @@
 //! The read is served once the entry at the read index has been delivered.
 //!
 //! Leases (§6.4.1): a voter that acknowledges a round grants no vote for its election timeout,
-//! which must be at least the leader's `lease_duration`. So no newer leader exists until that
-//! duration, reduced by the drift bound, after the start of the latest round that a quorum
-//! acknowledged.
+//! which must be at least the leader's `lease_duration`. The lease starts with the latest round
+//! that a quorum acknowledged, and lasts for that duration less the clock drift allowance. No newer
+//! leader can exist until it expires.
 
 use alloc::collections::VecDeque;
 
@@ -29,8 +29,8 @@ pub(super) struct Reads {
     waiting: VecDeque<Read>,
     /// A read is waiting for a round that has not begun.
     is_round_wanted: bool,
-    /// On a follower: the random number before its first `ReadIndex` request. The leader may still
-    /// respond to requests from before a restart, and those read indexes are stale.
+    /// The random base from which a follower numbers its `ReadIndex` requests. It is random because
+    /// the leader may still respond to requests from before a restart, with stale read indexes.
     read_id_base: u64,
     /// The number of the latest `ReadIndex` request, and when it was sent.
     read_id: u64,
@@ -68,7 +68,7 @@ impl Reads {
     }
 }
 
-/// The leader's side.
+/// Reads on the leader.
 impl<T: Command> Raft<T> {
     pub(super) fn on_read(&mut self, id: RequestId, cx: &mut Context<'_, Self>) {
         self.await_read(Reader::Client(id), cx);
@@ -85,7 +85,7 @@ impl<T: Command> Raft<T> {
         self.waiting.reads.push(reader, round);
 
         if self.holds_lease(cx.now()) {
-            self.end_reads(cx);
+            self.complete_reads(cx);
             // A read that still waits for delivery may outlast the lease, and then needs a round.
             self.waiting.reads.is_round_wanted = !self.waiting.reads.waiting.is_empty();
         }
@@ -119,8 +119,9 @@ impl<T: Command> Raft<T> {
             return false;
         };
 
-        // A new leader has every committed entry, but does not know which they are until one of its
-        // own commits. Its commit index could be behind an acknowledged write (§8).
+        // A new leader has every committed entry, but does not know which entries are committed
+        // until it commits one in its own term. Its commit index could be behind an acknowledged
+        // write (§8).
         let is_own = self.log.term_at(self.commit) == Some(self.term);
         (is_own || weakness("read-before-the-blank-entry-commits"))
             && self.is_write_quorum_with_self(&leadership.peers, |peer| peer.round >= round)
@@ -141,15 +142,15 @@ impl<T: Command> Raft<T> {
 
     /// Completes the reads whose read index is known and delivered.
     #[inline]
-    pub(super) fn end_reads(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn complete_reads(&mut self, cx: &mut Context<'_, Self>) {
         if !self.waiting.reads.waiting.is_empty() {
-            self.end_known_reads(cx);
+            self.complete_known_reads(cx);
         }
     }
 
     // A separate function, so that the common case inlines only the check above.
     #[inline(never)]
-    fn end_known_reads(&mut self, cx: &mut Context<'_, Self>) {
+    fn complete_known_reads(&mut self, cx: &mut Context<'_, Self>) {
         while let Some(&read) = self.waiting.reads.waiting.front() {
             // The queue is ordered by round, so no read behind an unconfirmed one is confirmed.
             let index = match read.index {
@@ -200,7 +201,7 @@ impl<T: Command> Raft<T> {
     }
 }
 
-/// The follower's side.
+/// Reads on a follower.
 impl<T: Command> Raft<T> {
     /// Whether follower reads are enabled and a leader is known.
     pub(super) fn forwards_reads(&self) -> bool {
@@ -244,9 +245,10 @@ impl<T: Command> Raft<T> {
     /// was probably lost.
     pub(super) fn check_read_index(&mut self, cx: &mut Context<'_, Self>) {
         let reads = &self.waiting.reads;
-        let is_open = reads.waiting.back().is_some_and(|read| read.index.is_none());
+        let is_pending = reads.waiting.back().is_some_and(|read| read.index.is_none());
         let interval_ns = self.config.heartbeat_interval_ns;
-        if is_open && !reads.is_round_wanted && cx.now() >= reads.sent_at.plus_nanos(interval_ns) {
+        if is_pending && !reads.is_round_wanted && cx.now() >= reads.sent_at.plus_nanos(interval_ns)
+        {
             self.send_read_index(cx);
         }
     }
@@ -282,6 +284,6 @@ impl<T: Command> Raft<T> {
         if index > self.commit && self.log.term_at(index) == Some(term) {
             self.commit_to(index, cx);
         }
-        self.end_reads(cx);
+        self.complete_reads(cx);
     }
 }

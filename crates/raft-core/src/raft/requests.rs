@@ -2,8 +2,8 @@
 //!
 //! | request | queue | outcome |
 //! |---|---|---|
-//! | proposal, not yet in the log | `buffer` | moves to `tickets` on a wake-up, unless there is backpressure; rejected if leadership is lost |
-//! | proposal in the leader's log | `tickets` | committed; moves to `orphans` if leadership is lost |
+//! | proposal, not yet in the log | `buffer` | moves to `proposals` on a wake-up, unless there is backpressure; rejected if leadership is lost |
+//! | proposal in the leader's log | `proposals` | committed; moves to `orphans` if leadership is lost |
 //! | proposal in a deposed leader's log | `orphans` | committed, lost, or unknown after `fate_patience` |
 //! | membership change | `changes` | committed with `C_new`; unknown if leadership is lost |
 
@@ -23,16 +23,16 @@ use crate::{Batch, Command, Event, Index, Outcome, Position, Refusal, Request, T
 
 /// All pending client requests.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Waiting<T> {
+pub(super) struct PendingRequests<T> {
     buffer: Vec<T>,
     buffer_ids: Vec<RequestId>,
     buffer_bytes: usize,
     /// Proposals appended in the current term, in log order.
-    tickets: VecDeque<Ticket>,
+    proposals: VecDeque<Proposal>,
     /// The uncommitted batches of the current term.
     uncommitted: VecDeque<Extent>,
     uncommitted_bytes: usize,
-    /// Proposals from earlier terms as leader.
+    /// Proposals that this node appended as the leader of an earlier term.
     orphans: Vec<Orphan>,
     pub(super) reads: Reads,
     pub(super) changes: Changes,
@@ -40,7 +40,7 @@ pub(super) struct Waiting<T> {
 
 /// A proposal in the log. Its index and term identify its entry, whatever later leaders do.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-struct Ticket {
+struct Proposal {
     id: RequestId,
     index: Index,
     term: Term,
@@ -49,18 +49,18 @@ struct Ticket {
 /// A proposal of a deposed leader, which the next leader may commit or overwrite.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 struct Orphan {
-    ticket: Ticket,
+    proposal: Proposal,
     /// When its outcome is reported as unknown.
     due: Time,
 }
 
-impl<T> Waiting<T> {
+impl<T> PendingRequests<T> {
     pub(super) fn new() -> Self {
         Self {
             buffer: Vec::new(),
             buffer_ids: Vec::new(),
             buffer_bytes: 0,
-            tickets: VecDeque::new(),
+            proposals: VecDeque::new(),
             uncommitted: VecDeque::new(),
             uncommitted_bytes: 0,
             orphans: Vec::new(),
@@ -77,7 +77,7 @@ impl<T> Waiting<T> {
 
     pub(super) fn len(&self) -> usize {
         self.buffer.len()
-            + self.tickets.len()
+            + self.proposals.len()
             + self.orphans.len()
             + self.reads.len()
             + self.changes.len()
@@ -115,13 +115,13 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether another batch may be appended. Proposals stay buffered while the disk or the quorum
-    /// lags, and while the leader is about to hand over.
+    /// lags, and while the leader is about to step down.
     #[inline(never)]
     fn may_write(&self) -> bool {
         let bytes_max = self.config.open_bytes_max;
         let is_leaving = match &self.role {
             RoleState::Leader(it) => {
-                it.transfer.is_some() || it.watches_change && self.is_removed()
+                it.transfer.is_some() || it.may_have_pending_change && self.is_removed()
             }
             _ => false,
         };
@@ -172,7 +172,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Buffers a command of this weight for the next batch, or rejects it.
+    /// Buffers a command of size `bytes` for the next batch, or rejects it.
     #[inline]
     fn buffer_proposal(
         &mut self,
@@ -181,8 +181,8 @@ impl<T: Command> Raft<T> {
         bytes: usize,
         cx: &mut Context<'_, Self>,
     ) {
-        // An empty buffer takes any valid command, or one above `open_bytes_max` would be rejected
-        // as overload forever.
+        // An empty buffer accepts any valid command. Otherwise a command larger than
+        // `open_bytes_max` would always be rejected as overload.
         let bytes_max = self.config.command_bytes_max;
         let waiting = self.waiting.buffer_bytes;
         let refusal = if bytes > bytes_max {
@@ -201,7 +201,7 @@ impl<T: Command> Raft<T> {
     /// Completes the request when the outcome of the entry at `position` is known.
     pub(super) fn await_commit(&mut self, id: RequestId, position: Position) {
         let Position { term, index } = position;
-        self.waiting.tickets.push_back(Ticket { id, index, term });
+        self.waiting.proposals.push_back(Proposal { id, index, term });
     }
 
     #[cold]
@@ -242,7 +242,7 @@ impl<T: Command> Raft<T> {
             let term = self.term;
             let mut index = first;
             for id in next_ids.by_ref().take(count) {
-                self.waiting.tickets.push_back(Ticket { id, index, term });
+                self.waiting.proposals.push_back(Proposal { id, index, term });
                 index = index.next();
             }
 
@@ -266,46 +266,51 @@ impl<T: Command> Raft<T> {
     }
 
     /// Completes the proposals whose entries were delivered.
-    pub(super) fn end_proposals(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn complete_proposals(&mut self, cx: &mut Context<'_, Self>) {
         self.waiting.committed(self.commit);
 
-        while let Some(&ticket) = self.waiting.tickets.front()
-            && ticket.index <= self.applied
+        while let Some(&proposal) = self.waiting.proposals.front()
+            && proposal.index <= self.applied
         {
-            self.waiting.tickets.pop_front();
-            self.end_ticket(ticket, self.term, cx);
+            self.waiting.proposals.pop_front();
+            self.complete_proposal(proposal, self.term, cx);
         }
 
         if self.waiting.changes.len() > 0 {
-            self.end_changes(cx);
+            self.complete_changes(cx);
         }
 
         if !self.waiting.orphans.is_empty() {
             // Terms never decrease along a log, so no entry of an older term can commit after the
             // last delivered one.
-            let settled = self.log.term_at(self.applied).unwrap_or_default();
+            let applied_term = self.log.term_at(self.applied).unwrap_or_default();
             let orphans = mem::take(&mut self.waiting.orphans);
-            for Orphan { ticket, due } in orphans {
-                if ticket.index <= self.applied || ticket.term < settled {
-                    self.end_ticket(ticket, settled, cx);
+            for Orphan { proposal, due } in orphans {
+                if proposal.index <= self.applied || proposal.term < applied_term {
+                    self.complete_proposal(proposal, applied_term, cx);
                 } else {
-                    self.waiting.orphans.push(Orphan { ticket, due });
+                    self.waiting.orphans.push(Orphan { proposal, due });
                 }
             }
         }
     }
 
     /// Completes a proposal. Its outcome follows from the entry committed at its index, or from an
-    /// earlier entry with the newer term `settled`. It is unknown if a snapshot has replaced the
+    /// earlier entry with the newer term `applied_term`. It is unknown if a snapshot has replaced the
     /// entry.
-    fn end_ticket(&self, ticket: Ticket, settled: Term, cx: &mut Context<'_, Self>) {
-        let Ticket { id, index, term } = ticket;
+    fn complete_proposal(
+        &self,
+        proposal: Proposal,
+        applied_term: Term,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let Proposal { id, index, term } = proposal;
         let is_reached = index <= self.applied;
         let decided = match self.log.term_at(index).filter(|_| is_reached) {
             Some(decided) => Some(decided),
             // A snapshot has replaced the entry, and may or may not include this proposal.
-            None if is_reached && settled >= term => None,
-            None => Some(settled),
+            None if is_reached && applied_term >= term => None,
+            None => Some(applied_term),
         };
 
         // By Log Matching, an entry with the same index and term is the same entry.
@@ -318,7 +323,11 @@ impl<T: Command> Raft<T> {
     }
 
     /// Completes every pending request on shutdown.
-    pub(super) fn end_requests(&mut self, queued: Vec<Request<T>>, cx: &mut Context<'_, Self>) {
+    pub(super) fn complete_all_requests(
+        &mut self,
+        queued: Vec<Request<T>>,
+        cx: &mut Context<'_, Self>,
+    ) {
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(transfer) = leadership.transfer.take()
         {
@@ -328,7 +337,7 @@ impl<T: Command> Raft<T> {
         // Entries in the log may still commit on other nodes, so they cannot be reported as
         // rejected.
         self.depose(Refusal::Stopped, cx);
-        for Orphan { ticket: Ticket { id, .. }, .. } in mem::take(&mut self.waiting.orphans) {
+        for Orphan { proposal: Proposal { id, .. }, .. } in mem::take(&mut self.waiting.orphans) {
             cx.emit_early(Event::Proposed { id, outcome: Outcome::Unknown { term: self.term } });
         }
 
@@ -349,12 +358,13 @@ impl<T: Command> Raft<T> {
         self.waiting.uncommitted_bytes = 0;
 
         self.drop_reads(refusal, cx);
-        self.leave_changes(refusal, cx);
+        self.abandon_changes(refusal, cx);
 
-        // The next leader may commit the appended ones. This node will learn that as a follower.
-        let due = cx.now().plus_nanos(self.config.fate_patience_ns);
-        let tickets = mem::take(&mut self.waiting.tickets);
-        self.waiting.orphans.extend(tickets.into_iter().map(|ticket| Orphan { ticket, due }));
+        // The next leader may commit the appended proposals. This node will learn their outcome as
+        // a follower.
+        let due = cx.now().plus_nanos(self.config.outcome_timeout_ns);
+        let proposals = mem::take(&mut self.waiting.proposals);
+        self.waiting.orphans.extend(proposals.into_iter().map(|proposal| Orphan { proposal, due }));
     }
 
     /// Reports `Unknown` for orphaned proposals whose deadline has passed.
@@ -365,11 +375,11 @@ impl<T: Command> Raft<T> {
 
         let now = cx.now();
         let term = self.term;
-        self.waiting.orphans.retain(|&Orphan { ticket, due }| {
+        self.waiting.orphans.retain(|&Orphan { proposal, due }| {
             let expired = due <= now;
             if expired {
                 let outcome = Outcome::Unknown { term };
-                cx.emit_early(Event::Proposed { id: ticket.id, outcome });
+                cx.emit_early(Event::Proposed { id: proposal.id, outcome });
             }
             !expired
         });

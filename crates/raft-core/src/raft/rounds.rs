@@ -4,8 +4,8 @@
 //!
 //! # Invariants
 //!
-//! - A round is credited with a time at or before its start, which can only shorten a lease. The
-//!   error is less than the spacing of the samples.
+//! - The start time reported for a round is never later than its true start, so sampling can only
+//!   shorten a lease. The error is less than the sample spacing.
 //! - A sample is dropped only after a lease that began with it has expired.
 
 use alloc::collections::VecDeque;
@@ -18,7 +18,7 @@ const SAMPLES_MAX: usize = 64;
 pub(super) struct RoundStarts {
     /// Oldest first.
     samples: VecDeque<Sample>,
-    /// The minimum time between samples. `None` without leases, when none are taken.
+    /// The minimum time between samples. `None` if leases are disabled, so no samples are taken.
     spacing_ns: Option<u64>,
 }
 

@@ -31,8 +31,9 @@ impl<T> Sizer<T> {
 }
 
 impl<T: Command> Sizer<T> {
-    /// Returns the command with its weight, or with the reason why it cannot be stored. `None` if
-    /// the environment kept a clone, which no correct one does.
+    /// Returns the command with its weight (size in bytes), or with the reason why it cannot be
+    /// stored. Returns `None` if the environment kept a clone, which a correct environment never
+    /// does.
     pub(super) fn weigh_command(
         self,
         command: T,

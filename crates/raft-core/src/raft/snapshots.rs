@@ -18,8 +18,8 @@
 //! - A partial snapshot has one [`Source`]. Nodes may order the commands of the same state
 //!   differently, so chunks from two sources cannot be combined. A restart discards a partial
 //!   snapshot, and recovery starts over at each first chunk.
-//! - A rejected chunk, or one at another index, ends the local snapshot in progress. No later
-//!   snapshot has its index.
+//! - A rejected chunk, or a chunk with a different index, abandons the local snapshot in progress.
+//!   No later snapshot may reuse its index.
 //! - Installing a snapshot discards the whole log, including an entry at the snapshot's index,
 //!   whose term may differ.
 
@@ -47,14 +47,14 @@ pub(super) struct Snapshots<T> {
     /// The snapshot being sent to peers. A newer one does not replace it during a transfer, or a
     /// slow peer might never receive a complete snapshot.
     sending: Option<Arc<Snapshot<T>>>,
-    taking: Option<Draft<T>>,
+    taking: Option<PartialSnapshot<T>>,
     /// The highest index of a local snapshot that was left incomplete.
     abandoned: Index,
-    pub(super) incoming: Option<(Source, Draft<T>)>,
+    pub(super) incoming: Option<(Source, PartialSnapshot<T>)>,
     /// The oldest checkpoint that is not durable yet. A newer one does not replace it, or frequent
     /// snapshots on a slow disk would postpone compaction forever.
     checkpointing: Option<PendingCheckpoint>,
-    /// The latest checkpoint after that one.
+    /// The latest checkpoint written after `checkpointing`.
     next_checkpointing: Option<PendingCheckpoint>,
 }
 
@@ -95,13 +95,13 @@ pub(super) enum Received {
 
 /// A partial snapshot.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-pub(super) struct Draft<T> {
+pub(super) struct PartialSnapshot<T> {
     snapshot: Snapshot<T>,
     /// The record of the first chunk.
     first: Option<Token>,
 }
 
-impl<T> Draft<T> {
+impl<T> PartialSnapshot<T> {
     const fn new(position: Position, members: Members) -> Self {
         Self { snapshot: Snapshot { position, members, commands: Log::new() }, first: None }
     }
@@ -120,7 +120,7 @@ impl<T> Snapshots<T> {
         }
     }
 
-    /// Replaces each batch of the newest snapshot by an equal one.
+    /// Maps each batch of the newest snapshot through `replace`, which must preserve its commands.
     pub(super) fn replace_batches(&mut self, replace: impl Fn(Batch<T>) -> Batch<T>) {
         if let Some(newest) = &mut self.newest {
             Arc::make_mut(newest).commands.replace_batches(replace);
@@ -178,7 +178,7 @@ impl<T: Command> Raft<T> {
         }
 
         let taking = snapshots.taking.take();
-        let mut draft = taking.unwrap_or_else(|| Draft::new(position, members.clone()));
+        let mut draft = taking.unwrap_or_else(|| PartialSnapshot::new(position, members.clone()));
         while !commands.is_empty() {
             let entries_max = self.config.append_entries_max;
             let bytes_max = self.config.append_bytes_max;
@@ -209,7 +209,7 @@ impl<T: Command> Raft<T> {
         cx.emit(Event::Snapshotted { id });
     }
 
-    /// Ends the snapshot in progress after the rejection of a chunk at `index`.
+    /// Abandons the snapshot in progress after the rejection of a chunk at `index`.
     ///
     /// Chunks are not numbered, so the next one could be a retry, a continuation or a new start. A
     /// wrong guess would store commands twice or omit them, so the index cannot be used again.
@@ -219,15 +219,21 @@ impl<T: Command> Raft<T> {
             snapshots.abandoned = snapshots.abandoned.max(draft.snapshot.position.index);
         }
 
-        // The rest may follow a rejected first chunk. An index beyond the log is a mistake that
-        // must not block all snapshots up to it.
+        // The application may send further chunks after a rejected first chunk, so remember the
+        // index. An index beyond the log is a caller error, which must not block all snapshots up
+        // to it.
         if !is_last && index <= self.log.last().index {
             snapshots.abandoned = snapshots.abandoned.max(index);
         }
     }
 
     /// Persists a chunk and appends it to the partial snapshot.
-    fn store_part(&mut self, draft: &mut Draft<T>, batch: Batch<T>, cx: &mut Context<'_, Self>) {
+    fn store_part(
+        &mut self,
+        draft: &mut PartialSnapshot<T>,
+        batch: Batch<T>,
+        cx: &mut Context<'_, Self>,
+    ) {
         let position = draft.snapshot.position;
         if draft.snapshot.commands.append(batch.clone()) {
             let commands = batch;
@@ -240,7 +246,11 @@ impl<T: Command> Raft<T> {
 
     /// Completes a snapshot. Older records can be deleted, except its chunks and the entries after
     /// it.
-    fn write_checkpoint(&mut self, draft: &Draft<T>, cx: &mut Context<'_, Self>) -> Token {
+    fn write_checkpoint(
+        &mut self,
+        draft: &PartialSnapshot<T>,
+        cx: &mut Context<'_, Self>,
+    ) -> Token {
         self.persist_ballot(cx);
         let Snapshot { position, members, commands } = &draft.snapshot;
         let token = cx.last_token().next();
@@ -268,15 +278,18 @@ impl<T: Command> Raft<T> {
         cx.checkpoint(Record::Checkpoint(Box::new(checkpoint)), keep_from)
     }
 
-    /// Writes the first record of a new node that has a snapshot, which is an imported state.
+    /// Writes the initial checkpoint of a new node that starts from an imported database.
     pub(super) fn record_import(&mut self, cx: &mut Context<'_, Self>) {
         if let Some(snapshot) = self.snapshot().filter(|_| self.config.imports_state) {
-            self.write_checkpoint(&Draft::new(snapshot.position, snapshot.members.clone()), cx);
+            self.write_checkpoint(
+                &PartialSnapshot::new(snapshot.position, snapshot.members.clone()),
+                cx,
+            );
         }
     }
 
     /// Compacts the log if a checkpoint is among the records up to `token`, which are durable.
-    pub(super) fn close_snapshot(&mut self, token: Token, cx: &mut Context<'_, Self>) {
+    pub(super) fn compact_if_durable(&mut self, token: Token, cx: &mut Context<'_, Self>) {
         while let Some(checkpointing) = self.snapshots.checkpointing.take_if(|it| it.token <= token)
         {
             self.snapshots.checkpointing = self.snapshots.next_checkpointing.take();
@@ -290,11 +303,11 @@ impl<T: Command> Raft<T> {
     fn compact(&mut self, to: Index, cx: &mut Context<'_, Self>) {
         // A peer that installs a snapshot continues with the entries after it. If those were gone
         // by then, it would need another snapshot, and might never catch up.
-        let mut keep = self.log.start_of_last_bytes(to, self.config.kept_bytes_max);
+        let mut keep = self.log.retention_start(to, self.config.kept_bytes_max);
         if self.config.has_external_snapshots() {
             keep = keep.min(self.compaction_limit(to, cx));
         } else if !self.is_sending(cx.now()) {
-            // Release it: it may be as large as the whole state.
+            // Release the snapshot, which may be as large as the whole state.
             self.snapshots.sending = None;
         } else if let Some(sending) = &self.snapshots.sending {
             keep = keep.min(sending.position.index);
@@ -411,7 +424,7 @@ impl<T: Command> Raft<T> {
         }
 
         // The response echoes a round, so it may have confirmed a read.
-        self.end_reads(cx);
+        self.complete_reads(cx);
     }
 }
 
@@ -431,12 +444,12 @@ impl<T: Command> Raft<T> {
             return self.reject_stale_leader(from, verdict, cx);
         }
 
-        // No correct sender has an entry of a future term, or one that no index can follow.
+        // A correct sender never has an entry from a future term, or at the maximum index.
         let is_forged = position.term > term || position.index == Index(u64::MAX);
         if matches!(self.role, RoleState::Leader(_)) || is_forged {
             return self.ignore();
         }
-        if !self.is_own_kind(chunk.previous, cx) {
+        if !self.check_snapshot_kind(chunk.previous, cx) {
             return self.ignore();
         }
 
@@ -486,7 +499,7 @@ impl<T: Command> Raft<T> {
         // Two senders may encode one state differently, so their chunks are never combined.
         let mut draft = match self.snapshots.incoming.take() {
             Some((begun, draft)) if begun == source && draft.snapshot.position == position => draft,
-            _ => Draft::new(position, members),
+            _ => PartialSnapshot::new(position, members),
         };
 
         // A duplicate, or a chunk after a gap, changes nothing. The response carries the offset at
@@ -513,16 +526,16 @@ impl<T: Command> Raft<T> {
 
     /// Replaces the log with a snapshot that the application already has.
     pub(super) fn install_external(&mut self, head: SnapshotHead, cx: &mut Context<'_, Self>) {
-        self.install(Draft::new(head.position, head.members), cx);
+        self.install(PartialSnapshot::new(head.position, head.members), cx);
     }
 
     /// Replaces the log and the state machine with the snapshot.
-    fn install(&mut self, draft: Draft<T>, cx: &mut Context<'_, Self>) {
+    fn install(&mut self, draft: PartialSnapshot<T>, cx: &mut Context<'_, Self>) {
         let position = draft.snapshot.position;
         let has_conflict = self.log.last().index >= position.index;
         self.log = Log::after(position);
         // This precedes the checkpoint, which must not retain entries of the old log.
-        self.durability.emptied(self.commit);
+        self.durability.on_log_reset(self.commit);
         self.members.restart(draft.snapshot.members.clone());
 
         // The snapshot counts as stored only once its checkpoint is durable.

@@ -1,5 +1,5 @@
-//! Receiving external snapshots: parts go to the application's staging area, which then replaces
-//! its state.
+//! Receiving external snapshots: the parts (chunks) are stored in the application's staging area,
+//! which then replaces the application's state.
 //!
 //! | state | input | to |
 //! |---|---|---|
@@ -11,7 +11,7 @@
 //!
 //! # Invariants
 //!
-//! - The staging area holds a prefix of the parts of one view.
+//! - The staging area holds a prefix of the parts of one view (the sender's read-only copy).
 //! - An installation never rolls the state back.
 //! - The database changes before the log. After a crash between the two, the state is ahead of the
 //!   log, which is safe: see `Config::last_applied`.
@@ -34,9 +34,9 @@ use crate::{Command, Message, Position};
 pub(super) struct Incoming {
     source: Source,
     head: SnapshotHead,
-    /// The end of the parts given to the application.
+    /// The offset after the last part passed to the application.
     received: Offset,
-    /// The number of parts that it has stored.
+    /// The number of parts that the application has stored.
     stored: u64,
     has_last: bool,
     /// The latest round among the transfer's messages.
@@ -167,7 +167,8 @@ impl<T: Command> Raft<T> {
         let position = incoming.head.position;
         let is_idle = stored == received.parts;
 
-        // With a probe's round, the response would report the waiting parts as lost.
+        // Use round 0 while parts are pending. If the response echoed a probe's round, the sender
+        // would treat those parts as lost.
         let round = if is_idle || source.is_catch_up { round } else { 0 };
         self.note_catch_up_progress(source, cx);
         self.acknowledge(source, round, position, Offset { parts: stored, ..received }, cx);
@@ -210,7 +211,7 @@ impl<T: Command> Raft<T> {
     ) {
         let index = head.position.index;
         if self.has_snapshot(head.position) {
-            // The entries after it may have been acknowledged.
+            // Keep the log, because the entries after the snapshot may have been acknowledged.
             self.commit_to(self.commit.max(index), cx);
         } else {
             self.install_external(head, cx);

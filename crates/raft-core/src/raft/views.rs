@@ -1,6 +1,7 @@
 //! Sending external snapshots: one view of the application's state for each peer that needs one.
 //!
-//! The application reads a view once, so a part stays in memory until the peer acknowledges it.
+//! A *view* is a consistent, read-only copy of the state, which is sent in *parts* (chunks). The
+//! application reads a view only once, so each part stays in memory until the peer acknowledges it.
 //!
 //! | condition | action of the sender |
 //! |---|---|
@@ -43,10 +44,10 @@ pub(super) struct View<T> {
     term: Option<Term>,
     /// `None` until the application has opened the view.
     head: Option<SnapshotHead>,
-    /// The transfer needs the entries after this one.
-    needs: Index,
-    reading: Reading,
-    /// The parts after the acknowledged ones.
+    /// The log must retain the entries after this index for the transfer.
+    retain_after: Index,
+    reading: ReadState,
+    /// The parts that have been read but not yet acknowledged.
     parts: VecDeque<Entries<T>>,
     /// The numbers of parts acknowledged and sent.
     acknowledged: u64,
@@ -77,7 +78,7 @@ struct Envelope {
 
 /// How far the application has read a view.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-enum Reading {
+enum ReadState {
     Idle,
     Requested,
     Complete,
@@ -89,7 +90,7 @@ impl<T> View<T> {
         if self.term.is_some() { WINDOW_PARTS } else { 1 }
     }
 
-    /// The message with the part after the first `parts`.
+    /// Builds the message for the part at offset `parts`.
     fn message(
         &self,
         Envelope { term, round }: Envelope,
@@ -108,7 +109,7 @@ impl<T: Command> Raft<T> {
         self.external.views.iter().position(|view| view.peer == peer && view.term == term)
     }
 
-    /// The leader's progress of a peer.
+    /// The leader's replication progress for `peer`.
     pub(super) fn progress_of(&self, peer: NodeId) -> Option<&Progress> {
         match &self.role {
             RoleState::Leader(it) => it.peers.get(self.members.roster().slot(peer)?),
@@ -116,11 +117,11 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether something that last happened at `then` is within `transfer_patience`.
+    /// Whether `then` is within `transfer_patience` of `now`.
     pub(super) fn is_recent(&self, then: Time, now: Time) -> bool {
         // Catch-up retries after a randomized election timeout.
         let min_ns = self.config.election_timeout_ns.saturating_mul(2);
-        now <= then.plus_nanos(self.config.transfer_patience_ns.max(min_ns))
+        now <= then.plus_nanos(self.config.transfer_timeout_ns.max(min_ns))
     }
 
     /// Starts or continues the leader's transfer to a peer.
@@ -138,7 +139,8 @@ impl<T: Command> Raft<T> {
             self.open_view(peer, Some(self.term), cx);
         }
 
-        // Until the view has a position, heartbeats test for the start of the log.
+        // Until the view's position is known, heartbeats check whether the peer has the log's base
+        // entry.
         if let RoleState::Leader(leadership) = &mut self.role
             && let Some(progress) = leadership.peers.get_mut(slot)
         {
@@ -157,7 +159,8 @@ impl<T: Command> Raft<T> {
         // lost.
         if let Some(view) = self.external.views.get_mut(at) {
             view.sent = view.acknowledged;
-            // With fewer parts, any loss shows as a response without parts.
+            // With at most one part acknowledged, no probe is needed: a peer that lost it responds
+            // with offset 0.
             view.probe = (view.acknowledged > 1).then_some(Probe {
                 round: CATCH_UP,
                 acknowledged: view.acknowledged,
@@ -167,7 +170,7 @@ impl<T: Command> Raft<T> {
             // A request after the last part means that the peer restarted during the installation.
             // Its response to a probe shows whether it needs a new view.
             let envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
-            if view.reading == Reading::Complete
+            if view.reading == ReadState::Complete
                 && view.parts.is_empty()
                 && let Some(probe) = view.message(envelope, view.sent, Entries::none(), false)
             {
@@ -196,8 +199,8 @@ impl<T: Command> Raft<T> {
             peer,
             term,
             head: None,
-            needs: self.log.base().index,
-            reading: Reading::Requested,
+            retain_after: self.log.base().index,
+            reading: ReadState::Requested,
             parts: VecDeque::new(),
             acknowledged: 0,
             sent: 0,
@@ -262,7 +265,7 @@ impl<T: Command> Raft<T> {
         let Some((at, view)) = views.find(|(_, view)| view.id == id) else {
             return;
         };
-        if view.reading != Reading::Requested {
+        if view.reading != ReadState::Requested {
             return self.ignore();
         }
 
@@ -284,9 +287,9 @@ impl<T: Command> Raft<T> {
         }
 
         view.head.get_or_insert_with(|| SnapshotHead { position, members: members.clone() });
-        view.needs = index;
+        view.retain_after = index;
         view.advanced_at = cx.now();
-        view.reading = if is_last { Reading::Complete } else { Reading::Idle };
+        view.reading = if is_last { ReadState::Complete } else { ReadState::Idle };
 
         // Some part must carry `is_last`, even if no commands are left for it.
         if is_last && commands.is_empty() {
@@ -343,7 +346,7 @@ impl<T: Command> Raft<T> {
         while view.sent < view.acknowledged + view.window()
             && let Some(part) = view.parts.get((view.sent - view.acknowledged) as usize)
         {
-            let is_last = view.reading == Reading::Complete && view.sent + 1 == end;
+            let is_last = view.reading == ReadState::Complete && view.sent + 1 == end;
             match (view.message(envelope, view.sent, part.clone(), is_last), &mut install) {
                 (Some(message), Some(install)) => {
                     install.record_weight(part.weight_bytes());
@@ -357,8 +360,8 @@ impl<T: Command> Raft<T> {
         }
 
         // Reading no further ahead than the window keeps a large state out of memory.
-        if view.reading == Reading::Idle && (view.parts.len() as u64) < view.window() {
-            view.reading = Reading::Requested;
+        if view.reading == ReadState::Idle && (view.parts.len() as u64) < view.window() {
+            view.reading = ReadState::Requested;
             let id = view.id;
             self.request_read(id, false);
         }
@@ -425,8 +428,8 @@ impl<T: Command> Raft<T> {
         }
         let probe = view.probe.take_if(|probe| round >= probe.round);
 
-        // A restarted peer may hold delayed copies of the first parts. Only the response to a probe
-        // proves that it has lost the others: any other one may itself be delayed.
+        // A restarted peer may hold delayed copies of the first parts. Only a probe response proves
+        // that the peer has lost the later parts, because any other response may itself be delayed.
         let has_fewer = probe.is_some_and(|probe| held.parts < probe.acknowledged);
         let is_empty_in_catch_up = view.term.is_none() && held.parts == 0 && view.acknowledged > 0;
         if has_fewer || is_empty_in_catch_up {
@@ -457,13 +460,13 @@ impl<T: Command> Raft<T> {
     pub(super) fn compaction_limit(&mut self, to: Index, cx: &mut Context<'_, Self>) -> Index {
         let Self { log, config, .. } = &*self;
         let bytes_max = config.transfer_log_bytes_max.max(config.kept_bytes_max);
-        let oldest = log.start_of_last_bytes(to, bytes_max);
+        let oldest = log.retention_start(to, bytes_max);
 
         self.close_unused_views(cx.now());
 
         // A transfer that is slower than the writes would otherwise retain the log without bound.
         while let Some((at, view)) =
-            self.external.views.iter().enumerate().find(|(_, view)| view.needs < oldest)
+            self.external.views.iter().enumerate().find(|(_, view)| view.retain_after < oldest)
         {
             let reason = format_args!(
                 "the snapshot transfer to {} starts again, because more than {bytes_max} bytes \
@@ -474,7 +477,8 @@ impl<T: Command> Raft<T> {
             self.close_view(at);
         }
 
-        let mut keep = self.external.views.iter().map(|view| view.needs).fold(to, Index::min);
+        let mut keep =
+            self.external.views.iter().map(|view| view.retain_after).fold(to, Index::min);
         for &peer in self.members.roster().ids() {
             if let Some(progress) = self.progress_of(peer).filter(|_| peer != self.config.id())
                 && progress.matched >= oldest

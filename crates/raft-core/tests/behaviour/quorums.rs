@@ -271,7 +271,7 @@ mod validation {
         assert_eq!(
             error.to_string(),
             "the read quorums {n1, n2} and {n3, n4} have no voter in common: \
-             both could elect in one term"
+             each could elect a leader in the same term"
         );
     }
 
