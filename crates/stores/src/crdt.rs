@@ -1,13 +1,13 @@
 //! Conflict-free replicated data types (CRDTs): values that replicas update independently and merge
 //! without coordination.
 //!
-//! The types are those of the crate [`crdt`], which documents them and needs no store. Here their
-//! actor defaults to [`ActorId`], and [`Crdt`] turns their updates into values. To have them stored
-//! and replicated, use `eventual::typed::CrdtStore`.
+//! The types come from the [`crdt`] crate, which documents them and can be used without a store.
+//! Here their actor type defaults to [`ActorId`], and the [`Crdt`] trait represents their updates
+//! as data that a client can send. To store and replicate them, use `eventual::typed::CrdtStore`.
 //!
 //! | type | concurrent updates |
 //! |---|---|
-//! | [`Counter`] | all count |
+//! | [`Counter`] | all are summed |
 //! | [`OrSet`], [`DeltaSet`] | an insert wins over a remove |
 //! | [`LwwRegister`] | the greatest hybrid timestamp wins |
 //! | [`MvRegister`] | all values are kept until the next write |

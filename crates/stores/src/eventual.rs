@@ -108,10 +108,10 @@
 //! replica can hold these amounts once per member, from which [`Config::frame_bytes_max`] and
 //! [`Config::record_bytes_max`] follow.
 //!
-//! If the environment's limit is lower, [`Process::fit`](transport::Process::fit) lowers the limits
-//! of pages and of local writes, so that a key with the siblings of all members fits into one
-//! message. With three members and 65,000 bytes, a value may have about 19,500. It fails if a
-//! stored key does not fit, or if both conflicting limits were set explicitly.
+//! If the environment's message size limit is lower, [`Process::fit`](transport::Process::fit)
+//! lowers the page and write limits, so that a key with the siblings of all members fits into one
+//! message. With three members and a 65,000-byte limit, a value may have about 19,500 bytes. `fit`
+//! fails if a stored key does not fit, or if both conflicting limits were set explicitly.
 //!
 //! # Trust
 //!

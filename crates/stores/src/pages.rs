@@ -5,10 +5,10 @@
 //! records from the first page on contain the whole state. The closing record allows older ones to
 //! be deleted.
 //!
-//! Clients could add keys faster than one page per fsync covers them. So the next page is written
-//! without waiting while the pages total less than twice the changes since the first page. The
-//! pages cannot exceed the initial state plus those changes, so the checkpoint completes before the
-//! changes exceed the initial state.
+//! At one page per fsync, clients could add keys faster than the checkpoint writes them. The next
+//! page is therefore written without waiting whenever the pages so far are smaller than twice the
+//! changes logged since the first page. The pages cannot exceed the initial state plus those
+//! changes, so the checkpoint completes before the changes exceed the size of the initial state.
 //!
 //! An environment may keep the older records, so recovery skips those that the latest complete
 //! checkpoint replaces.
@@ -27,7 +27,8 @@ pub(crate) struct Pages {
 }
 
 impl Pages {
-    /// Whether the next page is due, after changes of this size since the first one.
+    /// Whether the next page should be written. `changes` is the size of the changes logged since
+    /// the first page.
     pub(crate) fn is_due(&self, durable: Token, changes: u64) -> bool {
         self.newest <= durable || self.size < changes.saturating_mul(2)
     }

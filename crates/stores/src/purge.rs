@@ -47,9 +47,10 @@ pub(crate) struct Purge<T> {
     held: Vec<u32>,
     /// Members whose response the leader expects.
     missing: Vec<NodeId>,
-    /// The leader's record of its purge, until the purge ends.
-    begun: Option<Token>,
-    /// The last candidate of the leader, if further deleted keys follow it.
+    /// The write token for the record with which the leader began the purge. `None` once the purge
+    /// ends.
+    begin_token: Option<Token>,
+    /// The key after which the leader's next purge resumes, if more deleted keys remain.
     pub(crate) last: Option<Bytes>,
     /// The time of the leader's next purge or retransmission.
     pub(crate) due: Option<Time>,
@@ -62,7 +63,7 @@ impl<T> Default for Purge<T> {
             candidates: Vec::new(),
             held: Vec::new(),
             missing: Vec::new(),
-            begun: None,
+            begin_token: None,
             last: None,
             due: None,
             wait_intervals: 1,
@@ -78,7 +79,7 @@ impl<T: Clone> Purge<T> {
         self.held = held.map(|(index, _)| index).collect();
         self.candidates = candidates;
         self.missing.clear();
-        self.begun = None;
+        self.begin_token = None;
     }
 
     /// The indices of the candidates that this replica held when it entered.
@@ -89,7 +90,7 @@ impl<T: Clone> Purge<T> {
     /// Starts collecting responses as the leader. `record` makes the leader's own entry durable.
     pub(crate) fn lead(&mut self, peers: impl Iterator<Item = NodeId>, record: Token) {
         self.missing = peers.collect();
-        self.begun = Some(record);
+        self.begin_token = Some(record);
         self.wait_intervals = 1;
     }
 
@@ -102,7 +103,7 @@ impl<T: Clone> Purge<T> {
     }
 
     pub(crate) const fn is_leading(&self) -> bool {
-        self.begun.is_some()
+        self.begin_token.is_some()
     }
 
     /// The members that have not responded, each with the request.
@@ -128,11 +129,11 @@ impl<T: Clone> Purge<T> {
     /// The candidates that every member holds, once all have responded and the leader's own disk
     /// holds them.
     pub(crate) fn end(&mut self, durable: Token) -> Option<Vec<u32>> {
-        let is_durable = self.begun.is_some_and(|begun| begun <= durable);
+        let is_durable = self.begin_token.is_some_and(|begin_token| begin_token <= durable);
         if !is_durable || !self.missing.is_empty() {
             return None;
         }
-        self.begun = None;
+        self.begin_token = None;
         Some(self.held())
     }
 

@@ -1,4 +1,5 @@
-//! The updates of tuples and of `BTreeMap`, whose parts are independent CRDTs.
+//! [`Crdt`] implementations for tuples and `BTreeMap`, whose fields and values are independent
+//! CRDTs.
 
 use alloc::collections::BTreeMap;
 
@@ -33,7 +34,8 @@ impl<K: Ord + Clone, V: Crdt + Clone> Crdt for BTreeMap<K, V> {
     }
 
     fn reset(&mut self, context: &ReadContext, mut writer: Writer) -> Result<(), ClockError> {
-        // Empty entries would stay visible, so drop them if `repeat_reset` makes them redundant.
+        // An emptied entry would remain visible to readers. Drop each entry that the reset cancels
+        // completely, unless it holds metadata that `repeat_reset` cannot reconstruct.
         self.retain(|_, value| V::OUTLIVES_RESET || !covers(context, &value.read_context()));
         self.values_mut().try_for_each(|value| {
             writer.write_part(value, |value, writer| value.reset(context, writer))

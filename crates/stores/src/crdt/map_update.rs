@@ -1,9 +1,9 @@
-//! The updates of the observed-remove map, and of its values.
+//! [`Crdt`] implementation for the observed-remove map, and update operations for its values.
 
 use clocks::{ClockError, HlcStamp};
 
 use super::map::{Change, Edit, MapValue};
-use super::simple::applied;
+use super::simple::into_clock_result;
 use super::{
     ActorId, Counter, Crdt, DeltaSet, LwwRegister, MvRegister, OrMap, ReadContext, SetUpdate,
     UpdateError, Writer,
@@ -29,15 +29,15 @@ use super::{
 pub enum MapUpdate<K, U> {
     /// Updates the value of a key. An absent key starts from an empty value.
     Update(K, U),
-    /// Removes a key. Updates of its value that the removal has not seen remain.
+    /// Removes a key. Concurrent updates to its value survive.
     Remove(K),
     /// Removes all keys.
     Clear,
 }
 
-/// A value of an [`OrMap`] that takes the same updates as the stand-alone type. Every [`MapValue`]
-/// with the default actor implements it, except a [`record!`](super::record!), whose updates you
-/// define:
+/// An [`OrMap`] value that accepts the same updates as the stand-alone type. It is implemented for
+/// every [`MapValue`] with the default actor type, except for a [`record!`](super::record!), for
+/// which you define the updates yourself:
 ///
 /// ```
 /// use stores::crdt::map::{Change, Edit};
@@ -107,7 +107,7 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
         let context = context.restricted_to(&self.context());
         self.skip_to(actor, writer.last);
 
-        applied(match update {
+        into_clock_result(match update {
             MapUpdate::Update(key, update) => {
                 let edit = |value: Edit<'_, V>| V::edit(value, update, writer.stamp);
                 self.update_observed(actor, key.clone(), &context, edit)
@@ -119,8 +119,8 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
             MapUpdate::Clear => self.clear_observed(actor, &context),
         })?;
 
-        // The state has all updates of this actor, so the markers of its removed counters can be
-        // dropped.
+        // Compaction drops the tombstones of this actor's removed counter additions. It is safe
+        // here, because the state contains all of the actor's updates.
         self.compact(actor);
         Ok(())
     }
@@ -130,7 +130,8 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
     }
 
     fn repeat_reset(&mut self, cancelled: &ReadContext) {
-        // No dot is created, so any actor whose counter is not exhausted will do.
+        // This clear allocates no sequence number, so it can use any actor whose sequence numbers
+        // are not exhausted.
         let cancelled = cancelled.restricted_to(&self.context());
         for actor in cancelled.actors() {
             if self.clear_without_markers(actor, &cancelled).is_ok() {
@@ -144,28 +145,28 @@ impl<K: Ord + Clone, V: MapCrdt> Crdt for OrMap<K, V> {
     }
 }
 
-type Edited<V> = Result<Change<V>, UpdateError>;
+type EditResult<V> = Result<Change<V>, UpdateError>;
 
 impl MapCrdt for Counter {
-    fn edit(counter: Edit<'_, Self>, amount: &i64, _: HlcStamp) -> Edited<Self> {
+    fn edit(counter: Edit<'_, Self>, amount: &i64, _: HlcStamp) -> EditResult<Self> {
         counter.add(*amount)
     }
 }
 
 impl<T: Clone + PartialEq> MapCrdt for LwwRegister<T> {
-    fn edit(register: Edit<'_, Self>, value: &T, stamp: HlcStamp) -> Edited<Self> {
+    fn edit(register: Edit<'_, Self>, value: &T, stamp: HlcStamp) -> EditResult<Self> {
         register.set_at(value.clone(), stamp)
     }
 }
 
 impl<T: Clone + PartialEq> MapCrdt for MvRegister<T> {
-    fn edit(register: Edit<'_, Self>, value: &T, _: HlcStamp) -> Edited<Self> {
+    fn edit(register: Edit<'_, Self>, value: &T, _: HlcStamp) -> EditResult<Self> {
         register.set(value.clone())
     }
 }
 
 impl<T: Ord + Clone> MapCrdt for DeltaSet<T> {
-    fn edit(set: Edit<'_, Self>, update: &SetUpdate<T>, _: HlcStamp) -> Edited<Self> {
+    fn edit(set: Edit<'_, Self>, update: &SetUpdate<T>, _: HlcStamp) -> EditResult<Self> {
         match update {
             SetUpdate::Insert(element) => set.insert(element.clone()),
             SetUpdate::Remove(element) => set.remove(element),
@@ -175,7 +176,7 @@ impl<T: Ord + Clone> MapCrdt for DeltaSet<T> {
 }
 
 impl<K: Ord + Clone, V: MapCrdt> MapCrdt for OrMap<K, V> {
-    fn edit(map: Edit<'_, Self>, update: &Self::Update, stamp: HlcStamp) -> Edited<Self> {
+    fn edit(map: Edit<'_, Self>, update: &Self::Update, stamp: HlcStamp) -> EditResult<Self> {
         match update {
             MapUpdate::Update(key, update) => {
                 map.update(key.clone(), |value| V::edit(value, update, stamp))

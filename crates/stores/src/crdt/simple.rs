@@ -1,4 +1,4 @@
-//! The updates of counters, registers and sets.
+//! [`Crdt`] implementations for counters, registers and sets.
 
 use clocks::ClockError;
 
@@ -19,9 +19,12 @@ pub enum SetUpdate<T> {
     Clear,
 }
 
-/// The result of an update whose context was restricted to the state, so only a counter can fail.
-pub(super) fn applied<D>(result: Result<D, UpdateError>) -> Result<(), ClockError> {
-    debug_assert!(!matches!(result, Err(UpdateError::Behind)), "the context is restricted");
+/// Discards the output of an update, and converts its error to a [`ClockError`].
+///
+/// The caller must have restricted the read context to the updates in the state. That rules out
+/// [`UpdateError::Behind`], so the only possible error is an exhausted sequence number.
+pub(super) fn into_clock_result<D>(result: Result<D, UpdateError>) -> Result<(), ClockError> {
+    debug_assert!(!matches!(result, Err(UpdateError::Behind)), "context exceeds the state");
     result.map(drop).map_err(|error| match error {
         UpdateError::Clock(error) => error,
         _ => ClockError::CounterExhausted,
@@ -46,7 +49,8 @@ impl<T: Clone> Crdt for LwwRegister<T> {
     }
 }
 
-/// The items of [`Crdt`] for a type whose removals create no dots.
+/// Generates the [`Crdt`] items that the sets and the multi-value register share. A removal from
+/// these types only cancels existing updates, so a reset needs no writer.
 macro_rules! observed_reset {
     () => {
         const OBSERVES: bool = true;
@@ -67,7 +71,7 @@ macro_rules! observed_reset {
 
         fn repeat_reset(&mut self, cancelled: &ReadContext) {
             let cleared = self.clear_observed(&cancelled.restricted_to(&self.context()));
-            debug_assert!(cleared.is_ok(), "the context is restricted");
+            debug_assert!(cleared.is_ok(), "context exceeds the state");
         }
     };
 }
@@ -86,7 +90,7 @@ impl<T: Clone> Crdt for MvRegister<T> {
     ) -> Result<(), ClockError> {
         let context = context.restricted_to(&self.context());
         self.skip_to(&writer.actor, writer.last);
-        applied(self.set_observed(&writer.actor, value.clone(), &context))
+        into_clock_result(self.set_observed(&writer.actor, value.clone(), &context))
     }
 }
 
@@ -107,10 +111,14 @@ macro_rules! update_set {
                 match update {
                     SetUpdate::Insert(element) => {
                         self.skip_to(&writer.actor, writer.last);
-                        applied(self.insert(&writer.actor, element.clone()).map_err(Into::into))
+                        into_clock_result(
+                            self.insert(&writer.actor, element.clone()).map_err(Into::into),
+                        )
                     }
-                    SetUpdate::Remove(element) => applied(self.remove_observed(element, &context)),
-                    SetUpdate::Clear => applied(self.clear_observed(&context)),
+                    SetUpdate::Remove(element) => {
+                        into_clock_result(self.remove_observed(element, &context))
+                    }
+                    SetUpdate::Clear => into_clock_result(self.clear_observed(&context)),
                 }
             }
         }

@@ -1,10 +1,12 @@
-//! Updates as values, so that a client can send them to the replica that applies them.
+//! The [`Crdt`] trait, which represents updates as data that a client can send to a replica.
 //!
 //! # One context for all parts
 //!
-//! Each field of a tuple and each value of a `BTreeMap` counts the dots of an actor independently.
-//! A store's [`Writer`] makes a part continue above the actor's last dot in *any* part. The union
-//! of their read contexts then covers, in each part, exactly the updates that were read.
+//! An update is identified by a *dot*: its actor and a sequence number. By default, each *part* of
+//! a composite value (a tuple field or a `BTreeMap` value) numbers its dots independently. A
+//! [`Writer`] created by a store instead numbers each new dot above the actor's last dot in *any*
+//! part. The union of the parts' read contexts then covers exactly the updates that were read in
+//! each part.
 
 use clocks::{Actor, ClockError, HlcStamp};
 use transport::NodeId;
@@ -14,20 +16,21 @@ use super::{Merge, ReadContext};
 /// The default actor type, which a store assigns: a node and an incarnation number.
 pub type ActorId = Actor<NodeId>;
 
-/// The actor and the time of an update.
+/// The actor and timestamp with which an update is applied.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
 pub struct Writer {
-    /// The actor. The state contains all its earlier updates.
+    /// The actor that performs the update. The state contains all of its earlier updates.
     pub actor: ActorId,
-    /// Greater than the timestamp of every update in the state.
+    /// The timestamp of the update, which is greater than every timestamp in the state.
     pub stamp: HlcStamp,
-    /// The actor for parts without a reset, which lose their history in a delete. Only a store's
-    /// writer has one.
-    renewed: Option<ActorId>,
-    /// The number of the actor's last dot in any part of the value.
+    /// The actor for parts that do not support [`Crdt::reset`]. A delete discards their history, so
+    /// they need a new actor afterwards. `None` unless a store created this writer.
+    fallback_actor: Option<ActorId>,
+    /// The actor's highest sequence number in any part of the value.
     pub(super) last: u64,
-    /// Whether a reset leaves markers of the counters in a map.
+    /// Whether a reset creates *markers*: tombstones that record the amounts removed from the
+    /// counters in a map.
     pub(crate) creates_markers: bool,
 }
 
@@ -35,43 +38,45 @@ impl Writer {
     /// Creates a writer from an actor and a timestamp.
     #[must_use]
     pub const fn new(actor: ActorId, stamp: HlcStamp) -> Self {
-        Self { actor, stamp, renewed: None, last: 0, creates_markers: true }
+        Self { actor, stamp, fallback_actor: None, last: 0, creates_markers: true }
     }
 
-    /// A writer whose `actor` lasts across resets.
+    /// Creates a writer for a store, whose `actor` stays the same across resets.
     #[cfg(feature = "codec")]
     pub(crate) const fn across_resets(
         actor: ActorId,
-        renewed: ActorId,
+        fallback_actor: ActorId,
         last: u64,
         stamp: HlcStamp,
     ) -> Self {
-        Self { actor, stamp, renewed: Some(renewed), last, creates_markers: true }
+        Self { actor, stamp, fallback_actor: Some(fallback_actor), last, creates_markers: true }
     }
 
-    /// The writer for a part of this type.
+    /// Returns the writer to use for a part of type `P`.
     pub(crate) const fn for_part<P: Crdt>(self) -> Self {
-        match self.renewed {
-            Some(renewed) if !P::OBSERVES => Self::new(renewed, self.stamp),
+        match self.fallback_actor {
+            Some(fallback_actor) if !P::OBSERVES => Self::new(fallback_actor, self.stamp),
             _ => self,
         }
     }
 
-    /// Updates one part of a value. In a store, later parts then get higher dots.
+    /// Updates one part of a value. A store's writer then advances `last`, so that the parts
+    /// written next get higher sequence numbers.
     pub(super) fn write_part<P: Crdt>(
         &mut self,
         part: &mut P,
         write: impl FnOnce(&mut P, Self) -> Result<(), ClockError>,
     ) -> Result<(), ClockError> {
         write(part, self.for_part::<P>())?;
-        if self.renewed.is_some() {
+        if self.fallback_actor.is_some() {
             self.last = self.last.max(part.read_context().last(&self.actor));
         }
         Ok(())
     }
 }
 
-/// A CRDT whose updates are values. A store needs this to apply them for its clients.
+/// A CRDT whose updates are represented as data, so that a store can apply them on behalf of its
+/// clients.
 ///
 /// | type | update | read contexts and reset |
 /// |---|---|---|
@@ -112,11 +117,11 @@ impl Writer {
 /// To get read contexts and a reset, wrap one of the types above, or a tuple of them, and forward
 /// all constants and methods to it.
 pub trait Crdt: Merge + Default {
-    /// One update.
+    /// The type that describes one update operation.
     type Update;
 
-    /// Whether every update replaces the whole visible value, as far as the client has read it. The
-    /// result then has no causal dependency on the old value.
+    /// Whether every update replaces all of the value that the client has read. If so, the new
+    /// value has no causal dependency on the old value.
     const OVERWRITES: bool = false;
 
     /// Whether the type has read contexts and a [`reset`](Self::reset). Otherwise a store deletes a
@@ -128,24 +133,25 @@ pub trait Crdt: Merge + Default {
     /// removed from a map. A `BTreeMap` then empties its entries instead of dropping them.
     const OUTLIVES_RESET: bool = Self::OBSERVES;
 
-    /// Applies an update that has seen the whole state.
+    /// Applies an update as if the client had read the entire current state.
     ///
     /// # Errors
     ///
     /// A counter is exhausted. A map or a tuple may then be partly updated; a store discards it.
     fn apply(&mut self, update: &Self::Update, writer: Writer) -> Result<(), ClockError>;
 
-    /// The updates that a reader of this state has seen.
+    /// Returns the read context for this state: the updates that a client has seen after reading
+    /// it.
     fn read_context(&self) -> ReadContext {
         ReadContext::new()
     }
 
-    /// Applies an update that cancels only what `context` covers. The context may also cover
-    /// updates that the state does not have.
+    /// Applies an update that removes or overwrites only the earlier updates that `context` covers.
+    /// The context may also cover updates that are missing from this state.
     ///
     /// # Errors
     ///
-    /// Those of [`apply`](Self::apply).
+    /// The same errors as [`apply`](Self::apply).
     fn apply_observed(
         &mut self,
         update: &Self::Update,
@@ -156,14 +162,15 @@ pub trait Crdt: Merge + Default {
         self.apply(update, writer)
     }
 
-    /// Cancels the updates that `context` covers, for a delete.
+    /// Deletes the value by cancelling the updates that `context` covers.
     ///
-    /// With [`OBSERVES`](Self::OBSERVES), the state must remember them, so that a merge does not
-    /// restore them, and so that their actors can continue. The default discards the state.
+    /// If [`OBSERVES`](Self::OBSERVES) is true, the state must keep a record of the cancelled
+    /// updates, so that a merge does not restore them and their actors can keep writing. The
+    /// default implementation discards the state.
     ///
     /// # Errors
     ///
-    /// Those of [`apply`](Self::apply).
+    /// The same errors as [`apply`](Self::apply).
     fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), ClockError> {
         let _ = (context, writer);
         *self = Self::default();
@@ -176,15 +183,16 @@ pub trait Crdt: Merge + Default {
         let _ = cancelled;
     }
 
-    /// Whether this state, after a reset, holds markers of amounts that were removed from a map. A
-    /// delete without room for all entries of a `BTreeMap` keeps only the entries with markers.
+    /// Whether this state still holds markers after a reset. A marker is a tombstone that records
+    /// the amount removed from a counter in a map. If a deleted `BTreeMap` would exceed the size
+    /// limit, only its entries with markers are kept.
     fn has_markers(&self) -> bool {
         Self::OUTLIVES_RESET
     }
 }
 
-/// Whether `context` covers every update of `other`. A store replicates whole states, so its
-/// contexts have no gaps.
+/// Whether `context` covers every update in `other`. Comparing each actor's last sequence number is
+/// sufficient, because a store replicates whole states, so its contexts have no gaps.
 pub(crate) fn covers(context: &ReadContext, other: &ReadContext) -> bool {
     other.actors().all(|actor| other.last(actor) <= context.last(actor))
 }

@@ -57,7 +57,7 @@ impl CausalContext {
         fits(&self.clock, 0)
     }
 
-    /// Whether it is valid for this key: it belongs to the key, or is empty.
+    /// Whether the context is valid for `key`, that is, it belongs to that key or is empty.
     #[must_use]
     pub fn is_of(&self, key: &[u8]) -> bool {
         *self.key == *key || self.is_empty()

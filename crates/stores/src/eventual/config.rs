@@ -63,9 +63,9 @@ pub struct Config {
     pub(super) purge_interval_ns: Option<u64>,
     pub(super) allows_empty_deletes: bool,
     pub(super) values: Values,
-    /// The environment's limit on a message or record.
+    /// The environment's size limit for a message or record.
     pub(super) bytes_max: usize,
-    /// The limits of local writes, once they are fitted to `bytes_max`.
+    /// The local write limits, after they have been lowered to fit `bytes_max`.
     pub(super) fitted: Option<WriteLimits>,
 }
 
@@ -233,8 +233,8 @@ impl Config {
         Ok(self)
     }
 
-    /// Sets the number of key changes that triggers a checkpoint. The number of keys applies
-    /// instead if it is larger.
+    /// Sets the number of key changes that triggers a checkpoint. If the replica has more keys than
+    /// this, the key count is used as the threshold instead.
     ///
     /// # Errors
     ///

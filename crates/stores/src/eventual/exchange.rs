@@ -12,10 +12,11 @@
 //! | the keys of a range | different keys or versions | the versions of those keys, and a request for the peer's |
 //!
 //! A response has at most [`PARTS_MAX`] + 1 parts, about [`KEYS_LISTED_MAX`] listed keys, and
-//! [`PAGES_MAX`] pages of versions, with the bytes of [`PAGES_BYTES_MAX`] full pages. Its last part
-//! is the sum of the remaining range, and the reply to that requests the next pages. So at most two
-//! responses are in flight. The first part always makes progress, so the exchange terminates.
-//! A response that exceeds the environment's size limit is truncated in the same way.
+//! [`PAGES_MAX`] pages of versions, whose total size is at most that of [`PAGES_BYTES_MAX`] full
+//! pages. Its last part is the sum of the remaining range, and the peer's reply to that part
+//! requests the next pages. So at most two responses are in flight. The first part always makes
+//! progress, so the exchange terminates. A response that exceeds the environment's size limit is
+//! truncated in the same way.
 //!
 //! Traffic is O(difference · log keys). Work is O(log keys) for each part and each key of a
 //! response.
@@ -32,9 +33,9 @@ use super::{Config, Content, KeyVersions, Part, Span, Versions};
 pub(super) const SPLIT: usize = 16;
 /// The maximum number of keys in a range that is listed key by key.
 pub(super) const LEAF_KEYS_MAX: usize = 16;
-/// The same limit when most ranges differ.
+/// Replaces [`LEAF_KEYS_MAX`] when most ranges differ.
 const DENSE_LEAF_KEYS_MAX: usize = 256;
-/// A response lists no further range after this many keys, or after the bytes of a page.
+/// A response stops listing ranges once it has listed this many keys, or a full page of bytes.
 const KEYS_LISTED_MAX: usize = 4_096;
 const FINGERPRINT_BYTES: usize = 10;
 /// The maximum number of parts in a response, excluding the remainder.
@@ -48,8 +49,8 @@ const PAGES_BYTES_MAX: usize = 4;
 /// Upper bounds on the encoded size of a part and of a listed key, without the keys themselves.
 const PART_BYTES_MAX: usize = 24;
 const LISTED_BYTES_MAX: usize = 14;
-/// The smallest comparison that makes progress has a range with one listed key, and the remainder:
-/// five keys and this many other bytes.
+/// The size of the smallest comparison that makes progress, as a number of keys plus a fixed
+/// overhead in bytes. It consists of a range with one listed key, and the remaining range.
 pub(super) const COMPARISON_KEYS_MIN: usize = 5;
 pub(super) const COMPARISON_BYTES_MIN: usize = 3 * PART_BYTES_MAX + LISTED_BYTES_MAX;
 
@@ -173,7 +174,7 @@ fn truncate_comparison(table: &Table, parts: &mut Vec<Part>, bytes_max: usize) {
                 None => return,
             }
         }
-        // Only a key from before the limits were fitted can be this long.
+        // A key can be this long only if it was stored before the limits were lowered.
         (None, _) => return,
     };
 

@@ -17,8 +17,8 @@ pub(super) struct WriteLimits {
     pub(super) key_bytes_max: usize,
     pub(super) siblings_max: usize,
     pub(super) value_bytes_max: usize,
-    /// The limit of a CRDT that has merged beyond `value_bytes_max`. For opaque values both are
-    /// equal.
+    /// The size limit for a CRDT that merges have grown beyond `value_bytes_max`. For opaque
+    /// values, it equals `value_bytes_max`.
     pub(super) merged_bytes_max: usize,
 }
 
@@ -27,7 +27,8 @@ impl Config {
         let value_bytes_max = self.value_bytes_max;
         let (siblings_max, merged_bytes_max) = match self.values {
             Values::Opaque => (self.siblings_max, value_bytes_max),
-            // A write replaces all siblings, and contains what each member has added.
+            // A CRDT write replaces all siblings with one value, which includes every member's
+            // additions.
             Values::Crdts => (1, value_bytes_max.saturating_mul(self.members().len())),
         };
         let key_bytes_max = self.key_bytes_max;

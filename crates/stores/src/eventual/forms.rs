@@ -6,22 +6,23 @@
 
 use super::Versions;
 
-/// A value that every release can read.
+/// The prefix of the original format, which every release can read.
 #[cfg(feature = "codec")]
-pub(super) const PLAIN: [u8; 1] = [1];
-/// A value of cluster version 1. It may be as large as the siblings of all members.
-pub(super) const EXTENDED: [u8; 2] = [2, 0];
-/// A deleted value of cluster version 1.
-pub(super) const DELETED: [u8; 2] = [2, 1];
+pub(super) const BASIC_PREFIX: [u8; 1] = [1];
+/// The prefix of the extended format, which requires cluster version 1. Such a value may be as
+/// large as the siblings of all members combined.
+pub(super) const EXTENDED_PREFIX: [u8; 2] = [2, 0];
+/// The prefix of a deleted value, which requires cluster version 1.
+pub(super) const DELETED_PREFIX: [u8; 2] = [2, 1];
 
 /// Whether the value's format requires cluster version 1.
 pub(super) fn needs_upgrade(value: &[u8]) -> bool {
-    value.starts_with(&EXTENDED) || value.starts_with(&DELETED)
+    value.starts_with(&EXTENDED_PREFIX) || value.starts_with(&DELETED_PREFIX)
 }
 
 /// Whether the key has been written, and all its siblings are deleted values.
 pub(super) fn is_deleted(versions: &Versions) -> bool {
-    !versions.is_unwritten() && versions.values().all(|value| value.starts_with(&DELETED))
+    !versions.is_unwritten() && versions.values().all(|value| value.starts_with(&DELETED_PREFIX))
 }
 
 /// The kind of values that a store holds.

@@ -223,14 +223,14 @@ struct KeyHistory {
     /// The contexts of all puts and deletes that were requested and not rejected, whether executed
     /// or not, each with the number of requests.
     requested: Vec<(VectorClock, u64)>,
-    /// For each acknowledged write the context that it replaced.
+    /// The causal context of each acknowledged write, which covers the versions that it replaced.
     replaced: BTreeMap<Dot<usize>, VectorClock>,
     /// The writes that were acknowledged or shown to a client.
     shown: BTreeSet<Dot<usize>>,
     /// The contexts of the deletes that were acknowledged.
     deleted: Vec<VectorClock>,
-    /// The merged versions with which replicas purged the key. No write that they cover may
-    /// reappear.
+    /// The merged version vectors that the key had when replicas purged it. No write that they
+    /// cover may reappear.
     purged: Option<VectorClock>,
 }
 
@@ -263,7 +263,7 @@ impl KeyHistory {
 
     fn purge(&mut self, last: &Versions) {
         match &mut self.purged {
-            // The width of the clocks is that of the cluster.
+            // The merge cannot fail, because every clock has one slot per member.
             Some(purged) => drop(purged.merge(last.context())),
             None => self.purged = Some(last.context().clone()),
         }
@@ -361,7 +361,7 @@ impl InvariantChecker {
             .or_insert_with(|| ObservedReplica { slot, keys: BTreeMap::new() });
         let before = &mut seen.keys;
 
-        // Most steps change nothing, which one pass over both tables shows without a lookup.
+        // Fast path: most steps change nothing, and one pass over both tables detects that.
         if before.iter().eq(replica.iter()) {
             return Ok(());
         }
@@ -369,7 +369,7 @@ impl InvariantChecker {
         let removed = before.keys().filter(|key| replica.versions(key).is_none());
         let removed: Vec<Bytes> = removed.cloned().collect();
         for key in removed {
-            // Only a purge drops a key, and only a deleted one.
+            // A key may disappear only through a purge, and only after it was deleted.
             let last = before
                 .remove(&key)
                 .filter(|last| last.is_tombstone() && replica.purges().dropped > 0);

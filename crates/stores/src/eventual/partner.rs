@@ -13,15 +13,17 @@
 //! | set, its turn is over | any comparison or page | none, so the partner times out |
 //! | set | the partner is silent for an exchange interval | clears the partner |
 //!
-//! If two replicas start exchanges with each other at once, that of the lower node ID continues.
+//! If two replicas start exchanges with each other at once, only the exchange started by the lower
+//! node ID continues.
 //!
 //! A round trip may exceed the interval, so the partner's timeout is at least twice its slowest
 //! response. Responses slower than eight intervals are not counted: they indicate a pause or
 //! partition, and would delay the next repair.
 //!
 //! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
-//! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. If that interrupts
-//! exchanges, every third one jumps to a random key, so that the last keys are compared too.
+//! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. After every third
+//! exchange that is interrupted in this way, the comparison jumps to a random key, so that the end
+//! of the key range is compared too.
 //!
 //! If a peer holds versions that exceed a local limit, every exchange would resend them
 //! (freenet/river#485). The replica then suspends anti-entropy with exponential backoff, from 1 to
@@ -68,7 +70,7 @@ pub(super) struct Partner {
 pub(super) struct Comparison {
     pub(super) from: NodeId,
     pub(super) fingerprint: u64,
-    /// It covers all keys, like the first comparison of an exchange.
+    /// Whether the comparison covers all keys, as the first one in an exchange does.
     pub(super) is_opening: bool,
 }
 
@@ -146,7 +148,8 @@ impl Partner {
                 && self.last_fingerprint != comparison.fingerprint;
         }
 
-        // If both replicas opened an exchange at once, only that of the lower node ID continues.
+        // If both replicas opened an exchange at once, the one with the lower node ID takes
+        // precedence.
         let has_crossed = self.opened.is_some_and(|(peer, at)| {
             let is_waiting = now < at.plus_nanos(self.timeout_ns(interval_ns));
             comparison.is_opening && peer == comparison.from && node < peer && is_waiting
@@ -160,7 +163,7 @@ impl Partner {
             self.since = now;
         }
 
-        // Any comparison but an opening is a response, so it yields a round-trip time.
+        // Every comparison after the first is a response, so it yields a round-trip time.
         if !comparison.is_opening {
             let sent_at = match self.opened {
                 Some((peer, at)) if peer == comparison.from => at,

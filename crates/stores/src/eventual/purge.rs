@@ -71,7 +71,8 @@ impl EventualStore {
         }
     }
 
-    /// The deleted keys after those of the last purge, within the limits of a message.
+    /// Returns the next batch of deleted keys, resuming where the last purge stopped. The batch
+    /// fits into one message.
     fn next_candidates(&mut self) -> Vec<KeyVersions> {
         let (mut candidates, mut bytes, mut has_more) = (Vec::new(), 0_usize, false);
         for item in self.table.deleted(self.purge.last.as_ref()) {

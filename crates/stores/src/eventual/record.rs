@@ -28,8 +28,8 @@ use crate::pages::{self, Role};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record {
-    /// New versions of these keys. Without any, it records that the CRDT store's cluster version 1
-    /// is in force.
+    /// New versions of these keys. An empty list records that the CRDT store has upgraded to
+    /// cluster version 1.
     Changed(Vec<KeyVersions>),
     /// New versions of a key, including a dot that this node assigned. The key counts towards this
     /// node's `keys_max`.
@@ -116,7 +116,7 @@ pub enum RecoverError {
         key: Bytes,
     },
     /// The versions exceed a limit that was higher when they were stored.
-    #[error("the versions of {key:?} exceed {limit}: it was greater when they were stored")]
+    #[error("the versions of {key:?} exceed {limit}, which was higher when they were stored")]
     AboveLimit {
         /// The key.
         key: Bytes,
@@ -125,7 +125,7 @@ pub enum RecoverError {
     },
     /// The versions are malformed: siblings are unsorted or not covered by the version vector, the
     /// vector has the wrong width, or there is no write.
-    #[error("the versions of {key:?} are not those of a replica of this cluster")]
+    #[error("the versions of {key:?} are not valid for this cluster")]
     Unsound {
         /// The key.
         key: Bytes,

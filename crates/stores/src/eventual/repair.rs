@@ -32,7 +32,7 @@ impl EventualStore {
         });
     }
 
-    /// Begins an exchange with a randomly chosen peer. It has one part, the sum of all keys.
+    /// Begins an anti-entropy exchange by sending the fingerprint sum of all keys to a random peer.
     pub(super) fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
         if self.exchange_at.is_none_or(|due| cx.now() < due) {
             return;
@@ -163,7 +163,8 @@ impl EventualStore {
         let known = held.map_or(0, |versions| versions.context().get(slot)).max(self.purges.floor);
         let siblings = item.versions.siblings().iter();
         let mut is_lost = match self.config.values {
-            // A client's context can claim any write, so only a sibling proves one.
+            // A client's context can add any write to the clock, so only a sibling proves that the
+            // write happened.
             Values::Opaque => {
                 siblings.clone().any(|it| it.dot.actor == slot && it.dot.number() > known)
             }
@@ -218,7 +219,8 @@ impl EventualStore {
         }
     }
 
-    /// The merge of this replica's versions with these; `None` if no member could have sent them.
+    /// Merges `item` with this replica's versions of the key. Returns `None` if no correct member
+    /// could have sent it.
     fn merged(&self, item: &KeyVersions) -> Option<Merged> {
         let (key, theirs) = (&item.key, &item.versions);
         if !self.config.allows(key, theirs) {
@@ -273,8 +275,8 @@ impl EventualStore {
             return;
         }
 
-        // Jump within a response, because the peer measures a round trip from every comparison
-        // except an opening.
+        // Jump to a random key as part of a response, not in a separate message, because the peer
+        // derives a round-trip time from every comparison except the first.
         if self.partner.should_jump()
             && let Some(suffix) = self.random_suffix(cx)
         {

@@ -57,7 +57,7 @@ pub struct EventualStore {
     pub(super) durable: Token,
     /// Requests whose responses wait for the disk, in the order of their tokens.
     waiting: VecDeque<(Token, RequestId)>,
-    /// The IDs of the same requests.
+    /// The IDs of the requests in `waiting`.
     waiting_ids: BTreeSet<RequestId>,
     pub(super) messages_refused: u64,
     pub(super) messages_shed: u64,
@@ -280,7 +280,7 @@ impl EventualStore {
             return Err(Refusal::Overloaded { requests_max });
         }
 
-        // A key from before the limits were fitted stays accessible.
+        // A key that was stored before the limits were lowered stays accessible.
         let writes = config.write_limits();
         if request.key().len() > writes.key_bytes_max && self.table.get(request.key()).is_none() {
             let bytes_max = writes.key_bytes_max;

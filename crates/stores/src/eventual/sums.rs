@@ -7,7 +7,7 @@
 //! # Invariants
 //!
 //! - The first block of each level begins with the empty key, so every key belongs to a block.
-//! - The first key of a block is that of a block, or of a key, of the level below.
+//! - The first key of a block is also the first key of an entry in the level below.
 //! - The top level has at most `BLOCK_MAX` blocks.
 //!
 //! An emptied block is kept. Otherwise its neighbour would receive keys that belong to a different
@@ -23,7 +23,7 @@ use transport::Bytes;
 
 const BLOCK_MAX: usize = 64;
 
-/// The keys of a range: their number, and the sum of their fingerprints.
+/// The key count and fingerprint sum of a range.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 pub(super) struct Sum {
     pub(super) keys: usize,

@@ -36,8 +36,8 @@ impl Level for BTreeMap<Bytes, Entry> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Entry {
     versions: Versions,
-    /// Whether this node has assigned a dot for the key. The clock does not show it, because
-    /// clients can claim a dot.
+    /// Whether this node has assigned a dot (a write ID) for the key. This cannot be derived from
+    /// the clock, because a client's context can add dots to it.
     is_written: bool,
     fingerprint: u64,
 }
@@ -156,7 +156,7 @@ impl Table {
         self.below(span.to.as_ref()).minus(self.below(Some(&span.from)))
     }
 
-    /// The sum of the keys below `end`, or of all. O(log keys).
+    /// The sum of the keys below `end`, or of all keys if `end` is `None`. O(log keys).
     pub(super) fn below(&self, end: Option<&Bytes>) -> Sum {
         match end {
             Some(end) => self.sums.below(&self.entries, end),

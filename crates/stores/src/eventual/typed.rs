@@ -52,21 +52,21 @@
 //! In a session, a remove, a clear, a multi-value write or a delete cancels only what the client
 //! has read. If Alice and Bob read a draft and then both write, the register keeps both edits, even
 //! if they write at the same node. Every response contains the value, so the response to an update
-//! counts as a read too. A `Counter` or `LwwRegister` has a context only inside an `OrMap`;
-//! elsewhere, also in a tuple, a delete discards whatever its node holds of it.
+//! counts as a read too. A `Counter` or `LwwRegister` has a read context only inside an `OrMap`.
+//! Anywhere else, including in a tuple, a delete discards the node's entire copy of the value.
 //!
-//! A token keeps the contexts of its latest [`Config::session_contexts_max`] keys; fewer if they
-//! are large, as those of maps with thousands of counters are. **Without a context for its key, an
-//! update cancels whatever its node holds**: a remove may then cancel an insert that the client has
-//! not seen, and without a session it may miss one that the client has seen at another node. So
-//! read a key in the session before you remove from it; [`Session::has_context`] shows whether that
-//! is needed.
+//! A session token keeps the contexts of the [`Config::session_contexts_max`] most recently used
+//! keys, or fewer if the contexts are large, for example for maps with thousands of counters.
+//! **Without a context for its key, an update cancels whatever its node holds**: a remove may then
+//! cancel an insert that the client has not seen. Without a session, it may also miss an insert
+//! that the client has seen at another node. So read a key in the session before you remove from
+//! it; [`Session::has_context`] shows whether that is needed.
 //!
-//! With or without a context, a remove cancels everything that its session has read. So a merge of
-//! two tokens drops a context if the other token may have evicted a later one. A token lists its
-//! last 32 evictions, in about 500 bytes. If it has had more since the two diverged, every context
-//! that only one of them has may be dropped. The keys of a token from cluster version 0 count as
-//! evicted.
+//! With or without a context, a remove cancels everything that its session has read. To preserve
+//! this, merging two tokens drops a context if the other token may have evicted a newer context for
+//! the same key. A token lists its last 32 evictions, in about 500 bytes. If it has evicted more
+//! than that since the two tokens diverged, any context that only one token holds may be dropped.
+//! All keys in a token from cluster version 0 count as evicted.
 //!
 //! # Sessions
 //!
@@ -80,7 +80,8 @@
 //!    [`Refusal::Behind`], and the client may try another node.
 //! 2. Each value stores its writer's dependencies, and a reader's token absorbs them. A token is
 //!    therefore transitively closed, and a request need not wait for any other key. A register
-//!    stores those of the writers of its values; a counter, set or map those of all its writers.
+//!    stores the dependencies of the writers of its current values. A counter, set or map stores
+//!    the dependencies of all its writers.
 //! 3. A write's hybrid timestamp exceeds every timestamp in the token and in the value that it
 //!    replaces, regardless of wall clocks.
 //! 4. A dependency is dropped once every member has confirmed that it holds it durably, as in COPS
@@ -117,13 +118,14 @@
 //! | `Counter`, `LwwRegister`, your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
 //! | a tuple or `BTreeMap` | each part according to its type |
 //!
-//! A deleted key keeps the version vector of its reset until the purge, and a map its markers of
-//! removed counters. If the key has updates that the session has not read, it stays, and the
-//! response has its value, which may be empty.
+//! Until it is purged, a deleted key keeps the version vector of its reset. A deleted map also
+//! keeps its *markers*: tombstones that record the amounts removed from its counters. If the key
+//! has updates that the session has not read, the key remains, and the response contains its value,
+//! which may be empty.
 //!
 //! A `BTreeMap` keeps its entries that contain an `OrMap`, because they remember what was removed.
 //! If the key is written again before the purge, they remain, empty, and count towards its size.
-//! Nest `OrMap`s instead where the entries come and go.
+//! If entries are often added and removed, use nested `OrMap`s instead.
 //!
 //! A session never sees a value again after it has deleted it or seen it deleted, unless a
 //! concurrent update keeps it. A deleted key stores no token, however: its reader does not inherit
@@ -136,24 +138,27 @@
 //!
 //! # Size limits
 //!
-//! An update is rejected if its result exceeds `value_bytes_max`. Concurrent updates can still
-//! merge to members × that. Up to that size, a value accepts the updates that add nothing, such as
-//! removes, until it is within the limit again.
+//! An update is rejected if its result exceeds `value_bytes_max`. Merging concurrent updates can
+//! still produce a value of up to members × `value_bytes_max`. Until such a value is within the
+//! limit again, it accepts only updates that do not grow it, such as removes.
 //!
 //! A counter that is removed from a map leaves a marker for each other node that added to it, until
 //! that node next updates the key. Markers count towards the limit, so a full map that was cleared
-//! or deleted may at first accept updates only at the nodes that had filled it. A delete whose
-//! markers would exceed even the size of a merged value keeps only the earlier ones. A concurrent
-//! addition then keeps its node's part of that counter, as with a plain `Counter`; what was removed
-//! before stays removed. Such a delete also drops the entries of a `BTreeMap` that have no marker.
-//! If the earlier markers alone do not fit, the delete is rejected, because it would restore their
-//! amounts. Try a node that added to those counters, or raise the limits.
+//! or deleted may at first accept updates only at the nodes that had filled it.
 //!
-//! If all members write such a value at once, a message has members² × `value_bytes_max` bytes.
-//! [`Process::fit`](transport::Process::fit) keeps `value_bytes_max` if a message can hold one
-//! value of that size per member. It then allows oversized values up to a member's share of the
+//! If a delete's new markers would exceed even the size limit for merged values, the delete keeps
+//! only the existing markers. A concurrent addition then restores its node's contribution to that
+//! counter, as with a plain `Counter`, but amounts removed earlier stay removed. Such a delete also
+//! drops the `BTreeMap` entries that have no marker. If the existing markers alone do not fit, the
+//! delete is rejected, because dropping them would restore the removed amounts. Try a node that
+//! added to those counters, or raise the limits.
+//!
+//! If all members write an oversized value at once, a message has members² × `value_bytes_max`
+//! bytes. [`Process::fit`](transport::Process::fit) keeps `value_bytes_max` if a message can hold
+//! one value of that size per member. It then allows oversized values up to a member's share of the
 //! message; a larger value can only be cleared or deleted. Otherwise it lowers the limit so that
-//! every merged value can shrink: with three members and 65,000 bytes, to about 7,000.
+//! every merged value can shrink: with three members and 65,000-byte messages, to about 7,000
+//! bytes.
 //!
 //! # Lost storage
 //!
@@ -166,9 +171,9 @@
 //! That usually takes one exchange. Until then the node acknowledges updates that may be lost, or
 //! that replace its earlier ones. Until it has caught up, sessions may read stale values there.
 //!
-//! The loss is **not detected** if every key that the node had written is purged. Nor is it if,
-//! before its first exchange, the node writes each of its former keys more often than
-//! before, or equally often while another write has replaced its last one.
+//! The loss is **not detected** if every key that the node had written is purged. It also goes
+//! undetected if, before its first exchange, the node writes each of its former keys more often
+//! than it did before the loss, or equally often if its last write had already been replaced.
 //!
 //! # Upgrades
 //!
@@ -185,7 +190,7 @@
 //! Earlier releases with cluster version 1 keep no list of evictions. After a
 //! merge with a token from one, read a key again before you remove from it. A delete that an
 //! earlier release accepts drops the `OrMap`s in a `BTreeMap`, so a concurrent update can restore
-//! what was removed from those.
+//! what was removed from those maps.
 
 mod config;
 pub use config::Config;

@@ -161,8 +161,8 @@ impl Versions {
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if `slot` or an event of `context` lies beyond the width,
-    /// [`ClockError::CounterExhausted`] after 2^63 writes. Nothing is changed then.
+    /// [`ClockError::UnknownSlot`] if `slot`, or a slot used by `context`, is out of range.
+    /// [`ClockError::CounterExhausted`] after 2^63 writes. On error, the state is unchanged.
     pub fn put(
         &mut self,
         slot: usize,
@@ -181,8 +181,8 @@ impl Versions {
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if an event of `context` lies beyond the width. Nothing is
-    /// changed then.
+    /// [`ClockError::UnknownSlot`] if `context` uses a slot that is out of range. On error, the
+    /// state is unchanged.
     pub fn delete(&mut self, context: &VectorClock) -> Result<bool, ClockError> {
         let has_advanced = self.clock.merge(context)?;
         Ok(self.drop_covered(context) || has_advanced)
@@ -225,8 +225,8 @@ impl Versions {
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if `other` has seen an event beyond the width. Nothing is
-    /// changed then.
+    /// [`ClockError::UnknownSlot`] if `other` uses a slot that is out of range. On error, the state
+    /// is unchanged.
     pub fn merge(&mut self, other: &Self) -> Result<bool, ClockError> {
         let seen_before = self.clock.clone();
         let mut has_changed = self.clock.merge(&other.clock)?;

@@ -18,7 +18,8 @@ pub enum Asks {
     Quorum,
 }
 
-/// The validated configuration of one node: the [common settings](registers::Config), and these.
+/// The validated configuration of one node: the [common settings](registers::Config), plus the
+/// following.
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
@@ -142,7 +143,7 @@ impl Config {
     #[must_use]
     pub fn is_regular(&self) -> bool {
         match &self.quorums.rule {
-            // Both are at most 64.
+            // The sum cannot overflow, because both counts are at most 64.
             QuorumRule::Counts { read, write } => read + write > self.members().len(),
             QuorumRule::Quorums(_) => true,
         }

@@ -69,10 +69,10 @@ impl Message {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Answer {
-    /// To a read: the replica's newest version.
+    /// Response to a read: the replica's newest version.
     Version(Version),
-    /// To a write: the replica durably holds that version or a newer one.
+    /// Response to a write: the replica durably holds that version or a newer one.
     Stored,
-    /// To a write: the key is new, and the replica is full.
+    /// Response to a write: the key is new, and the replica is full.
     Full,
 }

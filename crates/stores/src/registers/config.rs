@@ -53,7 +53,7 @@ pub const MEMBERS_MAX: usize = 64;
 pub struct Config<Q> {
     id: NodeId,
     members: Vec<NodeId>,
-    /// The index of this node among them.
+    /// The index of this node in `members`.
     own_index: usize,
     pub(crate) quorums: Q,
     pub(crate) resend_after_ns: u64,
@@ -61,7 +61,7 @@ pub struct Config<Q> {
     pub(super) timeout_ns: u64,
     pub(crate) operations_max: usize,
     pub(crate) limits: Limits,
-    /// The environment's limit on a message or record.
+    /// The environment's size limit for a message or record.
     bytes_max: usize,
     pub(super) checkpoint_bytes_min: u64,
 }
@@ -242,8 +242,8 @@ impl<Q> Config<Q> {
         self.frame_bytes_max().saturating_mul(2)
     }
 
-    /// Sets the minimum size of the log that triggers a checkpoint. The size of the state applies
-    /// instead if it is larger.
+    /// Sets the minimum log size that triggers a checkpoint. If the state is larger than this, its
+    /// size is used as the threshold instead.
     #[must_use]
     pub const fn checkpoint_bytes_min(mut self, bytes_min: u64) -> Self {
         self.checkpoint_bytes_min = bytes_min;

@@ -130,7 +130,8 @@ impl<S, A> Operations<S, A> {
             Request::Write { value, .. } => (true, value.as_ref()),
         };
 
-        // A hung disk retains the local responses of operations that timed out long ago.
+        // If the disk hangs, local responses stay queued long after their operations have timed
+        // out.
         let held = self.waiting.len().max(self.local_responses.len());
         if self.waiting.contains_key(&request.id()) {
             Some(Refusal::RepeatedId)
@@ -325,7 +326,8 @@ impl Members {
     }
 }
 
-/// Indices are below [`MEMBERS_MAX`](super::MEMBERS_MAX), the width of the word.
+/// The mask for a member index, which is below [`MEMBERS_MAX`](super::MEMBERS_MAX) and so fits a
+/// `u64`.
 const fn bit(index: usize) -> u64 {
     if index < 64 { 1 << index } else { 0 }
 }

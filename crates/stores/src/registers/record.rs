@@ -65,8 +65,9 @@ pub enum Record {
     },
     /// The node entered or completed a purge.
     ///
-    /// If `purges.dropped` is `u64::MAX`, the record instead holds the highest floor that the node
-    /// has given to a rejoining member.
+    /// If `purges.dropped` is `u64::MAX`, the record instead holds the node's *reservation*: the
+    /// highest timestamp floor (lower bound for new writes) that it has given to a rejoining
+    /// member.
     Purged {
         /// The new purge state.
         purges: Purges<Timestamp>,
@@ -77,7 +78,7 @@ pub enum Record {
     Standing(Standing),
 }
 
-/// Marks a reservation. No purge has this number.
+/// The `purges.dropped` value that marks a record as a reservation. No real purge has this number.
 const RESERVATION: u64 = u64::MAX;
 
 impl Record {

@@ -13,7 +13,7 @@ pub(crate) struct Replica {
     pub(crate) versions: Versions,
     /// The number of times the node has started, including this one.
     pub(crate) incarnation: u64,
-    /// The record of this incarnation; none before the first step.
+    /// The write token for this incarnation's record, or `Token::NONE` before the first step.
     pub(crate) incarnation_token: Token,
     pub(crate) durable: Token,
     /// The approximate size of the records since the last checkpoint.
@@ -21,7 +21,8 @@ pub(crate) struct Replica {
     /// A checkpoint of several records that is being written.
     pub(super) pages: Option<Pages>,
     pub(crate) purges: Purges<Timestamp>,
-    /// The highest floor that this node has given to a rejoining one. See `strong/rejoin.rs`.
+    /// The *reservation*: the highest timestamp floor (lower bound for new writes) that this node
+    /// has given to a rejoining node. See `strong/rejoin.rs`.
     pub(crate) reserved: u64,
     pub(crate) standing: Standing,
 }

@@ -93,8 +93,9 @@ pub enum Event {
         /// The request.
         id: RequestId,
     },
-    /// A warning, emitted once by the strong store: a peer has a version of this node that the node
-    /// lacks, so its storage was lost or rolled back. The node rejects requests from now on.
+    /// A warning, emitted once by the strong store: a peer has a version that this node wrote but
+    /// no longer has, so this node's storage was lost or rolled back. The node rejects requests
+    /// from now on.
     DiskLost {
         /// The peer.
         peer: NodeId,

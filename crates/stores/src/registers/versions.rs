@@ -18,7 +18,7 @@ pub(crate) struct Versions {
     /// The number of keys that all members together can admit, so that any admitted version fits.
     all_keys_max: usize,
     registers: BTreeMap<Bytes, Version>,
-    /// The keys among them that are deleted.
+    /// The keys in `registers` that are tombstones.
     deleted: BTreeSet<Bytes>,
     estimated_bytes: u64,
     /// The greatest counter that was ever stored.
@@ -32,7 +32,7 @@ pub(crate) enum StoreOutcome {
     New,
     /// The replica already held it or a greater one.
     AlreadyHeld,
-    /// There is no room for the key: the limits of the members differ.
+    /// There is no room for the key, which means that the members have different limits.
     Full,
     /// The replica holds another value with the same timestamp.
     Conflict,

@@ -7,7 +7,8 @@ use transport::{NodeId, weakness};
 
 use crate::registers::{self, ConfigError, Members, positive_ns};
 
-/// The validated configuration of one node: the [common settings](registers::Config), and these.
+/// The validated configuration of one node: the [common settings](registers::Config), plus the
+/// following.
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|

@@ -158,7 +158,7 @@ pub struct InvariantChecker {
     replicated: BTreeMap<(Bytes, Timestamp), Option<Bytes>>,
     written: BTreeMap<(Bytes, Timestamp), ()>,
     acknowledged: BTreeMap<Bytes, Timestamp>,
-    /// The greatest delete of each key that a replica has dropped: no earlier value may return.
+    /// The timestamp of the newest purged tombstone of each key. No older value may reappear.
     purged: BTreeMap<Bytes, Timestamp>,
     keys_dropped: u64,
     histories: SortedMap<NodeId, NodeHistory>,
@@ -167,7 +167,7 @@ pub struct InvariantChecker {
 /// The history of a node across all its disks.
 #[derive(Clone, Debug, Default)]
 struct NodeHistory {
-    /// Its highest counter as a member.
+    /// The highest counter that the node reached while it was a participating member.
     reached: u64,
     is_rejoining: bool,
 }
@@ -256,7 +256,8 @@ impl InvariantChecker {
         Ok(())
     }
 
-    /// Checks the claim of `rejoin.rs` when a rejoin ends, before any timestamp is reused.
+    /// Checks that a node completes a rejoin with a floor above all its earlier counters, as
+    /// `rejoin.rs` proves. This detects a violation before any timestamp is reused.
     fn check_floor(&mut self, store: &Store) -> Result<(), InvariantViolation> {
         let node = store.config().id();
         let history = self.histories.entry(node).or_default();
@@ -283,7 +284,7 @@ impl InvariantChecker {
         let version_id = (key.clone(), timestamp);
         let is_same = match self.replicated.get(&version_id) {
             Some(value) => *value == version.value,
-            // Its writer may still lose it, and use the timestamp again.
+            // The writer may still lose this version in a crash, and then reuse the timestamp.
             None if node == timestamp.node => true,
             None => {
                 self.replicated.insert(version_id, version.value.clone());

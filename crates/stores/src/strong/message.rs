@@ -153,17 +153,17 @@ pub enum Wanted {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Answer {
-    /// To a query of a write.
+    /// Response to a write's query.
     Timestamp {
-        /// The greatest timestamp that it holds for the key.
+        /// The greatest timestamp that the replica holds for the key.
         timestamp: Timestamp,
-        /// Whether it holds the key, or has room for it.
+        /// Whether the replica already holds the key, or has room for it.
         has_room: bool,
     },
-    /// To a query of a read: the greatest version it holds.
+    /// Response to a read's query: the replica's newest version.
     Version(Version),
-    /// To an update: the replica durably holds that version or a newer one.
+    /// Response to an update: the replica durably holds that version or a newer one.
     Stored,
-    /// To an update: the key is new, and the replica is full.
+    /// Response to an update: the key is new, and the replica is full.
     Full,
 }

@@ -80,7 +80,8 @@ impl Store {
         }
     }
 
-    /// The deleted keys after those of the last purge, within the limits of a message.
+    /// Returns the next batch of deleted keys, resuming where the last purge stopped. The batch
+    /// fits into one message.
     fn next_candidates(&mut self) -> Vec<Deleted> {
         let (mut candidates, mut bytes, mut has_more) = (Vec::new(), 0_usize, false);
         for (key, timestamp) in self.replica.versions.deleted(self.purge.last.as_ref()) {

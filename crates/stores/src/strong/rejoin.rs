@@ -29,10 +29,11 @@
 //!
 //! # No timestamp or purge number is reused
 //!
-//! The *counters* of a disk are those of its versions and of its floor, and its purge number.
-//! Before a member sends versions to a rejoining node, it durably raises its *reservation* to `GAP`
-//! above its counters and its last reservation. The node adopts the highest reservation as its
-//! floor, and numbers its writes and purges above that.
+//! A node's *floor* is the lower bound for its new timestamps. The *counters* of a disk are the
+//! timestamp counters of its versions and its floor, and its purge number. Before a member sends
+//! versions to a rejoining node, it durably raises its *reservation* to `GAP` above its counters
+//! and its last reservation. The rejoining node adopts the highest reservation as its floor, and
+//! numbers its writes and purges above that.
 //!
 //! **A member never uses its own reservation.** A delayed `Copy` can raise it at any time, without
 //! any other node learning of that, so it would be lost with the member's disk.
@@ -79,8 +80,8 @@ pub(super) struct Rejoin {
     number: u64,
     /// Whether every other member has acknowledged the loss.
     is_acknowledged: bool,
-    /// The members that have not responded, or whose versions are not complete, with the last key
-    /// of each.
+    /// The members that have not yet responded or sent all their versions, each with the last key
+    /// received from it.
     missing: Vec<(NodeId, Option<Bytes>)>,
     /// The maximum of the peers' purge states and timestamps.
     purges: Purges<Timestamp>,
@@ -272,7 +273,8 @@ impl Store {
     fn end_rejoin(&mut self, mut purges: Purges<Timestamp>, cx: &mut Context<'_, Self>) {
         purges.floor.node = self.config.id();
         if self.leader() == Some(self.config.id()) {
-            // A response to a purge of the lost disk must not count for another list of keys.
+            // Skip the purge numbers used before the disk was lost, so that a late response to an
+            // old purge cannot count for a new purge with different keys.
             purges.entered = purges.entered.max(purges.floor.counter);
         }
 
@@ -282,7 +284,7 @@ impl Store {
         self.changes = self.changes.saturating_add(1);
     }
 
-    /// Detects storage loss: a peer has a version of this node that the node lacks.
+    /// Detects storage loss: a peer has a version that this node wrote but no longer has.
     pub(super) fn detect_lost_disk(
         &mut self,
         peer: NodeId,

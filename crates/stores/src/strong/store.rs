@@ -541,7 +541,8 @@ impl Store {
     }
 }
 
-/// Releases up to 0.1.1 raise the counter of a zero floor, whose node need not be a member.
+/// Whether this may be a timestamp floor from release 0.1.1 or earlier. Those releases raise the
+/// counter of the zero timestamp but keep its node ID, which need not belong to a member.
 fn is_raised_floor(timestamp: Timestamp) -> bool {
     timestamp.node == Timestamp::ZERO.node && timestamp.counter <= Timestamp::COUNTER_MAX
 }

@@ -1,4 +1,4 @@
-//! Configuration of the CRDT store: that of the eventual store, plus session limits.
+//! CRDT store configuration: the eventual store's settings, plus session limits.
 
 use core::time::Duration;
 
@@ -10,12 +10,12 @@ use crate::eventual::{self, ConfigError};
 
 /// How many times a waiting request queries the peers within `wait_max`.
 const ATTEMPTS: u32 = 8;
-/// The number of writes that triggers a confirmation round. The token of a busy session has about
-/// this many dependencies.
+/// The number of writes that triggers a confirmation round, in which a node checks that all peers
+/// have stored them. The token of a busy session has about this many dependencies.
 const BATCH_WRITES: usize = 16;
 
-/// The configuration of one [`CrdtStore`](super::CrdtStore): an [`eventual::Config`], and the
-/// limits of sessions.
+/// The configuration of one [`CrdtStore`](super::CrdtStore): an [`eventual::Config`] plus session
+/// limits.
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
@@ -48,13 +48,13 @@ impl Config {
     ///
     /// # Errors
     ///
-    /// Those of [`eventual::Config::new`].
+    /// The same errors as [`eventual::Config::new`].
     pub fn new(id: NodeId, members: impl IntoIterator<Item = NodeId>) -> Result<Self, ConfigError> {
         eventual::Config::new(id, members).map(Self::from)
     }
 
-    /// Sets how long a request waits for the versions that its token names, or for a token that
-    /// is too large to shrink.
+    /// Sets how long a request may wait, either for the versions that its session token depends on,
+    /// or until an oversized token has shrunk.
     #[must_use]
     pub const fn wait_max(mut self, wait_max: Duration) -> Self {
         self.wait_max = wait_max;

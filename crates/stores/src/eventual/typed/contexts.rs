@@ -1,8 +1,10 @@
-//! The read contexts of a session's latest keys.
+//! A session's read contexts: the updates that it has read from each of its most recently used
+//! keys.
 //!
 //! Invariants:
-//! - A context covers everything that the session has read of its key and that still exists.
-//! - Reads of a key that has no context are recorded in the eviction log.
+//! - A key's context covers every update to that key that the session has read and that still
+//!   exists.
+//! - If the session has read a key but no longer has its context, the eviction log records that.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -14,8 +16,8 @@ use transport::Bytes;
 use super::evictions::{Eviction, Evictions};
 use crate::crdt::{Merge, ReadContext};
 
-/// The total size of a session's contexts, in entries of a few bytes each. The context of a map has
-/// one for each counter and node.
+/// The maximum total size of a session's contexts, in entries of a few bytes each. A map's context
+/// has one entry per counter and node.
 const SIZE_MAX: usize = 4_096;
 
 /// A key and its context.
@@ -33,16 +35,17 @@ impl Contexts {
         Self { entries: Vec::new(), evictions: Evictions::new() }
     }
 
-    /// Decoded contexts, in which a key may be repeated.
+    /// Builds the contexts from deserialized entries, merging entries that have the same key.
     pub(super) fn from_parts(entries: &[Entry], evictions: Evictions) -> Self {
         Self { entries: union(entries, &[]), evictions }
     }
 
-    /// Replaces the context of a key, and evicts the oldest ones beyond the bounds.
+    /// Replaces the context of `key`, and evicts the oldest contexts if a limit is exceeded.
     pub(super) fn record(&mut self, key: &Bytes, context: ReadContext, keys_max: usize) {
-        // Concurrent requests with one token should log the same evictions, whatever their keys. So
-        // first evict the excess of a merged token, and evict the oldest context even if it is
-        // about to be replaced.
+        // Concurrent requests that share a token should log the same evictions, regardless of which
+        // keys they access. So first shrink the token to the limit, which it may exceed after a
+        // merge. For the same reason, the oldest context is evicted even if it is about to be
+        // replaced.
         self.evict(keys_max);
         if self.entries.first().is_some_and(|(oldest, _)| oldest == key) {
             self.evict(keys_max.saturating_sub(1));
@@ -54,8 +57,9 @@ impl Contexts {
         self.evictions.truncate();
     }
 
-    /// Evicts the contexts beyond the bounds. The latest one is kept at any size, because it is
-    /// smaller than the value in the same response.
+    /// Evicts the oldest contexts until the rest fit `keys_max` and [`SIZE_MAX`]. The newest
+    /// context is kept regardless of its size, because it is smaller than the value sent in the
+    /// same response.
     fn evict(&mut self, keys_max: usize) {
         let mut size = 0;
         let fitting = self.entries.iter().rev().take_while(|(_, context)| {
@@ -78,7 +82,8 @@ impl Contexts {
         self.entries.is_empty() && self.evictions.is_empty()
     }
 
-    /// The contexts that may be stale, because `other` may have evicted a later one for the key.
+    /// Returns the contexts that may be stale, because `other` may have evicted a newer context for
+    /// the same key.
     fn stale_relative_to(&self, other: &Self) -> BTreeMap<&Bytes, Eviction> {
         let unknown = other.evictions.unknown_to(&self.evictions);
         if unknown.is_empty() {
@@ -99,7 +104,8 @@ impl Contexts {
     }
 }
 
-/// The merged contexts of each key. A key is as recent as in the session that used it last.
+/// Merges two context lists by key, oldest first. A key that is in both lists takes the more recent
+/// of its two positions.
 fn union(ours: &[Entry], theirs: &[Entry]) -> Vec<Entry> {
     let mut merged = BTreeMap::<&Bytes, (usize, ReadContext)>::new();
     for entries in [ours, theirs] {

@@ -1,9 +1,10 @@
 //! The eviction log of a session: hashes of the read contexts that its token has dropped.
 //!
-//! If only one of two tokens has the context of a key, the other may have evicted a later one.
-//! Their merge must not keep the stale context. A flag would detect that too, but a long session
-//! would then lose the contexts of all its concurrent reads. The log shows what each token has
-//! evicted since the two diverged.
+//! When two session tokens are merged and only one has a context for some key, the other may have
+//! evicted a newer context for that key. The merge must then drop the stale context. A single "has
+//! evicted" flag would also be safe, but a long session would then lose the contexts of all its
+//! concurrent reads. The log is more precise: it shows which contexts each token has evicted since
+//! the two diverged.
 //!
 //! The *digest* of a set of evictions is the sum of their hashes. A log lists its latest evictions,
 //! and keeps only the digest of the older ones. Prefixes of two logs with equal digests contain the
@@ -21,23 +22,25 @@ use transport::codec::{Bincode, Codec};
 
 use crate::eventual::fingerprint;
 
-/// The number of evictions that the token of a response lists, at 15 bytes each.
+/// The maximum number of evictions listed in a response's token. Each takes 15 bytes.
 const LISTED_MAX: usize = 32;
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct Evictions {
     /// The number of evictions, listed or not.
     count: u64,
-    /// The digest of those that are no longer listed.
+    /// The digest of the older evictions, which are no longer listed.
     unlisted: u64,
-    /// Oldest first.
+    /// The most recent evictions, oldest first.
     listed: Vec<Eviction>,
 }
 
-/// One evicted context, or a whole log that had diverged too far to be compared.
+/// A log entry. It represents either one evicted context, or another token's entire log, if the two
+/// logs had diverged too far to be compared.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
 pub(super) struct Eviction {
-    /// The hash of the key; `None` for a log, which may have any key.
+    /// The hash of the key, or `None` if the entry represents an entire log and so may match any
+    /// key.
     key: Option<u32>,
     /// The hash of the key and its context, or the digest of the log.
     digest: u64,
@@ -62,7 +65,8 @@ impl Evictions {
         }
     }
 
-    /// Folds the evictions beyond the bound into the digest.
+    /// Shortens the list to [`LISTED_MAX`] entries, and adds the removed entries to the `unlisted`
+    /// digest.
     pub(super) fn truncate(&mut self) {
         let excess = self.listed.len().saturating_sub(LISTED_MAX);
         for eviction in self.listed.drain(..excess) {

@@ -1,5 +1,5 @@
-//! Messages between replicas: those of the eventual store, the fetch of missing versions, and the
-//! confirmation of writes.
+//! Messages between CRDT store replicas. They wrap the eventual store's messages, and add requests
+//! to fetch missing versions and to confirm that writes are stored.
 
 use alloc::vec::Vec;
 
@@ -24,7 +24,8 @@ pub enum Message {
         /// The writes, at most one per member.
         missing: Vec<Dot<NodeId>>,
     },
-    /// The response to a fetch of the sender's own write, if a purge has dropped it.
+    /// The response to a fetch, if the sender originally accepted the requested write and has since
+    /// purged it.
     Purged {
         /// The key.
         key: Bytes,
@@ -44,7 +45,8 @@ pub enum Message {
         /// The sender's own writes that a purge has dropped.
         purged: Vec<(Bytes, Dot<NodeId>)>,
     },
-    /// Every member holds these writes durably, so tokens need not name them.
+    /// Announces that every member has durably stored these writes, so session tokens can omit
+    /// them.
     Stable {
         /// The writes, each with its key.
         writes: Vec<(Bytes, Dot<NodeId>)>,

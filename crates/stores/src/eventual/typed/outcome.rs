@@ -17,15 +17,16 @@ use super::{Action, CrdtStore, Refusal, Request, Session};
 use crate::crdt::{Crdt, Merge, ReadContext, Writer, covers};
 use crate::eventual::{self, CausalContext};
 
-/// The request to the underlying store, and the response if that succeeds.
+/// The request to pass to the underlying store, and the value and session token to return if it
+/// succeeds.
 pub(super) struct Outcome<T> {
     pub(super) request: eventual::Request,
     pub(super) value: Option<T>,
     pub(super) session: Option<Session>,
 }
 
-/// A value that replaces the siblings of its key.
-struct Written<T> {
+/// A new value and its encoding, which will replace all siblings of the key.
+struct EncodedValue<T> {
     value: Value<T>,
     bytes: Bytes,
 }
@@ -42,13 +43,13 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             Some(versions) => CausalContext::new(request.key.clone(), versions.context().clone()),
             None => CausalContext::default(),
         };
-        let put = |Written { value, bytes }| {
+        let put = |EncodedValue { value, bytes }| {
             let key = request.key.clone();
             (eventual::Request::Put { id, key, value: bytes, context: context() }, Some(value))
         };
 
         let (inner, value) = match &request.action {
-            Action::Update(update) => put(self.updated(request, update, wall)?),
+            Action::Update(update) => put(self.apply_update(request, update, wall)?),
             Action::Delete if self.is_present(&key) => match self.reset(request, wall)? {
                 Some(written) => put(written),
                 None => (eventual::Request::Delete { id, key, context: context() }, None),
@@ -58,19 +59,21 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
 
         let is_write = inner.context().is_some();
         let session = request.session.clone();
-        let session = session.map(|it| self.token(it, &request.key, value.as_ref(), is_write));
+        let session =
+            session.map(|it| self.response_token(it, &request.key, value.as_ref(), is_write));
         Ok(Outcome { request: inner, value: value.and_then(Value::into_visible), session })
     }
 
-    /// The token of a response with this value.
-    fn token(
+    /// Builds the session token for a response that returns `value`.
+    fn response_token(
         &self,
         mut session: Session,
         key: &Bytes,
         value: Option<&Value<T>>,
         is_write: bool,
     ) -> Session {
-        // A token with contexts comes from a node that has learned of version 1 before this one.
+        // If the token already has read contexts, it comes from a node that upgraded to cluster
+        // version 1 before this node did.
         let has_contexts = T::OBSERVES && (self.is_upgraded() || !session.contexts.is_empty());
         if has_contexts {
             session.begin_contexts();
@@ -94,21 +97,21 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         session
     }
 
-    /// The merged siblings after an update.
-    fn updated(
+    /// Merges the key's siblings, applies `update`, and encodes the result.
+    fn apply_update(
         &self,
         request: &Request<T::Update>,
         update: &T::Update,
         wall: Time,
-    ) -> Result<Written<T>, Refusal> {
+    ) -> Result<EncodedValue<T>, Refusal> {
         let mut value = Value::<T>::of(self.store.versions(&request.key))?.unwrap_or_default();
         let context = read_context(request);
 
-        // A state may exceed the limit if it does not grow. That includes one just below the limit,
-        // to which the write adds an author or dependencies.
+        // A value may exceed the size limit as long as its CRDT state does not grow. This also
+        // applies to a value just below the limit, which the write's metadata could push over it.
         let limits = self.store.config.write_limits();
         let may_be_oversized =
-            self.is_upgraded() && self.held_bytes(&request.key) > limits.value_bytes_max / 2;
+            self.is_upgraded() && self.stored_bytes(&request.key) > limits.value_bytes_max / 2;
         let size = may_be_oversized.then(|| value.size());
 
         // The values that the client has not read remain, and so do their dependencies.
@@ -125,21 +128,23 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let is_no_larger = size.is_some_and(|before| !value.size().has_grown_from(before));
         let bytes_max = if is_no_larger { limits.merged_bytes_max } else { limits.value_bytes_max };
         let bytes = value.encode(limits.value_bytes_max, bytes_max)?;
-        Ok(Written { value, bytes })
+        Ok(EncodedValue { value, bytes })
     }
 
-    /// The merged siblings after a reset; `None` if the key gets a tombstone instead.
+    /// Merges the key's siblings, resets the value, and encodes the result. Returns `None` if the
+    /// key should get a plain tombstone instead.
     fn reset(
         &self,
         request: &Request<T::Update>,
         wall: Time,
-    ) -> Result<Option<Written<T>>, Refusal> {
+    ) -> Result<Option<EncodedValue<T>>, Refusal> {
         if !T::OBSERVES || !self.is_upgraded() {
             return Ok(None);
         }
 
-        // The markers of a full map's counters can exceed any limit. A second attempt adds none,
-        // and keeps only the entries of a `BTreeMap` that have earlier ones.
+        // Removing a counter from a map leaves a marker that records the removed amount, and for a
+        // full map these markers can exceed the size limit. In that case, retry without creating
+        // markers, and keep only the `BTreeMap` entries that already have some.
         let limits = self.store.config.write_limits();
         let mut creates_markers = true;
         loop {
@@ -158,8 +163,9 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             }
 
             match value.encode(limits.value_bytes_max, limits.merged_bytes_max) {
-                Ok(bytes) => return Ok(Some(Written { value, bytes })),
-                // A tombstone would forget the amounts that were removed from a map.
+                Ok(bytes) => return Ok(Some(EncodedValue { value, bytes })),
+                // Fall back to a plain tombstone only if that loses no metadata, such as the
+                // amounts removed from a map.
                 Err(_) if value.is_deleted && !T::OUTLIVES_RESET => return Ok(None),
                 Err(_) if value.is_deleted && creates_markers => creates_markers = false,
                 Err(refusal) => return Err(refusal),
@@ -205,7 +211,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         self.store.config.members().iter().copied().zip(counters.iter().copied()).collect()
     }
 
-    fn held_bytes(&self, key: &[u8]) -> usize {
+    fn stored_bytes(&self, key: &[u8]) -> usize {
         self.store.versions(key).map_or(0, |it| it.values().map(|value| value.len()).sum())
     }
 }

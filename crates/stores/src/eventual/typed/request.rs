@@ -69,8 +69,8 @@ impl<U> Request<U> {
     }
 }
 
-/// An event of a store of `T` with updates `U`. Each request gets one `Done` or `Refused`, unless
-/// its node crashes first.
+/// An event from a store with value type `T` and update type `U`. Each request gets exactly one
+/// `Done` or `Refused`, unless its node crashes first.
 #[derive(Clone, Debug, Deserialize, Eq, Hash, PartialEq, Serialize)]
 #[non_exhaustive]
 pub enum Event<T, U> {
@@ -127,8 +127,9 @@ pub enum Refusal {
         /// The node that accepted one of the missing writes.
         origin: NodeId,
     },
-    /// The token, or the one that the response would carry, depends on too many keys that some
-    /// member has not confirmed. It becomes usable again when all members are up.
+    /// The request's token, or the token that the response would carry, depends on too many keys
+    /// whose writes some member has not confirmed. The token becomes usable again when all members
+    /// are up.
     #[error(
         "the session would depend on {keys} keys, and session_keys_max is {keys_max}: is a member down?"
     )]

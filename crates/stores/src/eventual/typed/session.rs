@@ -22,8 +22,8 @@ use crate::crdt::Merge;
 const CONTEXTS: u8 = 1;
 const EVICTIONS: u8 = 2;
 
-/// A session token: for each key, the versions that a client has written or read, or that those
-/// depend on; and the read contexts of the client's latest keys.
+/// A session token. For each key, it records the versions that a client has written or read, and
+/// their dependencies. It also holds the read contexts of the client's most recently used keys.
 ///
 /// Send it with each request, and replace it with the token of each response. It is valid at every
 /// node of the cluster that issued it, and survives restarts. See the [module](super#sessions) for
@@ -32,10 +32,12 @@ const EVICTIONS: u8 = 2;
 /// # Concurrent requests
 ///
 /// Merge the tokens of the *responses*, and discard the token that you sent, unless every request
-/// failed. A response includes its past, without the dependencies that have become stable; a merge
-/// with the old token would restore them, and grow without bound. If requests overlap continuously,
-/// keep the tokens of the responses, send their merge, and discard those that it included once that
-/// request succeeds. An old token that is merged again can also drop the newer read contexts.
+/// failed. A response's token includes the request's causal past, minus the dependencies that all
+/// members have since stored. Merging it with the old token would restore those dependencies, so
+/// the token would grow without bound. It can also drop newer read contexts.
+///
+/// If requests overlap continuously, keep the response tokens and merge them for each new request.
+/// Once that request succeeds, discard the tokens that were merged for it.
 ///
 /// ```
 /// use stores::crdt::Merge;
@@ -51,8 +53,8 @@ const EVICTIONS: u8 = 2;
 /// # Ok::<(), serde_json::Error>(())
 /// ```
 ///
-/// Also merge the tokens of two clients that communicate outside the store. The result has read
-/// what either has read, but may lack some of their [read contexts](super#read-contexts).
+/// Also merge the tokens of two clients that communicate outside the store. The merged token covers
+/// the reads of both clients, but may lack some of their [read contexts](super#read-contexts).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub struct Session {
     pub(super) stamp: HlcStamp,
@@ -85,7 +87,8 @@ impl Session {
         self.stamp
     }
 
-    /// The token without its read contexts, which belong to the client alone.
+    /// Returns the causal past: a copy of the token without its read contexts, which apply only to
+    /// this client.
     pub(super) fn past(&self) -> Self {
         Self { stamp: self.stamp, versions: self.versions.clone(), contexts: Contexts::new() }
     }
@@ -106,7 +109,7 @@ impl Session {
         }
     }
 
-    /// The last write of each node that the token names for a key.
+    /// The writes to `key` that the token depends on, as the latest write from each node.
     pub(super) fn dots(&self, key: &[u8]) -> impl Iterator<Item = Dot<NodeId>> {
         self.versions.get(key).into_iter().flat_map(dots)
     }
@@ -133,7 +136,8 @@ impl Session {
         });
     }
 
-    /// Removes the dependency on a stable write, or on an earlier one of its key and node.
+    /// Removes the dependency on a write that all members have stored, or on an earlier write to
+    /// the same key by the same node.
     pub(super) fn drop_write(&mut self, (key, stable): &Write) {
         if let Some(vector) = self.versions.get_mut(key) {
             drop_dots(vector, |dot| dot.actor == stable.actor && dot.number() <= stable.number());
@@ -155,8 +159,9 @@ fn dots(vector: &VersionVector<NodeId>) -> impl Iterator<Item = Dot<NodeId>> {
     vector.iter().filter_map(|(&node, number)| Dot::new(node, number))
 }
 
-/// The union of both causal pasts, and of both read contexts of each key. A context is dropped if
-/// the other token may have evicted a later one, which can depend on the order of several merges.
+/// Merges the causal pasts, and the read contexts of each key. A context is dropped if the other
+/// token may have evicted a newer one. When several tokens are merged, the order can affect which
+/// contexts are dropped.
 impl Merge for Session {
     fn merge(&mut self, other: &Self) -> bool {
         let has_read_more = match (self.contexts.is_empty(), other.contexts.is_empty()) {
@@ -197,7 +202,8 @@ impl Serialize for Session {
     }
 }
 
-/// The key of an entry that is not a dependency.
+/// Encodes `tag` and `content` as the key of a metadata entry, as described in the module
+/// documentation.
 fn section<T: Serialize>(tag: u8, content: &T) -> Result<Bytes, FrameError> {
     let mut bytes = vec![tag];
     Bincode.encode(content, &mut bytes, usize::MAX)?;
@@ -209,7 +215,8 @@ impl<'de> Deserialize<'de> for Session {
         let (stamp, entries) = <(_, Vec<(Bytes, VersionVector<_>)>)>::deserialize(deserializer)?;
         let mut session = Self { stamp, ..Self::new() };
 
-        // A client of an earlier release that merges two tokens keeps the entries of both.
+        // Tags can repeat: when a client on an earlier release merges two tokens, it keeps the
+        // entries of both.
         let mut contexts = Vec::<Entry>::new();
         let mut evictions = Evictions::new();
         for (key, vector) in entries {

@@ -9,12 +9,13 @@
 //! | unknown, or its query has expired | it appears in the token of a response | wanted |
 //! | wanted | a batch is full, the delay has passed, or a request waits | queried: `Confirm` goes to all peers |
 //! | queried | this node has it, and all peers have sent `Confirmed` | stable: `Stable` goes to all peers |
-//! | queried | the node that accepted it has purged it | the same |
+//! | queried | the node that accepted it has purged it | stable: `Stable` goes to all peers |
 //! | any | `Stable` | stable |
 //!
 //! Invariants:
 //! - Each message states facts that stay true, so loss, duplication and restarts are harmless.
-//! - A message or response that relies on this node's replica waits for its newest record.
+//! - A message or response that relies on the local replica waits until the replica's newest record
+//!   is durable.
 //! - All state is a bounded cache. Evicted writes are queried again.
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -28,8 +29,8 @@ use transport::{Bytes, NodeId, Time};
 use super::{Message, Session};
 use crate::eventual::EventualStore;
 
-/// The capacity of each collection, in writes or keys. The retries of a token with up to this many
-/// keys continue where the last attempt stopped.
+/// The capacity of each collection in [`Stability`], in writes or keys. If a token has at most this
+/// many keys, a retried request resumes where the last attempt stopped.
 const CAPACITY: usize = 65_536;
 /// The maximum number of one token's writes that are queried at once.
 const TOKEN_WRITES_MAX: usize = CAPACITY / 2;
@@ -39,7 +40,7 @@ const WRITE_BYTES_MAX: usize = 20;
 const HEADER_BYTES_MAX: usize = 16;
 const MESSAGE_BYTES_MAX: usize = 32 << 10;
 
-/// A write of a key.
+/// Identifies a write by its key and its dot (node and sequence number).
 pub(super) type Write = (Bytes, Dot<NodeId>);
 
 /// The timing of stability queries.
@@ -74,14 +75,14 @@ struct Query {
 /// The result of starting queries.
 #[derive(Debug, Default)]
 pub(super) struct QueryBatch {
-    /// The writes for `Confirm`.
+    /// The writes to send to the peers in `Confirm` messages.
     pub(super) open: Vec<Write>,
     /// The writes that are stable without a further response.
     pub(super) stable: Vec<Write>,
 }
 
 impl Stability {
-    /// Marks the writes of a token as wanted, unless they are known to be stable.
+    /// Queues the token's writes for the next query, unless they are known to be stable.
     pub(super) fn want(&mut self, session: &Session, now: Time, timing: QueryTiming) {
         let mut wanted = mem::take(&mut self.wanted);
         let unknown = session.writes().filter(|(key, dot)| !self.contains(key, dot));
@@ -158,7 +159,8 @@ impl Stability {
         stable
     }
 
-    /// Records that a write is stable, and with it the earlier ones of its key and node.
+    /// Records that a write is stable, along with all earlier writes to the same key by the same
+    /// node.
     pub(super) fn insert(&mut self, write: &Write) {
         self.queries.remove(write);
         if self.recent.len() >= CAPACITY {
@@ -194,7 +196,7 @@ pub(super) fn confirmed(store: &EventualStore, writes: Vec<Write>) -> Option<Mes
     (!held.is_empty() || !purged.is_empty()).then_some(Message::Confirmed { held, purged })
 }
 
-/// Divides writes into messages within the environment's limit.
+/// Splits `writes` into batches that each fit the environment's message size limit.
 pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
     let room = bytes_max.min(MESSAGE_BYTES_MAX).saturating_sub(HEADER_BYTES_MAX);
     let mut batches: Vec<Vec<Write>> = Vec::new();

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | request | the node has every write of the key that the token names | execute it |
 //! | request | some are missing | wait, and send `Fetch` to all peers |
-//! | request | its token, or the next one, is too large | wait, and query which of its writes are stable |
+//! | request | its token, or the response's token, is too large | wait, and query which of its writes are stable |
 //! | versions from a peer | | merge; emit `Changed`; execute the requests whose writes have all arrived |
 //! | `Fetch` | this node has seen one of the writes | send the key's versions |
 //! | `Fetch` | this node accepted one of the writes, and has purged it | send `Purged` |
@@ -19,8 +19,8 @@
 //! - A write replaces all siblings at its node, so a key has at most one sibling per member.
 //! - Every write, including a delete, has a dot. So if a node's clock for a key covers the token's
 //!   clock, the node has seen those writes.
-//! - A node's own writes are durable before a token names them. If the node does not find one, a
-//!   purge dropped it, and every member had seen its deletion.
+//! - A node's own writes are durable before a token refers to them. If the node no longer has such
+//!   a write, it was purged after every member had seen its deletion.
 //! - The wrapper has no records of its own. A crash loses only the waiting requests, and the
 //!   knowledge of which writes are stable.
 
@@ -117,12 +117,13 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let Some(session) = &request.session else {
             return Ok(Vec::new());
         };
-        // Tokens shrink only from cluster version 1.
+        // Before cluster version 1, tokens never shrink, so waiting would not help.
         if !self.is_upgraded() {
             self.check_size(session)?;
         }
 
-        // The token is stored with the value, so a foreign entry would spread to every reader.
+        // The token is stored with the value, so a dependency from another cluster would spread to
+        // every reader.
         let config = &self.store.config;
         let is_foreign = |(key, dot): &(&Bytes, Dot<NodeId>)| {
             config.members().binary_search(&dot.actor).is_err() || key.len() > config.key_bytes_max
@@ -131,8 +132,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
             return Err(Refusal::UnknownWrite { origin: dot.actor });
         }
 
-        // The context shows that version 1 is in force. Until this node has learned that, a delete
-        // would also remove what the client has not read.
+        // A read context in the token shows that the cluster has upgraded to version 1. Until this
+        // node has upgraded too, a delete would also remove updates that the client has not read.
         if let Some(negotiation) = &self.negotiation
             && matches!(request.action, Action::Delete)
             && session.has_context(key)
@@ -164,7 +165,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         Ok(())
     }
 
-    /// Queries which dependencies of a token are stable; without delay if it is too large.
+    /// Schedules a query for which of the token's dependencies are stable (stored by all members).
+    /// The query is sent immediately if the token is too large.
     fn want_stable(&mut self, session: &Session, now: Time) {
         if self.is_upgraded() {
             let mut timing = self.config.timing();
@@ -202,8 +204,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         self.park(waiter, cx.now());
     }
 
-    /// Executes a request whose dependencies have arrived, unless its token or the next one is too
-    /// large.
+    /// Executes a request whose dependencies have arrived, unless its token or the response's token
+    /// is too large.
     fn execute(&mut self, mut waiter: Waiter<T::Update>, cx: &mut Context<'_, Self>) {
         // A merged token must shrink first, because a write stores it with the value.
         if let Some(session) = waiter.oversized_token::<T>(self.config.session_keys_max) {
@@ -217,7 +219,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let outcome = match self.outcome(&waiter.request, cx.wall()) {
             Ok(outcome) => outcome,
             Err(refusal) => {
-                // With fewer dependencies, the value of a retry may fit.
+                // Dependencies are stored with the value, so a retry may fit once some have become
+                // stable.
                 if let Refusal::Store(eventual::Refusal::ValueTooLong { .. }) = refusal
                     && let Some(session) = &waiter.request.session
                 {
@@ -407,7 +410,7 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         }
     }
 
-    /// Retries the requests that these stable writes may have released.
+    /// Retries the requests whose oversized tokens may fit now that these writes are stable.
     fn retry_too_large(&mut self, stable: &[Write], cx: &mut Context<'_, Self>) {
         // Retrying with a large token is expensive, so defer it until the token fits, no query is
         // pending, or the request's timer fires.
@@ -460,8 +463,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
 
     const RULES: u32 = VERSION;
 
-    // The store's size estimates leave room for the tag of `Message::Store`. It implements none of
-    // the items that take a message, a request or an event.
+    // The inner store's size estimates leave room for the `Message::Store` tag. It overrides none
+    // of the `Process` methods that take a message, a request or an event.
     transport::forward_process!(
         store: EventualStore,
         except RULES, rules, fit_messages, shut_down, change_request, change_outcome

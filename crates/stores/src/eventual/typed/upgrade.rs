@@ -29,7 +29,7 @@ pub(super) const VERSION: u32 = 1;
 /// A statement that the sender supports [`VERSION`].
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Statement {
-    /// Also requests the receiver's statement.
+    /// Announces support, and asks the receiver to announce its own.
     Offer,
     Accept,
     /// Every member supports the version.
@@ -73,7 +73,8 @@ impl Negotiation {
         Self { pending: config.peers().collect(), offer_at: None }
     }
 
-    /// Counts a statement, and returns whether every member supports the version.
+    /// Records a peer's statement of support, and returns whether every member supports the
+    /// version.
     pub(super) fn record_support(&mut self, from: NodeId, statement: Statement) -> bool {
         self.pending.retain(|peer| *peer != from);
         self.pending.is_empty() || statement == Statement::InForce

@@ -4,21 +4,23 @@
 //! |---|---|
 //! | 1, then the body | a value |
 //! | 2, 0, then the body and [`Resets`] | a value that descends from a reset, or exceeds `value_bytes_max` |
-//! | 2, 1, then the same | a deleted value, which keeps what its reset has seen until the purge |
+//! | 2, 1, then the body and [`Resets`] | a deleted value, which records the cancelled updates until it is purged |
 //!
-//! The body is the authors, the dependencies and the state. Everything after the leading bytes is
-//! in bincode's standard configuration. The last two formats need cluster version 1.
+//! The body consists of the *authors* (each node's latest write and actor), the dependencies and
+//! the CRDT state. Everything after the prefix is encoded with bincode's standard configuration.
+//! The last two formats need cluster version 1.
 //!
 //! # Actors
 //!
 //! A CRDT requires that an actor's replica contains all earlier updates of that actor. A delete
 //! breaks this: the node forgets the state, while a concurrent sibling may still carry it. So a
 //! node keeps its actor only if the merged value descends from the node's latest write of the key.
-//! Otherwise it starts a new incarnation, named after the number of the new write, which the store
-//! never assigns twice.
+//! Otherwise it starts a new actor incarnation, identified by the sequence number of the new write,
+//! which the store never assigns twice.
 //!
-//! A reset keeps that history, so the parts of a value that support resets keep their actors.
-//! Otherwise their version vectors would grow with every delete.
+//! A *reset* ([`Crdt::reset`]) deletes the contents but keeps the update history, so the parts of a
+//! value that support resets keep their actors. Otherwise their version vectors would grow with
+//! every delete.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -31,14 +33,14 @@ use transport::{Bytes, NodeId};
 
 use super::{Refusal, Session};
 use crate::crdt::{ActorId, Crdt, Merge, ReadContext, Writer, covers};
-use crate::eventual::forms::{DELETED, EXTENDED, PLAIN};
+use crate::eventual::forms::{BASIC_PREFIX, DELETED_PREFIX, EXTENDED_PREFIX};
 use crate::eventual::{self, Versions};
 
 #[derive(Default)]
 pub(super) struct Value<T> {
-    /// The authors of the parts of the state that a delete discards.
+    /// The authors for the parts of the state that do not support resets. A delete clears them.
     authors: Authors,
-    /// The causal past of the value in other keys, with the timestamp of its latest update.
+    /// The value's causal dependencies on other keys, and the timestamp of its latest update.
     pub(super) dependencies: Session,
     pub(super) state: T,
     resets: Resets,
@@ -49,7 +51,8 @@ pub(super) struct Value<T> {
 #[derive(Default, Deserialize, Serialize)]
 struct Resets {
     authors: Authors,
-    /// The updates that the resets have cancelled. A state may lack the part that had them.
+    /// The updates that resets have cancelled. They are recorded here because a reset may drop the
+    /// map entry that contained them.
     cancelled: VersionVector<ActorId>,
 }
 
@@ -80,8 +83,11 @@ pub(super) struct Size {
 }
 
 impl Size {
-    /// Removing a counter makes a map a few bytes larger, until the nodes that added to it next
-    /// update the key. Its context shrinks immediately, so that does not count as growth.
+    /// Whether the state has grown since `before`.
+    ///
+    /// Removing a counter makes a map's encoding a few bytes larger, until the nodes that added to
+    /// the counter next update the key. The read context shrinks immediately, however, so such a
+    /// removal does not count as growth.
     pub(super) const fn has_grown_from(self, before: Self) -> bool {
         self.bytes > before.bytes && self.context >= before.context
     }
@@ -142,19 +148,21 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
 
     /// Records a write, and returns its writer.
     pub(super) fn writer(&mut self, next: NextWrite, stamp: HlcStamp) -> Writer {
-        let renewed = self.authors.actor(next);
-        let lasting = self.resets.authors.actor(next);
-        let last = self.state.read_context().last(&lasting);
-        let last = last.max(self.resets.cancelled.get(&lasting));
-        Writer::across_resets(lasting, renewed, last, stamp).for_part::<T>()
+        let fallback_actor = self.authors.actor(next);
+        let persistent_actor = self.resets.authors.actor(next);
+        let last = self.state.read_context().last(&persistent_actor);
+        let last = last.max(self.resets.cancelled.get(&persistent_actor));
+        Writer::across_resets(persistent_actor, fallback_actor, last, stamp).for_part::<T>()
     }
 
-    /// Cancels the updates that a context covers. If it covers all, the key is deleted.
+    /// Cancels the updates that `context` covers. If it covers all of them, the key is marked as
+    /// deleted.
     pub(super) fn reset(&mut self, context: &ReadContext, writer: Writer) -> Result<(), Refusal> {
         let held = self.state.read_context();
         self.is_deleted = covers(context, &held);
 
-        // A token may name updates from before a purge, or forged ones.
+        // The client's context may refer to purged or forged updates, so ignore any that the state
+        // lacks.
         let context = context.restricted_to(&held);
         self.state.reset(&context, writer).map_err(|_| Refusal::Overflow)?;
         for dot in context.actors().filter_map(|actor| Dot::new(*actor, context.last(actor))) {
@@ -172,28 +180,28 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
         Size { bytes, context: self.state.read_context().size() }
     }
 
-    /// Encodes a value of at most `bytes_max` bytes. Above `plain_bytes_max` it uses the extended
+    /// Encodes a value of at most `bytes_max` bytes. Above `basic_bytes_max` it uses the extended
     /// format, which peers accept beyond their normal limit.
     pub(super) fn encode(
         &self,
-        plain_bytes_max: usize,
+        basic_bytes_max: usize,
         bytes_max: usize,
     ) -> Result<Bytes, Refusal> {
         let body = (&self.authors, &self.dependencies, &self.state);
-        let is_plain = !self.is_deleted
+        let is_basic = !self.is_deleted
             && self.resets.cancelled.is_empty()
             && self.resets.authors == self.authors;
-        let prefix: &[u8] = match (is_plain, self.is_deleted) {
-            (true, _) => &PLAIN,
-            (false, false) => &EXTENDED,
-            (false, true) => &DELETED,
+        let prefix: &[u8] = match (is_basic, self.is_deleted) {
+            (true, _) => &BASIC_PREFIX,
+            (false, false) => &EXTENDED_PREFIX,
+            (false, true) => &DELETED_PREFIX,
         };
 
         let mut bytes = prefix.to_vec();
         let mut result = Bincode.encode(&body, &mut bytes, bytes_max);
-        if result.is_ok() && (!is_plain || bytes.len() > plain_bytes_max) {
-            if is_plain {
-                bytes.splice(..PLAIN.len(), EXTENDED);
+        if result.is_ok() && (!is_basic || bytes.len() > basic_bytes_max) {
+            if is_basic {
+                bytes.splice(..BASIC_PREFIX.len(), EXTENDED_PREFIX);
             }
             result = Bincode.encode(&self.resets, &mut bytes, bytes_max);
         }
@@ -211,14 +219,14 @@ impl<T: Crdt + DeserializeOwned + Serialize> Value<T> {
 
     fn decode(bytes: &[u8]) -> Result<Self, Refusal> {
         let undecodable = |_| Refusal::Undecodable;
-        if let Some(body) = bytes.strip_prefix(&PLAIN) {
+        if let Some(body) = bytes.strip_prefix(&BASIC_PREFIX) {
             let (authors, dependencies, state) = Bincode.decode(body).map_err(undecodable)?;
             let resets = Resets { authors: Authors::clone(&authors), ..Resets::default() };
             return Ok(Self { authors, dependencies, state, resets, is_deleted: false });
         }
 
-        let is_deleted = bytes.starts_with(&DELETED);
-        let body = bytes.strip_prefix(if is_deleted { &DELETED } else { &EXTENDED });
+        let is_deleted = bytes.starts_with(&DELETED_PREFIX);
+        let body = bytes.strip_prefix(if is_deleted { &DELETED_PREFIX } else { &EXTENDED_PREFIX });
         let body = Bincode.decode(body.ok_or(Refusal::Undecodable)?);
         let (authors, dependencies, state, resets) = body.map_err(undecodable)?;
         Ok(Self { authors, dependencies, state, resets, is_deleted })

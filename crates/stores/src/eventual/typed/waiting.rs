@@ -1,4 +1,4 @@
-//! Requests that wait for other nodes, indexed by time and by what they wait for.
+//! Requests that are waiting for other nodes, indexed by timer and by the reason for the wait.
 //!
 //! Invariant: each waiter has one timer. It is indexed by its key if a write is missing, and is
 //! otherwise in the set of requests whose tokens are too large.
@@ -17,31 +17,31 @@ pub(super) struct Waiter<U> {
     pub(super) request: Request<U>,
     pub(super) missing: Vec<Dot<NodeId>>,
     pub(super) expires: Time,
-    /// The client's token, if the one in `request` has been shrunk.
-    sent: Option<Session>,
+    /// The client's original token, if the token in `request` has been shrunk.
+    original_token: Option<Session>,
 }
 
 impl<U> Waiter<U> {
     pub(super) const fn new(request: Request<U>, missing: Vec<Dot<NodeId>>, expires: Time) -> Self {
-        Self { request, missing, expires, sent: None }
+        Self { request, missing, expires, original_token: None }
     }
 
-    /// The token, if it has more than `keys_max` keys, so that the caller can drop its stable
-    /// writes. Shrinking it in place keeps that progress even if the node's cache evicts those
-    /// writes.
+    /// Returns the session token if it has more than `keys_max` keys, so that the caller can drop
+    /// the writes that all members have stored. Shrinking the token in place preserves that
+    /// progress even if the node's stability cache evicts those writes.
     pub(super) fn oversized_token<T: Crdt>(&mut self, keys_max: usize) -> Option<&mut Session> {
         let session = self.request.session.as_mut().filter(|it| it.keys().len() > keys_max)?;
-        self.sent.get_or_insert_with(|| session.clone());
+        self.original_token.get_or_insert_with(|| session.clone());
         if T::OBSERVES {
             session.begin_contexts();
         }
         Some(session)
     }
 
-    /// The request as the client sent it. A rejection does not wait for the disk, so its token must
-    /// not rely on what this node holds.
+    /// Returns the request with its original token. A rejection is sent without waiting for the
+    /// disk, so it must not carry a token that was shrunk based on this node's state.
     pub(super) fn into_request(self) -> Request<U> {
-        Request { session: self.sent.or(self.request.session), ..self.request }
+        Request { session: self.original_token.or(self.request.session), ..self.request }
     }
 }
 
