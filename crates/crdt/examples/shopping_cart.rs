@@ -8,12 +8,13 @@ use crdt::{Counter, Diff, MvRegister, OrMap, TryMerge};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
-/// The actor. A real device draws a random ID whenever it starts without its saved cart.
+/// The actor ID of a device. A real device generates a random ID whenever it starts without its
+/// saved cart.
 type DeviceId = u32;
 type Items = OrMap<String, Counter<DeviceId>>;
 type Note = MvRegister<String, DeviceId>;
 
-/// A tuple of CRDTs is a CRDT. A delta is a small cart.
+/// A tuple of CRDTs is itself a CRDT. A delta has the same type, but contains only one change.
 type Cart = (Items, Note);
 
 struct Device {

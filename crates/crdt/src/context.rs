@@ -9,10 +9,11 @@ use crate::{Merge, UpdateError};
 
 /// The updates that a client has read.
 ///
-/// A plain remove, clear or multi-value write cancels what its *replica* has seen. That is right if
-/// the replica is the user's own. A server applies updates for many clients, and must cancel only
-/// what each *client* has seen. So it returns `context()` with every read, and the client passes
-/// that back to a method whose name ends in `_observed`.
+/// A plain remove, clear or multi-value write cancels all updates that the *replica* has seen. This
+/// is correct if the replica belongs to a single user. A server applies updates for many clients,
+/// and must cancel only the updates that the requesting *client* has seen. It therefore returns
+/// `context()` with every read, and the client passes that context back to a method whose name ends
+/// in `_observed`.
 ///
 /// ```
 /// use crdt::MvRegister;
@@ -36,10 +37,12 @@ use crate::{Merge, UpdateError};
 /// # One context for several values
 ///
 /// Each field of a tuple numbers its updates from 1, and so needs its own context. A server that
-/// replicates whole states can number them together instead. Before each update it calls `skip_to`
-/// with the actor's [`last`](Self::last) number in any field. A client then gets the
-/// [merge](Merge::merge) of the fields' contexts, and each field the part that is
-/// [`restricted_to`](Self::restricted_to) its own. No delta of an update has the skipped numbers.
+/// replicates whole states can use one sequence for all fields instead. Before each update, it
+/// calls `skip_to` with the actor's highest [`last`](Self::last) number across the fields. It sends
+/// clients the [merge](Merge::merge) of the fields' contexts. When a client passes that context
+/// back, the server narrows it to each field's own context with
+/// [`restricted_to`](Self::restricted_to). The deltas that updates return do not include the
+/// skipped numbers.
 #[doc(alias = "CausalContext", alias = "RmCtx")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct ReadContext<A> {
@@ -47,14 +50,15 @@ pub struct ReadContext<A> {
     pub(crate) sums: Sums<A>,
 }
 
-/// A sum for each series of additions to a counter, by the first dot of the series.
+/// The running total of each series (consecutive additions to a counter by one actor), keyed by the
+/// first dot of the series.
 pub(crate) type Sums<A> = BTreeMap<Dot<A>, Sum>;
 
 /// The running total of a series of additions. The default is the empty sum.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Sum {
-    // The derived order follows the field order: the later sum is the greater.
+    // `last` must be the first field, so that the derived `Ord` sorts sums from oldest to newest.
     /// The sequence number of the last addition.
     pub(crate) last: u64,
     pub(crate) total: i64,
@@ -71,27 +75,27 @@ impl<A> ReadContext<A> {
         Self { seen, sums: BTreeMap::new() }
     }
 
-    /// Whether it covers no update.
+    /// Whether the context covers no updates.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.size() == 0
     }
 
-    /// The number of entries, each of which is at most an actor and three integers. Use it to
-    /// limit the contexts that you keep.
+    /// The number of entries, each of which holds at most an actor and three integers. Use it to
+    /// bound the size of stored contexts.
     #[must_use]
     pub fn size(&self) -> usize {
         self.seen.runs().count() + self.sums.len()
     }
 
-    /// The actors of the updates that it covers, in ascending order.
+    /// The actors of the updates that the context covers, in ascending order.
     pub fn actors(&self) -> impl Iterator<Item = &A> {
         self.seen.actors()
     }
 }
 
 impl<A: Ord + Clone> ReadContext<A> {
-    /// The greatest sequence number of `actor` that it covers; 0 if there is none.
+    /// The greatest sequence number of `actor` that the context covers; 0 if there is none.
     #[must_use]
     pub fn last(&self, actor: &A) -> u64 {
         self.seen.last_of(actor)
@@ -109,8 +113,9 @@ impl<A: Ord + Clone> ReadContext<A> {
         Self { seen: self.seen.without(&lacking), sums }
     }
 
-    /// Checks that a replica that has seen these dots can cancel everything that was read. A dot
-    /// does not identify its element or key, so a missing dot cannot be cancelled.
+    /// Checks that `seen`, the dots that a replica has seen, includes every dot in this context. A
+    /// dot does not identify its element or key, so a replica cannot cancel a dot that it has not
+    /// received.
     pub(crate) fn check_within(&self, seen: &DotRuns<A>) -> Result<(), UpdateError> {
         if !self.seen.without(seen).is_empty() {
             return Err(UpdateError::Behind);
@@ -141,7 +146,8 @@ impl<A: Ord + Clone> Merge for ReadContext<A> {
     }
 }
 
-/// The updates that the vector covers. It has no amounts, so it cancels no counter in a map.
+/// Creates a context for the updates that the vector covers. A vector records no counter amounts,
+/// so this context cannot remove a counter from a map.
 impl<A: Clone> From<&VersionVector<A>> for ReadContext<A> {
     fn from(vector: &VersionVector<A>) -> Self {
         Self::of(vector.into())

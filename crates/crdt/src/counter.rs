@@ -10,8 +10,8 @@ use crate::{ActorReused, Diff, Merge, TryMerge};
 /// received.
 ///
 /// It cannot enforce a bound such as "never below zero": two replicas may each subtract the last
-/// unit. Nor can it be reset: two replicas that each subtract the value do so twice. A counter in
-/// an [`OrMap`](crate::OrMap) is reset by removing its key.
+/// unit. Nor can it be reset: if two replicas each subtract the current value, it is subtracted
+/// twice. A counter in an [`OrMap`](crate::OrMap) is reset by removing its key.
 ///
 /// ```
 /// use crdt::{Counter, Merge};
@@ -63,11 +63,12 @@ impl<A: Ord + Clone> Counter<A> {
         Ok(())
     }
 
-    /// Like [`add`](Self::add), and returns the delta: a counter with one of this actor's sums.
+    /// Like [`add`](Self::add), but also returns the delta: a counter that contains only this
+    /// actor's increment total or decrement total.
     ///
     /// # Errors
     ///
-    /// Those of [`add`](Self::add).
+    /// The same errors as [`add`](Self::add).
     pub fn add_with_delta(&mut self, actor: &A, amount: i64) -> Result<Self, ClockError> {
         self.add(actor, amount)?;
         let entry =
@@ -87,7 +88,7 @@ impl<A: Ord + Clone> Merge for Counter<A> {
     }
 }
 
-/// The check always passes: a sum does not show which updates it consists of.
+/// The check always passes, because the counter stores only totals, not individual updates.
 impl<A: Ord + Clone> TryMerge for Counter<A> {
     type Actor = A;
 
@@ -96,7 +97,7 @@ impl<A: Ord + Clone> TryMerge for Counter<A> {
     }
 }
 
-/// The summary is the counter itself, and the delta has the sums that are greater.
+/// The summary is the counter itself. The delta contains the totals that exceed the peer's.
 impl<A: Ord + Clone> Diff for Counter<A> {
     type Summary = Self;
 

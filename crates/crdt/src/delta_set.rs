@@ -57,7 +57,8 @@ impl<T, A> DeltaSet<T, A> {
         self.0.store.entries().len()
     }
 
-    /// Whether the set has no elements. The delta of a removal has none, but must still be sent.
+    /// Whether the set has no elements. A removal delta is empty in this sense, but must still be
+    /// sent.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.store.entries().is_empty()
@@ -91,7 +92,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     ///
     /// # Errors
     ///
-    /// [`UpdateError::Behind`].
+    /// [`UpdateError::Behind`] if `context` covers an update that this replica lacks.
     pub fn remove_observed<Q: Ord + ?Sized>(
         &mut self,
         element: &Q,
@@ -114,7 +115,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     ///
     /// # Errors
     ///
-    /// [`UpdateError::Behind`].
+    /// [`UpdateError::Behind`] if `context` covers an update that this replica lacks.
     pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<Self, UpdateError> {
         context.check_within(&self.0.seen)?;
         let delta = Self(Causal { seen: context.seen.clone(), store: DotMap::new() });
@@ -137,7 +138,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
         self.0.store.entries().contains_key(element)
     }
 
-    /// The context of a client that reads the set now.
+    /// Returns the read context for a client that reads the current state of the set.
     #[must_use]
     pub fn context(&self) -> ReadContext<A> {
         ReadContext::of(self.0.seen.clone())
@@ -152,7 +153,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
         delta
     }
 
-    /// The delta that cancels the selected inserts of an element.
+    /// Builds the delta that cancels the inserts of `element` for which `is_read` returns true.
     fn removal<Q: Ord + ?Sized>(&self, element: &Q, is_read: impl Fn(&Dot<A>) -> bool) -> Self
     where
         T: Borrow<Q>,
@@ -164,7 +165,7 @@ impl<T: Ord + Clone, A: Ord + Clone> DeltaSet<T, A> {
     }
 }
 
-/// The store of the delta that inserts an element.
+/// Builds the dot store for a delta that inserts `element`.
 pub(crate) fn insert<T: Ord + Clone, A: Ord + Clone>(
     elements: &Elements<T, A>,
     element: T,
@@ -177,8 +178,8 @@ pub(crate) fn insert<T: Ord + Clone, A: Ord + Clone>(
     DotMap::single(element, created)
 }
 
-/// O(log elements) for each insert that `other` has or cancels. A new actor, and a delta
-/// that leaves or fills a gap, also shift the list of actors or of gaps.
+/// Takes O(log elements) for each insert that `other` contains or cancels. Adding a new actor, or
+/// opening or closing a gap in the sequence numbers, also shifts the entries of a sorted vector.
 impl<T: Ord + Clone, A: Ord + Clone> Merge for DeltaSet<T, A> {
     fn merge(&mut self, other: &Self) -> bool {
         self.0.merge(&other.0)

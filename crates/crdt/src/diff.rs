@@ -47,10 +47,10 @@ pub trait Diff: Merge + Sized {
 /// The [summary](Diff::summary) of a set, a map or a multi-value register: the updates that it has
 /// seen, and which of them were cancelled.
 ///
-/// Both are ranges of sequence numbers. So the size is O(actors) while nothing is cancelled, and at
-/// most one more range for each update that is still in effect, or missing. Besides a removal, each
-/// write or addition to an existing value cancels an update. After many of those, the summary of a
-/// set of integers can have 40% of the size of its state.
+/// Both are stored as ranges of sequence numbers. The size is O(actors) while nothing is cancelled,
+/// and grows by at most one range for each live or missing update. Removals cancel updates, and so
+/// does each write or addition to an existing value. After many cancellations, the summary of a set
+/// of integers can reach 40% of the size of the full state.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Summary<A> {
     pub(crate) seen: DotRuns<A>,
@@ -74,7 +74,7 @@ impl<A: Ord + Clone> Summary<A> {
     }
 }
 
-/// The summary is the vector itself, and the delta has the entries that are greater.
+/// The summary is the vector itself. The delta contains the entries that exceed the peer's.
 impl<A: Ord + Clone> Diff for VersionVector<A> {
     type Summary = Self;
 
@@ -89,7 +89,7 @@ impl<A: Ord + Clone> Diff for VersionVector<A> {
     }
 }
 
-/// The summary has every key. The delta has the keys whose values the peer lacks in part or whole.
+/// The summary contains every key. The delta contains the keys for which the peer lacks updates.
 impl<K: Ord + Clone, V: Diff + Clone> Diff for BTreeMap<K, V> {
     type Summary = BTreeMap<K, V::Summary>;
 
@@ -112,7 +112,8 @@ impl<K: Ord + Clone, V: Diff + Clone> Diff for BTreeMap<K, V> {
 
 macro_rules! diff_fields {
     ($($field:ident $index:tt),+) => {
-        /// Field by field. A field that the peer has is empty in the delta.
+        /// Diffs each field separately. A field that is up to date at the peer is empty in the
+        /// delta.
         impl<$($field: Diff + Default),+> Diff for ($($field,)+) {
             type Summary = ($($field::Summary,)+);
 

@@ -1,4 +1,4 @@
-//! Errors of updates and checked merges.
+//! Error types for updates and checked merges.
 
 use core::error::Error;
 use core::fmt::{self, Debug, Display, Formatter};
@@ -40,7 +40,8 @@ impl Error for UpdateError {}
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct ActorReused<A> {
-    /// The actor that updated two replicas, or a replica that had lost state.
+    /// The reused actor. It updated either two different replicas, or one replica that had lost
+    /// state.
     pub actor: A,
 }
 

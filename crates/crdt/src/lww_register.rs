@@ -1,7 +1,7 @@
 //! The last-writer-wins register: the write with the greatest (hybrid timestamp, actor).
 //!
-//! Invariant: the pair never decreases. A local write is stamped above the value that it replaces,
-//! so one actor never uses a timestamp twice in one register.
+//! Invariant: the (timestamp, actor) pair never decreases. A local write gets a higher timestamp
+//! than the value that it replaces, so an actor never uses a timestamp twice in one register.
 
 use clocks::{ClockError, Hlc, HlcStamp};
 
@@ -66,9 +66,9 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
     ///
     /// # Errors
     ///
-    /// Those of [`Hlc::receive`] for the timestamp of the current value.
-    /// [`ClockError::TooFarAhead`] also if the clock's policy clamps that timestamp, because the
-    /// write would lose. The register is then unchanged.
+    /// Fails if [`Hlc::receive`] rejects the timestamp of the current value. Also returns
+    /// [`ClockError::TooFarAhead`] if the clock's policy clamps that timestamp, because the write
+    /// would lose to the current value. On error, the register is unchanged.
     pub fn set(
         &mut self,
         actor: &A,
@@ -81,12 +81,12 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
         Ok(stamp)
     }
 
-    /// Like [`set`](Self::set), but returns the delta, which is a copy of the register. Unlike a
-    /// timestamp, it can be ignored without a warning.
+    /// Like [`set`](Self::set), but returns the delta, which is a copy of the register. Unlike the
+    /// timestamp that `set` returns, the delta is not `#[must_use]`.
     ///
     /// # Errors
     ///
-    /// Those of [`set`](Self::set).
+    /// The same errors as [`set`](Self::set).
     pub fn set_with_delta(
         &mut self,
         actor: &A,
@@ -118,7 +118,7 @@ impl<T, A: Ord + Clone> LwwRegister<T, A> {
 impl<T, A: Ord> Write<T, A> {
     #[inline]
     fn loses_to(&self, stamp: HlcStamp, actor: &A) -> bool {
-        // A comparison of pairs would first compute an `Ordering`, which takes longer.
+        // This is faster than comparing tuples, which computes an `Ordering` first.
         if self.stamp == stamp { self.actor < *actor } else { self.stamp.as_u64() < stamp.as_u64() }
     }
 }
@@ -169,7 +169,8 @@ impl<T: Clone + PartialEq, A: Ord + Clone> TryMerge for LwwRegister<T, A> {
     }
 }
 
-/// The summary is the register without its value, and the delta is the register if it wins.
+/// The summary is the register without its value. The delta is the whole register, if its write
+/// wins over the peer's.
 impl<T: Clone, A: Ord + Clone> Diff for LwwRegister<T, A> {
     type Summary = LwwRegister<(), A>;
 

@@ -64,7 +64,7 @@ pub struct Edit<'a, V: MapValue> {
 /// The result of an [`Edit`], from which the map builds the delta.
 #[must_use = "return it from the closure, or the update has no effect"]
 pub struct Change<V: MapValue> {
-    /// The new dots of the value.
+    /// The entries that the edit created.
     pub(crate) created: V::Store,
 }
 
@@ -79,15 +79,17 @@ mod sealed {
         /// The dots of one value.
         type Store: DotStore<Self::Actor>;
 
-        /// Whether the value is a counter, or contains some.
+        /// Whether the value is a counter, or contains counters.
         const HAS_COUNTERS: bool = false;
 
-        /// Whether an update is in effect, as opposed to only markers.
+        /// Whether the value is visible to readers. It is not if the store is empty, or if only
+        /// *markers* remain: tombstones that record the amount removed from a counter.
         fn is_present(store: &Self::Store) -> bool {
             !store.is_empty()
         }
 
-        /// Cancels what the client has read, and returns the new markers.
+        /// Removes the value by cancelling the updates that the client's read context covers.
+        /// Returns a store with the markers that this creates for removed counters.
         fn reset(
             store: &Self::Store,
             transaction: &mut Transaction<'_, Self::Actor>,
@@ -96,7 +98,8 @@ mod sealed {
             Self::Store::default()
         }
 
-        /// Collects the dots of the series of `actor` that were completely removed.
+        /// Collects the dots that compaction can drop: those in a completely removed *series* of
+        /// `actor`. A series is a run of consecutive additions to a counter by one actor.
         fn find_closed(
             _store: &Self::Store,
             _actor: &Self::Actor,
@@ -104,7 +107,8 @@ mod sealed {
         ) {
         }
 
-        /// Records the sum of each series that is in effect.
+        /// Records the running total of each series that still contributes to its counter, for use
+        /// in a read context.
         fn read_sums(_store: &Self::Store, _sums: &mut Sums<Self::Actor>) {}
     }
 }

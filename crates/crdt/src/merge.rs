@@ -32,8 +32,8 @@ pub trait Merge {
     fn merge(&mut self, other: &Self) -> bool;
 }
 
-/// Implements only [`Merge`] for a struct of CRDTs; [`record!`](crate::record!) also lets it sync
-/// by `diff`, and be the value of a map. It does not compile if a field is missing.
+/// Implements only [`Merge`] for a struct of CRDTs. Use [`record!`](crate::record!) if the struct
+/// must also support `diff` or be a map value. Omitting a field is a compile error.
 ///
 /// ```
 /// use crdt::{Counter, DeltaSet, Merge};

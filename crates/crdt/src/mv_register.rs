@@ -1,7 +1,7 @@
 //! The multi-value register: the values of all writes that no later write has seen.
 //!
-//! It follows the rules of `or_set.rs`, with a write that removes all values and inserts one.
-//! Invariants: the values ascend by dot; the version vector covers their dots.
+//! It uses the algorithm of `or_set.rs`, where a write removes all values and inserts a new one.
+//! Invariants: the values are sorted by dot (update ID), and the version vector covers their dots.
 
 use alloc::vec::Vec;
 
@@ -44,7 +44,8 @@ impl<T, A> MvRegister<T, A> {
         Self { seen: VersionVector::new(), values: Vec::new() }
     }
 
-    /// Removes all values that this replica has seen. The register is then its own delta.
+    /// Removes all values that this replica has seen. To replicate the change, send the whole
+    /// register.
     pub fn clear(&mut self) {
         self.values.clear();
     }
@@ -69,12 +70,12 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
         Ok(())
     }
 
-    /// Like [`set`](Self::set), and returns the delta. That is a copy of the register, which now
-    /// has one value and one integer per actor.
+    /// Like [`set`](Self::set), but also returns the delta. The delta is a copy of the register,
+    /// which at this point holds a single value, plus one integer per actor.
     ///
     /// # Errors
     ///
-    /// Those of [`set`](Self::set).
+    /// The same errors as [`set`](Self::set).
     pub fn set_with_delta(&mut self, actor: &A, value: T) -> Result<Self, ClockError>
     where
         T: Clone,
@@ -83,14 +84,14 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
         Ok(self.clone())
     }
 
-    /// Replaces the values that a client has read, and keeps the others as conflicts. The register
-    /// is then its own delta.
+    /// Replaces the values that a client has read, and keeps the others as conflicts. To replicate
+    /// the change, send the whole register.
     ///
     /// Each write with an outdated context adds a value, so let the client read after it writes.
     ///
     /// # Errors
     ///
-    /// Those of [`set`](Self::set), and [`UpdateError::Behind`].
+    /// The same errors as [`set`](Self::set), and [`UpdateError::Behind`].
     pub fn set_observed(
         &mut self,
         actor: &A,
@@ -106,11 +107,11 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
         Ok(())
     }
 
-    /// Removes the values that a client has read. The register is then its own delta.
+    /// Removes the values that a client has read. To replicate the change, send the whole register.
     ///
     /// # Errors
     ///
-    /// [`UpdateError::Behind`].
+    /// [`UpdateError::Behind`] if `context` covers an update that this replica lacks.
     pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<(), UpdateError> {
         context.check_within_vector(&self.seen)?;
         self.values.retain(|(dot, _)| !context.covers(dot));
@@ -125,7 +126,7 @@ impl<T, A: Ord + Clone> MvRegister<T, A> {
         }
     }
 
-    /// The context of a client that reads the register now.
+    /// Returns the read context for a client that reads the current state of the register.
     #[must_use]
     pub fn context(&self) -> ReadContext<A> {
         ReadContext::from(&self.seen)

@@ -13,7 +13,7 @@ use crate::map::{Change, Edit, Embed, MapValue, View};
 use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateError};
 
 /// A map of CRDTs with observed removal: removing a key cancels the updates that the removal has
-/// seen, at any depth. Concurrent updates survive, without the cancelled ones.
+/// seen, at any depth. Concurrent updates survive, but do not restore the cancelled updates.
 ///
 /// `V` is a [`Counter`](crate::Counter), [`DeltaSet`](crate::DeltaSet),
 /// [`MvRegister`](crate::MvRegister), [`LwwRegister`](crate::LwwRegister), another `OrMap` or a
@@ -45,11 +45,12 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 /// The map keeps one range of sequence numbers per actor forever, and one more for each gap until
 /// the missing deltas arrive. Removed sets, registers and maps leave nothing else.
 ///
-/// A counter holds one running total per actor, not each addition. So its removal leaves the key
-/// and a *marker* for each **other** actor that has added to it. The marker has the total that was
-/// seen, which is subtracted if that actor has added more in the meantime. It can be dropped once
-/// that actor has received the removal: by [`compact`](Self::compact), or by that actor's next
-/// addition to the counter. If there was a concurrent addition, it stays until that is removed too.
+/// A counter holds one running total per actor, not the individual additions. Removing it therefore
+/// leaves the key and a *marker* (a tombstone) for each **other** actor that has added to it. The
+/// marker records the total that the removal saw, which is subtracted if that actor has added more
+/// in the meantime. Once that actor has received the removal, the marker can be dropped by
+/// [`compact`](Self::compact) or by that actor's next addition to the counter. If there was a
+/// concurrent addition, the marker stays until that addition is removed too.
 #[doc(alias = "AWMap", alias = "Map")]
 pub struct OrMap<K, V: MapValue>(pub(crate) Causal<K, V::Store, V::Actor>);
 
@@ -67,8 +68,8 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     ///
     /// # Errors
     ///
-    /// Those of `edit`, and [`UpdateError::Clock`] after 2⁶³ updates by this actor. The map is then
-    /// unchanged, whatever `edit` has called.
+    /// Any error from `edit`, and [`UpdateError::Clock`] after 2⁶³ updates by this actor. The map
+    /// is then unchanged, whatever `edit` has called.
     #[doc(alias = "insert", alias = "entry")]
     pub fn update(
         &mut self,
@@ -84,7 +85,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     ///
     /// # Errors
     ///
-    /// Those of [`update`](Self::update), and [`UpdateError::Behind`].
+    /// The same errors as [`update`](Self::update), and [`UpdateError::Behind`].
     pub fn update_observed(
         &mut self,
         actor: &V::Actor,
@@ -115,7 +116,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     ///
     /// # Errors
     ///
-    /// Those of [`remove`](Self::remove), and [`UpdateError::Behind`].
+    /// The same errors as [`remove`](Self::remove), and [`UpdateError::Behind`].
     pub fn remove_observed<Q: Ord + ?Sized>(
         &mut self,
         actor: &V::Actor,
@@ -132,7 +133,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     ///
     /// # Errors
     ///
-    /// Those of [`remove`](Self::remove).
+    /// The same errors as [`remove`](Self::remove).
     pub fn clear(&mut self, actor: &V::Actor) -> Result<Self, UpdateError> {
         self.edit(actor, None, |map| map.clear())
     }
@@ -141,7 +142,7 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     ///
     /// # Errors
     ///
-    /// Those of [`remove`](Self::remove), and [`UpdateError::Behind`].
+    /// The same errors as [`remove`](Self::remove), and [`UpdateError::Behind`].
     pub fn clear_observed(
         &mut self,
         actor: &V::Actor,
@@ -150,9 +151,9 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         self.edit(actor, Some(context), |map| map.clear())
     }
 
-    /// Like [`clear_observed`](Self::clear_observed), for a store without room for new markers. The
-    /// earlier ones stay, so a concurrent addition keeps its actor's part of the counter, less the
-    /// earlier removals.
+    /// Like [`clear_observed`](Self::clear_observed), but creates no markers, for callers that have
+    /// no space left for them. Existing markers are kept. A concurrent addition therefore restores
+    /// its actor's whole contribution to the counter, minus the amounts removed earlier.
     #[doc(hidden)]
     pub fn clear_without_markers(
         &mut self,
@@ -240,13 +241,14 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         self.view().len()
     }
 
-    /// Whether the map has no keys. The delta of a removal has none, but must still be sent.
+    /// Whether the map has no keys. A removal delta is empty in this sense, but must still be sent.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         !Self::is_present(&self.0.store)
     }
 
-    /// The context of a client that reads the whole map now. Its size is O(actors + counters).
+    /// Returns the read context for a client that reads the whole map. Its size is O(actors +
+    /// counters).
     #[must_use]
     pub fn context(&self) -> ReadContext<V::Actor> {
         let mut sums = BTreeMap::new();
@@ -254,8 +256,8 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
         ReadContext { seen: self.0.seen.clone(), sums }
     }
 
-    /// The context of a client that reads one key now. It cancels nothing under other keys, and its
-    /// size is at most proportional to that of the value.
+    /// Returns the read context for a client that reads one key. The context covers no updates to
+    /// other keys, and its size is at most proportional to the size of the value.
     #[must_use]
     pub fn context_of<Q: Ord + ?Sized>(&self, key: &Q) -> ReadContext<V::Actor>
     where
@@ -286,8 +288,9 @@ impl<K: Ord + Clone, V: MapValue> OrMap<K, V> {
     }
 }
 
-/// O(log size) for each update that `other` has or cancels, at any depth. A new actor, and a
-/// delta that leaves or fills a gap, also shift the list of actors or of gaps.
+/// Takes O(log size) for each update that `other` contains or cancels, at any depth. Adding a new
+/// actor, or opening or closing a gap in the sequence numbers, also shifts the entries of a sorted
+/// vector.
 impl<K: Ord + Clone, V: MapValue> Merge for OrMap<K, V> {
     fn merge(&mut self, other: &Self) -> bool {
         self.0.merge(&other.0)
@@ -316,7 +319,8 @@ impl<K: Ord + Clone, V: MapValue> Diff for OrMap<K, V> {
     }
 }
 
-// A derive would put bounds on `V`, which only names the kind of the values.
+// These traits are implemented by hand because deriving them would put bounds on `V`, which only
+// selects the value type and is never stored.
 
 impl<K, V: MapValue> Default for OrMap<K, V> {
     fn default() -> Self {

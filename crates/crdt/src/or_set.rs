@@ -13,8 +13,8 @@
 //!
 //! Invariants:
 //! - an element has at least one dot;
-//! - its dots ascend;
-//! - the vector covers them.
+//! - the dots of an element are sorted;
+//! - the version vector covers all dots.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -115,7 +115,7 @@ impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
     ///
     /// # Errors
     ///
-    /// [`UpdateError::Behind`].
+    /// [`UpdateError::Behind`] if `context` covers an update that this replica lacks.
     pub fn remove_observed<Q: Ord + ?Sized>(
         &mut self,
         element: &Q,
@@ -142,7 +142,7 @@ impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
     ///
     /// # Errors
     ///
-    /// [`UpdateError::Behind`].
+    /// [`UpdateError::Behind`] if `context` covers an update that this replica lacks.
     pub fn clear_observed(&mut self, context: &ReadContext<A>) -> Result<(), UpdateError> {
         context.check_within_vector(&self.seen)?;
         self.elements.retain(|_, dots| {
@@ -160,7 +160,7 @@ impl<T: Ord, A: Ord + Clone> OrSet<T, A> {
         }
     }
 
-    /// The context of a client that reads the set now.
+    /// Returns the read context for a client that reads the current state of the set.
     #[must_use]
     pub fn context(&self) -> ReadContext<A> {
         ReadContext::from(&self.seen)
@@ -188,7 +188,7 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
         let mut adopt = |(element, dots): (&T, &Vec<Dot<A>>)| {
             let mut unseen = dots.iter().filter(|dot| !seen.contains(dot)).cloned();
             if let Some(first) = unseen.next() {
-                // Most elements have one dot, for which `collect` would reserve four.
+                // Most elements have one dot, and `collect` would allocate capacity for four.
                 let mut adopted = vec![first];
                 adopted.extend(unseen);
                 missing.push((element.clone(), adopted));
@@ -210,7 +210,8 @@ impl<T: Ord + Clone, A: Ord + Clone> Merge for OrSet<T, A> {
         theirs.for_each(adopt);
         insert_sorted(&mut self.elements, missing);
 
-        // An adopted element has a dot that was not seen, so the vector changes with it.
+        // An element copied from `other` has a previously unseen dot, so merging the version
+        // vectors reports that change.
         self.seen.merge(&other.seen) || has_changed
     }
 }
@@ -236,8 +237,8 @@ impl<T: Ord + Clone, A: Ord + Clone> Diff for OrSet<T, A> {
     }
 }
 
-/// Merges two lists that ascend by dot, each with the dots that its replica has seen. Returns
-/// whether `ours` changed.
+/// Merges two lists that are sorted by dot, given the version vector of each list's replica.
+/// Returns whether `ours` changed.
 pub(crate) fn merge_dotted<E: Clone, A: Ord + Clone>(
     (ours, our_seen): (&mut Vec<E>, &VersionVector<A>),
     (theirs, their_seen): (&[E], &VersionVector<A>),

@@ -4,9 +4,9 @@
 ///
 /// It implements [`Merge`](crate::Merge), [`TryMerge`](crate::TryMerge) and [`Diff`](crate::Diff),
 /// field by field. Each field needs those traits and `Default`, with the same actor type; it may be
-/// another record. Derive `Default`, and `Clone` or serde's traits as usual. The struct has no
-/// generic parameters and no `cfg` attributes, and does not contain itself. The types of its fields
-/// are at least as visible as it is.
+/// another record. Derive `Default`, and `Clone` or serde's traits as usual. The struct must not be
+/// generic or recursive, or use `cfg` attributes. Its field types must be at least as visible as
+/// the struct.
 ///
 /// ```
 /// use crdt::{Counter, DeltaSet, Diff, Merge};
@@ -40,10 +40,11 @@
 /// A record can be the value of an [`OrMap`](crate::OrMap) if each of its fields
 /// [can](crate::map). The macro defines a constant with the name of each field, which selects it in
 /// [`Edit::field`](crate::map::Edit::field) and [`View::field`](crate::map::View::field). So a
-/// record has no method with the name of a field, and no field named `default`.
+/// record cannot have a method with the name of a field, or a field named `default`.
 ///
-/// A removal cancels what it has seen in all fields. **A concurrent update keeps the record, with
-/// only that update in it.** To let the removal win, hide records that lack a mandatory field.
+/// Removing a record cancels the observed updates in all its fields. **After a concurrent update,
+/// the record survives, but contains only that update.** To let the removal win, hide records that
+/// lack a mandatory field.
 ///
 /// ```
 /// use crdt::{Counter, Merge, MvRegister, OrMap};
@@ -133,8 +134,8 @@ macro_rules! record {
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __record {
-    // Nested pairs, as a type, an expression or a pattern. Flat tuples have traits only up to
-    // twelve fields.
+    // Builds nested pairs, as a type, an expression or a pattern. Flat tuples implement the
+    // standard traits only for up to twelve fields.
     (list) => { () };
     (list [$($head:tt)+] $($tail:tt)*) => { ($($head)+, $crate::__record!(list $($tail)*)) };
 

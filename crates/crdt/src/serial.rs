@@ -1,6 +1,7 @@
 //! Serde support for the CRDTs whose invariants are validated on deserialization.
 //!
-//! Each is a pair of sequences. Maps are avoided, because JSON allows only strings as their keys.
+//! Each CRDT is serialized as a pair of sequences. Maps are avoided, because JSON allows only
+//! string keys.
 
 mod causal;
 mod record;
@@ -13,7 +14,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Counter, MvRegister, OrSet};
 
-/// A collection as a sequence of its items.
+/// Serializes a collection as a sequence of its items.
 struct Items<C>(C);
 
 impl<C: Copy + IntoIterator<Item: Serialize>> Serialize for Items<C> {

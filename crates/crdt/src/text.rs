@@ -5,28 +5,28 @@ use core::fmt::{self, Display, Formatter};
 use crate::map::{MapValue, View};
 use crate::{Counter, DeltaSet, LwwRegister, MvRegister, OrMap, OrSet};
 
-/// The sum.
+/// Formats the counter's value.
 impl<A> Display for Counter<A> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         self.value().fmt(f)
     }
 }
 
-/// `{a, b}`.
+/// Formats the elements as `{a, b}`.
 impl<T: Display, A> Display for OrSet<T, A> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         braced(self.iter(), f)
     }
 }
 
-/// The concurrent values: `{a, b}`.
+/// Formats the concurrent values as `{a, b}`.
 impl<T: Display, A> Display for MvRegister<T, A> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         braced(self.values(), f)
     }
 }
 
-/// The value, or `unset`.
+/// Formats the value, or `unset` before the first write.
 impl<T: Display, A> Display for LwwRegister<T, A> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self.get() {
@@ -36,14 +36,14 @@ impl<T: Display, A> Display for LwwRegister<T, A> {
     }
 }
 
-/// `{a, b}`.
+/// Formats the elements as `{a, b}`.
 impl<T: Display, A> Display for DeltaSet<T, A> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         braced(self.iter(), f)
     }
 }
 
-/// `{a: 1, b: 2}`.
+/// Formats the entries as `{a: 1, b: 2}`.
 impl<K: Display + Ord + Clone, V: MapValue> Display for OrMap<K, V>
 where
     for<'a> View<'a, V>: Display,

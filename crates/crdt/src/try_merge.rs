@@ -29,12 +29,12 @@ use crate::{ActorReused, Merge};
 ///
 /// # What it misses
 ///
-/// It reports one dot with two values, so both updates must still be in effect, and differ. It
+/// The check looks for a dot that has two different values, so both updates must still be live. It
 /// cannot detect a reuse:
 ///
 /// - if either update has been removed or overwritten. The other one is then lost, because it looks
 ///   like the cancelled one. A register or a counter in a map keeps only an actor's latest update,
-///   so there the two copies must have made equally many updates;
+///   so a reuse is detected only if both copies have made the same number of updates;
 /// - if the replicas sync by [`diff`](crate::Diff::diff), which omits each dot that the peer has
 ///   seen;
 /// - if both updates are equal, such as two additions of 1 to a counter in a map. They count once;
@@ -42,7 +42,8 @@ use crate::{ActorReused, Merge};
 /// - in a [`LwwRegister`](crate::LwwRegister) outside a map, unless the timestamps are equal. Only
 ///   then is the reuse harmful.
 ///
-/// So it is a diagnostic, and no substitute for a new actor.
+/// The check is therefore only a diagnostic: a copied, wiped or restored replica still needs a new
+/// actor.
 ///
 /// It compares values with `==`. So a floating-point value raises a false alarm if it is NaN, or if
 /// serialization has rounded it.
@@ -63,14 +64,14 @@ pub trait TryMerge: Merge {
     ///
     /// # Errors
     ///
-    /// Those of [`check_merge`](Self::check_merge). `self` is then unchanged.
+    /// The same errors as [`check_merge`](Self::check_merge). `self` is then unchanged.
     fn try_merge(&mut self, other: &Self) -> Result<bool, ActorReused<Self::Actor>> {
         self.check_merge(other)?;
         Ok(self.merge(other))
     }
 }
 
-/// Checks that each dot on both sides has the same value on both.
+/// Checks that every dot that both sides hold has the same value on each side.
 pub(crate) fn check_values<'a, T: PartialEq + 'a, A: Ord + Clone + 'a>(
     ours: impl Iterator<Item = (&'a Dot<A>, &'a T)>,
     mut theirs: impl Iterator<Item = (&'a Dot<A>, &'a T)>,

@@ -1,6 +1,6 @@
-//! The leaf of a dot store: a value for each of a few concurrent updates.
+//! The leaf of a dot store, which maps the dots (update IDs) of concurrent updates to their values.
 //!
-//! Invariant: the entries ascend by dot.
+//! Invariant: the entries are sorted by dot.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -45,7 +45,7 @@ impl<T, A> DotFun<T, A> {
 }
 
 impl<T: Clone, A: Ord + Clone> DotFun<T, A> {
-    /// The store of a delta that writes a value under a new dot.
+    /// Creates the leaf for a delta that writes `value` under a new dot.
     pub(crate) fn write(value: T, transaction: &mut Transaction<'_, A>) -> Self {
         Self::One((transaction.next_dot(), value))
     }
@@ -62,7 +62,8 @@ impl<T: Clone, A: Ord + Clone> DotFun<T, A> {
         };
     }
 
-    /// Like [`write`](Self::write), but cancels all entries, whatever the client has read.
+    /// Like [`write`](Self::write), but also cancels all existing entries, regardless of the
+    /// client's read context.
     pub(crate) fn replace(&self, value: T, transaction: &mut Transaction<'_, A>) -> Self {
         for (dot, _) in self.entries() {
             transaction.cancel(dot);
@@ -135,7 +136,7 @@ impl<T: Clone + PartialEq, A: Ord + Clone> DotStore<A> for DotFun<T, A> {
             }
         }
 
-        // This merges two ascending lists, in linear time.
+        // The entries are two sorted runs, which the sort merges in linear time.
         if let Self::Many(entries) = self {
             entries.sort_by(|left, right| left.0.cmp(&right.0));
         }

@@ -1,4 +1,4 @@
-//! The index of a large `DotMap`: the key under which it holds each dot.
+//! The reverse index of a large `DotMap`, which maps each dot (update ID) to its key.
 //!
 //! A cancelled dot does not name its key, so without the index each removal would search the whole
 //! store. The index is derived state: it is neither serialized nor compared.
@@ -6,7 +6,8 @@
 //! Each level of a nested map has its own index. A single index of full paths would need an
 //! associated type, which generic code could not require to be `Send`.
 //!
-//! Invariants: each actor has a dot, and its `edges` describe exactly the numbers in its `keys`.
+//! Invariants: each indexed actor has at least one dot, and the `edges` of a row describe exactly
+//! the sequence numbers in its `keys`.
 
 use alloc::collections::BTreeMap;
 use alloc::collections::btree_map::Entry;
@@ -27,8 +28,9 @@ struct Row<K> {
     edges: Edges,
 }
 
-/// The starts and ends of runs, stored as the non-zero words of a bitmap. Unlike a list of runs, it
-/// is updated in logarithmic time. Unlike `Row::keys`, it can be read in O(runs).
+/// The boundaries of the runs of consecutive sequence numbers, as a sparse bitmap that stores only
+/// non-zero words. Unlike a list of runs, it is updated in logarithmic time. Unlike `Row::keys`, it
+/// can be read in O(runs).
 #[derive(Clone, Default)]
 struct Edges(BTreeMap<u64, u64>);
 

@@ -1,8 +1,8 @@
-//! The inner node of a dot store: a store for each key.
+//! The inner node of a dot store, which maps each key to a nested store.
 //!
 //! Invariants:
 //! - no key has an empty store;
-//! - an index has exactly the dots under the map, at any depth;
+//! - the index, if present, contains exactly the dots in the map, at any depth;
 //! - a map gets an index when it has more than [`UNINDEXED_MAX`] dots, and keeps it. So an
 //!   unindexed map never contains an indexed one.
 
@@ -33,7 +33,8 @@ impl<K, S, A> DotMap<K, S, A> {
         Self::unindexed(BTreeMap::new())
     }
 
-    /// A map of leaves whose keys need not be `Clone`. Its first merge builds the index.
+    /// Creates a map of leaves without an index, so the keys need not be `Clone`. The first merge
+    /// builds the index.
     pub(crate) const fn unindexed(entries: BTreeMap<K, S>) -> Self {
         Self { entries, index: None }
     }
@@ -54,12 +55,12 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotMap<K, S, A> {
         map
     }
 
-    /// A map with one key, unless its store is empty.
+    /// Creates a map with a single entry, or an empty map if `store` is empty.
     pub(crate) fn single(key: K, store: S) -> Self {
         if store.is_empty() { Self::new() } else { Self::of(BTreeMap::from([(key, store)])) }
     }
 
-    /// Builds the index of a map that has none.
+    /// Builds an index for this unindexed map, if it has more than [`UNINDEXED_MAX`] dots.
     pub(super) fn index_if_large(&mut self) {
         let mut count = 0;
         self.for_each_dot(&mut |_| count += 1);
@@ -96,14 +97,16 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
     fn only(&self, dots: &DotRuns<A>) -> Self {
         let has_few_runs = || dots.runs().nth(self.entries.len()).is_none();
         let Some(index) = self.index().filter(|_| has_few_runs()) else {
-            return Self::of(self.entries.iter().filter_map(|it| part_of(it, dots)).collect());
+            return Self::of(
+                self.entries.iter().filter_map(|it| restrict_entry(it, dots)).collect(),
+            );
         };
 
         let mut keys: Vec<&K> = index.within(dots).map(|(_, key)| key).collect();
         keys.sort_unstable();
         keys.dedup();
         let entries = keys.into_iter().filter_map(|key| self.entries.get_key_value(key));
-        Self::of(entries.filter_map(|entry| part_of(entry, dots)).collect())
+        Self::of(entries.filter_map(|entry| restrict_entry(entry, dots)).collect())
     }
 
     fn cancel(&mut self, cancelled: &DotRuns<A>) -> bool {
@@ -145,7 +148,9 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
         let mut join_entry = |ours: Option<&mut S>, key: &K, theirs: &S| {
             let is_new = match ours {
                 Some(ours) => ours.join(theirs, sides),
-                None => part_of((key, theirs), sides.unseen).map(|it| adopted.push(it)).is_some(),
+                None => {
+                    restrict_entry((key, theirs), sides.unseen).map(|it| adopted.push(it)).is_some()
+                }
             };
             if let Some(index) = self.index.as_mut().filter(|_| is_new) {
                 theirs.for_each_dot(&mut |dot| {
@@ -183,8 +188,8 @@ impl<K: Ord + Clone, S: DotStore<A>, A: Ord + Clone> DotStore<A> for DotMap<K, S
     }
 }
 
-/// A copy of an entry with only these dots, if it has any.
-fn part_of<K: Clone, S: DotStore<A>, A>(
+/// Returns a copy of a map entry restricted to `dots`, or `None` if the copy would be empty.
+fn restrict_entry<K: Clone, S: DotStore<A>, A>(
     (key, store): (&K, &S),
     dots: &DotRuns<A>,
 ) -> Option<(K, S)> {
@@ -198,7 +203,8 @@ impl<K, S, A> Default for DotMap<K, S, A> {
     }
 }
 
-// These ignore the index: a map that has shrunk keeps it, while an equal map may have none.
+// The following impls ignore the index, because equal maps can differ in whether they have one: a
+// map keeps its index when it shrinks.
 
 impl<K: PartialEq, S: PartialEq, A> PartialEq for DotMap<K, S, A> {
     fn eq(&self, other: &Self) -> bool {

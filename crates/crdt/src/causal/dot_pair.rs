@@ -1,6 +1,6 @@
-//! The dot store of a record: the product of its fields' stores, as a list that ends with `()`.
+//! The dot store of a record: one store per field, in a type-level list that ends with `()`.
 //!
-//! Unlike the value of a key, a field may be empty.
+//! The store of a field may be empty, unlike the store of a map entry.
 
 use clocks::Dot;
 

@@ -1,7 +1,8 @@
 //! Sets of dots as runs of consecutive sequence numbers.
 //!
-//! `clocks::dots::DotContext` limits its runs, and so its union can fail. Here a merge must not
-//! fail, and the cancelled dots of a large set have as many runs as it has elements.
+//! `clocks::dots::DotContext` is unsuitable here because it limits the number of runs, so a union
+//! can fail. A CRDT merge must not fail, and the cancelled dots of a large set can form as many
+//! runs as the set has elements.
 //!
 //! Invariants: the actors are sorted, and each has at least one run. An actor's runs are sorted,
 //! non-empty and non-adjacent. So the representation is canonical.
@@ -56,7 +57,7 @@ impl<A: Ord + Clone> DotRuns<A> {
         Self { rows: rows.collect() }
     }
 
-    /// Inserts the dots that follow the last one of an actor, up to `number`.
+    /// Inserts all dots of `actor` after its current last dot, up to the sequence number `number`.
     pub(crate) fn skip_to(&mut self, actor: &A, number: u64) {
         let skipped = self.last_of(actor)..number;
         if !skipped.is_empty() {
@@ -135,7 +136,7 @@ const fn run_of<A>(dot: &Dot<A>) -> Run {
     dot.number() - 1..dot.number()
 }
 
-/// Joins the runs that touch or overlap, in a list that ascends by start.
+/// Merges adjacent and overlapping runs. The list must be sorted by start.
 fn coalesce(runs: &mut Vec<Run>) {
     runs.dedup_by(|next, previous| {
         let touches = next.start <= previous.end;
@@ -146,7 +147,7 @@ fn coalesce(runs: &mut Vec<Run>) {
     });
 }
 
-/// Adds runs, and returns whether one had a new dot.
+/// Adds the runs in `theirs` to `ours`, and returns whether `ours` changed.
 fn merge_runs(ours: &mut Vec<Run>, theirs: &[Run]) -> bool {
     if theirs.len() <= INSERTS_MAX {
         return theirs
@@ -161,7 +162,7 @@ fn merge_runs(ours: &mut Vec<Run>, theirs: &[Run]) -> bool {
     !added.is_empty()
 }
 
-/// Adds a run, and returns whether it had a new dot.
+/// Adds `run` to `runs`, and returns whether `runs` changed.
 fn insert(runs: &mut Vec<Run>, run: Run) -> bool {
     let from = runs.partition_point(|own| own.end < run.start);
     let to = runs.partition_point(|own| own.start <= run.end);
@@ -178,13 +179,13 @@ fn insert(runs: &mut Vec<Run>, run: Run) -> bool {
 }
 
 /// The parts of `run` that `runs` cover.
-fn common<'a>(runs: &'a [Run], run: &'a Run) -> impl Iterator<Item = Run> + 'a {
+fn intersection<'a>(runs: &'a [Run], run: &'a Run) -> impl Iterator<Item = Run> + 'a {
     let overlapping = ending_after(runs, run.start).iter().take_while(|own| own.start < run.end);
     overlapping.map(|own| own.start.max(run.start)..own.end.min(run.end))
 }
 
-/// The runs with a dot above `number`. An exponential search finds a near one in constant time, so
-/// that two similar lists are compared in linear time.
+/// Returns the runs that end after `number`. The exponential search takes constant time if the
+/// first such run is near the front, so two similar lists are compared in linear time.
 fn ending_after(runs: &[Run], number: u64) -> &[Run] {
     let mut bound = 1;
     while runs.get(bound).is_some_and(|run| run.end <= number) {
@@ -198,7 +199,7 @@ fn subtract(runs: &[Run], mut holes: &[Run]) -> Vec<Run> {
     for run in runs {
         holes = ending_after(holes, run.start);
         let mut start = run.start;
-        for hole in common(holes, run) {
+        for hole in intersection(holes, run) {
             if start < hole.start {
                 rest.push(start..hole.start);
             }

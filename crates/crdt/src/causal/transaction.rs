@@ -1,4 +1,4 @@
-//! One update of a causal CRDT: the dots that it creates and cancels.
+//! Tracks the dots (update IDs) that a single update of a causal CRDT creates and cancels.
 
 use alloc::vec::Vec;
 use core::num::NonZeroU64;
@@ -18,7 +18,7 @@ pub struct Transaction<'a, A> {
     pub(crate) actor: &'a A,
     /// The client's read context. `None` stands for everything that the replica has seen.
     pub(crate) context: Option<&'a ReadContext<A>>,
-    /// Whether a removed counter gets a marker of its amount.
+    /// Whether removing a counter leaves a marker: a tombstone that records the removed amount.
     pub(crate) creates_markers: bool,
     /// The greatest sequence number of the actor.
     last: u64,
@@ -55,7 +55,7 @@ impl<'a, A: Ord + Clone> Transaction<'a, A> {
         self.touched.push(dot.clone());
     }
 
-    /// Cancels the dots of a store that the client has read.
+    /// Cancels every dot in `store` that the client's read context covers.
     pub(crate) fn cancel_read(&mut self, store: &impl DotStore<A>) {
         store.for_each_dot(&mut |dot| self.cancel_if_read(dot));
     }

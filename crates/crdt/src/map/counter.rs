@@ -1,12 +1,13 @@
 //! Counters in a map, with observed removal.
 //!
-//! A dot for each addition would make removal simple, but grow without bound. One total per actor
-//! is small, but an addition that is concurrent with a removal would bring the removed amount back.
-//! So the consecutive additions of an actor form a *series*, named after its first dot. The store
-//! holds the running total of each series, and *markers* of how much of it was removed.
+//! Storing a dot (update ID) for each addition would make removal simple, but the state would grow
+//! without bound. One total per actor is compact, but an addition that is concurrent with a removal
+//! would bring the removed amount back. Instead, the consecutive additions of an actor form a
+//! *series*, identified by its first dot. The store holds the running total of each series, and
+//! *markers*: tombstones that record how much of that total was removed.
 //!
-//! A series is *open* if its latest total is later than its latest marker. It then contributes the
-//! difference between the two.
+//! A series is *open* if its latest total is newer than its latest marker. An open series
+//! contributes its total minus the removed amount to the counter.
 //!
 //! | operation | effect on a series |
 //! |---|---|
@@ -15,8 +16,8 @@
 //! | any other removal | a marker of the total that was read replaces older markers, and totals up to it |
 //! | its actor compacts | dropped unless it is open |
 //!
-//! Invariant: a marker is dropped only for a later one, or by the actor of its series, which then
-//! never continues the series.
+//! Invariant: a marker is dropped only when a newer marker replaces it, or by the actor that owns
+//! the series, which then never adds to that series again.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -35,14 +36,15 @@ type Tallies<A> = DotFun<Tally<A>, A>;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Tally<A> {
-    /// The total of the series that the dot's actor began with the number `first`, up to the dot.
+    /// The running total of a series, up to and including this dot. `first` is the sequence number
+    /// of the first addition in the series.
     Added { first: NonZeroU64, total: i64 },
-    /// A marker.
+    /// A marker: the additions of `series` up to `sum` were removed.
     Removed { series: Dot<A>, sum: Sum },
 }
 
 /// The latest total and the latest marker of a series. Deltas that arrive out of order, and
-/// concurrent removals, can leave earlier ones beside them.
+/// concurrent removals, can leave older totals and markers in the store as well.
 #[derive(Clone, Copy, Default)]
 struct Series {
     added: Sum,
@@ -69,7 +71,8 @@ impl<A: Ord + Clone> Edit<'_, Counter<A>> {
     ///
     /// # Errors
     ///
-    /// None: the counter does not overflow. All edits have the same result type.
+    /// Never fails, because the counter cannot overflow. It returns a `Result` so that all edits
+    /// have the same return type.
     #[doc(alias = "increment", alias = "decrement")]
     #[expect(clippy::should_implement_trait, reason = "it is named after `Counter::add`")]
     pub fn add(self, amount: i64) -> Result<Change<Counter<A>>, UpdateError> {
@@ -135,7 +138,8 @@ impl<A: Ord + Clone> Embed for Counter<A> {
             }
             last_read.insert(borrowed(name), read.last);
 
-            // Only the actor of a series can rule out a later addition.
+            // The marker can be omitted only by the actor that owns the series, because no other
+            // actor can rule out a concurrent addition.
             let has_ended = name.actor == *transaction.actor && read.last >= series.added.last;
             if !has_ended {
                 let marker = Tally::Removed { series: name.clone(), sum: read };
@@ -143,7 +147,8 @@ impl<A: Ord + Clone> Embed for Counter<A> {
             }
         }
 
-        // For those series, cancel the earlier markers and the totals that were read.
+        // In each affected series, cancel the older markers and the totals that the client has
+        // read.
         for (dot, tally) in store.entries() {
             if let Some(last) = last_read.get(&series_of(dot, tally))
                 && (matches!(tally, Tally::Removed { .. }) || dot.number() <= *last)
@@ -170,7 +175,7 @@ impl<A: Ord + Clone> Embed for Counter<A> {
     }
 }
 
-/// The name of the series that an entry belongs to.
+/// The ID (first dot) of the series that an entry belongs to.
 const fn series_of<'a, A>(dot: &'a Dot<A>, tally: &'a Tally<A>) -> Dot<&'a A> {
     match tally {
         Tally::Added { first, .. } => Dot { actor: &dot.actor, counter: *first },
@@ -178,7 +183,7 @@ const fn series_of<'a, A>(dot: &'a Dot<A>, tally: &'a Tally<A>) -> Dot<&'a A> {
     }
 }
 
-/// The series of the selected actors, by name.
+/// Collects the series of the actors that `is_selected` accepts, keyed by series ID.
 fn series_by<A: Ord + Clone>(
     store: &Tallies<A>,
     is_selected: impl Fn(&A) -> bool,

@@ -1,4 +1,4 @@
-//! Maps in a map. The outermost map uses the same code.
+//! Nested maps as `OrMap` values. The top-level map uses the same code.
 
 use alloc::vec::Vec;
 use core::borrow::Borrow;
@@ -52,7 +52,7 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
     ///
     /// # Errors
     ///
-    /// Those of `edit`.
+    /// Any error that `edit` returns.
     pub fn update(
         self,
         key: K,
@@ -64,7 +64,7 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
         Ok(Change { created: DotMap::single(key, change.created) })
     }
 
-    /// Cancels the updates of a key that were seen. It does not fail.
+    /// Removes a key by cancelling its observed updates. Never fails.
     pub fn remove<Q: Ord + ?Sized>(mut self, key: &Q) -> Result<Change<OrMap<K, V>>, UpdateError>
     where
         K: Borrow<Q>,
@@ -78,7 +78,7 @@ impl<K: Ord + Clone, V: MapValue> Edit<'_, OrMap<K, V>> {
         Ok(Change { created })
     }
 
-    /// Cancels all updates that were seen. It does not fail.
+    /// Removes all keys by cancelling their observed updates. Never fails.
     pub fn clear(mut self) -> Result<Change<OrMap<K, V>>, UpdateError> {
         Ok(Change { created: OrMap::<K, V>::reset(self.store, &mut self.transaction) })
     }

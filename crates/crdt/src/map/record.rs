@@ -1,4 +1,5 @@
-//! Records in a map. Their fields share the dots of the map, like the keys of a nested one.
+//! Records as `OrMap` values. Their fields share the map's causal context, as the entries of a
+//! nested map do.
 //!
 //! `record!` describes the field types as a list `(A, (B, ()))`, and a position in it as `()`,
 //! `((),)` and so on. The traits here recurse over both.
@@ -34,7 +35,7 @@ impl<R, V, P> Field<R, V, P> {
 }
 
 impl<'a, R: Record<Actor = A, Fields: Fields<A>>, A: Ord + Clone> View<'a, R> {
-    /// A field of the record; `None` if no update of it is in effect.
+    /// Returns a field of the record, or `None` if the field was never written or has been removed.
     #[must_use]
     pub fn field<V: MapValue, P>(self, _name: Field<R, V, P>) -> Option<View<'a, V>>
     where
@@ -49,7 +50,7 @@ impl<R: Record<Actor = A, Fields: Fields<A>>, A: Ord + Clone> Edit<'_, R> {
     ///
     /// # Errors
     ///
-    /// Those of `edit`.
+    /// Any error that `edit` returns.
     pub fn field<V: MapValue<Actor = A>, P>(
         self,
         _name: Field<R, V, P>,
@@ -148,7 +149,7 @@ pub trait Select<P> {
 
     fn select(&self) -> &Self::Field;
 
-    /// A store whose other fields are empty.
+    /// Creates a record store that contains `field`, with all other fields empty.
     fn with_only(field: Self::Field) -> Self;
 }
 
@@ -176,7 +177,7 @@ impl<H: Default, T: Select<P>, P> Select<(P,)> for DotPair<H, T> {
     }
 }
 
-/// The fields that are present: `{title: taxes, minutes: 5}`.
+/// Formats the fields that are present, as in `{title: taxes, minutes: 5}`.
 impl<R: Record<Actor = A, Fields: DisplayFields<A>>, A: Ord + Clone> Display for View<'_, R> {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str("{")?;

@@ -1,4 +1,4 @@
-//! Registers in a map. Both kinds keep all concurrent writes.
+//! Multi-value and last-writer-wins registers as `OrMap` values. Both keep all concurrent writes.
 //!
 //! The last-writer-wins register picks the winner at read time. A losing write must be kept,
 //! because it becomes the value if a concurrent removal has seen only the winner.
@@ -11,14 +11,15 @@ use crate::lww_register::stamp_after;
 use crate::{LwwRegister, MvRegister, UpdateError};
 
 impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, MvRegister<T, A>> {
-    /// The concurrent values, ordered by actor. There is at least one; more are a conflict.
+    /// The concurrent values, ordered by actor. There is always at least one, and several indicate
+    /// a conflict.
     pub fn values(self) -> impl ExactSizeIterator<Item = &'a T> + DoubleEndedIterator {
         self.store.entries().iter().map(|(_, value)| value)
     }
 }
 
 impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, MvRegister<T, A>> {
-    /// Replaces the values that were seen. It does not fail.
+    /// Replaces the observed values with `value`. Never fails.
     pub fn set(mut self, value: T) -> Result<Change<MvRegister<T, A>>, UpdateError> {
         self.transaction.cancel_read(self.store);
         Ok(Change { created: DotFun::write(value, &mut self.transaction) })
@@ -55,12 +56,12 @@ impl<'a, T: Clone + PartialEq, A: Ord + Clone> View<'a, LwwRegister<T, A>> {
 }
 
 impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, LwwRegister<T, A>> {
-    /// Replaces all writes at this replica, with a timestamp above theirs. `now_ms` is the wall
-    /// clock in milliseconds since the Unix epoch.
+    /// Replaces all writes at this replica with a new write that has a higher timestamp. `now_ms`
+    /// is the wall clock in milliseconds since the Unix epoch.
     ///
     /// # Errors
     ///
-    /// Those of [`LwwRegister::set`].
+    /// The same errors as [`LwwRegister::set`].
     pub fn set(
         self,
         value: T,
@@ -71,8 +72,8 @@ impl<T: Clone + PartialEq, A: Ord + Clone> Edit<'_, LwwRegister<T, A>> {
         self.set_at(value, stamp_after(current, clock, now_ms)?)
     }
 
-    /// Replaces all writes at this replica, whatever their timestamps. `stamp` decides only between
-    /// this write and concurrent ones. It does not fail.
+    /// Replaces all writes at this replica, regardless of their timestamps. `stamp` is used only to
+    /// resolve conflicts with concurrent writes. Never fails.
     pub fn set_at(
         mut self,
         value: T,

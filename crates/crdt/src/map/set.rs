@@ -1,4 +1,4 @@
-//! Sets in a map. They have the dot store of `DeltaSet`.
+//! Sets as `OrMap` values. They use the same dot store as `DeltaSet`.
 
 use core::borrow::Borrow;
 
@@ -32,12 +32,13 @@ impl<'a, T: Ord + Clone, A: Ord + Clone> View<'a, DeltaSet<T, A>> {
 
 /// These edits do not fail.
 impl<T: Ord + Clone, A: Ord + Clone> Edit<'_, DeltaSet<T, A>> {
-    /// Inserts an element. This wins over concurrent removes, even if it was present.
+    /// Inserts an element. The insert wins over concurrent removes, even if the element was already
+    /// present.
     pub fn insert(self, element: T) -> Result<Change<DeltaSet<T, A>>, UpdateError> {
         Ok(Change { created: delta_set::insert(self.store, element, self.transaction) })
     }
 
-    /// Cancels the inserts of an element that were seen.
+    /// Removes an element by cancelling its observed inserts.
     pub fn remove<Q: Ord + ?Sized>(
         mut self,
         element: &Q,
@@ -51,7 +52,7 @@ impl<T: Ord + Clone, A: Ord + Clone> Edit<'_, DeltaSet<T, A>> {
         Ok(Change { created: DotMap::new() })
     }
 
-    /// Cancels all inserts that were seen.
+    /// Removes all elements by cancelling their observed inserts.
     pub fn clear(mut self) -> Result<Change<DeltaSet<T, A>>, UpdateError> {
         Ok(Change { created: DeltaSet::reset(self.store, &mut self.transaction) })
     }

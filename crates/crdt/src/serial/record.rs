@@ -1,7 +1,7 @@
 //! Serde representation of a record in a map: a sequence with an `Option` of each field's store.
 //!
-//! An empty field is `None`, and those at the end are omitted. So a record can gain fields without
-//! a change to its earlier data.
+//! An empty field is serialized as `None`, and trailing empty fields are omitted. Fields can
+//! therefore be appended to a record without changing the encoding of existing data.
 
 #![allow(unreachable_pub, reason = "the bounds of public implementations mention these traits")]
 
@@ -92,7 +92,8 @@ impl<'de> ReadFields<'de> for () {
     }
 }
 
-/// A field after the last one. Skipping it would cancel its updates at the next sync.
+/// A trailing field that the record type does not declare. It fails to deserialize, because
+/// skipping it would cancel its updates at the next sync.
 enum UnknownField {}
 
 impl<'de> Deserialize<'de> for UnknownField {
