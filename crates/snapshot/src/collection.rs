@@ -33,12 +33,12 @@ struct Collection<S, M> {
     joined: Vec<NodeId>,
     id: SnapshotId,
     deadline: Time,
-    reports: SortedMap<NodeId, Reported<S, M>>,
+    reports: SortedMap<NodeId, MemberReport<S, M>>,
 }
 
 /// The local snapshot of one member.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
-struct Reported<S, M> {
+struct MemberReport<S, M> {
     /// The incarnation that recorded it.
     incarnation: u64,
     local: LocalState<S, M>,
@@ -122,7 +122,7 @@ impl<S, M> Collections<S, M> {
             None => {}
         }
 
-        collection.reports.insert(from, Reported { incarnation, local });
+        collection.reports.insert(from, MemberReport { incarnation, local });
         if collection.reports.len() < self.members.len() {
             return Ok(None);
         }
@@ -167,7 +167,7 @@ impl<S, M> Collections<S, M> {
 impl<S, M> Collection<S, M> {
     /// Rule 2: checks that each channel was closed by the incarnation whose state was recorded.
     fn check(&self) -> Result<(), AbortReason> {
-        for Reported { local, .. } in self.reports.values() {
+        for MemberReport { local, .. } in self.reports.values() {
             for channel in &local.channels {
                 let node = channel.from;
                 let recorded = self.reports.get(&node).map(|report| report.incarnation);
@@ -182,7 +182,7 @@ impl<S, M> Collection<S, M> {
     fn take(&mut self) -> GlobalSnapshot<S, M> {
         let mut states = BTreeMap::new();
         let mut channels = BTreeMap::new();
-        for (to, Reported { local, .. }) in core::mem::take(&mut self.reports) {
+        for (to, MemberReport { local, .. }) in core::mem::take(&mut self.reports) {
             states.insert(to, local.state);
             for channel in local.channels {
                 channels.insert((channel.from, to), channel.messages);

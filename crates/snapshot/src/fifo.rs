@@ -97,7 +97,7 @@ pub struct Fifo<P: Process, W = Shallow> {
     weigh: PhantomData<fn() -> W>,
 }
 
-/// An alias, so that derived traits put no bounds on the inner record.
+/// This alias keeps `derive` from adding trait bounds on the inner record type.
 type VerifierOf<P> = Verifier<FifoRecord<<P as Process>::Record>>;
 
 impl<P: Process<Message: Clone>> Fifo<P> {
@@ -179,8 +179,8 @@ where
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
-        // Every record repeats the incarnation, because a checkpoint may delete the record that
-        // began it.
+        // Every record repeats the incarnation number, because a checkpoint may delete the record
+        // that first stored it.
         let incarnation = self.incarnation.number;
         let stored = |record| FifoRecord { incarnation, record: Some(record) };
 
@@ -417,7 +417,7 @@ where
             Arrival::Early => increment(&mut self.counts.early),
             Arrival::Duplicate => increment(&mut self.counts.duplicates),
             Arrival::Stale => {
-                // The sender no longer waits for an acknowledgement of it.
+                // The sender has abandoned that session, so it needs no acknowledgement.
                 increment(&mut self.counts.frames_stale);
                 return;
             }
@@ -431,8 +431,9 @@ where
             next = session.and_then(Session::next_in_order);
         }
 
-        // The gate is read after the delivery, so that it covers the records that the process just
-        // wrote. Duplicates are acknowledged too, because the first acknowledgement may be lost.
+        // Compute the token that the reply waits for after the delivery, so that it covers the
+        // records that the process just wrote. Duplicates are acknowledged too, because the first
+        // acknowledgement may be lost.
         let gate = self.reply_gate(cx);
         let Some(session) = self.sessions.get(index) else {
             return;

@@ -49,7 +49,7 @@ pub(crate) const fn restart_count(incarnation: u64) -> u64 {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Incarnation {
     pub(crate) number: u64,
-    /// The record of the incarnation; `None` if it is not yet persisted.
+    /// The token of the record that stores this incarnation; `None` if it is not yet persisted.
     pub(crate) token: Option<Token>,
     /// Everything up to this token is durable.
     pub(crate) durable: Token,

@@ -80,7 +80,7 @@ mod waiting;
 #[doc(no_inline)]
 pub use {clocks, transport};
 
-// The paths of earlier releases.
+// Re-exports that keep the import paths of earlier releases working.
 #[doc(hidden)]
 pub use fifo::{
     FRAME_BYTES, Fifo, FifoConfig, FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd,

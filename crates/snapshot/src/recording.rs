@@ -38,7 +38,7 @@ pub(crate) struct Recordings<S, M> {
     /// The recordings in progress, oldest first.
     active: Vec<Recording<S, M>>,
     /// The newest snapshot of each initiator that has started on this node.
-    begun: SortedMap<NodeId, Serial>,
+    latest_started: SortedMap<NodeId, Serial>,
 }
 
 /// The position of a snapshot among those of its initiator, which begins them in this order.
@@ -80,8 +80,8 @@ struct Channel<M> {
     messages: Vec<M>,
 }
 
-/// The report on one snapshot.
-pub(crate) type Ended<S, M> = (SnapshotId, Result<LocalState<S, M>, AbortReason>);
+/// The result of a finished recording: the local state, or the reason for the abort.
+pub(crate) type RecordingResult<S, M> = (SnapshotId, Result<LocalState<S, M>, AbortReason>);
 
 impl<S, M: Clone> Recordings<S, M> {
     pub(crate) const fn new(
@@ -96,7 +96,7 @@ impl<S, M: Clone> Recordings<S, M> {
             recordings_max,
             channel_messages_max,
             active: Vec::new(),
-            begun: SortedMap::new(),
+            latest_started: SortedMap::new(),
         }
     }
 
@@ -116,13 +116,13 @@ impl<S, M: Clone> Recordings<S, M> {
 
     /// Rule 4: whether this process has begun the snapshot, or a newer one of that initiator.
     pub(crate) fn has_begun(&self, id: SnapshotId) -> bool {
-        let newest = self.begun.get(&id.initiator);
+        let newest = self.latest_started.get(&id.initiator);
         newest.is_some_and(|&newest| Serial::of(id) <= newest)
     }
 
     /// Rule 4: the newest snapshot of that initiator, if it is later than this one.
     pub(crate) fn later_than(&self, id: SnapshotId) -> Option<SnapshotId> {
-        let &Serial { incarnation, number } = self.begun.get(&id.initiator)?;
+        let &Serial { incarnation, number } = self.latest_started.get(&id.initiator)?;
         let newest = SnapshotId { incarnation, number, ..id };
         (newest > id).then_some(newest)
     }
@@ -133,9 +133,9 @@ impl<S, M: Clone> Recordings<S, M> {
         id: SnapshotId,
         deadline: Time,
         record: impl FnOnce() -> S,
-    ) -> Option<Ended<S, M>> {
+    ) -> Option<RecordingResult<S, M>> {
         // Even if the recording fails below, a later marker must not begin the snapshot again.
-        self.begun.insert(id.initiator, Serial::of(id));
+        self.latest_started.insert(id.initiator, Serial::of(id));
 
         // Rule 6: the snapshots of an initiator's earlier incarnation are over.
         self.active.retain(|recording| {
@@ -164,7 +164,7 @@ impl<S, M: Clone> Recordings<S, M> {
         id: SnapshotId,
         from: NodeId,
         incarnation: u64,
-    ) -> Result<Option<Ended<S, M>>, UnexpectedMarker> {
+    ) -> Result<Option<RecordingResult<S, M>>, UnexpectedMarker> {
         let index = self.active.iter().position(|recording| recording.id == id);
         let index = if weakness("snapshot-ids-mixed") {
             self.active.iter().position(|recording| recording.id.number == id.number)
@@ -187,7 +187,7 @@ impl<S, M: Clone> Recordings<S, M> {
     }
 
     /// Rules 2 and 3: records a message that is delivered to the inner process.
-    pub(crate) fn on_message(&mut self, from: NodeId, message: &M) -> Vec<Ended<S, M>> {
+    pub(crate) fn on_message(&mut self, from: NodeId, message: &M) -> Vec<RecordingResult<S, M>> {
         let limit = self.channel_messages_max;
         let to = self.node;
 
@@ -218,7 +218,7 @@ impl<S, M: Clone> Recordings<S, M> {
     }
 
     /// Rule 6: drops the recordings that have timed out, and names a missing marker for each.
-    pub(crate) fn expire(&mut self, now: Time) -> Vec<Ended<S, M>> {
+    pub(crate) fn expire(&mut self, now: Time) -> Vec<RecordingResult<S, M>> {
         let node = self.node;
         let mut ended = Vec::new();
         self.active.retain(|recording| {
@@ -241,7 +241,7 @@ impl<S, M: Clone> Recordings<S, M> {
     }
 
     /// Removes and returns the recording at `index` if all its channels are closed.
-    fn take_if_finished(&mut self, index: usize) -> Option<Ended<S, M>> {
+    fn take_if_finished(&mut self, index: usize) -> Option<RecordingResult<S, M>> {
         let recording = self.active.get_mut(index)?;
         let all_closed = recording.channels.iter().all(|it| it.closed_by.is_some());
         if !all_closed {

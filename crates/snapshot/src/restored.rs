@@ -90,7 +90,7 @@ impl Shift {
     }
 }
 
-/// An alias, so that derived traits put no bounds on the inner record.
+/// This alias keeps `derive` from adding trait bounds on the inner record type.
 type VerifierOf<P> = Verifier<RestoredRecord<<P as Process>::Record>>;
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -43,7 +43,7 @@ use transport::{
 use crate::collection::{Collections, Completion, UnexpectedReport};
 use crate::config::sorted;
 use crate::incarnation::{Incarnation, NUMBER_MAX, WRAP_BYTES_MAX, is_valid_number};
-use crate::recording::{Ended, Recordings, UnexpectedMarker};
+use crate::recording::{RecordingResult, Recordings, UnexpectedMarker};
 use crate::recovery::Order;
 use crate::waiting::{Pending, Waiting};
 use crate::{
@@ -124,7 +124,7 @@ pub struct SnapshotCounts {
     pub messages_outside: u64,
 }
 
-/// An alias, so that derived traits put no bounds on the inner record.
+/// This alias keeps `derive` from adding trait bounds on the inner record type.
 type VerifierOf<P> = Verifier<SnapshotRecord<<P as Process>::Record>>;
 
 type Message<P, R> = SnapshotMessage<<P as Process>::Message, <R as Recorder<P>>::State>;
@@ -390,7 +390,7 @@ where
 
     fn report(
         &mut self,
-        ended: impl IntoIterator<Item = Ended<R::State, P::Message>>,
+        ended: impl IntoIterator<Item = RecordingResult<R::State, P::Message>>,
         cx: &mut Context<'_, Self>,
     ) {
         for (id, outcome) in ended {
@@ -481,7 +481,7 @@ where
         outcome: Outcome<P, R>,
         cx: &mut Context<'_, Self>,
     ) {
-        // The last request takes the snapshot itself, so that a single one costs no copy.
+        // Move the snapshot into the last response, so that a single request needs no clone.
         let Some(last) = requests.pop() else {
             return;
         };
@@ -514,7 +514,8 @@ where
         if requests.is_empty() {
             self.counts.reports_late = self.counts.reports_late.saturating_add(1);
         } else if outcome.is_err() {
-            // The failure was another initiator's. A snapshot of this node may still succeed.
+            // The failed snapshot belonged to another initiator, so this node's own may still
+            // succeed.
             self.retry(requests, id, outcome, cx);
         } else {
             self.complete(requests, id, outcome, cx);

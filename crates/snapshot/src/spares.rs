@@ -5,14 +5,15 @@ use core::hash::{Hash, Hasher};
 
 use clocks::VectorClock;
 
-/// A few reusable clocks. They hold no state: all `Spares` are equal, and a clone is empty.
+/// A small pool of reusable clocks. It is not part of the process state, so all pools compare
+/// equal, and a clone is empty.
 #[derive(Debug, Default)]
-pub(crate) struct Spares {
+pub(crate) struct ClockPool {
     clocks: Vec<VectorClock>,
     clocks_max: usize,
 }
 
-impl Spares {
+impl ClockPool {
     pub(crate) const fn new(clocks_max: usize) -> Self {
         Self { clocks: Vec::new(), clocks_max }
     }
@@ -23,7 +24,7 @@ impl Spares {
         }
     }
 
-    /// A copy of `clock`, in the memory of a spare one of the same width if there is one.
+    /// Copies `clock`, reusing the allocation of a pooled clock of the same width if possible.
     pub(crate) fn copy(&mut self, clock: &VectorClock) -> VectorClock {
         let Some(mut copy) = self.clocks.pop() else {
             return clock.clone();
@@ -33,20 +34,20 @@ impl Spares {
     }
 }
 
-impl Clone for Spares {
+impl Clone for ClockPool {
     fn clone(&self) -> Self {
         Self::new(self.clocks_max)
     }
 }
 
-impl PartialEq for Spares {
+impl PartialEq for ClockPool {
     fn eq(&self, _other: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Spares {}
+impl Eq for ClockPool {}
 
-impl Hash for Spares {
+impl Hash for ClockPool {
     fn hash<H: Hasher>(&self, _state: &mut H) {}
 }

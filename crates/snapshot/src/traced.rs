@@ -48,7 +48,7 @@ pub struct Traced<P: Process> {
     tracer: Tracer,
 }
 
-/// An alias, so that derived traits put no bounds on the inner record.
+/// This alias keeps `derive` from adding trait bounds on the inner record type.
 type VerifierOf<P> = Verifier<StampedRecord<<P as Process>::Record>>;
 
 /// The configuration of the tracer, and that of the inner process.
@@ -115,7 +115,7 @@ impl<P: Process> Traced<P> {
         self.process
     }
 
-    /// The node's clock: that of its last step.
+    /// The node's vector clock as of its last step.
     #[must_use]
     pub const fn clock(&self) -> &VectorClock {
         &self.tracer.clock
@@ -236,7 +236,8 @@ impl<P: Recover> Traced<P> {
         });
         let process = order.recover(&config.process, records);
 
-        // A foreign record ends the log early, so it explains any error of the inner process.
+        // A record that this tracer did not write ends the replay early. Report that error first,
+        // because it may be the cause of an error from the inner process.
         replayed?;
         tracer.resume_after(number_max)?;
         let process = process.map_err(TraceError::Process)?;

@@ -36,7 +36,7 @@ use transport::environment::EffectOf;
 use transport::{Context, Effect, NodeId, Process, Token};
 
 use crate::incarnation::NUMBER_MAX;
-use crate::spares::Spares;
+use crate::spares::ClockPool;
 use crate::trace::{Stamped, StampedRecord, Trace, TraceError, TraceKind, Traced, TracedConfig};
 
 /// The number of event numbers that one record reserves. The next reservation is made when half are
@@ -52,13 +52,13 @@ pub(crate) struct Tracer {
     pub(crate) events_uncounted: u64,
     node: NodeId,
     slot: usize,
-    reserved: Reserved,
-    spares: Spares,
+    reserved: Reservation,
+    spares: ClockPool,
 }
 
 /// The reservation of event numbers (rule 4).
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-struct Reserved {
+struct Reservation {
     /// The highest reserved number.
     number_max: u64,
     /// The token of the record that reserves it.
@@ -83,9 +83,9 @@ impl Tracer {
             node,
             slot,
             clock,
-            reserved: Reserved::default(),
+            reserved: Reservation::default(),
             trace: Trace::new(config.events_max),
-            spares: Spares::new(members.len()),
+            spares: ClockPool::new(members.len()),
             members,
             stamps_refused: 0,
             events_uncounted: 0,
@@ -139,11 +139,12 @@ impl Tracer {
     fn accept(&mut self, stamp: &VectorClock) -> Result<(), ClockError> {
         let slot = self.slot;
         if stamp.get(slot) > self.number() {
-            // Accepting it would use up this node's numbers.
+            // Accepting this timestamp would use up this node's event numbers.
             return Err(ClockError::CounterExhausted);
         }
         if !is_in_range(stamp) {
-            // Accepting it would make each later stamp of that node look old.
+            // Accepting an out-of-range entry would make all later timestamps from that entry's
+            // node look old.
             return Err(ClockError::CounterExhausted);
         }
 
@@ -211,7 +212,7 @@ impl Tracer {
         }
     }
 
-    /// The token for which a message of this step must wait, besides its own gate.
+    /// The token that this step's messages must wait for, in addition to their own `after` token.
     fn gate(&self) -> Token {
         if self.number() > self.reserved.number_durable { self.reserved.token } else { Token::NONE }
     }

@@ -1,12 +1,12 @@
 //! The queue of snapshot requests, which lets concurrent requests share one snapshot.
 //!
 //! Concurrent snapshots of several initiators are merged, as Spezialetti and Kearns propose (1986):
-//! they share one cut, and each initiator receives it. Here a client waits only if its node has as
-//! many snapshots in progress as its share of `recordings_max`.
+//! they share one cut, and each initiator receives it. Here a request waits only if its node
+//! already has its full share of the `recordings_max` concurrent snapshots in progress.
 //!
 //! | state of a request | event | next |
 //! |---|---|---|
-//! | waiting | this node may begin a snapshot | served by it, with all others that wait |
+//! | waiting | this node may begin a snapshot | served by that snapshot, together with all other waiting requests |
 //! | waiting | a snapshot of another initiator begins here | joined to it |
 //! | served, joined | the snapshot is complete | `Taken` |
 //! | served, joined | a node hit its concurrency limit, or the joined snapshot failed | waiting, unless timed out |
@@ -16,9 +16,9 @@
 //! # Invariants
 //!
 //! - *No stale cut*: the state of this node is recorded after the request arrived.
-//! - *No overload*: if all members begin their share at once, no participant exceeds
-//!   `recordings_max`, as long as there are no more members than that. If there are, those that
-//!   fail try again after a random delay.
+//! - *No overload*: if all members start their share of snapshots at once, no participant exceeds
+//!   `recordings_max`, provided that there are at most `recordings_max` members. In a larger
+//!   cluster, initiators whose snapshots fail retry after a random delay.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -27,7 +27,7 @@ use transport::{RequestId, Time};
 
 use crate::SnapshotId;
 
-/// The maximum number of waiting requests per unit of `recordings_max`.
+/// The request queue holds at most this many times `recordings_max` requests.
 const WAITING_MAX: usize = 64;
 
 /// A snapshot request with its deadline.
@@ -122,8 +122,9 @@ impl Waiting {
     pub(crate) fn retry(&mut self, requests: impl IntoIterator<Item = Pending>, begin_at: Time) {
         self.requests.extend(requests);
 
-        // A running delay is left alone. The requests meanwhile join the snapshots of others, and
-        // if those keep failing, this node would never initiate one.
+        // Do not extend a running backoff. During a backoff, the requests join other initiators'
+        // snapshots. If each failure of such a snapshot extended it, this node might never initiate
+        // its own.
         self.begin_at.get_or_insert(begin_at);
     }
 

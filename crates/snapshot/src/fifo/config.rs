@@ -32,12 +32,12 @@ pub struct FifoConfig<C> {
     /// The size of the send window and of the receiver's reorder buffer, in messages. Must be
     /// positive, and equal on all nodes. Default: 64.
     pub window: usize,
-    /// The maximum number of unacknowledged messages per peer, whether sent or queued. One more
-    /// ends the session, and becomes the first message of the next. Must be positive. Default:
-    /// 65,536.
+    /// The maximum number of unacknowledged messages per peer, whether sent or queued. A message
+    /// that exceeds the limit ends the session, and becomes the first message of the next session.
+    /// Must be positive. Default: 65,536.
     pub unacknowledged_max: usize,
-    /// The same limit in bytes, as estimated by [`Weigh`](crate::fifo::Weigh). Must be positive.
-    /// Default: 64 MiB.
+    /// The maximum total size in bytes of the unacknowledged messages per peer, as estimated by
+    /// [`Weigh`](crate::fifo::Weigh). Must be positive. Default: 64 MiB.
     pub unacknowledged_bytes_max: usize,
     /// The maximum size of one message, as estimated by [`Weigh`](crate::fifo::Weigh). A larger
     /// message is dropped, and the client is notified. The network must accept

@@ -34,7 +34,7 @@ use crate::incarnation::{NUMBER_MAX, is_valid_number};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Session<M> {
     pub(crate) peer: NodeId,
-    /// 0 if it is not yet known.
+    /// The peer's incarnation number, or 0 if it is not yet known.
     pub(crate) peer_incarnation: u64,
     /// Rule 5: whether the peer has addressed this incarnation, which completes the handshake.
     pub(crate) is_established: bool,

@@ -22,8 +22,9 @@ pub trait Weigh<M> {
     fn weight_bytes(message: &M) -> usize;
 }
 
-/// Estimates a message by its inline size, ignoring heap data. The byte limits are then accurate
-/// only for fixed-size messages, and equal on all platforms only without pointers and `usize`.
+/// Estimates a message's size as its inline size, ignoring heap data. The estimate is accurate only
+/// for fixed-size messages, and it varies between platforms if the message contains pointers or
+/// `usize`.
 ///
 /// ```
 /// use snapshot::fifo::{Shallow, Weigh};

@@ -14,7 +14,7 @@ use crate::restore::{CheckedConfig, RestoreError, RestoreId, RestoredConfig};
 
 impl<S, M> GlobalSnapshot<S, M> {
     /// Returns the configuration of a [`CheckedRestore`](crate::restore::CheckedRestore) process
-    /// for each of `members`. The other arguments are those of [`restore`](Self::restore).
+    /// for each of `members`. The other arguments are the same as for [`restore`](Self::restore).
     ///
     /// Give each restore of a cluster a new `generation`, such as a count or the date, and use the
     /// same one on all nodes and at every restart. The snapshot's ID alone cannot tell restores
@@ -23,7 +23,7 @@ impl<S, M> GlobalSnapshot<S, M> {
     ///
     /// # Errors
     ///
-    /// Those of [`restore`](Self::restore).
+    /// The same errors as [`restore`](Self::restore).
     pub fn restore_checked<C, R>(
         &self,
         generation: u64,

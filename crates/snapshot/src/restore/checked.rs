@@ -241,7 +241,7 @@ impl<P: Recover<Message: Clone, Record: Clone>> CheckedRestore<P> {
     }
 }
 
-// A derive would not find the bounds of `Restored<P>`.
+// Implemented by hand, because `derive` cannot infer the bounds that `Restored<P>` needs.
 impl<P: Process> Clone for CheckedRestore<P>
 where
     Restored<P>: Clone,
