@@ -22,7 +22,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("{node} promises {first}");
     }
 
-    // Phase 2: nothing was accepted before, so the proposer is free. Its request to n2 is lost.
+    // Phase 2: nothing was accepted before, so the proposer may choose any value. Its request to n2
+    // is lost.
     proposer.offer("tea").map_err(|_| "the proposer is not free")?;
     let proposal = proposer.proposal().ok_or("no proposal")?;
     for (node, acceptor) in &mut acceptors[..2] {
@@ -31,7 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         println!("{node} accepts {:?}; chosen: {:?}", proposal.value, learner.decided());
     }
 
-    // Any later quorum includes an acceptor of that value.
+    // Any later quorum includes an acceptor that has accepted that value.
     let second = Ballot::new(2, nodes[2]);
     let mut rival = Proposer::new(second);
     for (node, acceptor) in &mut acceptors[1..] {

@@ -45,8 +45,8 @@ pub struct Config {
     pub(crate) resend_interval_ns: u64,
     pub(crate) backoff_min_ns: u64,
     pub(crate) backoff_max_ns: u64,
-    pub(crate) ask_interval_ns: u64,
-    pub(crate) patience_ns: u64,
+    pub(crate) poll_interval_ns: u64,
+    pub(crate) request_timeout_ns: u64,
     pub(crate) requests_max: usize,
     pub(crate) value_bytes_max: usize,
     pub(crate) records_max: usize,
@@ -105,8 +105,8 @@ impl Config {
             resend_interval_ns: 50_000_000,
             backoff_min_ns: 10_000_000,
             backoff_max_ns: 1_000_000_000,
-            ask_interval_ns: 1_000_000_000,
-            patience_ns: 10_000_000_000,
+            poll_interval_ns: 1_000_000_000,
+            request_timeout_ns: 10_000_000_000,
             requests_max: 1_024,
             value_bytes_max: VALUE_BYTES_MAX,
             records_max: 64,
@@ -152,14 +152,14 @@ impl Config {
     ///
     /// The interval is zero.
     pub fn ask_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
-        self.ask_interval_ns = positive(nanos(interval), "ask_interval")?;
+        self.poll_interval_ns = positive(nanos(interval), "ask_interval")?;
         Ok(self)
     }
 
     /// Sets the timeout of client requests.
     #[must_use]
     pub fn patience(mut self, patience: Duration) -> Self {
-        self.patience_ns = nanos(patience);
+        self.request_timeout_ns = nanos(patience);
         self
     }
 
@@ -260,7 +260,7 @@ impl Config {
         &self.quorums
     }
 
-    /// Lowers the size limit of values to that of the environment.
+    /// Lowers the value size limit to fit the environment's limits.
     pub(crate) fn fit<R>(&mut self, limits: &Limits<R>) -> Result<(), LimitError> {
         let bytes_max = limits.bytes_max();
         let value_limit = bytes_max.saturating_sub(OVERHEAD_BYTES);

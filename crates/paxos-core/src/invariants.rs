@@ -367,7 +367,7 @@ pub struct InvariantChecker<V> {
 #[derive(Clone, Debug)]
 struct Accepted<V> {
     value: V,
-    by: SortedSet<NodeId>,
+    acceptors: SortedSet<NodeId>,
 }
 
 /// The state of a node at its last observation.
@@ -478,15 +478,15 @@ impl<V: Value> InvariantChecker<V> {
         };
         match self.accepted.get_mut(ballot) {
             Some(first) if first.value == *value => {
-                first.by.insert(id);
+                first.acceptors.insert(id);
                 Ok(())
             }
             Some(_) => Err(InvariantViolation::SecondValue { ballot: *ballot }),
             None => {
                 self.check_valid(id, value)?;
                 let value = value.clone();
-                let by = SortedSet::from_iter([id]);
-                self.accepted.insert(*ballot, Accepted { value, by });
+                let acceptors = SortedSet::from_iter([id]);
+                self.accepted.insert(*ballot, Accepted { value, acceptors });
                 Ok(())
             }
         }
@@ -498,7 +498,8 @@ impl<V: Value> InvariantChecker<V> {
         let quorums = node.config().quorums();
         let mut ballots = self.accepted.values();
         let is_chosen = ballots.any(|accepted| {
-            accepted.value == *value && quorums.is_write_quorum(|node| accepted.by.contains(node))
+            accepted.value == *value
+                && quorums.is_write_quorum(|node| accepted.acceptors.contains(node))
         });
         if is_chosen {
             return Ok(());

@@ -36,7 +36,7 @@
 //! | `query` | quorum reads without a ballot |
 //! | `rejoining` | recovery from storage loss, and its detection |
 //! | `requests` | pending client requests |
-//! | `sizing` | the size limit of values |
+//! | `sizing` | the value size limit |
 
 mod accepting;
 mod proposing;
@@ -101,8 +101,8 @@ pub struct Paxos<V> {
     last_rejoins: BTreeMap<NodeId, u64>,
     /// The highest ballot reported by a nack, capped at `ROUNDS_PER_NACK_MAX` rounds ahead.
     preempted_by: Option<Ballot>,
-    /// The number of own ballots promised since a peer was last known to have an equally high
-    /// promise.
+    /// The number of its own ballots that this node has promised since a peer was last known to
+    /// have an equally high promise.
     unconfirmed: u64,
     /// The number of consecutive failed ballots, which determines the backoff.
     failures: u32,
@@ -134,9 +134,9 @@ enum Activity<V> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Attempt<V> {
     proposer: Proposer<V>,
-    /// Its sequence number among ballots and queries.
+    /// The sequence number of this attempt. Ballots and queries share one sequence.
     sequence: u64,
-    /// The record of this node's own promise, until it is durable.
+    /// The write token for this node's own promise, until the record is durable.
     own_promise: Option<Token>,
     resend_due: Time,
     resend_wait_ns: u64,
@@ -145,7 +145,7 @@ struct Attempt<V> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 struct Offer<V> {
     proposal: Proposal<V>,
-    /// The record of this node's own acceptance, until it is durable.
+    /// The write token for this node's own acceptance, until the record is durable.
     own_acceptance: Option<Token>,
 }
 
@@ -525,7 +525,8 @@ impl<V: Value> Recover for Paxos<V> {
 
         let mut activity = Activity::Quiet { poll_due: Time::MAX };
         if config.replaces_lost_disk && count == 0 {
-            // Such a node can choose a value that no peer has seen, so no peer could restore it.
+            // A node that is a write quorum by itself can choose a value that no peer has seen, so
+            // no peer could restore it.
             let node = config.id();
             if config.quorums().is_write_quorum(|&member| member == node) {
                 return Err(RecoverError::OnlyCopy { node });

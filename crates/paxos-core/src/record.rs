@@ -139,8 +139,8 @@ impl<V: Value> Durable<V> {
         let is_member = |node: NodeId| config.quorums().contains(&node);
 
         for (index, stored) in records.into_iter().enumerate() {
-            // A correct node of this cluster writes none of these records. Skipping one could drop
-            // a promise, so recovery fails instead.
+            // A correct node of this cluster never writes a record that fails the checks below.
+            // Skipping such a record could drop a promise, so recovery fails instead.
             if state.learner.decided().is_some() {
                 return Err(RecoverError::AfterDecision { place: index });
             }

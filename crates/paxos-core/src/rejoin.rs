@@ -100,8 +100,8 @@ impl<V> Rejoin<V> {
 }
 
 impl<V: PartialEq> Rejoin<V> {
-    /// Records the promise and accepted proposal of `from`. The last missing response returns the
-    /// recovered acceptor, which must be durable before the node uses it.
+    /// Records the promise and accepted proposal of `from`. Once all members have responded,
+    /// returns the recovered acceptor, which must be durable before the node uses it.
     ///
     /// Ignores responses with another nonce, duplicates, responses from non-members, and states
     /// that no acceptor can have. O(nodes · log nodes).

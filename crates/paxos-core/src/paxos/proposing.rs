@@ -237,7 +237,7 @@ impl<V: Value> Paxos<V> {
 
         // A single node has no peer to poll. In a cluster, the random delay keeps the acceptors of
         // an unfinished proposal from all starting a ballot at once.
-        let interval_ns = self.config.ask_interval_ns;
+        let interval_ns = self.config.poll_interval_ns;
         let poll_due = if self.config.quorums().size() == 1 && self.acceptor.accepted().is_none() {
             Time::MAX
         } else {

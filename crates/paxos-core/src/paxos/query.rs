@@ -31,7 +31,7 @@ use crate::{Message, Value};
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Query {
     number: u64,
-    /// Its sequence number among ballots and queries.
+    /// The sequence number of this query. Ballots and queries share one sequence.
     sequence: u64,
     /// The acceptors that reported no accepted value, sorted.
     empty: Vec<NodeId>,
@@ -127,8 +127,8 @@ impl<V: Value> Paxos<V> {
             return;
         }
 
-        // Every read quorum intersects every write quorum, so an empty one proves that nothing was
-        // chosen when the query started.
+        // Every read quorum intersects every write quorum, so a read quorum that has accepted
+        // nothing proves that no value was chosen when the query started.
         if let Err(index) = query.empty.binary_search(&from) {
             query.empty.insert(index, from);
         }

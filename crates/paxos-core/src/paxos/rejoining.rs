@@ -67,7 +67,7 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// The request reports no state, so it does not wait for the disk.
+    /// Sends the `Rejoin` request. It reports no state, so it does not wait for the disk.
     fn send_rejoin(&self, cx: &mut Context<'_, Self>) {
         let Activity::Rejoining(RejoinState { rejoin: Some(rejoin), .. }) = &self.activity else {
             return;
@@ -175,8 +175,8 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// A conservative value of `unconfirmed` after recovery. In low rounds it is necessarily below
-    /// the limit.
+    /// A conservative estimate of `unconfirmed`, which is not persisted. If the promised round is
+    /// low, the true count must be below the limit.
     pub(super) fn unconfirmed_after_recovery(config: &Config, acceptor: &Acceptor<V>) -> u64 {
         let is_unconfirmed =
             |promised: Ballot| promised.node == config.id() && promised.round >= UNCONFIRMED_MAX;

@@ -74,7 +74,7 @@ impl<V: Value> Waiting<V> {
 
 impl<V: Value> Paxos<V> {
     pub(super) fn on_request(&mut self, request: Request<V>, cx: &mut Context<'_, Self>) {
-        let due = cx.now().plus_nanos(self.config.patience_ns);
+        let due = cx.now().plus_nanos(self.config.request_timeout_ns);
         let (id, operation) = match self.admit(request, cx) {
             Ok((id, operation)) => (id, operation),
             Err(event) => return cx.emit_early(event),

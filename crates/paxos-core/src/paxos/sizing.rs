@@ -1,9 +1,9 @@
-//! The size limit of values.
+//! Enforcement of the value size limit.
 //!
 //! An acceptor reports its accepted value in every promise. If that message were too large, the
 //! acceptor could never join a quorum again. So the proposing node checks each value by its
-//! [weight](Value::weight_bytes), and also measures it if the environment can. The same check
-//! rejects a value that could not be decoded from the log.
+//! [estimated size](Value::weight_bytes), and also measures it if the environment can. The same
+//! check rejects a value that could not be decoded from the log.
 
 use core::hash::{Hash, Hasher};
 
@@ -14,7 +14,8 @@ use crate::{Ballot, Paxos, Proposal, Record, Refusal, Value};
 /// The maximum number of bytes by which a message exceeds a `State` record: a nonce and a tag.
 const MESSAGE_EXTRA_BYTES: usize = 16;
 
-/// Measures values. It belongs to the environment, so `Eq` and `Hash` ignore it.
+/// Checks value sizes against the environment's limits. These are not protocol state, so `Eq` and
+/// `Hash` ignore them.
 #[derive(Clone, Debug)]
 pub(super) struct Sizer<V>(Option<Limits<Record<V>>>);
 
@@ -38,7 +39,7 @@ impl<V: Value> Sizer<V> {
             return Ok(());
         };
 
-        // Any later ballot may adopt the value, so it is measured with the largest one.
+        // Any later ballot may adopt the value, so measure it with the largest possible ballot.
         let ballot = Ballot { round: Ballot::ROUND_MAX, node: NodeId(u32::MAX) };
         let accepted = Some(Proposal { ballot, value: value.clone() });
         let record = Record::State { promised: ballot, accepted };
