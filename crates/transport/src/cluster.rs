@@ -177,7 +177,7 @@ impl<P: Recover, M> Cluster<P, M> {
         self.node(node)?.process().ok_or(ClusterError::Down { node })
     }
 
-    /// The events that the client of a node received, across all crashes.
+    /// The events that a node has emitted to its client, including those from before a crash.
     #[must_use]
     pub fn events(&self, node: NodeId) -> &[P::Event] {
         self.nodes.get(&node).map_or(&[], Node::events)
@@ -444,7 +444,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
         self.auto_sync(node)
     }
 
-    /// Crashes a node. Its disk keeps every durable record and the first `kept` of the others.
+    /// Crashes a node. Its disk keeps every durable record, and the first `kept` unsynced records.
     ///
     /// # Errors
     ///

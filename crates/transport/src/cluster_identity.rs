@@ -20,8 +20,9 @@ pub struct Standing {
     /// Whether this node's log has entries. While it is empty, no replicated state depends on the
     /// node.
     pub is_founded: bool,
-    /// The index of the last entry that `members` reflects: the higher index has the newer list. If
-    /// `reign` is set, all entries up to this index are committed.
+    /// The index of the last log entry that `members` reflects. When two nodes differ, the one with
+    /// the higher index has the newer list. If `reign` is set, all entries up to this index are
+    /// committed.
     pub commit: u64,
     /// The current term and its leader, while a majority follows that leader. Also `None` while the
     /// commit index of a restarted node is behind the entry that defines `members`.

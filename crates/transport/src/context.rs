@@ -208,7 +208,7 @@ impl<'a, P: Process> Context<'a, P> {
     ///
     /// # Errors
     ///
-    /// The record must not be stored.
+    /// The record does not survive a serialization round trip, and must not be stored.
     pub fn verify(
         &self,
         limits: &Limits<P::Record>,

@@ -23,8 +23,8 @@
 //! - Effects are returned in the order in which they pass the gate, and never before their records
 //!   are durable.
 //! - The monotonic time that the process sees never decreases.
-//! - Effects that wait for the disk or for the caller are bounded, apart from those of wake-ups and
-//!   acknowledgements. So are warnings.
+//! - The number of effects that wait for the disk or for the caller is bounded, except for effects
+//!   caused by wake-ups and fsync acknowledgements. The number of pending warnings is bounded too.
 //! - A process never runs over a transport whose size limit was not passed to it.
 //! - [`pump`](Driver::pump) blocks only while the caller has nothing to do.
 //!
@@ -128,7 +128,7 @@ pub struct Driver<P: Process> {
     ready: VecDeque<EffectOf<P>>,
     choices: Seeded,
     now: Now,
-    /// Inputs since the process was last woken or idle.
+    /// The number of inputs handled since the process was last woken or idle.
     stepped: usize,
     /// The latest record returned to the caller, and the latest one whose sync was requested.
     written_to: Token,
@@ -228,7 +228,7 @@ impl<P: Process> Driver<P> {
         self.check()
     }
 
-    /// Steps a request of the local client.
+    /// Passes a request from the local client to the process.
     ///
     /// # Errors
     ///
@@ -246,8 +246,8 @@ impl<P: Process> Driver<P> {
         Ok(())
     }
 
-    /// Steps a message from a peer. Without [room](Self::has_room) the message is dropped, as a
-    /// network may do.
+    /// Passes a message from a peer to the process. If the driver has no [room](Self::has_room),
+    /// the message is dropped, as if the network had lost it.
     pub fn receive(&mut self, from: NodeId, message: P::Message, now: impl Into<Now>) {
         if self.has_room() {
             self.input(Input::Message { from, message }, now.into());

@@ -303,8 +303,8 @@ where
     }
 }
 
-// A wrapper that is cloned, hashed or compared contains its inner outbox. That is empty between
-// steps, so only the latest token distinguishes two of them.
+// These impls let a wrapper that contains an inner outbox be cloned, hashed and compared. An outbox
+// is empty between steps, so they consider only the latest token.
 impl<P: Process> Clone for Effects<P> {
     fn clone(&self) -> Self {
         Self::resume(self.last_token)

@@ -128,7 +128,7 @@ struct Member<P: Recover> {
     /// The highest `keep_from` of any checkpoint so far.
     keep_from: Token,
     deadline: Option<Time>,
-    /// Its key in [`Groups::due`].
+    /// The group's key in the wake-up queue, [`Groups::due`].
     due: Option<(Time, u64)>,
 }
 

@@ -118,7 +118,7 @@ pub mod wrapper;
 #[doc(no_inline)]
 pub use serde;
 
-// The paths of earlier releases.
+// Re-exports that keep the import paths of earlier releases working.
 #[cfg(feature = "codec")]
 #[doc(hidden)]
 pub use codec::{Bincode, Codec, FrameError, FrameReader, Framing};

@@ -74,7 +74,8 @@ impl<R> Limits<R> {
 
     /// The limits for an inner process, whose messages and records the wrapper enlarges by `bytes`.
     ///
-    /// They neither measure nor verify, because those functions take the wrapper's type.
+    /// The returned limits have no measure or verify function, because those take the wrapper's
+    /// type.
     /// [`Context::nested_wrapping`](crate::Context::nested_wrapping) passes the encoding check on.
     #[must_use]
     pub const fn inside<Q>(&self, bytes: usize) -> Limits<Q> {
@@ -106,7 +107,7 @@ impl<R> Limits<R> {
     ///
     /// # Errors
     ///
-    /// The record must not be stored or sent.
+    /// The record does not survive a serialization round trip, and must not be stored or sent.
     ///
     /// ```
     /// use transport::environment::EncodingError;

@@ -33,7 +33,7 @@ pub struct Peers {
 pub struct Peer {
     /// The member.
     pub id: NodeId,
-    /// Whether it votes in the newest membership.
+    /// Whether the member is a voter in the latest configuration.
     pub is_voter: bool,
     /// The `host:port` of its peer listener, if the log has it.
     pub address: Option<String>,
@@ -42,8 +42,8 @@ pub struct Peer {
     pub name: Option<String>,
 }
 
-/// A step by which the leader admits a node. Each is complete when it is committed, and can be
-/// repeated. Addresses have the form of [`Peer::name`].
+/// A membership change that the leader makes to admit a node. A change is complete once it is
+/// committed, and is safe to repeat. Addresses have the same form as [`Peer::name`].
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Change {
     /// Allocates an ID that was never used, for a node at this address.

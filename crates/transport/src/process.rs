@@ -213,8 +213,8 @@ pub trait Process: Sized {
     /// The outcome in the final event of a [`change_request`](Self::change_request), or `None` for
     /// any other event. The environment does not deliver that event to the client.
     ///
-    /// The outcome is the new ID for [`Change::Reserve`] and any ID otherwise, or the reason why
-    /// the change is not known to be committed.
+    /// On success, the outcome is the new node ID for [`Change::Reserve`], and an arbitrary ID for
+    /// other changes. On failure, it is the reason why the change is not known to be committed.
     fn change_outcome(event: &Self::Event) -> Option<Result<NodeId, String>> {
         let _ = event;
         None

@@ -59,7 +59,7 @@ impl<P: Recover> Node<P> {
         &self.disk
     }
 
-    /// The events that its client received, across all crashes.
+    /// The events that the node has emitted to its client, including those from before a crash.
     #[must_use]
     pub fn events(&self) -> &[P::Event] {
         &self.events

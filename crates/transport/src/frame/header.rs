@@ -2,7 +2,7 @@
 
 use crate::codec::FrameError;
 
-/// Length, version and checksum.
+/// The header size, which covers the length, version and checksum fields.
 pub(super) const HEADER_BYTES: usize = 9;
 
 /// The only version. 0 and 255 stay unused, so that erased storage is never a valid frame.

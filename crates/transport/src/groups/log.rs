@@ -8,13 +8,13 @@
 //!
 //! 1. Every live record has exactly one [`Slot`], and the slots are in log order.
 //! 2. A pass starts when the log reaches twice the live size found by the previous pass, or the
-//!    configured size if that is larger. So the bytes moved are about equal to the bytes written,
-//!    at most.
+//!    configured size if that is larger. So compaction moves at most about as many bytes as the
+//!    groups write.
 //! 3. A step scans at most [`PACE`] times the bytes that it wrote, plus one record, so no step is
 //!    long. The exception is the first step after a restart, which makes up for the scanning that
 //!    the restart has undone. It moves fewer bytes than recovery has read.
 //!
-//! # The bound
+//! # Bound on the log size
 //!
 //! Let *M* be the configured size, *L* the greatest size of the live durable records, and *U* the
 //! greatest size of the records that wait for an fsync, which includes those of any one step.

@@ -118,7 +118,8 @@ pub enum Refusal {
     Stopped,
 }
 
-/// Request IDs must be unique across groups. A returned request completes no ID.
+/// Request IDs must be unique across groups. [`Event::Absent`], which returns a request to the
+/// caller, reports no request ID.
 impl<E: Ends, Q> Ends for Event<E, Q> {
     fn ends(&self) -> Option<RequestId> {
         match self {

@@ -33,7 +33,7 @@ pub enum RecoverError<E: Error + 'static> {
 }
 
 /// A record of a group, and its position in the shared log.
-struct Found<R> {
+struct RecoveredRecord<R> {
     slot: usize,
     keep_from: Option<Token>,
     record: R,
@@ -78,7 +78,7 @@ where
             let (kind, bytes) = (Kind::Data(token), (config.weigh)(&record));
             let slot = slots.len();
             slots.push(Slot { at, group, kind, bytes });
-            let newer = Found { slot, keep_from, record };
+            let newer = RecoveredRecord { slot, keep_from, record };
             // A moved record may still exist at its old position.
             let older = found.insert((group, token), newer);
             mark_obsolete(&mut slots, older.map(|found| found.slot));
@@ -86,7 +86,7 @@ where
 
         // Rebuild the private log of each open group.
         let mut disks: BTreeMap<GroupId, Disk<P::Record>> = BTreeMap::new();
-        for ((group, token), Found { keep_from, record, .. }) in found {
+        for ((group, token), RecoveredRecord { keep_from, record, .. }) in found {
             if closed.contains_key(&group) {
                 continue;
             }
