@@ -236,8 +236,9 @@ impl Hlc {
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooFarAhead`] if the [`DriftPolicy`] rejects `remote`; [`ClockError::BeyondReserve`] and
-    /// [`ClockError::TimeExhausted`] as for [`tick`](Self::tick). The clock is then unchanged.
+    /// [`ClockError::TooFarAhead`] if the [`DriftPolicy`] rejects `remote`;
+    /// [`ClockError::BeyondReserve`] and [`ClockError::TimeExhausted`] as for [`tick`](Self::tick).
+    /// The clock is then unchanged.
     ///
     /// ```
     /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};

@@ -240,7 +240,8 @@ impl VectorClock {
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`] if `left` and `right` have different epochs. This clock is then unchanged.
+    /// [`ClockError::EpochMismatch`] if `left` and `right` have different epochs. This clock is
+    /// then unchanged.
     ///
     /// ```
     /// use clocks::VectorClock;

@@ -79,8 +79,9 @@ impl<T: Command> Rescue<T> {
     /// # Errors
     ///
     /// The records are inconsistent, or lack an entry that the application's database has applied.
-    /// `config` must specify the applied entry with [`Config::last_applied`] or [`Config::external_snapshots`].
-    /// With the former, also call [`verify_applied`](Self::verify_applied).
+    /// `config` must specify the applied entry with [`Config::last_applied`] or
+    /// [`Config::external_snapshots`]. With the former, also call
+    /// [`verify_applied`](Self::verify_applied).
     pub fn plan(
         config: &Config,
         records: Vec<Stored<Record<T>>>,

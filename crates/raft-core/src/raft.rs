@@ -451,8 +451,8 @@ impl<T: Command> Raft<T> {
             return;
         }
 
-        // Any higher term makes this node a follower (§5.1). A pre-vote and its grant only name a term
-        // that the pre-candidate has not entered, so they must not disrupt the cluster
+        // Any higher term makes this node a follower (§5.1). A pre-vote and its grant only name a
+        // term that the pre-candidate has not entered, so they must not disrupt the cluster
         // (dissertation §9.6).
         let adopts_term = !matches!(
             message,

@@ -181,8 +181,8 @@ pub enum RecoverError {
         compacted: Position,
     },
     /// [Forced recovery](crate::forced_recovery::Rescue) would continue a log that lacks the last
-    /// entry of the application's database, as after a crash during snapshot installation. Choose another
-    /// survivor.
+    /// entry of the application's database, as after a crash during snapshot installation. Choose
+    /// another survivor.
     #[error("the application's state is at {state}, which this log does not contain")]
     StateNotInLog {
         /// The position given to [`Config::external_snapshots`](crate::Config::external_snapshots).

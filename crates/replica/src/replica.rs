@@ -91,7 +91,6 @@ const PLANS_MAX: usize = 256;
 const TRIES_MAX: usize = 64;
 
 /// The minimum time between two alarms, which limits the rate of their log entries.
-/// commit.
 const ALARM_INTERVAL: Duration = Duration::from_millis(5);
 
 /// One node of a replicated state machine, which exchanges only Raft's messages.

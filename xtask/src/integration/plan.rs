@@ -15,7 +15,8 @@ const SOAK_OPERATIONS: [u64; 6] = [50, 100, 200, 200, 500, 2_000];
 /// With fewer seeds, a service may apply no write or fire no timer, which is inconclusive.
 const SOAK_SEEDS_MIN: u64 = 12;
 
-/// The campaign of a service splits its seeds at the multiples of this number, and checks each part.
+/// The campaign of a service splits its seeds at the multiples of this number, and checks each
+/// part.
 const SERVICE_BLOCK_SEEDS: u64 = 125;
 
 /// Every applicable combination of subject, cluster size and fault set.

@@ -32,8 +32,8 @@ use crate::{Causality, ClockError, Dot, Refused, VersionVector, kernel};
 /// time keeps them in a [`DvvSet`](crate::dots::DvvSet), which shares one vector among them.
 ///
 /// Sources: Preguiça, Baquero, Almeida, Fonte and Gonçalves, "Dotted Version Vectors: Logical
-/// Clocks for Optimistic Replication" (2010); by the same authors, "Dotted Version Vectors: Efficient
-/// Causality Tracking for Distributed Key-Value Stores" (2012).
+/// Clocks for Optimistic Replication" (2010); by the same authors, "Dotted Version Vectors:
+/// Efficient Causality Tracking for Distributed Key-Value Stores" (2012).
 ///
 /// ```
 /// use clocks::dots::DottedVersionVector;

@@ -5,7 +5,8 @@
 //! of [`Hlc`].
 //!
 //! Invariants: the last timestamp only grows, so timestamps are unique; the reserved bound only
-//! grows, so a timestamp that was allowed when its operation began is still allowed when it is issued.
+//! grows, so a timestamp that was allowed when its operation began is still allowed when it is
+//! issued.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 

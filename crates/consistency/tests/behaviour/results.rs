@@ -2,12 +2,10 @@
 
 use consistency::classification::Timeout;
 use consistency::history::{EventKind, OperationId};
-use consistency::model::{Object, Set};
+use consistency::model::{KeyValue, KvInput, KvOutput, Notation, Object, Set, Whole};
 use consistency::properties::{Workload, visibility_with_final_reads};
 use consistency::verdict::{Consistency, Judgement};
-use consistency::{
-    Format, History, KeyValue, KvInput, KvOutput, Limits, Notation, Value, Whole, parse,
-};
+use consistency::{Format, History, Limits, Value, parse};
 
 /// A call and its `ok`, each with these further fields.
 fn operation(process: u8, function: &str, call: &str, ok: &str) -> String {

@@ -18,8 +18,8 @@ use raft_core::transport::serde::Serialize;
 use raft_core::transport::serde::de::DeserializeOwned;
 use raft_core::transport::{NodeId, Transport};
 
-/// The message size limit. With its header, a message fits into the 9,216 bytes that macOS allows in
-/// a datagram by default.
+/// The message size limit. With its header, a message fits into the 9,216 bytes that macOS allows
+/// in a datagram by default.
 pub(crate) const MESSAGE_BYTES_MAX: u32 = 8_192;
 
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, MESSAGE_BYTES_MAX);

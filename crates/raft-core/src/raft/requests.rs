@@ -296,8 +296,8 @@ impl<T: Command> Raft<T> {
     }
 
     /// Completes a proposal. Its outcome follows from the entry committed at its index, or from an
-    /// earlier entry with the newer term `applied_term`. It is unknown if a snapshot has replaced the
-    /// entry.
+    /// earlier entry with the newer term `applied_term`. It is unknown if a snapshot has replaced
+    /// the entry.
     fn complete_proposal(
         &self,
         proposal: Proposal,

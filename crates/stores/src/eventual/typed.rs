@@ -190,7 +190,8 @@
 //! Earlier releases with cluster version 1 keep no list of evictions. After a
 //! merge with a token from one, read a key again before you remove from it. A delete that an
 //! earlier release accepts drops the `OrMap`s in a `BTreeMap`, so a concurrent update can restore
-//! what was removed from those maps.
+//! what was removed from those maps. It can do the same at a node of such a release if the delete
+//! had no room for their entries.
 
 mod config;
 pub use config::Config;

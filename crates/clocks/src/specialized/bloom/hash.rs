@@ -10,7 +10,8 @@ use alloc::vec::Vec;
 use crate::Dot;
 use crate::wire::{WireActor, write_u64};
 
-/// The `hashes` indices in `0..slots` of the counters that the event increments. They need not be distinct.
+/// The `hashes` indices in `0..slots` of the counters that the event increments. They need not be
+/// distinct.
 pub(super) fn hits<A: WireActor>(event: &Dot<A>, hashes: u8, slots: usize) -> Vec<usize> {
     let mut encoded = Vec::with_capacity(20);
     event.actor.encode_after(None, &mut encoded);
@@ -31,7 +32,8 @@ fn fnv_1a(bytes: &[u8]) -> u64 {
     })
 }
 
-/// The finalizer of SplitMix64 (Steele, Lea and Flood 2014): each output bit depends on every input bit.
+/// The finalizer of SplitMix64 (Steele, Lea and Flood 2014): each output bit depends on every input
+/// bit.
 const fn mix(mut hash: u64) -> u64 {
     hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -4,8 +4,8 @@
 /// result is an upper bound.
 const COUNTER_MAX: u64 = 1 << 16;
 
-/// The probability that `hits` random increments raise every slot to at least its counter, assuming that
-/// the slots are independent. `counters` must be sorted in ascending order.
+/// The probability that `hits` random increments raise every slot to at least its counter, assuming
+/// that the slots are independent. `counters` must be sorted in ascending order.
 pub(super) fn dominates_by_chance(counters: &[u64], hits: u64) -> f64 {
     if counters.len() < 2 {
         return if counters.iter().all(|&counter| counter <= hits) { 1.0 } else { 0.0 };
