@@ -22,7 +22,7 @@ impl ReportFile {
         if let Ok(target) = path.canonicalize() {
             let is_target = |input: &Path| input.canonicalize().is_ok_and(|input| input == target);
             if inputs.into_iter().any(is_target) {
-                let message = "the report would replace this input file: choose another path";
+                let message = "the report would replace this file: choose another path";
                 return Err(BadInput::at(path.display(), message));
             }
         }

@@ -486,7 +486,7 @@ pub struct Entries<T> {
 #[non_exhaustive]
 pub enum EntriesError {
     /// A batch does not start right after the previous one.
-    #[error("a batch does not start right after the previous batch")]
+    #[error("a batch does not begin where the previous batch ends")]
     Gap,
     /// A batch has a lower term than the previous one.
     #[error("a batch has a lower term than the previous batch")]

@@ -264,10 +264,10 @@ impl Protocol {
             Self::Quorum(quorums) | Self::Register(quorums) => Some(quorums),
             _ => self.leadership().map(Leadership::quorums),
         };
-        if let Some(quorums) = members {
-            if let Some(&node) = quorums.members().find(|node| node.0 >= nodes) {
-                return Err(unknown(node));
-            }
+        if let Some(quorums) = members
+            && let Some(&node) = quorums.members().find(|node| node.0 >= nodes)
+        {
+            return Err(unknown(node));
         }
 
         if let Self::Chain(order) = self {

@@ -195,7 +195,7 @@ mod tests {
         shards.add(shard(6, 9)).expect("the same campaign");
         assert_eq!(shards.missing(), ["1", "3 to 5", "7 to 9"]);
 
-        assert!(shards.add(shard(1, 4)).is_err_and(|why| why.contains("another campaign")));
+        assert!(shards.add(shard(1, 4)).is_err_and(|why| why.contains("a different campaign")));
         let mut other = shard(1, 9);
         other.options.probe = "0".into();
         assert!(shards.add(other).is_err_and(|why| why.contains("another build")));

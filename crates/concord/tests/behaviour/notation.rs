@@ -496,7 +496,7 @@ fn plume_history_gets_session_order_note() {
         check("reading-plume", "h.plume", stale, &["--consistency", "causal-transactions"]);
     assert!(output.code == 0, "{output:?}");
     assert!(
-        output.out.contains("that is violated: strong-session-causal-transactions"),
+        output.out.contains("which is violated: strong-session-causal-transactions"),
         "{output:?}"
     );
 }

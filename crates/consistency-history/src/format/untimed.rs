@@ -104,7 +104,7 @@ impl Assembler {
             else {
                 continue;
             };
-            let steps = part.iter().map(Step::to_micro_operation).collect();
+            let steps = part.iter().map(Step::micro_operation).collect();
             self.add(header.session, header.line, header.ending, steps)?;
         }
 
@@ -176,7 +176,7 @@ impl Interleaved {
 }
 
 impl Step {
-    fn to_micro_operation(&self) -> MicroOperation {
+    fn micro_operation(&self) -> MicroOperation {
         let (key, value) = (Value::Int(self.key), Value::Int(self.value));
         if self.is_write {
             MicroOperation::Write { key, value }

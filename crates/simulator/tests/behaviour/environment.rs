@@ -197,10 +197,7 @@ fn codec_reports_value_over_frame_limit() {
         let run =
             |bytes| run(Environment::new().codec().frame_bytes_max(bytes), vec![command.clone()]);
         assert!(run(30).0.holds());
-        assert_eq!(
-            run(29).0.violation.expect("it does not fit").rule,
-            "the value exceeds the limit"
-        );
+        assert_eq!(run(29).0.violation.expect("the value exceeds the limit").rule, "codec");
     }
 }
 

@@ -131,8 +131,8 @@ fn unresponsive_service_violates_progress() {
 fn retries_expose_duplicate_execution() {
     let report = run_campaign(Campaign::new(&[Mode::Correct]).retry_requests());
     assert_eq!(
-        report.failure.expect("it counts retries").violation.rule,
-        "a retry is executed twice"
+        report.failure.expect("a retry is executed twice").violation.rule,
+        "linearizability"
     );
 }
 
