@@ -32,9 +32,9 @@ Examples:
   concord plan cluster.toml --all               all results and partitions
   concord plan cluster.toml --brief             only the tables
   concord plan --n 3,4,5                        failures that majorities survive
-  concord plan --n 3 --servers 9 --ranges 5000  ranges that two failures stop
+  concord plan --n 3 --servers 9 --ranges 5000  ranges down after two failures
   concord plan cluster.toml --json              one object per candidate
-  concord plan cluster.toml --report plan.html  the same as charts
+  concord plan cluster.toml --report plan.html  an HTML report with charts
   concord plan --expr '(a*b)+(c*d)' --fr 0.9    load and resilience of quorums
   concord plan --n 3 --r 1 --w 1 --fit lnkd-disk
                                                 staleness of three replicas

@@ -1,7 +1,7 @@
 //! The Dockerfile, the Compose file and the StatefulSet of `deploy/`, run in namespaces.
 //!
-//! The commands, variables, mounts and probes come from the files. The steps are those of an engine
-//! or an operator, as in `docs/containers.md`.
+//! The commands, variables, mounts and probes come from the files. The tests act as the container
+//! engine and the operator, following `docs/containers.md`.
 
 mod clients;
 mod engine;
@@ -34,9 +34,9 @@ impl Scenario<'_> {
     /// Starts the first pod, which must wait alone, and then the others.
     fn bootstrap(&mut self, pods: &[Spec]) {
         self.create(&pods[..1]);
-        self.engine.wait("liveness of a pod alone", |engine| engine.pods()[0].is_live());
+        self.engine.wait("the first pod is live", |engine| engine.pods()[0].is_live());
         std::thread::sleep(Duration::from_secs(1));
-        assert!(!self.engine.pods()[0].is_ready(), "a pod alone is ready");
+        assert!(!self.engine.pods()[0].is_ready(), "a pod without a quorum is ready");
         self.create(&pods[1..]);
         self.settle("first start");
     }
@@ -76,7 +76,7 @@ impl Scenario<'_> {
     /// Loses two of three volumes, and forces the recovery of the third.
     fn lose_quorum(&mut self, pods: &[Spec]) {
         let (lost, survivor) = pods.split_at(2);
-        // The writes without the first pod need the survivor, which therefore has all of them.
+        // With the first pod down, the survivor is in every quorum, so it has all writes.
         self.engine.delete(&lost[0]);
         self.await_readiness("two pods");
         let writes = self.clients.writes.load(Relaxed);

@@ -114,7 +114,7 @@ impl Budget {
             UnknownReason::Interrupted if self.watchdog.has_stopped() => self.memory.reason(),
             UnknownReason::Interrupted => format!("timed out after {} s", self.seconds),
             UnknownReason::MemoryBound if self.search_bytes() < self.bytes_left => {
-                self.memory.reason_of_search()
+                self.memory.search_limit_message()
             }
             UnknownReason::MemoryBound => self.memory.reason(),
             reason => reason.to_string(),

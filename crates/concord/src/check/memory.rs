@@ -46,7 +46,7 @@ impl Memory {
     }
 
     /// The message for reaching the default limit of a search.
-    pub(super) fn reason_of_search(self) -> String {
+    pub(super) fn search_limit_message(self) -> String {
         format!(
             "memory bound reached ({} MB for the search, --memory)",
             self.search_bytes_max >> 20

@@ -1,4 +1,4 @@
-//! Text output of `concord plan`: summaries, and on request tables, partitions and reasons.
+//! Text output of `concord plan`: summaries, with optional tables, partitions and explanations.
 
 mod summary;
 

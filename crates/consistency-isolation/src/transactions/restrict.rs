@@ -3,7 +3,7 @@
 //! To *forget* a transaction is to remove it together with all reads that saw it. A read of its
 //! value is dropped, and so is a read of a list that ends in one of its elements. Its elements are
 //! removed from all other lists. The remaining reads keep their writers. (A list without its last
-//! element would be a read from another transaction, and would prove more than the history shows.)
+//! element would be a read from another transaction, which would add a false dependency.)
 //! So forgetting only removes constraints, and a violation in the remainder is a violation of the
 //! whole history.
 

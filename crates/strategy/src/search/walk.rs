@@ -98,9 +98,6 @@ impl<'a, N: Clone + Debug + Ord> Walk<'a, N> {
                 [costs.read_capacity, costs.write_capacity, costs.latency_ms, failure_of(node)];
             (values.map(|number| (number + 0.0).to_bits()), zone_of(node))
         };
-        let mut keys: Vec<_> = (0..nodes.len()).map(key).collect();
-        keys.sort_unstable();
-        keys.dedup();
 
         // Classes in the order in which their first nodes are given.
         let mut indices: Vec<usize> = (0..nodes.len()).collect();

@@ -47,7 +47,7 @@ impl Visibility<'_> {
         Ok(())
     }
 
-    /// Read atomic: a read sees all transactions that its reader reads from.
+    /// Read atomic: a transaction sees all writes of every transaction that it reads from.
     pub(super) fn sees_all_sources(&self) -> Result<(), Error> {
         for reads in self.by_reader() {
             let mut visible = VisibleWriters::new(self.order, reads);
@@ -79,7 +79,7 @@ impl Visibility<'_> {
 
     /// Causal: a read sees the causal past of its reader.
     ///
-    /// A *chain* is a session, or one indeterminate transaction. The past of a transaction has a
+    /// A *chain* is a session, or one indeterminate transaction. A causal past contains a
     /// prefix of each chain. The chains are taken one at a time, so that the memory is linear.
     pub(super) fn sees_causal_past(&self, sessions_count: usize) -> Result<(), Error> {
         let mut chains_count = sessions_count;

@@ -1,4 +1,4 @@
-//! Values that merge beyond `value_bytes_max`.
+//! Tests of values that exceed `value_bytes_max` after a merge.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -21,7 +21,7 @@ fn is_too_long<V: Debug>(outcome: Option<Result<V, Refusal>>) -> bool {
     }
 }
 
-/// Lets `nodes` nodes each fill `x` up to the limit, and then replicates their values.
+/// Fills `x` up to the limit on each of the first `nodes` nodes, and then replicates the values.
 fn overfilled<T: Storable>(nodes: u32, add: impl Fn(u32) -> T::Update) -> TestCluster<T> {
     let mut cluster = TestCluster::with(|it| it.value_bytes_max(200).unwrap().into());
     cluster.0.settle().unwrap();
@@ -99,7 +99,7 @@ fn full_map_delete_keeps_earlier_removals() {
     cluster.update(2, "x", MapUpdate::Update(0, 1));
     cluster.update(2, "x", MapUpdate::Update(1, 1));
 
-    // The second amount shows that the delete had no room for markers.
+    // Counter 1 keeps its 100, because the delete had no room to record the removed amount.
     let map = cluster.converged("x").unwrap();
     let amounts: Vec<_> = map.iter().map(|(_, counter)| counter.value()).collect();
     assert_eq!(amounts, [1, 101]);
