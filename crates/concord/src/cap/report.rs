@@ -252,7 +252,7 @@ impl Report {
         } else if splits().any(is_none) {
             "unanswered on some side of a split (PC)"
         } else if splits().any(is_stale) {
-            "answered on both sides, not visible across the split (PA)"
+            "answered on both sides, may be stale (PA)"
         } else {
             "answered on both sides of every split (PA)"
         };

@@ -93,7 +93,7 @@ pub(super) fn read(entry: &Entry<'_>) -> Result<Staleness, PlanError> {
         },
         (None, None) => {
             return Err(table.invalid(
-                "give a published `fit`, or the delays `write`, `ack`, `read` and `response`",
+                "give `fit` (a published one), or the delays `write`, `ack`, `read` and `response`",
             ));
         }
     };
