@@ -8,7 +8,7 @@
 //! | empty | a report lists this node's token as an initial member, and has the same origin | member, with the ID of that position |
 //! | empty | the leader has reserved an ID | reserved |
 //! | empty | a report comes from a cluster member | empty; the node requests an ID |
-//! | empty | all initial members are empty, with the same list and the same tokens as in the previous round, and none has seen, expects or is being contacted by a cluster | member, with its list position as ID, if it is listed |
+//! | empty | all initial members are empty, with the same list and the same tokens as in the previous round, and none has just started, or has seen, expects or is being contacted by a cluster | member, with its list position as ID, if it is listed |
 //! | reserved | the leader or the local log confirms that the node was added | learner |
 //! | learner | the leader has promoted the node, or the node has committed an entry as leader | member |
 //! | any | otherwise | unchanged, without a timeout |
@@ -109,6 +109,8 @@ pub(crate) struct Report {
     pub(crate) has_leader: bool,
     /// Set by an empty node that has seen or expects a cluster, and so will not create one.
     pub(crate) sees_cluster: bool,
+    /// The node has just started, so a cluster that uses its address may not have dialled it yet.
+    pub(crate) is_listening: bool,
     /// Set by an initial member: the backup that it restores, or 0 for none.
     pub(crate) origin: u64,
     /// Set by the leader: the next stage of the querying node, or the reason why it must wait.
@@ -508,7 +510,8 @@ impl Machine {
         }
 
         self.waiting = None;
-        if self.is_listening || previous.as_ref() != Some(&tokens) {
+        let is_any_listening = replies.iter().flat_map(|it| &it.1).any(|it| it.is_listening);
+        if is_any_listening || previous.as_ref() != Some(&tokens) {
             self.previous = Some(tokens);
             return;
         }

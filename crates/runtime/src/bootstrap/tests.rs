@@ -415,6 +415,7 @@ fn corrupt_or_truncated_line_is_rejected() {
         state: leader().0,
         has_leader: true,
         sees_cluster: true,
+        is_listening: true,
         origin: 3,
         verdict,
     };

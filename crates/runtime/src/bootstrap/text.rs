@@ -8,10 +8,10 @@
 //! |---|---|
 //! | `STATE` | `token`, `stage`, `founders`, `list`, `peers`, `replaced`, `id` (of the cluster), `seen`, `known` (a checksum of the cluster's list) |
 //! | `QUERY` | `cluster` (the CRC-32 of its name), `address`, `token`, `id`, `member`, `listed` (a checksum of the list), and for a request `stage` and `to` (the recipient's token) |
-//! | `REPORT` | `cluster`, `address`, `leader`, `found`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
+//! | `REPORT` | `cluster`, `address`, `leader`, `found`, `listening`, `origin`, those of `STATE`, and `next` or `wait` for a verdict |
 //!
-//! Earlier releases omit `id`, `seen`, `known`, `member`, `listed` and `origin`, which default to 0
-//! or false. Their requests have no `to`.
+//! Earlier releases omit `id`, `seen`, `known`, `member`, `listed`, `listening` and `origin`, which
+//! default to 0 or false. Their requests have no `to`.
 
 use std::str::FromStr;
 
@@ -92,12 +92,11 @@ impl Report {
             Some(Ok(stage)) => format!(" next={}", encode_stage(*stage)),
             Some(Err(reason)) => format!(" wait={}", reason.replace([' ', '\r', '\n'], "+")),
         };
-        let Self { address, has_leader, sees_cluster, origin, .. } = self;
+        let Self { address, has_leader, sees_cluster, is_listening, origin, .. } = self;
         let head = format!("cluster={cluster} address={address} leader={has_leader}");
+        let founding = format!("found={sees_cluster} listening={is_listening} origin={origin}");
         let state = self.state.fields();
-        with_checksum(format!(
-            "REPORT {head} found={sees_cluster} origin={origin} {state}{verdict}"
-        ))
+        with_checksum(format!("REPORT {head} {founding} {state}{verdict}"))
     }
 
     /// Returns the checksum of the cluster name, and the report.
@@ -109,6 +108,7 @@ impl Report {
             state: fields.state()?,
             has_leader: fields.get("leader")? == "true",
             sees_cluster: fields.get("found")? == "true",
+            is_listening: fields.get("listening") == Some("true"),
             origin: fields.number("origin").unwrap_or(0),
             verdict: next
                 .or_else(|| fields.get("wait").map(|reason| Err(reason.replace('+', " ")))),

@@ -172,7 +172,7 @@ impl Lifecycle {
             return Ok(());
         };
 
-        let mut report = discovery.report();
+        let mut report = discovery.report(self.now);
         let is_foreign = differ(query.cluster_id, discovery.machine.cluster_id());
         let has_same_name = cluster == discovery.cluster;
         let warning = (has_same_name && is_foreign && query.is_member).then(|| {
@@ -468,16 +468,24 @@ impl Discovery {
             return;
         };
 
-        self.machine.is_listening = now < self.started + LISTEN_MIN;
+        self.machine.is_listening = self.is_listening(now);
         self.machine.unknown_callers.retain(|_, last_call| now < *last_call + CALLER_TIMEOUT);
         self.machine.step(&round.into_iter().flatten().collect::<Vec<_>>());
         let is_member = matches!(self.machine.state.stage, Stage::Member(_));
         self.next_round = now + if is_member { BACKOFF_MAX } else { ROUND_INTERVAL };
     }
 
-    fn report(&self) -> Report {
+    fn is_listening(&self, now: Time) -> bool {
+        now < self.started + LISTEN_MIN
+    }
+
+    fn report(&self, now: Time) -> Report {
         let has_leader = self.view.as_ref().is_some_and(|view| view.leader.is_some());
-        Report { has_leader, ..self.machine.report(&self.durable) }
+        Report {
+            has_leader,
+            is_listening: self.is_listening(now),
+            ..self.machine.report(&self.durable)
+        }
     }
 
     fn is_leader(&self) -> bool {

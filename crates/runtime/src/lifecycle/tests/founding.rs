@@ -149,6 +149,20 @@ fn single_node_with_configured_id_never_exits() {
 }
 
 #[test]
+fn creation_waits_for_last_listening_member() {
+    let mut network = Network::default();
+    network.start_with_list(5, &[3, 5], Settings::new("test"));
+    network.run(3);
+
+    network.start_with_list(3, &[3, 5], Settings::new("test"));
+    network.run(1);
+    assert_eq!(network.host(5).lifecycle.assignment(), None);
+
+    network.run(2);
+    assert!(network.host(5).lifecycle.has_joined());
+}
+
+#[test]
 fn foreign_caller_only_delays_cluster_creation() {
     for caller in [address(4), "node 4".to_owned()] {
         let mut network = Network::default();
