@@ -144,7 +144,9 @@ impl Operator {
         let last = output.lines().find(|line| line.starts_with("error: ")).unwrap_or_default();
         self.log(last);
 
-        let commands = output.lines().filter_map(|line| line.strip_prefix("  concord "));
+        let commands = output.lines().filter_map(|line| {
+            line.strip_prefix("  concord ").or_else(|| line.strip_prefix("  concord-server "))
+        });
         let commands: Vec<Vec<String>> =
             commands.map(|line| line.split(' ').map(str::to_owned).collect()).collect();
         self.retire(machine, node);
