@@ -181,8 +181,7 @@ impl Step<'_, '_> {
             return;
         }
 
-        // What a node learns before a rejection depends on which side dials first, so cover both
-        // orders.
+        // A node's state at a rejection depends on which side dials first, so cover both orders.
         let machine = self.env.machine(self.host);
         let is_empty = machine.volume.members.is_none();
         let is_slow = is_empty && (machine.exit.is_some() || self.cx.choose(4) == 1);
