@@ -36,6 +36,8 @@ pub(super) struct Connection {
     pub(super) state: State,
     /// When the current state times out.
     pub(super) deadline: Option<Time>,
+    /// Whether this node had no log when the connection was created.
+    pub(super) predates_log: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -208,7 +210,9 @@ impl Lifecycle {
     pub(super) fn add_connection(&mut self, state: State, timeout: Duration) -> ConnectionId {
         self.connection_count += 1;
         let id = ConnectionId(self.connection_count);
-        self.connections.insert(id, Connection { state, deadline: Some(self.now + timeout) });
+        let deadline = Some(self.now + timeout);
+        let predates_log = self.identity.as_ref().is_none_or(|identity| !identity.has_log());
+        self.connections.insert(id, Connection { state, deadline, predates_log });
         id
     }
 

@@ -211,7 +211,13 @@ impl Lifecycle {
         response: Response,
     ) {
         let Some(identity) = &mut self.identity else { return };
-        let decision = identity.handle_rejection(peer, response, version);
+        let mut decision = identity.handle_rejection(peer, response, version);
+
+        // The peer may have judged an empty node, which has since formed a cluster of its own.
+        let predates_log = self.connections.get(&id).is_some_and(|it| it.predates_log);
+        if decision.exit.is_some() && predates_log && identity.has_log() {
+            decision = Response::Later.into();
+        }
 
         // Once a cluster version is active, do not fall back to a link version that cannot report
         // cluster versions.

@@ -30,6 +30,9 @@
 //! *suspicion*: the peer must dial again with a nonce, and is then compared with the mark as of the
 //! suspicion. Before link version 6 there is no nonce, and any second greeting counts as
 //! confirmation.
+//!
+//! A rejection can be delayed too. A node that has written its first record during the handshake
+//! does not exit: the next handshake judges it as a member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
@@ -330,6 +333,10 @@ impl Identity {
             return Some(Response::Later.into());
         }
         Some(resolve(&pair, conflict?, mark))
+    }
+
+    pub(super) const fn has_log(&self) -> bool {
+        self.standing.is_founded
     }
 
     /// Whether this node has a log, and has stored the cluster ID that the peer reports.

@@ -160,16 +160,21 @@ impl Network {
 
     fn run(&mut self, seconds: u64) {
         for _ in 0..seconds * 50 {
-            self.now = self.now + Duration::from_millis(20);
-            for host in self.hosts.values_mut() {
-                host.lifecycle.tick(self.now, self.now);
-                let peers = host.peers.clone();
-                host.lifecycle.observe(host.standing.clone(), host.founding.clone(), peers);
-                host.lifecycle.begin(&mut host.files).unwrap();
-            }
+            self.tick();
             while let Some((source, action)) = self.next_action() {
                 self.execute(source, action);
             }
+        }
+    }
+
+    /// Advances the time by 20 ms, and reports each host's view to its life cycle.
+    fn tick(&mut self) {
+        self.now = self.now + Duration::from_millis(20);
+        for host in self.hosts.values_mut() {
+            host.lifecycle.tick(self.now, self.now);
+            let peers = host.peers.clone();
+            host.lifecycle.observe(host.standing.clone(), host.founding.clone(), peers);
+            host.lifecycle.begin(&mut host.files).unwrap();
         }
     }
 

@@ -29,6 +29,25 @@ impl Network {
         self.insert(host, lifecycle, files, Standing::default());
     }
 
+    /// Runs until node 3 has rejected node 1, and gives node 1 a log before the rejection arrives.
+    fn overtake_rejection(&mut self, standing: Standing) {
+        let mut rejection = Vec::new();
+        hello::append(&hello::Response::OtherStorage, &mut rejection);
+
+        for _ in 0..100 {
+            self.tick();
+            while let Some((source, action)) = self.next_action() {
+                if matches!(&action, Action::Send(_, bytes) if *bytes == rejection) {
+                    self.host(1).standing = standing;
+                    self.tick();
+                    return self.execute(source, action);
+                }
+                self.execute(source, action);
+            }
+        }
+        panic!("node 1 was not rejected");
+    }
+
     fn awaits(&mut self, host: u32, peer: NodeId) -> bool {
         self.host(host).lifecycle.awaited().contains(&peer)
     }
@@ -71,6 +90,35 @@ fn lost_disk_rejection_survives_restart() {
     files.remove(&File::Verdict);
     network.start((1, ONE), dialling(&[]), (files, 0), new()).unwrap();
     assert!(network.awaits(1, THREE));
+}
+
+#[test]
+fn delayed_rejection_spares_new_cluster() {
+    for dialled in [&[][..], &[3]] {
+        let mut network = created_cluster(0);
+        network.stop(1);
+        network.stop(2);
+        network.start((1, ONE), dialling(dialled), (MemoryFiles::new(), 0), new()).unwrap();
+
+        network.overtake_rejection(member(&[1, 4], Some(ONE)));
+        network.run(3);
+        assert_eq!((network.exit(1), network.exit(3)), (None, None), "{dialled:?}");
+        assert!(!network.reaches(3, ONE) && network.has_warned(1, "foreign-cluster"));
+    }
+}
+
+#[test]
+fn lost_disk_is_rejected_again_as_member() {
+    let follower = Standing { cluster: 5, ..member(&[1, 2, 3], Some(TWO)) };
+    let mut network = created_cluster(0);
+    network.host(3).standing = follower.clone();
+    network.stop(1);
+    network.stop(2);
+    network.start((1, ONE), dialling(&[3]), (MemoryFiles::new(), 0), new()).unwrap();
+
+    network.overtake_rejection(follower);
+    network.run(3);
+    assert_eq!(network.exit(1), Some(Error::OtherFolder { node: ONE, peer: THREE }));
 }
 
 #[test]
