@@ -78,12 +78,11 @@ impl<'a> Load<'a> {
         };
         cx.slow_step(node, cost);
 
-        // The entry is recorded after the check, because the others lag behind it only from now on.
-        self.nodes[node.0 as usize].at = cx.now();
-        if let Err(violation) = self.check_log(node, cx).and_then(|()| self.check_progress(cx)) {
+        self.observe_downtime_and_snapshots(cx);
+        let progress = record_applied(&mut self.nodes, node, applied, cx.now());
+        if let Err(violation) = self.check_log(node, cx).and(progress) {
             cx.violate(violation);
         }
-        self.nodes[node.0 as usize].applied = applied;
     }
 
     fn check_log(&self, node: NodeId, cx: &Cx<'_>) -> Result<(), Violation> {
@@ -108,22 +107,57 @@ impl<'a> Load<'a> {
         Err(Violation::new("log-bound", detail))
     }
 
-    fn check_progress(&mut self, cx: &Cx<'_>) -> Result<(), Violation> {
-        let newest = self.nodes.iter().map(|it| it.applied).max().unwrap_or(0);
+    /// A node that is down, or has loaded a part of a snapshot, is not stalled.
+    fn observe_downtime_and_snapshots(&mut self, cx: &Cx<'_>) {
         for (node, progress) in cx.nodes().zip(&mut self.nodes) {
             let parts_loaded = self.volumes.get(node.0 as usize).map_or(0, |it| it.parts_loaded());
-            if !cx.is_up(node) || progress.applied == newest || progress.parts_loaded < parts_loaded
-            {
+            if !cx.is_up(node) || progress.parts_loaded < parts_loaded {
                 progress.parts_loaded = parts_loaded;
                 progress.at = cx.now();
-            } else if cx.now().since(progress.at) > STALL_MAX {
-                let applied = progress.applied;
-                let detail = format!(
-                    "under load, {node} has stayed at entry {applied} of {newest} for {STALL_MAX:?}"
-                );
-                return Err(Violation::new("progress", detail));
             }
         }
-        Ok(())
+    }
+}
+
+/// Records that `node` has applied an entry, and checks that no other node is stalled.
+fn record_applied(
+    nodes: &mut [Progress],
+    node: NodeId,
+    applied: u64,
+    now: Time,
+) -> Result<(), Violation> {
+    // The new entry does not count yet, because the others lag behind it only from now on.
+    let newest = nodes.iter().map(|it| it.applied).max().unwrap_or(0);
+
+    for (id, progress) in (0..).map(NodeId).zip(nodes) {
+        if id == node {
+            progress.applied = applied;
+            progress.at = now;
+        } else if progress.applied == newest {
+            progress.at = now;
+        } else if now.since(progress.at) > STALL_MAX {
+            let detail = format!(
+                "under load, {id} has stayed at entry {} of {newest} for {STALL_MAX:?}",
+                progress.applied
+            );
+            return Err(Violation::new("progress", detail));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stall_begins_at_first_missed_entry() {
+        let mut nodes = [Progress::default(); 2];
+        let elected = Time::ZERO + STALL_MAX * 2;
+        assert_eq!(record_applied(&mut nodes, NodeId(0), 1, elected), Ok(()));
+        assert_eq!(record_applied(&mut nodes, NodeId(0), 2, elected + STALL_MAX), Ok(()));
+
+        let stall = record_applied(&mut nodes, NodeId(0), 3, elected + STALL_MAX * 2).unwrap_err();
+        assert!(stall.detail.contains("n1 has stayed at entry 0 of 2"), "{stall}");
     }
 }

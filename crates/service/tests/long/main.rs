@@ -96,12 +96,10 @@ fn run_seed(state: State, nodes: u32, seed: u64) {
 
 #[test]
 fn operator_keeps_the_last_voter() {
-    run_seed(State::InMemory, 1, 150);
-}
-
-#[test]
-fn late_first_election_is_not_a_stall() {
-    run_seed(State::OnDisk, 2, 32);
+    // These seeds add a learner and remove a node: see the table in `simulate::scenario`.
+    for seed in (0..300).filter(|seed| seed & 2 == 2 && seed % 7 == 3) {
+        run_seed(State::InMemory, 1, seed);
+    }
 }
 
 #[test]
