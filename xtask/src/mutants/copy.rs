@@ -31,6 +31,8 @@ impl Copy {
     pub(super) fn cargo(&self, arguments: &[&str]) -> Command {
         let mut command = shell::cargo();
         command.args(arguments).current_dir(&self.root).env("CARGO_TARGET_DIR", &self.target);
+        // Each mutant is a small edit, for which most of the previous build stays valid.
+        command.env("CARGO_PROFILE_DEV_INCREMENTAL", "true");
         command
     }
 
