@@ -189,9 +189,17 @@ impl Lifecycle {
         };
         match response {
             Response::Welcome => self.open_session(id, session),
+            _ if self.is_outdated(id, &session) => self.close_connection(id, ""),
             response => self.handle_rejection(id, session.peer, session.version, response),
         }
         Ok(())
+    }
+
+    /// Whether the caller has judged an empty node, which has since formed a cluster without it.
+    fn is_outdated(&self, id: ConnectionId, session: &Session) -> bool {
+        let is_outsider = |it: &Identity| it.is_outsider(session.peer, &session.credentials);
+        self.connections.get(&id).is_some_and(|connection| connection.predates_log)
+            && self.identity.as_ref().is_some_and(is_outsider)
     }
 
     /// Opens a connection on which each node has accepted the other.
@@ -211,13 +219,7 @@ impl Lifecycle {
         response: Response,
     ) {
         let Some(identity) = &mut self.identity else { return };
-        let mut decision = identity.handle_rejection(peer, response, version);
-
-        // The peer may have judged an empty node, which has since formed a cluster of its own.
-        let predates_log = self.connections.get(&id).is_some_and(|it| it.predates_log);
-        if decision.exit.is_some() && predates_log && identity.has_log() {
-            decision = Response::Later.into();
-        }
+        let decision = identity.handle_rejection(peer, response, version);
 
         // Once a cluster version is active, do not fall back to a link version that cannot report
         // cluster versions.

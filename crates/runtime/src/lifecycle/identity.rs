@@ -31,8 +31,8 @@
 //! suspicion. Before link version 6 there is no nonce, and any second greeting counts as
 //! confirmation.
 //!
-//! A rejection can be delayed too. A node that has written its first record during the handshake
-//! does not exit: the next handshake judges it as a member.
+//! A rejection can be delayed too. If a node has written its first record during the handshake, and
+//! the caller is not in the resulting cluster, the next handshake decides instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
@@ -337,6 +337,17 @@ impl Identity {
 
     pub(super) const fn has_log(&self) -> bool {
         self.standing.is_founded
+    }
+
+    /// Whether this node is in a cluster to which the caller does not belong. A sole creator cannot
+    /// tell, because it may have founded that cluster after losing its disk.
+    pub(super) fn is_outsider(&self, peer: NodeId, credentials: &Credentials) -> bool {
+        let own = self.claim(peer);
+        let storage_ids = credentials.introduction.zip(self.ids.storage_id(peer));
+        let is_namesake = storage_ids.is_some_and(|(caller, known)| caller.storage_id != known);
+        let shares_id = credentials.claim.is_some_and(|claim| own.shares_id(&claim));
+        let is_member = shares_id || own.has_peer && !is_namesake;
+        self.has_log() && !self.is_sole_creator() && !is_member
     }
 
     /// Whether this node has a log, and has stored the cluster ID that the peer reports.

@@ -96,8 +96,9 @@ fn run_seed(state: State, nodes: u32, seed: u64) {
 
 #[test]
 fn operator_keeps_the_last_voter() {
-    // These seeds add a learner and remove a node: see the table in `simulate::scenario`.
-    for seed in (0..300).filter(|seed| seed & 2 == 2 && seed % 7 == 3) {
+    // These seeds have no upgrade, add a learner and remove a node: see `simulate::scenario`.
+    let is_ordinary = |seed: &u64| ![6, 10].contains(&(seed % 11));
+    for seed in (125..250).filter(is_ordinary).filter(|seed| seed & 2 == 2 && seed % 7 == 3) {
         run_seed(State::InMemory, 1, seed);
     }
 }

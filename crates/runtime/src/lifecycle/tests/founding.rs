@@ -29,8 +29,8 @@ impl Network {
         self.insert(host, lifecycle, files, Standing::default());
     }
 
-    /// Runs until node 3 has rejected node 1, and gives node 1 a log before the rejection arrives.
-    fn overtake_rejection(&mut self, standing: Standing) {
+    /// Runs until a node rejects another for its storage ID, and returns the undelivered message.
+    fn hold_rejection(&mut self) -> (String, Action) {
         let mut rejection = Vec::new();
         hello::append(&hello::Response::OtherStorage, &mut rejection);
 
@@ -38,14 +38,12 @@ impl Network {
             self.tick();
             while let Some((source, action)) = self.next_action() {
                 if matches!(&action, Action::Send(_, bytes) if *bytes == rejection) {
-                    self.host(1).standing = standing;
-                    self.tick();
-                    return self.execute(source, action);
+                    return (source, action);
                 }
                 self.execute(source, action);
             }
         }
-        panic!("node 1 was not rejected");
+        panic!("no node was rejected");
     }
 
     fn awaits(&mut self, host: u32, peer: NodeId) -> bool {
@@ -92,33 +90,44 @@ fn lost_disk_rejection_survives_restart() {
     assert!(network.awaits(1, THREE));
 }
 
+/// Node 3 rejects an empty node 1, which gets a log with these members before the rejection
+/// arrives. `prepare` also runs in between.
+fn overtaken_rejection(members: &[u32], prepare: fn(&mut Identity)) -> Network {
+    let mut network = created_cluster(0);
+    network.stop(1);
+    network.stop(2);
+    network.start((1, ONE), dialling(&[]), (MemoryFiles::new(), 0), new()).unwrap();
+    let (source, rejection) = network.hold_rejection();
+
+    network.host(1).standing = member(members, Some(ONE));
+    prepare(network.host(1).lifecycle.identity.as_mut().unwrap());
+    network.tick();
+    network.execute(source, rejection);
+    network.run(3);
+    network
+}
+
 #[test]
 fn delayed_rejection_spares_new_cluster() {
-    for dialled in [&[][..], &[3]] {
-        let mut network = created_cluster(0);
-        network.stop(1);
-        network.stop(2);
-        network.start((1, ONE), dialling(dialled), (MemoryFiles::new(), 0), new()).unwrap();
+    let stranger = overtaken_rejection(&[1, 4], |_| {});
+    let namesake = overtaken_rejection(&[1, 3], |identity| {
+        identity.ids.remember(THREE, 99, conflicts::Storage::Intact);
+    });
 
-        network.overtake_rejection(member(&[1, 4], Some(ONE)));
-        network.run(3);
-        assert_eq!((network.exit(1), network.exit(3)), (None, None), "{dialled:?}");
+    for mut network in [stranger, namesake] {
+        assert_eq!((network.exit(1), network.exit(3)), (None, None));
         assert!(!network.reaches(3, ONE) && network.has_warned(1, "foreign-cluster"));
     }
 }
 
 #[test]
-fn lost_disk_is_rejected_again_as_member() {
-    let follower = Standing { cluster: 5, ..member(&[1, 2, 3], Some(TWO)) };
-    let mut network = created_cluster(0);
-    network.host(3).standing = follower.clone();
-    network.stop(1);
-    network.stop(2);
-    network.start((1, ONE), dialling(&[3]), (MemoryFiles::new(), 0), new()).unwrap();
+fn delayed_rejection_still_detects_lost_disk() {
+    let member = overtaken_rejection(&[1, 2, 3], |_| {});
+    let sole_creator = overtaken_rejection(&[1], |it| it.ids.created_cluster_alone = true);
 
-    network.overtake_rejection(follower);
-    network.run(3);
-    assert_eq!(network.exit(1), Some(Error::OtherFolder { node: ONE, peer: THREE }));
+    for mut network in [member, sole_creator] {
+        assert_eq!(network.exit(1), Some(Error::OtherFolder { node: ONE, peer: THREE }));
+    }
 }
 
 #[test]
