@@ -4,10 +4,11 @@ use std::fmt;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::process::Command;
+use std::time::Duration;
 
 use super::subject::Subject;
 use crate::campaign::{self, Campaign, Program};
-use crate::shell;
+use crate::shell::{self, Run};
 use crate::workspace::Workspace;
 
 const SERVICE_EXAMPLE: &str = "--release -p service --features simulate --example campaign";
@@ -17,6 +18,14 @@ const DECIDABLE_CLIENTS_MAX: u64 = 10;
 
 /// The request rate of a simulated service, whose runs are limited by time.
 const SERVICE_OPERATIONS_PER_S: u64 = 50;
+
+/// The default length of a run.
+pub(super) const DEFAULT_OPERATIONS: u64 = 200;
+
+/// Up to this cluster size, a run of the default length takes far less than a second.
+const USUAL_NODES_MAX: u32 = 7;
+
+const TIMEOUT_MIN: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Job<'a> {
@@ -69,22 +78,47 @@ impl Job<'_> {
         self.seeds.end - self.seeds.start
     }
 
-    /// Runs the campaign. A crash of the binary is a failure too, so that other jobs continue.
+    /// Runs the campaign. A crash or a hang is a failure too, so that other jobs continue.
     pub(super) fn run(&self, programs: &Programs) -> Outcome {
         let arguments = self.arguments(&self.seeds);
         let arguments: Vec<_> = arguments.split(' ').collect();
-
-        let outcome = if self.subject.service_kind().is_some() {
+        let command = if self.subject.service_kind().is_some() {
             let mut command = Command::new(&programs.service);
             command.args(arguments);
-            shell::run(command, None).map(|run| self.service_outcome(run.succeeded(), &run.output))
+            command
         } else {
-            programs.concord.sim(&arguments).map(|campaigns| self.protocol_outcome(&campaigns[0]))
+            programs.concord.sim_command(&arguments)
         };
+
+        let outcome = shell::run(command, Some(self.timeout())).and_then(|run| self.outcome(&run));
         outcome.unwrap_or_else(|error| Outcome {
             failures: vec![self.failure(None, &error)],
             undecided: 0,
         })
+    }
+
+    /// At least ten times the usual duration. The messages of a run grow with its length, and with
+    /// the square of the cluster size.
+    fn timeout(&self) -> Duration {
+        let length = self.load.map_or(1, |load| load.operations.div_ceil(DEFAULT_OPERATIONS));
+        let size = u64::from(self.nodes.div_ceil(USUAL_NODES_MAX));
+        TIMEOUT_MIN + Duration::from_secs(self.seed_count() * length * size * size)
+    }
+
+    fn outcome(&self, run: &Run) -> Result<Outcome, String> {
+        let Some(status) = run.status else {
+            return Err(format!("timed out after {} s", run.elapsed.as_secs()));
+        };
+        if self.subject.service_kind().is_some() {
+            return Ok(self.service_outcome(status.success(), &run.output));
+        }
+
+        // The output includes standard error.
+        let json: String = run.output.lines().filter(|line| line.starts_with("{\"")).collect();
+        match campaign::parse_run(status.code(), &json) {
+            Ok(campaigns) => Ok(self.protocol_outcome(&campaigns[0])),
+            Err(why) => Err(format!("{status}, and {why}\n{}", shell::tail(&run.output, 10))),
+        }
     }
 
     fn protocol_outcome(&self, campaign: &Campaign) -> Outcome {
@@ -123,6 +157,8 @@ impl Job<'_> {
             .lines()
             .find_map(|line| line.strip_prefix("violation at seed ")?.split_once(": "));
         let failure = match violation {
+            // Missing coverage is a property of all seeds together.
+            Some((_, text)) if text.starts_with("inconclusive") => self.failure(None, text),
             Some((seed, text)) => self.failure(seed.parse().ok(), &format!("violated {text}")),
             None if has_succeeded => return Outcome::default(),
             None => self.failure(None, &shell::tail(output, 10)),
@@ -226,5 +262,19 @@ mod tests {
             job.service_outcome(false, "timeline\nviolation at seed 12: liveness: stuck");
         assert!(violated.failures[0].ends_with("-- disk 1 12 --nodes 2 --clients 3 --seconds 8"));
         assert!(job.service_outcome(false, "panicked").failures[0].contains("-- disk 20 10 "));
+    }
+
+    #[test]
+    fn inconclusive_service_prints_all_its_seeds() {
+        let output = "violation at seed 10: inconclusive: no write was applied";
+        let outcome = job(&subject("service-disk"), None).service_outcome(false, output);
+        assert!(outcome.failures[0].ends_with("-- disk 20 10 --nodes 2"), "{outcome:?}");
+    }
+
+    #[test]
+    fn hanging_campaign_is_a_failure() {
+        let run = Run { status: None, output: String::new(), elapsed: TIMEOUT_MIN };
+        let error = job(&subject("raft"), None).outcome(&run).unwrap_err();
+        assert_eq!(error, "timed out after 600 s");
     }
 }

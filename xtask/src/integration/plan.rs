@@ -2,12 +2,9 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use super::job::{Job, Load};
+use super::job::{DEFAULT_OPERATIONS, Job, Load};
 use super::subject::Subject;
 use super::{Args, FAULT_SETS};
-
-/// The default length of a run. Jobs with longer runs get fewer seeds.
-const DEFAULT_OPERATIONS: u64 = 200;
 
 const SOAK_CLIENTS: [u64; 8] = [1, 2, 3, 5, 5, 8, 10, 20];
 const SOAK_OPERATIONS: [u64; 6] = [50, 100, 200, 200, 500, 2_000];
@@ -67,6 +64,8 @@ fn vary<'a>(jobs: &[Job<'a>], seed_count: Option<u64>, seed: u64) -> Job<'a> {
 
     let clients = pick(&SOAK_CLIENTS, seed, "clients");
     let operations = pick(&SOAK_OPERATIONS, seed, "operations");
+
+    // Jobs with longer runs get fewer seeds.
     let scaled = job.subject.seeds / 5 * DEFAULT_OPERATIONS / operations.max(DEFAULT_OPERATIONS);
     let count = seed_count.unwrap_or(scaled.max(SOAK_SEEDS_MIN));
 
