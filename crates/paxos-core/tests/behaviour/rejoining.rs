@@ -67,11 +67,15 @@ fn delayed_promise_is_honoured_after_disk_loss() {
     net.deliver_link(2, 0);
     net.deliver_link(0, 2);
 
-    // Nodes 0 and 2 are a quorum. If node 2 promised this lower ballot, its value would be chosen.
+    // Nodes 0 and 2 are a quorum. If node 2 promised a lower ballot, its value would be chosen.
+    // Node 0 needs several attempts to pass the rounds that a rejoined node skips.
     net.propose(0);
-    net.deliver_link(0, 2);
-    net.deliver_link(2, 0);
-    net.deliver_link(0, 2);
+    for _ in 0..3 {
+        net.deliver_link(0, 2);
+        net.deliver_link(2, 0);
+        net.deliver_link(0, 2);
+        net.time_out(0);
+    }
 
     // The delayed promise lets node 1 propose its own value, which node 0 accepts.
     net.inject(1, 2, promise);
