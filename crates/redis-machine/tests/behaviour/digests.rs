@@ -34,7 +34,10 @@ const PARTS: &[(&[&str], usize, &str)] = &[
 
 /// Builds a store from `PARTS`. The command at index `changed` uses its alternative argument.
 fn store(changed: Option<usize>) -> Store {
-    let mut store = Store::new();
+    fill(Store::new(), changed)
+}
+
+fn fill(mut store: Store, changed: Option<usize>) -> Store {
     for (at, &(call, argument, other)) in PARTS.iter().enumerate() {
         let mut call = call.to_vec();
         if changed == Some(at) {
@@ -70,6 +73,14 @@ fn digest_matches_pinned_value() {
         (Digest::VERSION, digests.join(" ").as_str()),
         (2, "05fe405753166f12 f7660547731e215c")
     );
+}
+
+/// The value is that of the release `a0a09a95`, whose nodes compare with ours during an upgrade.
+#[test]
+fn digest_at_version_6_is_unchanged() {
+    let mut store = fill(Store::with_version(6), None);
+    enlarge(&mut store);
+    assert_eq!(store.machine.digest().to_string(), "9cc1dd3f65240af6");
 }
 
 #[test]
