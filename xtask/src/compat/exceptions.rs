@@ -2,8 +2,11 @@
 //!
 //! Test names are quoted as they appear in earlier releases.
 
+mod unreleased;
+
 use super::NEWEST;
 use super::programs::Break;
+use unreleased::UNRELEASED_CHANGES;
 
 /// An accepted break.
 #[derive(Clone, Copy, Debug)]
@@ -58,9 +61,6 @@ const INLINE_COUNTERS: &str =
     "a clock stores its first eight counters inline, so it is larger and allocates less often";
 
 const REWORDED: &str = "the test matches the text of a message or page that was reworded";
-
-/// The changes since [`NEWEST`]. A release moves them to [`LATER_CHANGES`].
-const UNRELEASED_CHANGES: &[Change] = &[];
 
 /// The changes that break only tests added after the first release.
 const LATER_CHANGES: &[Change] = &[Change {
