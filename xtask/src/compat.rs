@@ -17,6 +17,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use crate::TaskResult;
+use crate::ci::ReleaseBinaries;
 use crate::mirror::{self, Files, mirror};
 use crate::table::Table;
 use crate::workspace::Workspace;
@@ -62,7 +63,8 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     let scratch = workspace.scratch().join("compat");
     let earlier = EarlierWorkspace::check_out(&workspace, &args.revision, &scratch)?;
     let members = selected(&earlier, &args.package)?;
-    let tree = Tree { root: scratch.join("tree"), target: scratch.join("target") };
+    let binaries = if args.no_run { None } else { release_binaries(&workspace, &members)? };
+    let tree = Tree { root: scratch.join("tree"), target: scratch.join("target"), binaries };
     mirror(&tree.root, &files(&workspace, &earlier)?)?;
 
     let mut table = Table::new(&["package", "compiled", "passed", "excepted", "broken"]);
@@ -121,6 +123,20 @@ fn selected<'a>(
     }
     let selected = members.iter().filter(|member| names.is_empty() || names.contains(&member.name));
     Ok(selected.collect())
+}
+
+/// Builds the current release binaries, if one of the earlier tests was written for such a build.
+fn release_binaries(
+    workspace: &Workspace,
+    members: &[&Member],
+) -> Result<Option<ReleaseBinaries>, String> {
+    let mut tests = members.iter().flat_map(|member| member.targets("test"));
+    if !tests.any(|name| matches!(name, "processes" | "servers")) {
+        return Ok(None);
+    }
+
+    eprintln!("     the release binaries ...");
+    ReleaseBinaries::build(workspace).map(Some)
 }
 
 /// The current files, with the tests, examples and pages of the earlier commit.

@@ -20,13 +20,25 @@ pub(crate) fn files(workspace: &Workspace) -> Result<Files, String> {
 }
 
 /// Synchronizes `dir` with `files`. Unchanged files are not touched, so cargo does not rebuild
-/// them.
+/// them. Scripts are executable, because tests run them.
 pub(crate) fn mirror(dir: &Path, files: &Files) -> Result<(), String> {
     for (name, bytes) in files {
-        write(&dir.join(name), bytes)?;
+        let path = dir.join(name);
+        write(&path, bytes)?;
+        #[cfg(unix)]
+        if bytes.starts_with(b"#!/") {
+            make_executable(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+        }
     }
     let wanted = files.keys().map(|name| dir.join(name)).collect();
     remove_others(dir, &wanted).map_err(|error| format!("{}: {error}", dir.display()))
+}
+
+#[cfg(unix)]
+fn make_executable(path: &Path) -> std::io::Result<()> {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755))
 }
 
 fn remove_others(dir: &Path, wanted: &BTreeSet<PathBuf>) -> std::io::Result<()> {
@@ -42,4 +54,23 @@ fn remove_others(dir: &Path, wanted: &BTreeSet<PathBuf>) -> std::io::Result<()> 
         }
     }
     Ok(())
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn only_scripts_are_executable() {
+        let dir = std::env::temp_dir().join(format!("xtask-mirror-{}", std::process::id()));
+        let files = [("run.sh", "#!/bin/sh\n"), ("lib.rs", "#![no_std]\n")];
+        mirror(&dir, &files.map(|(name, text)| (name.into(), text.into())).into()).unwrap();
+
+        let mode = |name| fs::metadata(dir.join(name)).unwrap().permissions().mode();
+        let are_executable = files.map(|(name, _)| mode(name) & 0o100 != 0);
+        fs::remove_dir_all(&dir).unwrap();
+        assert_eq!(are_executable, [true, false]);
+    }
 }

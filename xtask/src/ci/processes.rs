@@ -13,6 +13,7 @@ use crate::findings::Findings;
 use crate::workspace::Workspace;
 
 /// The release binaries.
+#[derive(Debug)]
 pub(crate) struct ReleaseBinaries {
     concord: PathBuf,
     server: PathBuf,
@@ -32,7 +33,8 @@ impl ReleaseBinaries {
         command
     }
 
-    fn export_paths(&self, command: &mut Command) {
+    /// Makes the tests that `command` compiles use these binaries.
+    pub(crate) fn export_paths(&self, command: &mut Command) {
         command.env("TEST_CONCORD", &self.concord).env("TEST_CONCORD_SERVER", &self.server);
     }
 }

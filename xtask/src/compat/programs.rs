@@ -7,16 +7,22 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::earlier::Member;
+use crate::ci::ReleaseBinaries;
 use crate::shell::{self, Run};
 
 /// The timeout of one test binary. The slowest takes two minutes on an idle machine.
 const PROGRAM_LIMIT: Duration = Duration::from_secs(30 * 60);
+
+/// The stack of a `long` test. Those assume an optimized build, whose frames are far smaller.
+const UNOPTIMIZED_STACK_BYTES: usize = 16 << 20;
 
 /// A copy of the workspace, and its target directory.
 #[derive(Debug)]
 pub(super) struct Tree {
     pub(super) root: PathBuf,
     pub(super) target: PathBuf,
+    /// The programs that the tests start, if a selected package has tests of release builds.
+    pub(super) binaries: Option<ReleaseBinaries>,
 }
 
 /// The compiled test binaries, by name.
@@ -50,6 +56,9 @@ impl Tree {
             .args(["--features", &member.features()])
             .current_dir(&self.root)
             .env("CARGO_TARGET_DIR", &self.target);
+        if let Some(binaries) = &self.binaries {
+            binaries.export_paths(&mut command);
+        }
         command
     }
 
@@ -61,6 +70,9 @@ impl Tree {
             eprintln!("     {}: {name} ...", member.name);
             let mut test = Command::new(path);
             test.current_dir(dir).env("CARGO_MANIFEST_DIR", dir);
+            if name == "long" {
+                test.env("RUST_MIN_STACK", UNOPTIMIZED_STACK_BYTES.to_string());
+            }
             let run = shell::run(test, Some(PROGRAM_LIMIT))?;
             outcome.add(&run, |test| format!("{name}::{test}"));
         }
