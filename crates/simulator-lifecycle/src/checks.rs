@@ -102,6 +102,7 @@ impl Environment {
         sender: &Sender,
         bytes: &[u8],
     ) {
+        process.watch.last_sender = Some(*sender);
         if sender.cluster != self.cluster_of(host) {
             self.machine_mut(host).volume.has_foreign_contact = true;
             return;
@@ -189,11 +190,17 @@ impl Environment {
     }
 
     /// Called when a leader begins a step of admitting a node that joins by name.
-    pub(crate) fn on_change(&mut self, host: NodeId, change: &Change) {
+    pub(crate) fn on_change(&mut self, host: NodeId, watch: &ProcessWatcher, change: &Change) {
         self.note(format!("{host} admits: {change:?}"));
         let cluster = self.cluster_of(host);
         if self.machine(host).volume.is_second_cluster {
             return self.exempt(cluster, Undetectable::SecondCluster);
+        }
+
+        // A step begins when the joiner's report arrives. Its address may have been reassigned
+        // while that was in flight.
+        if watch.last_sender.is_some_and(|joiner| joiner.cluster == cluster) {
+            return;
         }
 
         let address = match change {
@@ -400,3 +407,6 @@ impl Environment {
         self.violate(rule, detail);
     }
 }
+
+#[cfg(test)]
+mod tests;

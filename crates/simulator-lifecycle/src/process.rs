@@ -542,7 +542,7 @@ impl Step<'_, '_> {
                 }
             }
             Action::Change(change) => {
-                self.env.on_change(self.host, &change);
+                self.env.on_change(self.host, &process.watch, &change);
                 if let Err(reason) = self.step_node(process, Input::Change(&change)) {
                     process.lifecycle.changed(Err(reason));
                 }

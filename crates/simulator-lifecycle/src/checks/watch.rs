@@ -32,6 +32,8 @@ pub(crate) struct ProcessWatcher {
     pub(crate) node: Option<NodeId>,
     pub(crate) progress: Progress,
     pub(crate) is_ready: bool,
+    /// The sender of the latest control frame.
+    pub(super) last_sender: Option<Sender>,
     /// The cluster's commit index when the process started.
     pub(super) commit_at_start: Index,
     /// Whether a member contacted the node while the node was empty.

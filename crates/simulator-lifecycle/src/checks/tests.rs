@@ -1,0 +1,93 @@
+//! Tests of the invariants on scripted events, without running nodes.
+
+use std::io;
+use std::rc::Rc;
+
+use transport::Stored;
+use transport::environment::Seeded;
+
+use super::*;
+use crate::cluster::Cluster;
+use crate::environment::Machine;
+use crate::node::{Node, Program, Record};
+use crate::{Backup, Launch, Plan};
+
+const LEADER: NodeId = NodeId(0);
+const JOINER: NodeId = NodeId(1);
+const FOREIGN: NodeId = NodeId(2);
+
+/// A program that cannot start.
+struct Absent;
+
+impl Program for Absent {
+    fn recover(
+        self: Rc<Self>,
+        _: &Launch<'_>,
+        _: &[Stored<Record>],
+        _: u64,
+    ) -> Result<Box<dyn Node>, String> {
+        Err("there is no program".to_owned())
+    }
+
+    fn assigns_ids(&self) -> bool {
+        false
+    }
+
+    fn restores(&self) -> bool {
+        false
+    }
+
+    fn origin(&self, _: Backup, _: usize) -> u64 {
+        0
+    }
+
+    fn start_failure(&self, _: &str) -> Option<StartFailure> {
+        None
+    }
+
+    fn ports(&self) -> &'static str {
+        "1"
+    }
+
+    fn supported_version(&self) -> u32 {
+        0
+    }
+
+    fn peer_address(&self) -> fn(&str) -> String {
+        str::to_owned
+    }
+
+    fn has_database(&self) -> bool {
+        false
+    }
+
+    fn copy_database(&self, _: u32, _: u32) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The joiner has moved, and a node of another cluster has its former address.
+fn reused_address() -> Environment {
+    let machine = |(cluster, address): (usize, &str)| Machine {
+        cluster: Some(cluster),
+        address: address.to_owned(),
+        ..Machine::default()
+    };
+
+    let mut env = Environment::new(Plan::draw(&mut Seeded::new(0)), Rc::new(Absent));
+    env.clusters = vec![Cluster::default(); 2];
+    env.machines = [(0, "leader:1"), (0, "new:1"), (1, "reused:1")].map(machine).into();
+    env
+}
+
+#[test]
+fn admission_is_judged_by_the_reporting_node() {
+    for (reporter, is_violation) in [(JOINER, false), (FOREIGN, true)] {
+        let mut env = reused_address();
+        let mut watch = ProcessWatcher::default();
+        watch.last_sender = Some(env.sender(reporter));
+
+        env.on_change(LEADER, &watch, &Change::Reserve("reused:1".to_owned()));
+        assert_eq!(env.violation.is_some(), is_violation, "{:?}", env.notes);
+    }
+}
