@@ -76,6 +76,7 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
             "processes::plan::errors::numbers_out_of_range_or_of_the_wrong_type_are_refused",
             "processes::plan::errors::quorums_that_do_not_meet_are_shown",
             "processes::plan::examples::every_example_prints_what_the_page_says",
+            "processes::plan::examples::the_page_is_shown_and_names_every_section",
             "processes::plan::meet::simulate_is_told_in_words_and_only_when_it_is_asked_for",
             "processes::plan::shown::a_note_of_every_candidate_is_told_once_and_others_where_they_belong",
             "processes::plan::shown::brief_is_the_tables_and_what_could_not_be_kept",
