@@ -8,11 +8,13 @@
 //! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented
 //!   bound. That is the time during which a member has no leader or lacks an entry, plus a
 //!   heartbeat interval for each leader change, plus ten seconds if the new leader has just
-//!   restarted or loaded a snapshot.
+//!   restarted or loaded a snapshot. A long step of a follower counts from its previous response.
 //!
 //! Both allow for the drift of the clocks.
 
-use raft_core::{Index, Term};
+use std::mem;
+
+use raft_core::{Index, Role, Term};
 use redis_machine::{Machine, Node};
 use simulator::{Cluster, Violation};
 use transport::sorted::SortedMap;
@@ -39,14 +41,27 @@ pub(super) struct Leases {
     last: Option<(Time, u64)>,
     /// How much later a lease ends than the bound allows. A negative value is unused allowance.
     excess_ms: f64,
-    /// The start of the current period in which a member has no leader or lacks an entry.
-    unsettled_since: Option<Time>,
+    /// Whether a member had no leader or lacked an entry at `observed_at`.
+    is_unsettled: bool,
+    observed_at: Time,
+    /// The total time for which the cluster was settled.
+    settled_ms: f64,
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
     term: Term,
     /// Nodes whose log clock resumed from an old entry. They stay here until they apply an entry
     /// after this index.
     stale: SortedMap<NodeId, Index>,
+    /// The latest response of each follower at the leader.
+    contacts: SortedMap<NodeId, Contact>,
+}
+
+#[derive(Clone, Copy)]
+struct Contact {
+    /// The arrival, by the leader's clock.
+    heard: Time,
+    /// [`Leases::settled_ms`] at the arrival.
+    settled_ms: f64,
 }
 
 fn ms(time: Time) -> f64 {
@@ -104,7 +119,7 @@ impl Leases {
     /// Checks `late-lease`: accumulates how far log time, now `time_ms`, has fallen behind true
     /// time since the last entry.
     fn check_delay(&mut self, time_ms: u64, now: Time, when: &str) -> Result<(), Violation> {
-        self.settle(self.unsettled_since.is_none(), now);
+        self.settle(!self.is_unsettled, now);
         let Some((since, since_ms)) = self.last else {
             self.excess_ms = self.excess_ms.min(0.0);
             return Ok(());
@@ -123,10 +138,11 @@ impl Leases {
     }
 
     fn settle(&mut self, is_settled: bool, now: Time) {
-        if let Some(since) =
-            std::mem::replace(&mut self.unsettled_since, (!is_settled).then_some(now))
-        {
-            self.excess_ms -= ms(now) - ms(since);
+        let elapsed_ms = ms(now) - ms(mem::replace(&mut self.observed_at, now));
+        if mem::replace(&mut self.is_unsettled, !is_settled) {
+            self.excess_ms -= elapsed_ms;
+        } else {
+            self.settled_ms += elapsed_ms;
         }
     }
 
@@ -135,12 +151,36 @@ impl Leases {
         self.stale.insert(node, index);
     }
 
+    /// Records the responses that a node has received, if it is the current leader.
+    pub(super) fn observe_leader(&mut self, node: &Node) {
+        let raft = node.raft();
+        if raft.role() != Role::Leader || raft.term() != self.term {
+            return;
+        }
+        for peer in raft.status().peers {
+            self.on_contact(peer.id, peer.heard, raft.is_peer_busy(peer.id, peer.heard));
+        }
+    }
+
+    /// A keepalive does not say when its long step began. The follower may have held a reply ever
+    /// since its previous response, so the leader must pause log time from then on.
+    fn on_contact(&mut self, follower: NodeId, heard: Time, is_keepalive: bool) {
+        if self.contacts.get(&follower).is_some_and(|it| it.heard == heard) {
+            return;
+        }
+
+        let contact = Contact { heard, settled_ms: self.settled_ms };
+        if let Some(previous) = self.contacts.insert(follower, contact).filter(|_| is_keepalive) {
+            self.excess_ms -= contact.settled_ms - previous.settled_ms;
+        }
+    }
+
     pub(super) fn after_step(&mut self, model: &mut Model, cluster: &Cluster<'_, Node>) {
         // A slow step delays its entries. Without a step of another node, it is first observed at
         // its end.
         let busy_ms = cluster.nodes().map(|id| ms(Time::ZERO + cluster.busy_time(id))).sum();
-        let growth_ms = busy_ms - std::mem::replace(&mut self.busy_ms, busy_ms);
-        if self.unsettled_since.is_none() {
+        let growth_ms = busy_ms - mem::replace(&mut self.busy_ms, busy_ms);
+        if !self.is_unsettled {
             self.excess_ms -= growth_ms.max(0.0) * (1.0 + DRIFT);
         }
 
@@ -179,5 +219,33 @@ impl Leases {
     /// Checks that keys expire on time even though no client writes.
     pub(super) fn at_end(&mut self, machine: &Machine, now: Time) -> Result<(), Violation> {
         machine.next_expiry_ms().map_or(Ok(()), |due_ms| self.check_delay(due_ms, now, "the end"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FOLLOWER: NodeId = NodeId(1);
+
+    /// Whether log time may stand still from 0 to 600 ms, if a follower is cut off from `cut_ms`
+    /// until then, and has a leader until 300 ms.
+    fn allows_pause(cut_ms: u64, is_keepalive: bool) -> bool {
+        let [cut, leaderless, end] = [cut_ms, 300, 600].map(Time::from_millis);
+        let mut leases = Leases { last: Some((Time::ZERO, 0)), ..Leases::default() };
+
+        leases.settle(true, cut);
+        leases.on_contact(FOLLOWER, cut, false);
+        leases.settle(false, leaderless);
+        leases.settle(false, end);
+        leases.on_contact(FOLLOWER, end, is_keepalive);
+        leases.check_delay(0, end, "the end").is_ok()
+    }
+
+    #[test]
+    fn long_step_counts_from_previous_response() {
+        assert!(allows_pause(30, true));
+        assert!(!allows_pause(270, true));
+        assert!(!allows_pause(30, false));
     }
 }

@@ -304,6 +304,7 @@ impl Observer<Node> for Replicas {
 
         let model = &mut *self.model.borrow_mut();
         self.leases.after_step(model, cluster);
+        self.leases.observe_leader(node);
         model.reads.after_step(node, cluster.now())?;
         model.check_responses()
     }
