@@ -646,6 +646,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 return cx.emit_after(Event::Members { index, members }.into(), after);
             }
             raft_core::Event::Leader { term, leader } => {
+                self.park_queued_reads();
                 self.routes.sweep_at = Some(Time::ZERO);
                 if let Some(health) = &mut self.health {
                     health.mark_stale();

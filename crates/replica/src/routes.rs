@@ -3,6 +3,7 @@
 //! | a request is | when | then |
 //! |---|---|---|
 //! | planned here | Raft or the machine responds | done, unknown, or parked again if it was not executed |
+//! | a read queued for the next round | the leader changes | parked again, unless followers serve reads |
 //! | forwarded | the leader responds | done, unknown, or parked again if it was not executed |
 //! | forwarded | the reply is too long for a link, or does not decode | a read is served here; a write ends as unknown |
 //! | a forwarded read | the leader changes | parked again |
@@ -21,8 +22,8 @@
 mod copies;
 
 use alloc::vec::Vec;
-use core::fmt;
 use core::time::Duration;
+use core::{fmt, mem};
 
 use raft_core::Refusal as Raft;
 use transport::{Context, Input, NodeId, Time, Token, Warning};
@@ -188,6 +189,17 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             open.stage = Stage::Forwarded(term, attempt.number);
             open.resend = open.resend.map(|resend| Resend { sent: cx.now(), stalled, ..resend });
             self.routes.sweep_by(open.resend.map(|resend| resend.due(stalled)));
+        }
+    }
+
+    /// Parks the reads whose round has not begun, after a leader change. A deposed leader planned
+    /// them with a stale state and clock, so they could see a lease that has expired.
+    pub(crate) fn park_queued_reads(&mut self) {
+        if self.routes.reads_locally {
+            return;
+        }
+        for ticket in mem::take(&mut self.routes.next_readers) {
+            self.unplan(ticket);
         }
     }
 

@@ -103,6 +103,30 @@ fn duplicate_from_earlier_term_is_ignored() {
     assert_eq!(cluster.process(leader).unwrap().machine().numbers(), [7]);
 }
 
+/// Only the current leader knows whether a read needs an entry that advances log time.
+#[test]
+fn deposed_leader_forwards_queued_read() {
+    let [old, new, _] = IDS;
+    let mut cluster = start_cluster(config);
+
+    // The second read waits for the round of the first.
+    cluster.partition(&[old]);
+    cluster.request(old, request(1, Op::Len)).unwrap();
+    cluster.request(old, request(2, Op::Len)).unwrap();
+    cluster.advance(Duration::from_secs(1));
+    cluster.wake(new).unwrap();
+    while !cluster.process(new).unwrap().leads() {
+        cluster.deliver(0).unwrap();
+    }
+
+    // One message ends the term and names the new leader.
+    cluster.heal();
+    cluster.wake(new).unwrap();
+    let append = cluster.take(new, old).pop().unwrap();
+    let sent = cluster.hear(old, new, append).unwrap();
+    assert_eq!(sent.iter().filter(|it| matches!(it, Message::Forward(_))).count(), 2, "{sent:?}");
+}
+
 #[test]
 fn follower_reads_are_not_forwarded() {
     let [leader, follower, _] = IDS;
