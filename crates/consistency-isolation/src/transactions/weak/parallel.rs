@@ -13,10 +13,11 @@
 //! `t2`, which wrote x after `t1`. Then the two writers are swapped, by an edge from `t2` to `t1`.
 //! This edge is *certain* if the path from `t2` to the reader has only certain edges, and is
 //! otherwise a *guess*. A reader that replaced the version it read precedes all later writers,
-//! because it must not miss them. A cycle without guesses is a violation. A cycle with guesses
-//! leaves the level undecided.
+//! because it must not miss them. A cycle without guesses is a violation. After a cycle with
+//! guesses, the search restarts once from the certain edges, and then leaves the level undecided.
 
 use alloc::{collections::BTreeMap, vec, vec::Vec};
+use core::mem;
 
 use super::{
     access::{AccessSets, INITIAL, Read},
@@ -34,6 +35,9 @@ use crate::{
 
 /// The maximum number of candidate orders.
 const ROUNDS_MAX: usize = 64;
+
+/// The maximum number of writers that are examined for one read. Each takes a graph search.
+const WRITERS_MAX: usize = 16;
 
 /// A commit order, or certain arcs that contain a cycle, with the causes of the derived arcs.
 pub(super) enum SearchResult {
@@ -56,6 +60,7 @@ pub(super) fn order(
         return Ok(SearchResult::Cycle(certain, causes));
     }
 
+    let mut may_restart = true;
     for _ in 0..ROUNDS_MAX {
         budget.spend(certain.len().saturating_add(guesses.len()))?;
         let graph = Graph::new(history.len(), &certain);
@@ -65,6 +70,11 @@ pub(super) fn order(
 
         let both: Vec<Arc> = certain.iter().chain(&guesses).copied().collect();
         let Some(order) = Graph::new(history.len(), &both).order() else {
+            // The certain edges that were derived meanwhile may decide the level without guesses.
+            if !causes.is_empty() && mem::take(&mut may_restart) {
+                guesses.clear();
+                continue;
+            }
             break;
         };
         let conflicts =
@@ -194,14 +204,39 @@ impl VersionOrder {
                     continue;
                 }
 
-                if let Some(conflict) =
-                    self.conflict((reader, writer, *read), access, certain, budget)?
-                {
-                    conflicts.push(conflict);
+                let mut found = self.conflict((reader, writer, *read), access, certain, budget)?;
+                if found.as_ref().is_some_and(|it| it.certainty == Certainty::Unrepairable) {
+                    found = self.missed_dependency(reader, *read, certain, budget)?.or(found);
                 }
+                conflicts.extend(found);
             }
         }
         Ok(conflicts)
+    }
+
+    /// Finds a writer of the key on which a reader of its initial state certainly depends. That
+    /// need not be the first writer, whose position may be arbitrary.
+    fn missed_dependency(
+        &self,
+        reader: u32,
+        read: Read,
+        certain: &Graph,
+        budget: &mut Budget<'_>,
+    ) -> Result<Option<Conflict>, Stop> {
+        let writers = self.writers.get(&read.key).map_or(&[][..], Vec::as_slice);
+        let earlier = writers.iter().take_while(|it| self.position(**it) < self.position(reader));
+
+        for &writer in earlier.take(WRITERS_MAX) {
+            if self.reaches(writer, reader, certain, None, budget)? {
+                return Ok(Some(Conflict {
+                    source: reader,
+                    target: writer,
+                    certainty: Certainty::Contradiction,
+                    cause: Cause { reader, key: read.key, read_from: read.writer },
+                }));
+            }
+        }
+        Ok(None)
     }
 
     /// Checks a read for which `writer` wrote the key after the version read and before the reader.

@@ -139,6 +139,33 @@ fn interleaved_appends_are_g0() {
     assert_eq!(torn[0].0, "G0");
 }
 
+fn assert_parallel_g_single(lines: &[&str]) {
+    let (history, limits) = (history(lines), Limits::default());
+    let judgement = transactions::check(&history, ParallelSnapshotIsolation, &limits, &mut || true);
+    assert_eq!(judgement.anomaly().map(|it| it.rule.name), Some("G-single"), "{judgement:?}");
+}
+
+/// T5 replaces the initial y, so it precedes T2. T7 reads y from T5, but depends on T2 through T3.
+#[test]
+fn wrong_guess_does_not_hide_g_single() {
+    assert_parallel_g_single(&[
+        "w z 1 | w x 2 | g y nil",
+        "w x 3 | g y nil",
+        "w z 4 | w y 5 | g x 3",
+        "g y 5 | g u nil | w u 6",
+        "g y 5 | g x 3",
+        "w x 7 | g y nil | w y 8",
+        "w x 10 | g z 4",
+        "g y 8 | g u 6",
+    ]);
+}
+
+/// T2 appends after T1, and misses T1's append to x. No read orders that append and T0's.
+#[test]
+fn unread_append_does_not_hide_g_single() {
+    assert_parallel_g_single(&["a x 1", "a y 2 | a x 3", "a y 4 | r x -", "r y 2"]);
+}
+
 /// Kingsbury and Alvaro 2020: T3 appends after the 4 of T2, which saw the 8 of T1, but T3 misses
 /// that 8.
 #[test]
