@@ -96,7 +96,9 @@ fn distribution_matches_simulation() {
 #[test]
 #[ignore = "slow: simulates a million failovers for each of 80 settings"]
 fn distribution_matches_large_simulation() {
-    compare_with_simulation(1_000_000, 1.95);
+    // A correct model exceeds 1.95 in one of 80 samples with a probability of up to 8%. With the
+    // Bonferroni correction, the whole test has a false alarm rate of 1 in 1,000.
+    compare_with_simulation(1_000_000, 2.45);
 }
 
 #[test]
@@ -117,6 +119,20 @@ fn single_candidate_matches_closed_form() {
     // The 99th percentile t satisfies 150 × 30 × 0.01 = (306 - t)² / 2.
     assert!((outage.p99_ms - (306.0 - 90.0_f64.sqrt())).abs() <= outage.error_ms);
     assert!(outage.error_ms < 0.08);
+}
+
+#[test]
+fn long_lease_matches_closed_form() {
+    // The election ends within the lease, so the outage is the lease minus a heartbeat age in
+    // [0, 9).
+    let succession =
+        Succession { candidates: 6, spare_votes: 2, waits_for_step_down: false, lease_ms: 260.0 };
+    let change = LeaderChange::new(&timing([10.0, 90.0], 9.0, 0.0), &succession).unwrap();
+    for step in 0..=1_000 {
+        let expected = f64::from(step) / 1_000.0;
+        let [low, high] = change.over_by(251.0 + 9.0 * expected);
+        assert!(low <= expected + 1e-9 && expected <= high + 1e-9, "{expected}: {low} {high}");
+    }
 }
 
 #[test]
