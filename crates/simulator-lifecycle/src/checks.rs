@@ -11,6 +11,7 @@ use runtime::Error;
 use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};
 
+use crate::cluster::Options;
 use crate::coverage::{self, Undetectable};
 use crate::environment::Environment;
 use crate::network::Socket;
@@ -104,8 +105,7 @@ impl Environment {
     ) {
         process.watch.last_sender = Some(*sender);
         if sender.cluster != self.cluster_of(host) {
-            self.machine_mut(host).volume.has_foreign_contact = true;
-            return;
+            return self.on_foreign_contact(host, sender);
         }
         process.watch.on_control(socket, sender);
 
@@ -128,15 +128,32 @@ impl Environment {
             let joined = self.machine(sender.host).joined_members.as_ref();
             let peers = joined.or(peer_options.map(|options| &options.list));
             let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
-            // A single node waits for no peer, so it may bootstrap between the first frame of a
-            // handshake and its rejection.
-            let is_early = process.options.list.len() == 1 && process.watch.is_first_frame(socket);
+            let is_early = self.may_miss_rejection(&process.watch, &process.options, socket);
             (socket.has_dialled() || is_listed && !is_early)
                 && machine.volume.has_witness(sender.volume)
         };
         if is_evidence {
             process.watch.on_member_contact();
         }
+    }
+
+    fn on_foreign_contact(&mut self, host: NodeId, sender: &Sender) {
+        let is_abandoned = self.hosts_of(sender.cluster).is_empty();
+        let volume = &mut self.machine_mut(host).volume;
+        volume.has_foreign_contact = true;
+        volume.has_abandoned_contact |= is_abandoned;
+    }
+
+    /// Whether an empty node may bootstrap before the rejection, which is the second frame of an
+    /// inbound handshake. A single node waits for no peer, and a closed socket sends nothing more.
+    fn may_miss_rejection(
+        &self,
+        watch: &ProcessWatcher,
+        options: &Options,
+        socket: Socket,
+    ) -> bool {
+        watch.is_first_frame(socket)
+            && (options.list.len() == 1 || !self.network.is_open(socket.peer()))
     }
 
     /// Called when a node accepts a message from node `from`.

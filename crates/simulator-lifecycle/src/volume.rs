@@ -38,6 +38,8 @@ pub(crate) struct Volume {
     /// Whether the node dialled after that foreign contact, without any contact from a member with
     /// the same member list.
     pub(crate) has_dialled_foreign: bool,
+    /// Whether a delayed frame of an abandoned cluster has reached the node.
+    pub(crate) has_abandoned_contact: bool,
     /// The backup that was configured when the log was created.
     pub(crate) origin: Option<Backup>,
     /// Whether the log began with a restore, or before the cluster had committed an entry.

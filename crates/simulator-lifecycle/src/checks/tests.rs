@@ -91,3 +91,36 @@ fn admission_is_judged_by_the_reporting_node() {
         assert_eq!(env.violation.is_some(), is_violation, "{:?}", env.notes);
     }
 }
+
+#[test]
+fn greeting_of_closed_socket_is_no_rejection() {
+    let mut env = reused_address();
+    let sender = env.sender(LEADER);
+    let dialler = env.network.dial(LEADER, JOINER, "new:1");
+    let socket = dialler.peer();
+    let options = Options::default();
+
+    let mut watch = ProcessWatcher::default();
+    watch.on_control(socket, &sender);
+    assert!(!env.may_miss_rejection(&watch, &options, socket));
+
+    env.network.close(dialler);
+    assert!(env.may_miss_rejection(&watch, &options, socket));
+
+    watch.on_control(socket, &sender);
+    assert!(!env.may_miss_rejection(&watch, &options, socket));
+}
+
+#[test]
+fn delayed_query_repeats_the_abandonment() {
+    let mut env = reused_address();
+    env.clusters[0].options.by_name = true;
+    let sender = env.sender(FOREIGN);
+
+    env.on_foreign_contact(JOINER, &sender);
+    assert!(!env.is_beyond_repair(0), "the other cluster still runs");
+
+    *env.machine_mut(FOREIGN) = Machine::default();
+    env.on_foreign_contact(JOINER, &sender);
+    assert!(env.is_beyond_repair(0));
+}

@@ -2,7 +2,7 @@
 //!
 //! | if a cluster | then the operator |
 //! |---|---|
-//! | has lost its majority, is in an undetectable situation, or has a node that exited or stored a different backup before the bootstrap | abandons it, and bootstraps a new one at its addresses |
+//! | has lost its majority, is in an undetectable situation, or has a node that exited, stored a different backup or was queried by an abandoned cluster before the bootstrap | abandons it, and bootstraps a new one at its addresses |
 //! | has a node that is not a ready voter | waits for the [repairs](super::repairs) |
 //! | is settled | writes once more, and then reads that write at each node |
 
@@ -12,7 +12,7 @@ use transport::NodeId;
 
 use super::OperatorContext;
 use crate::cluster::Cluster;
-use crate::environment::Machine;
+use crate::environment::{Environment, Machine};
 use crate::plan::RECOVERY_MAX;
 use crate::{Backup, Operation, coverage};
 
@@ -31,7 +31,7 @@ impl OperatorContext<'_, '_> {
             // dials it.
             let is_next = pending.is_none() || self.env.clusters[cluster].is_merged;
             let may_abandon = is_next && self.has_waited(ABANDON_DELAY);
-            if !self.is_beyond_repair(cluster) {
+            if !self.env.is_beyond_repair(cluster) {
                 if self.is_settled(cluster) && self.probe(cluster) {
                     continue;
                 }
@@ -69,17 +69,6 @@ impl OperatorContext<'_, '_> {
         history.exemption.is_none()
             && self.env.hosts_of(cluster).into_iter().all(votes)
             && self.env.is_healthy(cluster)
-    }
-
-    fn is_beyond_repair(&self, cluster: usize) -> bool {
-        let history = &self.env.clusters[cluster];
-        let is_obstacle = |host| {
-            let Machine { volume, exit, .. } = self.env.machine(host);
-            exit.is_some() || !volume.log.durable().is_empty() && volume.origin != history.restore
-        };
-        history.exemption.is_some()
-            || !self.env.has_intact_majority(cluster, &[])
-            || !history.is_founded() && self.env.hosts_of(cluster).into_iter().any(is_obstacle)
     }
 
     /// Sends the final write and reads. Returns whether all have succeeded.
@@ -130,5 +119,23 @@ impl OperatorContext<'_, '_> {
         };
         let (seconds, state) = (RECOVERY_MAX.as_secs(), self.env.describe(cluster));
         self.env.violate(rule, format!("{seconds} s after the last fault, {what}\n{state}"));
+    }
+}
+
+impl Environment {
+    /// Whether the guides' only remedy is to abandon the cluster.
+    pub(crate) fn is_beyond_repair(&self, cluster: usize) -> bool {
+        let history = &self.clusters[cluster];
+        let is_obstacle = |host| {
+            let Machine { volume, exit, .. } = self.machine(host);
+            let has_other_backup =
+                !volume.log.durable().is_empty() && volume.origin != history.restore;
+            // The node cannot distinguish a delayed query from that of a member that is cut off.
+            let awaits_former_cluster = history.options.by_name && volume.has_abandoned_contact;
+            exit.is_some() || has_other_backup || awaits_former_cluster
+        };
+        history.exemption.is_some()
+            || !self.has_intact_majority(cluster, &[])
+            || !history.is_founded() && self.hosts_of(cluster).into_iter().any(is_obstacle)
     }
 }
