@@ -17,7 +17,7 @@ const UNSHARE_ARGS: [&str; 6] = [
     "--net",
     "sh",
     "-c",
-    "ip link set lo up && CONCORD_HOSTS_MOUNTS=1 exec \"$@\"",
+    "ip link set lo up && TEST_HOSTS_MOUNTS=1 exec \"$@\"",
 ];
 
 /// `cargo xtask hosts`.
@@ -64,7 +64,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
         ("NODES", args.nodes),
     ];
     for (name, value) in settings {
-        command.env(format!("CONCORD_HOSTS_{name}"), value.to_string());
+        command.env(format!("TEST_HOSTS_{name}"), value.to_string());
     }
     shell::show(command)
 }

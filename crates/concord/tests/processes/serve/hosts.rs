@@ -32,7 +32,7 @@ pub(super) struct Settings {
 impl Settings {
     pub(super) fn read(seconds: u64) -> Self {
         let read = |name: &str, default| {
-            let text = std::env::var(format!("CONCORD_HOSTS_{name}"));
+            let text = std::env::var(format!("TEST_HOSTS_{name}"));
             text.map_or(default, |text| text.parse().expect("a number"))
         };
         Self {

@@ -7,7 +7,7 @@
 //! | a node that exits prints a remedy | the test runs the printed commands, which restore the member |
 //!
 //! A seed gives the same procedures in the same order. `cargo xtask hosts --operators` runs this
-//! test for longer, with small disks that can fill. `CONCORD_HOSTS_STORIES=rescue,join` selects
+//! test for longer, with small disks that can fill. `TEST_HOSTS_STORIES=rescue,join` selects
 //! procedures.
 
 mod blackhole;
@@ -212,7 +212,7 @@ fn run(settings: &Settings, seed: u64, done: &mut BTreeMap<&'static str, u32>) {
         let end = Instant::now() + Duration::from_secs(settings.seconds);
         let mut remaining: Vec<_> = Vec::new();
         // Restricts the run to some procedures, for debugging.
-        let wanted = std::env::var("CONCORD_HOSTS_STORIES").ok();
+        let wanted = std::env::var("TEST_HOSTS_STORIES").ok();
         while Instant::now() < end {
             if remaining.is_empty() {
                 remaining = PROCEDURES.to_vec();

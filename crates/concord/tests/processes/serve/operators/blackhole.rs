@@ -51,5 +51,5 @@ fn tc(args: &str) -> bool {
 fn is_isolated() -> bool {
     let devices = fs::read_to_string("/proc/net/dev").unwrap_or_default();
     let mut names = devices.lines().filter_map(|line| line.split_once(':')).map(|(name, _)| name);
-    std::env::var_os("CONCORD_HOSTS_MOUNTS").is_some() && names.all(|name| name.trim() == "lo")
+    std::env::var_os("TEST_HOSTS_MOUNTS").is_some() && names.all(|name| name.trim() == "lo")
 }

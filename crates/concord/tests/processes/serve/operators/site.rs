@@ -34,11 +34,11 @@ pub(super) struct Node {
 }
 
 impl Site {
-    /// With `CONCORD_HOSTS_MOUNTS`, each machine gets a small disk of its own, which can fill up.
+    /// With `TEST_HOSTS_MOUNTS`, each machine gets a small disk of its own, which can fill up.
     pub(super) fn new(dir: PathBuf) -> Self {
         let mut site =
             Self { dir, port: free_ports(), nodes: Default::default(), has_disks: false };
-        let wants_disks = std::env::var_os("CONCORD_HOSTS_MOUNTS").is_some();
+        let wants_disks = std::env::var_os("TEST_HOSTS_MOUNTS").is_some();
         let disks = (0..MACHINES).map(|machine| site.disk(machine));
         site.has_disks = disks.fold(wants_disks, |has_disks, disk| {
             fs::create_dir(&disk).expect("a new directory");
