@@ -8,7 +8,7 @@
 //! - `late-lease`: while keys have deadlines, log time falls behind by no more than the documented
 //!   bound. That is the time during which a member has no leader or lacks an entry, plus a
 //!   heartbeat interval for each leader change, plus ten seconds if the new leader has just
-//!   restarted or loaded a snapshot. A long step of a follower counts from its previous response.
+//!   restarted or loaded a snapshot. A follower's long step is dated from its previous response.
 //!
 //! Both allow for the drift of the clocks.
 
@@ -46,6 +46,8 @@ pub(super) struct Leases {
     observed_at: Time,
     /// The total time for which the cluster was settled.
     settled_ms: f64,
+    /// `settled_ms` at the last allowance for a follower's long step. Pauses do not add up.
+    excused_to_ms: f64,
     /// The total length of the slow steps of all running nodes, when they were last observed.
     busy_ms: f64,
     term: Term,
@@ -60,8 +62,9 @@ pub(super) struct Leases {
 struct Contact {
     /// The arrival, by the leader's clock.
     heard: Time,
-    /// [`Leases::settled_ms`] at the arrival.
-    settled_ms: f64,
+    is_keepalive: bool,
+    /// [`Leases::settled_ms`] at the follower's last response that was not a keepalive.
+    idle_at_ms: f64,
 }
 
 fn ms(time: Time) -> f64 {
@@ -169,9 +172,14 @@ impl Leases {
             return;
         }
 
-        let contact = Contact { heard, settled_ms: self.settled_ms };
-        if let Some(previous) = self.contacts.insert(follower, contact).filter(|_| is_keepalive) {
-            self.excess_ms -= contact.settled_ms - previous.settled_ms;
+        let previous = self.contacts.get(&follower).copied().filter(|_| is_keepalive);
+        let idle_at_ms = previous.map_or(self.settled_ms, |it| it.idle_at_ms);
+        self.contacts.insert(follower, Contact { heard, is_keepalive, idle_at_ms });
+
+        // An idle follower can send a single keepalive.
+        if previous.is_some_and(|it| it.is_keepalive) {
+            self.excess_ms -= self.settled_ms - idle_at_ms.max(self.excused_to_ms);
+            self.excused_to_ms = self.settled_ms;
         }
     }
 
@@ -228,9 +236,9 @@ mod tests {
 
     const FOLLOWER: NodeId = NodeId(1);
 
-    /// Whether log time may stand still from 0 to 600 ms, if a follower is cut off from `cut_ms`
+    /// Whether log time may pause from 0 to 600 ms, if a follower is cut off from `cut_ms`
     /// until then, and has a leader until 300 ms.
-    fn allows_pause(cut_ms: u64, is_keepalive: bool) -> bool {
+    fn allows_pause(cut_ms: u64, keepalives: u64) -> bool {
         let [cut, leaderless, end] = [cut_ms, 300, 600].map(Time::from_millis);
         let mut leases = Leases { last: Some((Time::ZERO, 0)), ..Leases::default() };
 
@@ -238,14 +246,16 @@ mod tests {
         leases.on_contact(FOLLOWER, cut, false);
         leases.settle(false, leaderless);
         leases.settle(false, end);
-        leases.on_contact(FOLLOWER, end, is_keepalive);
+        for number in 0..keepalives {
+            leases.on_contact(FOLLOWER, Time::from_millis(600 + number), true);
+        }
         leases.check_delay(0, end, "the end").is_ok()
     }
 
     #[test]
-    fn long_step_counts_from_previous_response() {
-        assert!(allows_pause(30, true));
-        assert!(!allows_pause(270, true));
-        assert!(!allows_pause(30, false));
+    fn long_step_is_dated_from_previous_response() {
+        assert!(allows_pause(30, 2));
+        assert!(!allows_pause(270, 9));
+        assert!(!allows_pause(30, 1));
     }
 }
