@@ -105,7 +105,7 @@ impl Environment {
     ) {
         process.watch.last_sender = Some(*sender);
         if sender.cluster != self.cluster_of(host) {
-            return self.on_foreign_contact(host, sender);
+            return self.on_foreign_contact(host, sender, bytes);
         }
         process.watch.on_control(socket, sender);
 
@@ -137,15 +137,20 @@ impl Environment {
         }
     }
 
-    fn on_foreign_contact(&mut self, host: NodeId, sender: &Sender) {
-        let is_abandoned = self.hosts_of(sender.cluster).is_empty();
+    fn on_foreign_contact(&mut self, host: NodeId, sender: &Sender, frame: &[u8]) {
+        let is_member_query = frame.starts_with(b"QUERY ") && sender.newest > Token::NONE;
+        let list_of = |cluster: usize| &self.clusters[cluster].options.list;
+        let is_from_predecessor = self.hosts_of(sender.cluster).is_empty()
+            && list_of(sender.cluster) == list_of(self.cluster_of(host));
+
         let volume = &mut self.machine_mut(host).volume;
         volume.has_foreign_contact = true;
-        volume.has_abandoned_contact |= is_abandoned;
+        volume.has_abandoned_contact |= is_member_query && is_from_predecessor;
     }
 
     /// Whether an empty node may bootstrap before the rejection, which is the second frame of an
-    /// inbound handshake. A single node waits for no peer, and a closed socket sends nothing more.
+    /// inbound handshake. A single node waits for no peer, and a dialler that has already closed
+    /// its socket does not continue the handshake.
     fn may_miss_rejection(
         &self,
         watch: &ProcessWatcher,

@@ -38,7 +38,7 @@ pub(crate) struct Volume {
     /// Whether the node dialled after that foreign contact, without any contact from a member with
     /// the same member list.
     pub(crate) has_dialled_foreign: bool,
-    /// Whether a delayed frame of an abandoned cluster has reached the node.
+    /// Whether a delayed query of an abandoned cluster with the same list has reached the node.
     pub(crate) has_abandoned_contact: bool,
     /// The backup that was configured when the log was created.
     pub(crate) origin: Option<Backup>,

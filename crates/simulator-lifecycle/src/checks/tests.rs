@@ -115,12 +115,15 @@ fn greeting_of_closed_socket_is_no_rejection() {
 fn delayed_query_repeats_the_abandonment() {
     let mut env = reused_address();
     env.clusters[0].options.by_name = true;
-    let sender = env.sender(FOREIGN);
+    let sender = Sender { newest: Token(1), ..env.sender(FOREIGN) };
 
-    env.on_foreign_contact(JOINER, &sender);
+    env.on_foreign_contact(JOINER, &sender, b"QUERY ");
     assert!(!env.is_beyond_repair(0), "the other cluster still runs");
 
     *env.machine_mut(FOREIGN) = Machine::default();
-    env.on_foreign_contact(JOINER, &sender);
+    env.on_foreign_contact(JOINER, &sender, b"another frame");
+    assert!(!env.is_beyond_repair(0));
+
+    env.on_foreign_contact(JOINER, &sender, b"QUERY ");
     assert!(env.is_beyond_repair(0));
 }
