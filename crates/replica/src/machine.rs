@@ -81,7 +81,8 @@ pub trait Machine: Sized {
 
     /// Decides how to serve a request. The leader calls it before anything enters the log, possibly
     /// more than once for a request. With follower reads, a follower calls it first, and forwards
-    /// everything except a [`Plan::Read`].
+    /// everything except a [`Plan::Read`]. Its state and `now` may be stale, so do not use follower
+    /// reads if these decide whether a request is a read.
     ///
     /// `now` is the log time if the machine implements [`time`](Self::time). Otherwise it is the
     /// leader's wall clock, which can go back when the leader changes.

@@ -195,6 +195,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Parks the reads whose round has not begun, after a leader change. A deposed leader planned
     /// them with a stale state and clock, so they could see a lease that has expired.
     pub(crate) fn park_queued_reads(&mut self) {
+        // With follower reads, the machine must tolerate a stale plan anyway.
         if self.routes.reads_locally {
             return;
         }

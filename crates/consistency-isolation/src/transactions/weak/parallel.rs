@@ -196,7 +196,7 @@ impl VersionOrder {
                 let writers = self.writers.get(&read.key).map_or(&[][..], Vec::as_slice);
                 let source = self.position(read.writer);
                 let next = writers.partition_point(|writer| self.position(*writer) <= source);
-                // Checking the next writer suffices, since later writers depend on it.
+                // The next writer suffices to detect a conflict, since later writers depend on it.
                 let Some(writer) = writers.get(next).copied() else {
                     continue;
                 };
