@@ -7,8 +7,9 @@ use raft_core::Members;
 use transport::NodeId;
 
 use super::{ORIGINAL, OperatorContext};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Options};
 use crate::coverage;
+use crate::environment::Machine;
 use crate::sequence::ForeignNode;
 
 /// How long after the faults the operator corrects the lists of an unhealthy cluster.
@@ -163,16 +164,17 @@ impl OperatorContext<'_, '_> {
             let votes = machine.node().is_some_and(|node| history.has_voter(node));
             machine.cluster == Some(cluster) && votes && machine.volume.is_intact()
         });
-        let is_hidden = |&host: &NodeId| {
+        let is_stranded = |&&host: &&NodeId| {
             let machine = self.env.machine(host);
-            machine.former_address.is_some() && !history.options.lists(&machine.address)
-        };
-        let is_stranded = |host: &&NodeId| {
-            let known = self.env.machine(**host).volume.members.iter().flat_map(Members::ids);
+            let known = machine.volume.members.iter().flat_map(Members::ids);
             let known = known.filter_map(|node| self.env.host_of(cluster, node));
-            is_hidden(host)
-                && !self.env.machine(**host).is_ready()
-                && known.filter(|it| survivors.contains(it)).all(|it| is_hidden(&it))
+            let mut peers = known.filter(|&it| it != host && survivors.contains(&it));
+
+            let is_unlisted = !history.options.lists(&machine.address);
+            machine.former_address.is_some()
+                && is_unlisted
+                && !machine.is_ready()
+                && peers.all(|it| is_hidden_from(self.env.machine(it), machine, &history.options))
         };
         let Some(&host) = survivors.iter().find(is_stranded).filter(|_| survivors.len() > 1) else {
             return;
@@ -186,5 +188,32 @@ impl OperatorContext<'_, '_> {
         self.env.coverage.count(coverage::UNDONE_MOVE);
         self.move_node(host, &address);
         self.env.machine_mut(host).former_address = None;
+    }
+}
+
+/// Whether `peer` has moved to an address that is missing from the configuration of `dialler`. A
+/// server that has joined reads the addresses that it stored then, instead of the member list.
+fn is_hidden_from(peer: &Machine, dialler: &Machine, options: &Options) -> bool {
+    let configured = dialler.joined_members.as_ref().unwrap_or(&options.list);
+    peer.former_address.is_some() && configured.iter().all(|(_, it)| *it != peer.address)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn corrected_list_does_not_reach_joined_server() {
+        let list = |address: &str| vec![(NodeId(1), address.to_owned())];
+        let options = Options { list: list("new"), ..Options::default() };
+        let moved = Machine {
+            address: "new".to_owned(),
+            former_address: Some("old".to_owned()),
+            ..Machine::default()
+        };
+        let joined = Machine { joined_members: Some(list("old")), ..Machine::default() };
+
+        assert!(is_hidden_from(&moved, &joined, &options));
+        assert!(!is_hidden_from(&moved, &Machine::default(), &options));
     }
 }
