@@ -335,6 +335,7 @@ impl Environment {
             Error::PeerRolledBack { peer, .. } => {
                 self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())
             }
+            Error::OtherHistory { peer, .. } if self.has_lost_empty_disk(cluster, *peer) => true,
             // An initial member may be restarted before it has stored its first entry.
             Error::WouldFound { .. } if machine.volume.members.is_none() => true,
             Error::OtherFolder { .. }
@@ -344,6 +345,13 @@ impl Environment {
             | Error::WouldFound { .. } => is_removed || !machine.volume.is_intact(),
             _ => false,
         }
+    }
+
+    /// Whether a node lost its disk before its first record. The leader may then accept the node,
+    /// while a member that has met the former disk cannot know that nothing was lost.
+    fn has_lost_empty_disk(&self, cluster: usize, node: NodeId) -> bool {
+        let loss = self.host_of(cluster, node).and_then(|it| self.machine(it).volume.loss.as_ref());
+        loss.is_some_and(|loss| !loss.has_lost_records)
     }
 
     /// Called when the application terminates a process or fails to start it.

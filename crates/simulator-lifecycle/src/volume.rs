@@ -89,7 +89,9 @@ impl Volume {
 
     /// A snapshot: the contents after a power failure at this moment.
     pub(crate) fn snapshot(&self, number: u32) -> Self {
-        Self { number, is_full: false, unsynced: VecDeque::new(), ..self.clone() }
+        // A contact from before the node joined cannot reveal a rollback to this snapshot.
+        let has_seen_cluster = self.has_seen_cluster && self.members.is_none();
+        Self { number, is_full: false, unsynced: VecDeque::new(), has_seen_cluster, ..self.clone() }
     }
 
     pub(crate) fn write(&mut self, sync_token: Token, write: Write) {

@@ -3,6 +3,7 @@
 use std::io;
 use std::rc::Rc;
 
+use raft_core::Members;
 use transport::Stored;
 use transport::environment::Seeded;
 
@@ -10,6 +11,7 @@ use super::*;
 use crate::cluster::Cluster;
 use crate::environment::Machine;
 use crate::node::{Node, Program, Record};
+use crate::volume::Volume;
 use crate::{Backup, Launch, Plan};
 
 const LEADER: NodeId = NodeId(0);
@@ -126,4 +128,26 @@ fn delayed_query_repeats_the_abandonment() {
 
     env.on_foreign_contact(JOINER, &sender, b"QUERY ");
     assert!(env.is_beyond_repair(0));
+}
+
+#[test]
+fn other_history_needs_a_replaced_peer() {
+    let mut env = reused_address();
+    env.machine_mut(JOINER).id = Some(NodeId(6));
+    let error = Error::OtherHistory { node: NodeId(2), peer: NodeId(6) };
+    assert!(!env.has_cause(LEADER, &error));
+
+    let loss = Loss { has_lost_records: false, witnesses: Vec::new() };
+    env.machine_mut(JOINER).volume.loss = Some(loss);
+    assert!(env.has_cause(LEADER, &error));
+}
+
+#[test]
+fn contact_before_a_join_does_not_reveal_a_rollback() {
+    let mut volume = Volume::empty(1, true);
+    volume.has_seen_cluster = true;
+    assert!(volume.snapshot(2).has_seen_cluster);
+
+    volume.members = Some(Members::majority([LEADER, JOINER]).unwrap());
+    assert!(!volume.snapshot(3).has_seen_cluster);
 }
