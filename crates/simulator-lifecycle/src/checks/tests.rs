@@ -151,3 +151,22 @@ fn contact_before_a_join_does_not_reveal_a_rollback() {
     volume.members = Some(Members::majority([LEADER, JOINER]).unwrap());
     assert!(!volume.snapshot(3).has_seen_cluster);
 }
+
+#[test]
+fn stored_addresses_are_corrected_only_after_a_move() {
+    let mut env = reused_address();
+    let stored = |address: &str| Some(vec![(NodeId(1), address.to_owned())]);
+    env.machine_mut(LEADER).id = Some(NodeId(1));
+    env.machine_mut(JOINER).id = Some(NodeId(2));
+    env.machine_mut(JOINER).joined_members = stored("outdated:1");
+    env.clusters[0].record_address(NodeId(1), "outdated:1");
+    env.clusters[0].record_address(NodeId(1), "leader:1");
+
+    env.clusters[0].record_address(NodeId(2), "reused:1");
+    assert!(!env.correct_joined_members(JOINER), "its peers can still dial it");
+
+    env.clusters[0].record_address(NodeId(2), "new:1");
+    assert!(env.correct_joined_members(JOINER));
+    assert_eq!(env.machine(JOINER).joined_members, stored("leader:1"));
+    assert!(!env.correct_joined_members(JOINER));
+}

@@ -7,9 +7,9 @@ use raft_core::Members;
 use transport::NodeId;
 
 use super::{ORIGINAL, OperatorContext};
-use crate::cluster::{Cluster, Options};
+use crate::cluster::Cluster;
 use crate::coverage;
-use crate::environment::Machine;
+use crate::environment::Environment;
 use crate::sequence::ForeignNode;
 
 /// How long after the faults the operator corrects the lists of an unhealthy cluster.
@@ -107,8 +107,7 @@ impl OperatorContext<'_, '_> {
         }
     }
 
-    /// Updates the member list, which the runbooks allow to be deferred. The addresses that a node
-    /// stored when it joined are never edited.
+    /// Updates the member list, which the runbooks allow to be deferred.
     pub(super) fn correct_list(&mut self, cluster: usize) {
         if !self.has_waited(STALE_FOR) && !self.env.is_healthy(cluster) {
             return;
@@ -153,6 +152,20 @@ impl OperatorContext<'_, '_> {
         }
     }
 
+    /// Edits `node.toml` of each stranded server, and restarts it. A server that has joined reads
+    /// that file instead of the member list.
+    pub(super) fn correct_joined_servers(&mut self, cluster: usize) {
+        if !self.has_waited(STRANDED_FOR) {
+            return;
+        }
+        for host in self.env.hosts_of(cluster) {
+            if self.env.correct_joined_members(host) {
+                self.env.note(format!("the operator corrects the stored addresses of {host}"));
+                self.kill(host);
+            }
+        }
+    }
+
     /// Returns a stranded node to its former address. An unlisted node that has moved can reconnect
     /// only if it has the current address of a member.
     pub(super) fn undo_move(&mut self, cluster: usize) {
@@ -164,17 +177,16 @@ impl OperatorContext<'_, '_> {
             let votes = machine.node().is_some_and(|node| history.has_voter(node));
             machine.cluster == Some(cluster) && votes && machine.volume.is_intact()
         });
-        let is_stranded = |&&host: &&NodeId| {
+        let is_hidden = |&host: &NodeId| {
             let machine = self.env.machine(host);
-            let known = machine.volume.members.iter().flat_map(Members::ids);
+            machine.former_address.is_some() && !history.options.lists(&machine.address)
+        };
+        let is_stranded = |host: &&NodeId| {
+            let known = self.env.machine(**host).volume.members.iter().flat_map(Members::ids);
             let known = known.filter_map(|node| self.env.host_of(cluster, node));
-            let mut peers = known.filter(|&it| it != host && survivors.contains(&it));
-
-            let is_unlisted = !history.options.lists(&machine.address);
-            machine.former_address.is_some()
-                && is_unlisted
-                && !machine.is_ready()
-                && peers.all(|it| is_hidden_from(self.env.machine(it), machine, &history.options))
+            is_hidden(host)
+                && !self.env.machine(**host).is_ready()
+                && known.filter(|it| survivors.contains(it)).all(|it| is_hidden(&it))
         };
         let Some(&host) = survivors.iter().find(is_stranded).filter(|_| survivors.len() > 1) else {
             return;
@@ -191,29 +203,31 @@ impl OperatorContext<'_, '_> {
     }
 }
 
-/// Whether `peer` has moved to an address that is missing from the configuration of `dialler`. A
-/// server that has joined reads the addresses that it stored then, instead of the member list.
-fn is_hidden_from(peer: &Machine, dialler: &Machine, options: &Options) -> bool {
-    let configured = dialler.joined_members.as_ref().unwrap_or(&options.list);
-    peer.former_address.is_some() && configured.iter().all(|(_, it)| *it != peer.address)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn corrected_list_does_not_reach_joined_server() {
-        let list = |address: &str| vec![(NodeId(1), address.to_owned())];
-        let options = Options { list: list("new"), ..Options::default() };
-        let moved = Machine {
-            address: "new".to_owned(),
-            former_address: Some("old".to_owned()),
-            ..Machine::default()
+impl Environment {
+    /// Updates the addresses that a server stored when it joined, if it has moved since and is not
+    /// ready. Returns whether it lacked the address of a peer that has also moved.
+    pub(crate) fn correct_joined_members(&mut self, host: NodeId) -> bool {
+        let (cluster, machine) = (self.cluster_of(host), self.machine(host));
+        let has_moved = |node| self.clusters[cluster].fixed_addresses.get(&node) == Some(&None);
+        let is_stranded = machine.node().is_some_and(has_moved) && !machine.is_ready();
+        let Some(mut stored) = machine.joined_members.clone().filter(|_| is_stranded) else {
+            return false;
         };
-        let joined = Machine { joined_members: Some(list("old")), ..Machine::default() };
 
-        assert!(is_hidden_from(&moved, &joined, &options));
-        assert!(!is_hidden_from(&moved, &Machine::default(), &options));
+        let mut has_changed = false;
+        for peer in self.hosts_of(cluster).into_iter().filter(|&it| it != host) {
+            let peer = self.machine(peer);
+            let Some(node) = peer.node().filter(|&it| has_moved(it)) else {
+                continue;
+            };
+            let entry = (node, peer.address.clone());
+            if !stored.contains(&entry) {
+                stored.retain(|(id, _)| *id != node);
+                stored.push(entry);
+                has_changed = true;
+            }
+        }
+        self.machine_mut(host).joined_members = Some(stored);
+        has_changed
     }
 }

@@ -16,6 +16,7 @@
 //! | a listed address is outdated, or points to another cluster | correct it |
 //! | a single server exited because of another cluster | configure its cluster ID, and delete its `verdict` file |
 //! | a node at a new address is configured by name, and its list contains no current node | append a member to the list |
+//! | a joined server moved, and so did its peers | correct their addresses in its `node.toml` |
 //! | an unlisted node moved, and all members in its log have also moved or are gone | return it to its former address |
 
 use std::time::Duration;
@@ -48,6 +49,7 @@ impl OperatorContext<'_, '_> {
         }
         self.remove_orphans(cluster);
         self.correct_list(cluster);
+        self.correct_joined_servers(cluster);
         self.undo_move(cluster);
         self.roll_out(cluster);
     }
