@@ -310,3 +310,31 @@ impl VersionOrder {
         Ok(false)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transactions::{Builder, Ending, MicroOperation, check::decide};
+    use crate::{Consistency, Limits, Moment, ProcessId};
+
+    /// The search moves only two blind writes of a session out of the way in each round.
+    #[test]
+    fn lost_update_is_found_behind_many_blind_writes() {
+        let first_updater = 4 * ROUNDS_MAX as u64;
+        let mut builder = Builder::new();
+        for number in 0..first_updater + 2 {
+            let read = MicroOperation::Read { key: "x".into(), value: Some(0.into()) };
+            let write = MicroOperation::Write { key: "x".into(), value: (number as i64).into() };
+            let steps = (number >= first_updater).then_some(read).into_iter().chain([write]);
+
+            let process = if (1..first_updater).contains(&number) { 1 } else { number };
+            let id = builder.invoke(ProcessId(process), Moment::at(2 * number));
+            let end = Moment::at(2 * number + 1);
+            builder.complete(id, Ending::Committed, Some(end), steps).unwrap();
+        }
+
+        let level = Consistency::StrongSessionParallelSnapshotIsolation;
+        let result = decide(&builder.finish(), level, &Limits::default(), &mut || true);
+        assert!(matches!(result, Err(Stop::Violated(it)) if it.rule.name == "lost-update"));
+    }
+}

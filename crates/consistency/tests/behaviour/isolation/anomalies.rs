@@ -163,7 +163,7 @@ fn wrong_guess_does_not_hide_g_single() {
 /// T2 appends after T1, and misses T1's append to x. No read orders that append and T0's.
 #[test]
 fn unread_append_does_not_hide_g_single() {
-    assert_parallel_g_single(&["a x 1", "a y 2 | a x 3", "a y 4 | r x -", "r y 2"]);
+    assert_parallel_g_single(&["a x 1", "a y 2 | r y 2 | a x 3", "a y 4 | r x -", "r y 2"]);
 }
 
 /// Kingsbury and Alvaro 2020: T3 appends after the 4 of T2, which saw the 8 of T1, but T3 misses
