@@ -35,7 +35,7 @@ mod tasks;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem;
 
-use raft_core::{Index, Record};
+use raft_core::{Index, Record, Term};
 use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
 use transport::environment::{Change, Founding, Peers, Rules, Standing};
@@ -83,6 +83,10 @@ pub(crate) struct Server {
     attempt_count: u64,
     /// Attempts up to this number were open while a leader was known, and may be in its log.
     exposed_to: u64,
+    /// The term of the latest known leader.
+    exposed_term: Term,
+    /// Attempts up to this number may have been sent to more than one leader.
+    redirected_to: u64,
     session: Option<u64>,
     /// After a node opens its first session, writes with an idempotency key wait until this time
     /// for the newest entry version to be activated.
@@ -144,10 +148,17 @@ impl Server {
         self.effects = effects;
     }
 
-    const fn note_exposure(&mut self) {
-        if self.replica.raft().leader().is_some() {
-            self.exposed_to = self.attempt_count;
+    fn note_exposure(&mut self) {
+        let raft = self.replica.raft();
+        if raft.leader().is_none() {
+            return;
         }
+
+        if raft.term() > self.exposed_term {
+            self.exposed_term = raft.term();
+            self.redirected_to = self.exposed_to;
+        }
+        self.exposed_to = self.attempt_count;
     }
 
     /// Handles the attempts that have ended. A caller sees the new status before its response.
@@ -370,6 +381,8 @@ impl Recover for Server {
             finished: VecDeque::new(),
             attempt_count: 0,
             exposed_to: 0,
+            exposed_term: Term(0),
+            redirected_to: 0,
             session: None,
             keys_wait_until: Time::ZERO,
             write_count: 0,

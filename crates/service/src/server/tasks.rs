@@ -6,7 +6,7 @@
 //! | paused | its timeout has passed | given up |
 //! | paused | the pause ends, and a write has a session | in flight |
 //! | in flight | the call returns an outcome | the next call, or ended |
-//! | in flight | no response for the resend interval | in flight, with one more copy |
+//! | in flight | no response for the resend interval, or a new leader | in flight, with one more copy |
 //! | in flight | the attempt fails, or the timeout passes | paused |
 //!
 //! A caller's task uses the configured timeout. Internal tasks use fixed timeouts, so that a short
@@ -19,6 +19,7 @@
 //!   that it could still forward.
 //! - A task that is given up is *not executed* only if this node has known no leader since its
 //!   first attempt.
+//! - A rejected change is *not executed* only if a single copy of it was sent.
 
 use std::mem;
 use std::time::Duration;
@@ -400,7 +401,9 @@ impl Server {
             }
             Some(Outcome::Invalid(why)) => match task.attempts {
                 // Another copy may have been accepted, or may still be.
-                Some((first, last)) if first < last || task.resend_at <= cx.now() => {
+                Some((first, last))
+                    if first < last || last <= self.redirected_to || task.resend_at <= cx.now() =>
+                {
                     Err(Error::Unknown(Reason::Invalid(why)))
                 }
                 _ => Err(Error::NotExecuted(Reason::Invalid(why))),

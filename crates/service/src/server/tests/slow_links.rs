@@ -81,3 +81,12 @@ fn rejected_retry_of_change_is_unknown() {
     test.cluster.wire.clear();
     assert!(matches!(test.finish(request), Err(Error::Unknown(Reason::Invalid(_)))));
 }
+
+#[test]
+fn change_rejected_by_one_of_two_leaders_is_unknown() {
+    let mut test = Test::new();
+    // The caller's node cannot know what the first leader does with its copy.
+    let request = test.begin(IDS[2], Operation::Remove(IDS[1]));
+    test.cluster.crash(IDS[0], 0).unwrap();
+    assert!(matches!(test.finish(request), Err(Error::Unknown(Reason::Invalid(_)))));
+}
