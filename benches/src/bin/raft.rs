@@ -45,8 +45,7 @@ Caveats
   noraft does not handle payloads, so its driver stores and sends them. It has no PreVote,
   CheckQuorum, flow control or reads.
   Every contender compacts its log after 8192 applied entries. With --uncut none does, so
-  payloads always use fresh memory, which matters most at 1 KiB.
-  The 1 KiB rows mostly measure copying the payload.";
+  payloads always use fresh memory, which matters most at 1 KiB.";
 
 fn main() -> ExitCode {
     let Command { options, no_compaction, graphs } = Command::parse();
