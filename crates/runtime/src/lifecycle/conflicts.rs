@@ -22,7 +22,7 @@
 //! | a silent node dials a node with members that has not added it and does not share its cluster ID | neither; the link is rejected until the node is added |
 //! | a new node with a voter's ID, and a member that has a cluster ID and a different list, and has never seen it | neither; the link is rejected |
 //! | two new nodes with different lists | neither; the link is rejected |
-//! | a new node, and a member with a different origin | neither; the link is rejected. A node without a backup may follow a restored quorum |
+//! | a new node, and a member with a different origin | neither, unless the member expects a different storage ID; the link is rejected. A node without a backup may follow a restored quorum |
 //! | a node that created a single-node cluster, is still alone and has no configured cluster ID is dialled by a peer with a quorum, which knows it as a member with a different storage ID | the single node, despite its quorum, because it has lost its disk: `OtherFolder` |
 //! | members of different clusters (`cluster_id`) | neither; the link is rejected. Only the operator can distinguish a stale address from an old data directory |
 //! | members without a common cluster ID, one of which has an unexpected storage ID | neither, because they may belong to two new clusters |
@@ -243,7 +243,9 @@ impl Pair {
                 Some(Conflict::own(Response::Stranger))
             }
             (Stage::New | Stage::Begun, Stage::Member) if !own.fits_origin_of(peer) => {
-                Some(Conflict::default())
+                // This rejection ends the handshake before the member can report the lost disk.
+                let own_exit = peer.expects_other_storage.then_some(Response::OtherStorage);
+                Some(Conflict { own_exit, ..Conflict::default() })
             }
             (Stage::New | Stage::Begun, Stage::New | Stage::Begun) if own.list != peer.list => {
                 Some(Conflict::default())

@@ -147,6 +147,25 @@ fn late_initial_member_needs_same_backup() {
 }
 
 #[test]
+fn other_backup_does_not_hide_lost_disk() {
+    for (origin, backup) in [(BACKUP_A, BACKUP_B), (BACKUP_A, 0), (0, BACKUP_A)] {
+        let mut network = created_cluster(origin);
+        network.stop(1);
+        network.stop(2);
+
+        // The empty node does not dial, as if node 3 had joined later.
+        network.start((1, ONE), dialling(&[]), (MemoryFiles::new(), 0), new()).unwrap();
+        let host = network.host(1);
+        host.founding.backup = backup;
+        host.lifecycle.observe(new(), host.founding.clone(), None);
+
+        network.run(3);
+        let expected = Error::OtherFolder { node: ONE, peer: THREE };
+        assert_eq!((network.exit(1), network.exit(3)), (Some(expected), None), "{origin} {backup}");
+    }
+}
+
+#[test]
 fn empty_follower_adopts_origin_immediately() {
     let mut network = created_cluster(BACKUP_A);
     network.host(3).standing = member(&[1, 2, 3], Some(THREE));
