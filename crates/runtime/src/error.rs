@@ -108,9 +108,8 @@ pub enum Error {
     },
     /// A peer has recorded a different data directory for this node. The node has lost what it
     /// acknowledged, so its peers reject it and it exits: see
-    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If it has meanwhile created a
-    /// single-node cluster, it does not restart until the `verdict` file in its data directory is
-    /// deleted.
+    /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If a restart could serve a
+    /// second cluster, the file `verdict` in its data directory prevents one.
     #[error(
         "node {} is known to node {} with another folder: its disk was lost or replaced",
         .node.0, .peer.0

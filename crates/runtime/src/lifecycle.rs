@@ -370,7 +370,8 @@ impl Lifecycle {
             self.identity.as_ref().and_then(|identity| identity.ids.deadline()),
             self.discovery.as_ref().and_then(Discovery::deadline),
         ];
-        deadlines.into_iter().flatten().min()
+        let losses = self.identity.iter().flat_map(|it| it.unconfirmed_losses(self.now));
+        deadlines.into_iter().flatten().chain(losses.map(|(_, until)| until)).min()
     }
 
     /// Returns the next action for the environment to execute.
@@ -441,6 +442,9 @@ impl Lifecycle {
         // In a bootstrap by name, all initial members have already responded, and one may have
         // failed since.
         let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unreached() };
+        if awaited.is_empty() {
+            awaited.extend(identity.unconfirmed_losses(self.now).map(|(peer, _)| peer));
+        }
 
         if self.now < *since + EXCLUDED_PEERS_TIMEOUT {
             awaited.extend(self.links.opening().filter(|peer| identity.ids.is_excluded(*peer)));

@@ -29,7 +29,7 @@
 //! as of that greeting. An incoming greeting can be arbitrarily old, so it raises only a
 //! *suspicion*: the peer must dial again with a nonce, and is then compared with the mark as of the
 //! suspicion. Before link version 6 there is no nonce, and any second greeting counts as
-//! confirmation.
+//! confirmation. A node that is suspected of a lost disk creates no cluster meanwhile.
 //!
 //! A rejection can be delayed too. If a node has written its first record during the handshake, and
 //! the caller is not in the resulting cluster, the next handshake decides instead.
@@ -97,6 +97,8 @@ struct Suspicion {
     nonce: u64,
     mark: Mark,
     until: Time,
+    /// Whether the greeting claims that this node has lost its disk.
+    is_lost_disk: bool,
 }
 
 impl From<Response> for Decision {
@@ -241,10 +243,18 @@ impl Identity {
 
         let nonce = self.random.choose(u64::MAX).max(1);
         if self.suspicions.len() < PEERS_MAX {
-            self.suspicions.insert(peer, Suspicion { nonce, mark, until: now + CONFIRM_TIMEOUT });
+            let until = now + CONFIRM_TIMEOUT;
+            let is_lost_disk = matches!(decision.exit, Some(Error::OtherFolder { .. }));
+            self.suspicions.insert(peer, Suspicion { nonce, mark, until, is_lost_disk });
         }
         if credentials.proof.is_some() { Response::Confirm { nonce } } else { Response::Later }
             .into()
+    }
+
+    /// The peers that may still confirm that this node has lost its disk, with their deadlines.
+    pub(super) fn unconfirmed_losses(&self, now: Time) -> impl Iterator<Item = (NodeId, Time)> {
+        let open = self.suspicions.iter().filter(move |(_, it)| it.is_lost_disk && now < it.until);
+        open.map(|(peer, suspicion)| (*peer, suspicion.until))
     }
 
     /// Checks a peer whose credentials are newer than `mark`, and remembers it if it passes.
@@ -299,7 +309,8 @@ impl Identity {
         let reported_id = credentials.introduction.map(|introduction| introduction.storage_id);
         let knows_storage = reported_id.is_some() && reported_id == self.ids.storage_id(peer);
         let own = Claim { knows_storage, ..self.private_claim(peer) };
-        let expects_other_storage = self.expects_other_storage(credentials);
+        let may_be_empty = self.may_lose_disks && !self.has_log();
+        let expects_other_storage = self.expects_other_storage(credentials) && !may_be_empty;
         let theirs = Claim { expects_other_storage, ..credentials.claim.unwrap_or_default() };
         let pair = Pair { own_id: self.ids.node, own, peer_id: peer, peer: theirs, storage };
 

@@ -159,11 +159,13 @@ impl Network {
     }
 
     fn run(&mut self, seconds: u64) {
-        for _ in 0..seconds * 50 {
-            self.tick();
-            while let Some((source, action)) = self.next_action() {
-                self.execute(source, action);
-            }
+        (0..seconds * 50).for_each(|_| self.step());
+    }
+
+    fn step(&mut self) {
+        self.tick();
+        while let Some((source, action)) = self.next_action() {
+            self.execute(source, action);
         }
     }
 

@@ -146,23 +146,45 @@ fn late_initial_member_needs_same_backup() {
     }
 }
 
+/// Node 1 has lost its disk. Its initial members lack node 3, as if that had joined later.
+fn lost_disk(origin: u64, backup: u64, may_lose_disks: bool) -> Network {
+    let mut network = created_cluster(origin);
+    network.stop(1);
+    network.stop(2);
+
+    let settings = Settings { may_lose_disks, ..dialling(&[]) };
+    let standing = Standing { members: vec![ONE, TWO], ..new() };
+    network.start((1, ONE), settings, (MemoryFiles::new(), 0), standing).unwrap();
+    network.host(1).founding.backup = backup;
+    network
+}
+
 #[test]
 fn other_backup_does_not_hide_lost_disk() {
     for (origin, backup) in [(BACKUP_A, BACKUP_B), (BACKUP_A, 0), (0, BACKUP_A)] {
-        let mut network = created_cluster(origin);
-        network.stop(1);
-        network.stop(2);
+        let mut network = lost_disk(origin, backup, true);
+        network.run(3);
+        assert_eq!((network.exit(1), network.reaches(3, ONE)), (None, false), "{origin} {backup}");
 
-        // The empty node does not dial, as if node 3 had joined later.
-        network.start((1, ONE), dialling(&[]), (MemoryFiles::new(), 0), new()).unwrap();
-        let host = network.host(1);
-        host.founding.backup = backup;
-        host.lifecycle.observe(new(), host.founding.clone(), None);
-
+        let mut network = lost_disk(origin, backup, false);
         network.run(3);
         let expected = Error::OtherFolder { node: ONE, peer: THREE };
         assert_eq!((network.exit(1), network.exit(3)), (Some(expected), None), "{origin} {backup}");
     }
+}
+
+#[test]
+fn unconfirmed_lost_disk_delays_restore() {
+    let mut network = lost_disk(BACKUP_A, BACKUP_B, false);
+    network.step();
+    network.stop(3);
+    network.host(1).lifecycle.identity.as_mut().unwrap().mark_reached(TWO, None);
+    network.run(4);
+    assert!(network.awaits(1, THREE) && network.host(1).lifecycle.origin() == 0);
+
+    // The greeting may have come from an abandoned cluster.
+    network.run(2);
+    assert_eq!((network.exit(1), network.host(1).lifecycle.origin()), (None, BACKUP_B));
 }
 
 #[test]
