@@ -12,7 +12,7 @@ pub(crate) use recovery::copy_directory;
 pub(crate) use recovery::recover;
 
 mod restore;
-pub(crate) use restore::{Restore, Seed};
+pub(crate) use restore::{Preamble, Restore, Seed};
 
 use std::io::{self, Read};
 

@@ -45,7 +45,7 @@ use transport::{
 };
 
 use crate::application::Kind;
-use crate::backup::Seed;
+use crate::backup::{Preamble, Seed};
 use crate::entry::{Action, Call, Entry, Outcome};
 use crate::error::{Halt, Unrecoverable};
 use crate::machine::{Digest, StateMachine};
@@ -340,8 +340,10 @@ impl Recover for Server {
         records: &mut dyn Iterator<Item = Stored<Self::Record>>,
     ) -> Result<Self, Unrecoverable> {
         let (Settings { build, location, .. }, mut records) = (settings, records.peekable());
-        let seed = Seed::prepare(settings, &mut records)?;
-        let mut records = seed.iter().flat_map(Seed::records).chain(records).peekable();
+        let preamble = Preamble::take(&mut records);
+        let seed = Seed::prepare(settings, &preamble)?;
+        let first_records = seed.as_ref().map_or(preamble.records, Seed::records);
+        let mut records = first_records.into_iter().chain(records).peekable();
         let machine = StateMachine::open(*build, location, records.peek().is_some());
 
         let raft = settings.raft.clone().members_change().follower_reads();

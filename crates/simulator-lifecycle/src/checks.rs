@@ -81,7 +81,7 @@ impl Environment {
 
     pub(crate) fn on_begin(&mut self, host: NodeId) {
         let machine = self.machine_mut(host);
-        if machine.volume.log.durable_to() == Token::NONE {
+        if machine.volume.members.is_none() {
             machine.volume.origin = machine.restore;
         }
 
@@ -313,12 +313,16 @@ impl Environment {
         let is_removed =
             machine.node().is_some_and(|it| self.clusters[cluster].removed.contains(&it));
 
-        // A foreign cluster may terminate only a new node that is configured by ID, or a single
-        // server without a configured cluster ID.
+        // A foreign cluster may terminate only a new node that has an ID, or a single server without
+        // a configured cluster ID.
         let history = &self.clusters[cluster];
         let is_contacted = machine.volume.has_foreign_contact;
         let is_new =
             machine.id.is_some() && (machine.volume.members.is_none() || !history.is_founded());
+        let is_new_by_name = history.options.by_name
+            && history.options.cluster_id.is_none()
+            && machine.volume.owner.is_some()
+            && machine.volume.members.is_none();
         let is_single_without_id = history.options.list.len() == 1
             && history.member_ids().len() == 1
             && history.options.cluster_id.is_none();
@@ -330,7 +334,11 @@ impl Environment {
             {
                 true
             }
-            Error::OtherFolder { .. } if is_contacted && is_single_without_id => true,
+            Error::OtherFolder { .. }
+                if is_contacted && (is_single_without_id || is_new_by_name) =>
+            {
+                true
+            }
             Error::Removed { .. } => is_removed,
             Error::PeerRolledBack { peer, .. } => {
                 self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())

@@ -5,9 +5,9 @@
 //!
 //! | at the start, the log | with a backup | without one |
 //! |---|---|---|
-//! | is empty | the backup is restored | the node starts empty |
-//! | has only the beginning of a [`Seed`] | the backup is restored again | an error |
-//! | has anything else | the file is not read | the node starts as usual |
+//! | is empty, or has only votes and an incomplete snapshot | the backup is restored | the node starts empty |
+//! | ends with an incomplete [`Seed`] | the backup is restored again | an error |
+//! | has an entry or a complete snapshot | the file is not read | the node starts as usual |
 //!
 //! # Invariants
 //!
@@ -18,6 +18,7 @@
 //!   the file can be replaced at any time.
 //! - The last record of the seed is the commit point. A database is durable before the first record
 //!   is written.
+//! - The seed keeps the node's term and vote, so that it never votes twice in a term.
 //! - An existing database is replaced only if it holds nothing but the backup.
 
 use std::fs::File;
@@ -27,7 +28,7 @@ use std::path::PathBuf;
 
 use raft_core::parts::Checkpoint;
 use raft_core::{Batch, Index, Members, Position, Record, Term};
-use transport::{Context, Process, Stored, Token};
+use transport::{Context, NodeId, Process, Stored, Token};
 
 use super::format::{self, Reader, invalid};
 use super::{Backup, BackupError};
@@ -57,6 +58,12 @@ pub(crate) struct Seed {
     records: Vec<Stored<Record<Entry>>>,
     /// The fingerprint of the backup.
     pub(crate) origin: u64,
+}
+
+/// The records before the first entry or checkpoint of a log. They hold no replicated state.
+pub(crate) struct Preamble {
+    pub(crate) records: Vec<Stored<Record<Entry>>>,
+    is_whole_log: bool,
 }
 
 impl Restore {
@@ -116,20 +123,48 @@ impl Restore {
     }
 }
 
+impl Preamble {
+    /// Takes the preamble from the front of a log. Recovery yields a checkpoint first, so a log
+    /// with a complete snapshot has none.
+    pub(crate) fn take(log: &mut Peekable<impl Iterator<Item = Stored<Record<Entry>>>>) -> Self {
+        let is_chunk = |it: &Stored<_>| matches!(it.record, Record::Snapshot { .. });
+        let is_ballot = |it: &Stored<_>| matches!(it.record, Record::Ballot { .. });
+
+        let mut records = Vec::new();
+        while let Some(next) = log.next_if(|it| is_ballot(it) || is_chunk(it)) {
+            // An incomplete snapshot can be large, and only its position and last token matter.
+            records.pop_if(|last| is_chunk(last) && is_chunk(&next));
+            records.push(next);
+        }
+        Self { records, is_whole_log: log.peek().is_none() }
+    }
+
+    /// The records of interrupted restores.
+    fn incomplete_seeds(&self) -> impl Iterator<Item = &Record<Entry>> {
+        self.records.iter().map(|it| &it.record).skip_while(|it| **it != SEED_START)
+    }
+
+    /// The newest term and vote that Raft has stored.
+    fn ballot(&self) -> Option<(Term, Option<NodeId>)> {
+        self.records.iter().rev().find_map(|it| match it.record {
+            Record::Ballot { term, vote } if it.record != SEED_START => Some((term, vote)),
+            _ => None,
+        })
+    }
+}
+
 impl Seed {
-    /// Restores the backup, if one is configured and the log is empty or holds only an interrupted
-    /// restore. In that case `records` is consumed, and the caller must recover from
-    /// [`Self::records`] instead.
+    /// Restores the backup, if one is configured and the log has nothing but its preamble. In that
+    /// case the caller must recover from [`Self::records`] instead.
     pub(crate) fn prepare(
         settings: &Settings,
-        records: &mut Peekable<impl Iterator<Item = Stored<Record<Entry>>>>,
+        preamble: &Preamble,
     ) -> Result<Option<Self>, Unrecoverable> {
-        // Recovery yields the checkpoint first, so a completed restore never starts with this
-        // record.
-        let is_interrupted = records.peek().is_some_and(|first| first.record == SEED_START);
-        if records.peek().is_some() && !is_interrupted {
+        if !preamble.is_whole_log {
             return Ok(None);
         }
+
+        let is_interrupted = preamble.incomplete_seeds().next().is_some();
         let Some(restore) = &settings.restore else {
             let why = "a restore was interrupted: start with `Config::restore` again, or empty the data directory";
             return if is_interrupted { Err(Unrecoverable::Restore(why.into())) } else { Ok(None) };
@@ -138,10 +173,8 @@ impl Seed {
         let failed = |error: BackupError| Unrecoverable::Restore(restore.describe(&error));
 
         // The other members may have restored the earlier backup.
-        let mut newest = Token::NONE;
-        for Stored { token, record } in records {
-            newest = token;
-            if matches!(record, Record::Snapshot { position: at, .. } if at != position(&backup)) {
+        for record in preamble.incomplete_seeds() {
+            if matches!(*record, Record::Snapshot { position: at, .. } if at != position(&backup)) {
                 return Err(failed(invalid("this node has begun to restore another backup")));
             }
         }
@@ -149,7 +182,7 @@ impl Seed {
         let (entries, origin) = restore.load(&backup, settings).map_err(failed)?;
         let members = Members::majority(settings.raft.voters().iter().copied());
         let members = members.map_err(raft_core::RecoverError::from)?;
-        Ok(Some(Self::new(&backup, origin, entries, members, newest)))
+        Ok(Some(Self::new(&backup, origin, entries, members, preamble)))
     }
 
     fn new(
@@ -157,7 +190,7 @@ impl Seed {
         origin: u64,
         entries: Vec<Entry>,
         members: Members,
-        mut newest: Token,
+        preamble: &Preamble,
     ) -> Self {
         let position = position(backup);
         let commands = if backup.is_on_disk { EXTERNAL } else { Index(entries.len() as u64) };
@@ -166,14 +199,16 @@ impl Seed {
             batches.filter_map(|(at, it)| Batch::commands(position.term, Index(at), [it]));
         let parts = batches.map(|commands| Record::Snapshot { position, commands });
 
+        let mut newest = preamble.records.last().map_or(Token::NONE, |it| it.token);
         let mut records = Vec::new();
         for record in [SEED_START].into_iter().chain(parts) {
             newest = newest.next();
             records.push(Stored { token: newest, record });
         }
-        let (token, term) = (newest.next(), position.term);
-        let checkpoint =
-            Checkpoint { position, members, commands, term, vote: None, log_from: token };
+
+        let token = newest.next();
+        let (term, vote) = preamble.ballot().unwrap_or((position.term, None));
+        let checkpoint = Checkpoint { position, members, commands, term, vote, log_from: token };
         records.push(Stored { token, record: Record::Checkpoint(Box::new(checkpoint)) });
         Self { records, origin }
     }

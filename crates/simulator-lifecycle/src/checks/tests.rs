@@ -170,3 +170,18 @@ fn stored_addresses_are_corrected_only_after_a_move() {
     assert_eq!(env.machine(JOINER).joined_members, stored("leader:1"));
     assert!(!env.correct_joined_members(JOINER));
 }
+
+#[test]
+fn foreign_call_stops_a_named_node_only_between_its_id_and_its_log() {
+    let mut env = reused_address();
+    env.clusters[1].options.by_name = true;
+    env.machine_mut(FOREIGN).volume.has_foreign_contact = true;
+    let error = Error::OtherFolder { node: NodeId(1), peer: NodeId(2) };
+    assert!(!env.has_cause(FOREIGN, &error));
+
+    env.machine_mut(FOREIGN).volume.owner = Some(NodeId(1));
+    assert!(env.has_cause(FOREIGN, &error));
+
+    env.machine_mut(FOREIGN).volume.members = Some(Members::majority([NodeId(1)]).unwrap());
+    assert!(!env.has_cause(FOREIGN, &error));
+}

@@ -128,8 +128,7 @@ impl Environment {
         let history = &self.clusters[cluster];
         let is_obstacle = |host| {
             let Machine { volume, exit, .. } = self.machine(host);
-            let has_other_backup =
-                !volume.log.durable().is_empty() && volume.origin != history.restore;
+            let has_other_backup = volume.members.is_some() && volume.origin != history.restore;
             // The node cannot distinguish a delayed query from that of a member that is cut off.
             let awaits_former_cluster = history.options.by_name && volume.has_abandoned_contact;
             exit.is_some() || has_other_backup || awaits_former_cluster

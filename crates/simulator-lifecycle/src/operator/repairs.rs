@@ -113,10 +113,10 @@ impl OperatorContext<'_, '_> {
         }
 
         // A node without a backup follows a restored cluster only if that has a quorum without it.
+        // One with another backup never does.
         let lacks_backup = volume.members.is_none()
             && volume.is_intact()
-            && machine.restore.is_none()
-            && origin.is_some()
+            && machine.restore != origin
             && self.has_waited(DISPUTED_FOR);
 
         if volume.log.durable().is_empty() || lacks_backup {

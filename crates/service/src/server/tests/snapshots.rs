@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use raft_core::{Batch, Position, Record};
+
 use super::*;
 use crate::backup::Restore;
 
@@ -97,4 +99,34 @@ fn restoring_node_looks_empty_before_start() {
     let restoring = Server::recover(&backup(file.path(), 5)(IDS[0]), Vec::new()).unwrap();
     let empty = Server::recover(&settings::<Old>(IDS[0]), Vec::new()).unwrap();
     assert_eq!(restoring.standing(), empty.standing());
+}
+
+#[test]
+fn node_without_entries_restores_and_keeps_its_vote() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let restoring = backup(file.path(), 5)(IDS[0]);
+
+    // The node voted, received a part of its leader's snapshot, and crashed during a restore.
+    let (term, vote) = (Term(3), Some(IDS[1]));
+    let chunk = |index| Record::Snapshot {
+        position: Position { term, index: Index(900) },
+        commands: Batch::commands(term, Index(index), [Entry::State(Vec::new().into())]).unwrap(),
+    };
+    let seed_start = Record::Ballot { term: Term(0), vote: None };
+    let records = [Record::Ballot { term, vote }, chunk(1), chunk(2), seed_start];
+    let log: Vec<_> =
+        (1..).map(Token).zip(records).map(|(token, record)| Stored { token, record }).collect();
+
+    for length in 1..=log.len() {
+        let server = Server::recover(&restoring, log[..length].to_vec()).unwrap();
+        let seed = server.seed.expect("the backup was ignored").records();
+        let Record::Checkpoint(checkpoint) = &seed[0].record else { panic!("no checkpoint") };
+        assert_eq!((checkpoint.term, checkpoint.vote), (term, vote), "{length} records");
+        assert_eq!(seed[1].token, log[length - 1].token.next());
+    }
+
+    let plain = settings::<Old>(IDS[0]);
+    assert_eq!(Server::recover(&plain, log[..3].to_vec()).unwrap().replica.raft().term(), term);
+    let error = Server::recover(&plain, log).err().expect("the node started empty");
+    assert!(error.to_string().contains("was interrupted"), "{error}");
 }
