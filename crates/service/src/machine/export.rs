@@ -76,18 +76,19 @@ impl StateMachine {
         position: Position,
         next: &mut dyn FnMut() -> Next,
     ) -> Result<Vec<Entry>, BackupError> {
-        let (mut tables, mut entry) = (Vec::new(), next()?);
+        // An empty state has no entries, so the backup may end with its tables.
+        let mut rest = std::iter::from_fn(|| next().transpose()).fuse();
+        let (mut tables, mut entry) = (Vec::new(), rest.next().transpose()?);
         while let Some(Entry::Tables(part)) = &entry {
             tables.extend_from_slice(part);
-            entry = next()?;
+            entry = rest.next().transpose()?;
         }
         let tables: Tables =
             codec::decode_lenient(&tables, STATE_DEPTH_MAX).map_err(undecodable)?;
         check_versions(&tables, build, position.index.0).map_err(halted)?;
         let tables = codec::encode(&tables.for_new_cluster()).map_err(BackupError::State)?;
 
-        let rest = entry.map(Ok).into_iter().chain(std::iter::from_fn(|| next().transpose()));
-        let entries = table_entries(&tables).map(Ok).chain(rest);
+        let entries = table_entries(&tables).chain(entry).map(Ok).chain(rest);
         match build.kind {
             Kind::Memory { load, .. } => {
                 let entries: Vec<Entry> = entries.collect::<Result<_, _>>()?;
