@@ -342,9 +342,15 @@ impl Recover for Server {
         let (Settings { build, location, .. }, mut records) = (settings, records.peekable());
         let preamble = Preamble::take(&mut records);
         let seed = Seed::prepare(settings, &preamble)?;
+
+        let has_log = seed.is_some() || !preamble.records.is_empty() || records.peek().is_some();
+        let machine =
+            StateMachine::open(*build, location, has_log).map_err(Unrecoverable::State)?;
+        if seed.is_none() {
+            preamble.check_database(settings, machine.applied_index())?;
+        }
         let first_records = seed.as_ref().map_or(preamble.records, Seed::records);
-        let mut records = first_records.into_iter().chain(records).peekable();
-        let machine = StateMachine::open(*build, location, records.peek().is_some());
+        let mut records = first_records.into_iter().chain(records);
 
         let raft = settings.raft.clone().members_change().follower_reads();
         let raft = if location.imports { raft.import_state() } else { raft };
@@ -352,7 +358,7 @@ impl Recover for Server {
             Kind::Memory { .. } => SNAPSHOT_LOG_BYTES,
             Kind::Disk(_) => DISK_SNAPSHOT_LOG_BYTES,
         };
-        let mut config = replica::Config::new(raft, machine.map_err(Unrecoverable::State)?)
+        let mut config = replica::Config::new(raft, machine)
             // A leader keeps a forwarded call for as long as any task may wait for it.
             .patience(settings.limits.timeout.max(INTERNAL_TIMEOUT))
             .resend_interval(INTERNAL_RESEND_INTERVAL)

@@ -20,6 +20,8 @@
 //!   is written.
 //! - The seed keeps the node's term and vote, so that it never votes twice in a term.
 //! - An existing database is replaced only if it holds nothing but the backup.
+//! - A restored database is never used without its seed. An empty log rules that out. A log with a
+//!   vote may lag behind a database from a leader, so a marker distinguishes the two.
 
 use std::fs::File;
 use std::io::BufReader;
@@ -127,16 +129,43 @@ impl Preamble {
     /// Takes the preamble from the front of a log. Recovery yields a checkpoint first, so a log
     /// with a complete snapshot has none.
     pub(crate) fn take(log: &mut Peekable<impl Iterator<Item = Stored<Record<Entry>>>>) -> Self {
-        let is_chunk = |it: &Stored<_>| matches!(it.record, Record::Snapshot { .. });
+        let snapshot_of = |it: &Stored<_>| match it.record {
+            Record::Snapshot { position, .. } => Some(position),
+            _ => None,
+        };
+        let is_chunk = |it: &Stored<_>| snapshot_of(it).is_some();
         let is_ballot = |it: &Stored<_>| matches!(it.record, Record::Ballot { .. });
 
         let mut records = Vec::new();
         while let Some(next) = log.next_if(|it| is_ballot(it) || is_chunk(it)) {
             // An incomplete snapshot can be large, and only its position and last token matter.
-            records.pop_if(|last| is_chunk(last) && is_chunk(&next));
+            records.pop_if(|last| is_chunk(last) && snapshot_of(last) == snapshot_of(&next));
             records.push(next);
         }
         Self { records, is_whole_log: log.peek().is_none() }
+    }
+
+    /// Rejects the database of an abandoned restore, at a start without a seed.
+    pub(crate) fn check_database(
+        &self,
+        settings: &Settings,
+        applied: u64,
+    ) -> Result<(), Unrecoverable> {
+        let location = &settings.location;
+        let state = location.state();
+        let failed = |error| Unrecoverable::Restore(format!("{}: {error}", state.display()));
+
+        let is_on_disk = matches!(settings.build.kind, Kind::Disk(_));
+        if !is_on_disk || !location.is_marked_restored().map_err(failed)? {
+            return Ok(());
+        }
+        if self.is_whole_log && applied > 0 {
+            return Err(Unrecoverable::Restore(format!(
+                "{} holds another database, from an abandoned restore: move it away",
+                state.display()
+            )));
+        }
+        location.unmark_restored().map_err(failed)
     }
 
     /// The records of interrupted restores.
@@ -177,6 +206,10 @@ impl Seed {
             if matches!(*record, Record::Snapshot { position: at, .. } if at != position(&backup)) {
                 return Err(failed(invalid("this node has begun to restore another backup")));
             }
+        }
+
+        if backup.is_on_disk && preamble.ballot().is_some() {
+            settings.location.mark_restored().map_err(|error| failed(error.into()))?;
         }
 
         let (entries, origin) = restore.load(&backup, settings).map_err(failed)?;

@@ -20,8 +20,8 @@ impl Config {
     /// member the same backup and an empty data directory. The cluster does not form while a member
     /// has a different backup, or none.
     ///
-    /// The option can stay in the configuration. It has no effect at a node that has a log, or that
-    /// joins a cluster, and the file need not exist then. See
+    /// The option can stay in the configuration. It has no effect at a node that has a log entry or
+    /// a snapshot, or that joins a cluster, and the file need not exist then. See
     /// [`Status::origin`](crate::Status::origin).
     pub fn restore(mut self, backup: impl Into<PathBuf>) -> Self {
         self.backup = Some(backup.into());

@@ -5,6 +5,7 @@
 //! | `state` | the database | opened, unless `state.new` exists |
 //! | `state.incoming` | a database that is being filled | deleted |
 //! | `state.new` | a complete, durable and closed database | replaces `state` |
+//! | `state.restored` | nothing; it marks a database that may come from a backup, not from the log | kept until a start that does not restore |
 //!
 //! Renaming `state.incoming` to `state.new` is the commit point of an installation.
 
@@ -90,6 +91,21 @@ impl Location {
         self.promote()
     }
 
+    /// Whether the database may come from a backup that the log does not record.
+    pub(crate) fn is_marked_restored(&self) -> io::Result<bool> {
+        Ok(if_present(self.files().is_empty(&self.restore_marker()))?.is_some())
+    }
+
+    pub(crate) fn mark_restored(&self) -> io::Result<()> {
+        self.files().create(&self.restore_marker())?;
+        self.files().sync(&self.data)
+    }
+
+    pub(crate) fn unmark_restored(&self) -> io::Result<()> {
+        self.remove(&self.restore_marker())?;
+        self.files().sync(&self.data)
+    }
+
     fn promote(&self) -> io::Result<()> {
         let files = self.files();
         if if_present(files.is_empty(&self.complete()))?.is_some() {
@@ -126,6 +142,10 @@ impl Location {
 
     fn incoming(&self) -> PathBuf {
         self.data.join("state.incoming")
+    }
+
+    fn restore_marker(&self) -> PathBuf {
+        self.data.join("state.restored")
     }
 
     fn complete(&self) -> PathBuf {

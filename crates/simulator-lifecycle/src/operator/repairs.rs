@@ -11,7 +11,7 @@
 //! | a member has no host | remove it; with configuration by name, only if no new node has its address, or that node's status advises the removal |
 //! | a delayed request added a removed node again | remove it again |
 //! | initial members wait with different backups | restart them in turn with the most recently chosen backup |
-//! | an initial member waits with a backup that differs from its cluster's, or without one | delete its database, and restart it with the right backup |
+//! | an initial member waits with a backup that differs from its cluster's, or without one | restart it with the right backup, and delete its database if it then fails to start |
 //! | an initial member is rejected because its log began with a different backup | replace it |
 //! | a listed address is outdated, or points to another cluster | correct it |
 //! | a single server exited because of another cluster | configure its cluster ID, and delete its `verdict` file |
@@ -119,11 +119,16 @@ impl OperatorContext<'_, '_> {
             && machine.restore != origin
             && self.has_waited(DISPUTED_FOR);
 
-        if volume.log.durable().is_empty() || lacks_backup {
+        let has_other_database = has_failed
+            && machine.exit.as_ref().is_some_and(|it| it.to_string().ends_with("move it away"));
+
+        if volume.log.durable().is_empty() || lacks_backup || has_other_database {
             if has_failed || lacks_backup || machine.restore.is_some() && machine.restore != origin
             {
                 self.launch(host, origin);
-                self.env.delete_database(host);
+                if has_failed {
+                    self.env.delete_database(host);
+                }
                 self.env.machine_mut(host).exit = None;
             }
         } else if (has_failed || volume.is_initial_log && volume.origin != origin)

@@ -1,11 +1,13 @@
 //! Tests of in-memory snapshots, and of clusters that start from a backup.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::{fs, iter};
 
 use raft_core::{Batch, Position, Record};
 
 use super::*;
 use crate::backup::Restore;
+use crate::{Commit, DiskError, DiskService, MetadataRow};
 
 #[test]
 fn nodes_stagger_their_snapshots() {
@@ -34,7 +36,7 @@ fn backup(path: &Path, commands: u64) -> impl Fn(NodeId) -> Settings {
     let mut test = Test::new();
     (0..commands).for_each(|_| _ = test.call(IDS[0], increment(false)).unwrap());
     let export = test.cluster.running(IDS[0]).unwrap().machine().export().unwrap();
-    export.write("test", &mut std::fs::File::create(path).unwrap(), &mut |it| it.next()).unwrap();
+    export.write("test", &mut fs::File::create(path).unwrap(), &mut |it| it.next()).unwrap();
 
     move |id| {
         let restore = Restore { path: path.to_owned(), cluster: "test".to_owned() };
@@ -129,4 +131,89 @@ fn node_without_entries_restores_and_keeps_its_vote() {
     assert_eq!(Server::recover(&plain, log[..3].to_vec()).unwrap().replica.raft().term(), term);
     let error = Server::recover(&plain, log).err().expect("the node started empty");
     assert!(error.to_string().contains("was interrupted"), "{error}");
+}
+
+/// A database that stores only its index and its metadata.
+struct MetadataFile {
+    path: PathBuf,
+    applied: u64,
+    rows: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+}
+
+impl DiskService for MetadataFile {
+    type Command = ();
+    type Reply = ();
+    type View = iter::Empty<Result<Vec<u8>, DiskError>>;
+
+    fn open(directory: &Path) -> Result<Self, DiskError> {
+        let path = directory.join("metadata");
+        let (applied, rows) = match fs::File::open(&path) {
+            Ok(file) => ciborium::from_reader(file)?,
+            Err(_) => (0, BTreeMap::new()),
+        };
+        Ok(Self { path, applied, rows })
+    }
+
+    fn applied(&self) -> Result<u64, DiskError> {
+        Ok(self.applied)
+    }
+
+    fn metadata(&self) -> Result<Vec<MetadataRow>, DiskError> {
+        Ok(self
+            .rows
+            .iter()
+            .filter_map(|(key, value)| Some((key.clone(), value.clone()?)))
+            .collect())
+    }
+
+    fn apply(&mut self, (): (), _: crate::Context) -> Result<(), DiskError> {
+        Ok(())
+    }
+
+    fn commit(&mut self, commit: &Commit) -> Result<(), DiskError> {
+        self.applied = commit.index;
+        self.rows.extend(commit.metadata.clone());
+        Ok(ciborium::into_writer(&(self.applied, &self.rows), fs::File::create(&self.path)?)?)
+    }
+
+    fn view(&self) -> Result<Self::View, DiskError> {
+        Ok(iter::empty())
+    }
+
+    fn load(&mut self, _: &[u8]) -> Result<(), DiskError> {
+        Ok(())
+    }
+}
+
+#[test]
+fn vote_does_not_hide_an_abandoned_restore() {
+    let directory = tempfile::tempdir().unwrap();
+    let build = Build::on_disk::<MetadataFile>();
+    let location = |name| Location::new(&directory.path().join(name), false);
+
+    let path = directory.path().join("backup");
+    let mut original = StateMachine::open(build, &location("original"), false).unwrap();
+    replica::Machine::reached(&mut original, Index(9));
+    let mut file = fs::File::create(&path).unwrap();
+    original.export().unwrap().write("test", &mut file, &mut |view| view.next()).unwrap();
+
+    let plain = Settings { build, location: location("node"), ..settings::<Old>(IDS[0]) };
+    let restore = Some(Restore { path, cluster: "test".to_owned() });
+    let restoring = Settings { restore, ..plain.clone() };
+    let ballot = Record::Ballot { term: Term(1), vote: Some(IDS[1]) };
+    let voted = || vec![Stored { token: Token(1), record: ballot.clone() }];
+    let applied_after = |log| Server::recover(&plain, log).map(|it| it.machine().applied_index());
+
+    // The node stops before it has stored its seed.
+    drop(Server::recover(&restoring, voted()).unwrap());
+    let error = applied_after(voted()).unwrap_err().to_string();
+    assert!(error.contains("abandoned restore"), "{error}");
+
+    fs::remove_dir_all(plain.location.state()).unwrap();
+    assert_eq!(applied_after(voted()).unwrap(), 0);
+    assert!(!plain.location.is_marked_restored().unwrap());
+
+    drop(Server::recover(&restoring, voted()).unwrap());
+    let seed = Server::recover(&restoring, voted()).unwrap().seed.unwrap();
+    assert_eq!(applied_after(seed.records()).unwrap(), 9);
 }
