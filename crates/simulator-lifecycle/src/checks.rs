@@ -32,6 +32,8 @@ pub(crate) struct Sender {
     newest: Token,
     /// The sender's node ID, if it is a voter of its cluster and its log is intact.
     member: Option<NodeId>,
+    /// Whether its list pointed to the receiver's cluster, and it could not detect that.
+    pub(crate) has_wrong_list: bool,
 }
 
 impl Environment {
@@ -40,7 +42,14 @@ impl Environment {
         let is_voter = volume.owner.is_some_and(|node| self.clusters[cluster].has_voter(node));
         let is_member = is_voter && volume.is_intact() && volume.members.is_some();
         let member = volume.owner.filter(|_| is_member);
-        Sender { host, cluster, volume: volume.number, newest: volume.log.durable_to(), member }
+        Sender {
+            host,
+            cluster,
+            volume: volume.number,
+            newest: volume.log.durable_to(),
+            member,
+            has_wrong_list: false,
+        }
     }
 
     /// Whether the guarantees of a cluster hold at this host.
@@ -77,6 +86,12 @@ impl Environment {
             }
         }
         self.clusters[cluster].record_address(node, &address);
+    }
+
+    /// Called when a process has recovered from its log.
+    pub(crate) fn on_recovery(&mut self, host: NodeId) {
+        // The operator must not repair a failure to start that has since ended.
+        self.machine_mut(host).exit.take_if(|exit| matches!(exit, Error::Recover { .. }));
     }
 
     pub(crate) fn on_begin(&mut self, host: NodeId) {
@@ -219,8 +234,8 @@ impl Environment {
             return self.exempt(cluster, Undetectable::SecondCluster);
         }
 
-        // A step begins when the joiner's report arrives. Its address may have been reassigned
-        // while that was in flight.
+        // A step begins when the joiner's report arrives. The joiner may have stopped, or its
+        // address been reassigned, while that was in flight.
         if watch.last_sender.is_some_and(|joiner| joiner.cluster == cluster) {
             return;
         }
@@ -238,7 +253,7 @@ impl Environment {
         };
         let pair = [cluster, self.cluster_of(joiner)];
         if pair.iter().all(|&it| self.clusters[it].is_merged)
-            || self.has_undetectable_wrong_list(joiner, cluster)
+            || watch.last_sender.is_some_and(|joiner| joiner.has_wrong_list)
         {
             for cluster in pair {
                 self.clusters[cluster].is_merged = true;
@@ -250,9 +265,16 @@ impl Environment {
         }
     }
 
-    /// Whether a node's member list points to the cluster `other`, and the node cannot detect that.
-    fn has_undetectable_wrong_list(&self, host: NodeId, other: usize) -> bool {
-        let Some(Running { options, .. }) = &self.machine(host).process else {
+    /// Whether a node's member list points to the foreign cluster of `receiver`, and the node
+    /// cannot detect that.
+    pub(crate) fn has_undetectable_wrong_list(
+        &self,
+        host: NodeId,
+        options: &Options,
+        receiver: NodeId,
+    ) -> bool {
+        let Some(other) = self.machine(receiver).cluster.filter(|&it| it != self.cluster_of(host))
+        else {
             return false;
         };
         let is_listed = |host| options.lists(&self.machine(host).address);

@@ -294,6 +294,7 @@ impl Step<'_, '_> {
 
         let newest = volume.log.durable_to();
         process.lifecycle.open(id, newest, node.standing(), node.founding(), volume)?;
+        self.env.on_recovery(self.host);
         process.node = Some(node);
         process.is_changed = true;
         process.observe(self.cx.now());
@@ -462,7 +463,7 @@ impl Step<'_, '_> {
         if follows_held || process.lifecycle.route(peer) == Route::Hold {
             process.held.push((peer, body));
         } else if let Some(socket) = process.connection_to(peer) {
-            self.send(socket, body);
+            self.send(&process.options, socket, body);
         }
     }
 
@@ -529,7 +530,7 @@ impl Step<'_, '_> {
             Action::Dial(connection, address) => self.dial(process, connection, &address),
             Action::Send(connection, bytes) => {
                 if let Some(&socket) = process.sockets.get(&connection) {
-                    self.send(socket, Body::Control(bytes));
+                    self.send(&process.options, socket, Body::Control(bytes));
                 }
             }
             Action::Close(connection) => self.close(process, connection),
@@ -571,8 +572,10 @@ impl Step<'_, '_> {
         }
     }
 
-    fn send(&mut self, socket: Socket, body: Body) {
-        let sender = self.env.sender(self.host);
+    fn send(&mut self, options: &Options, socket: Socket, body: Body) {
+        let receiver = self.env.network.host(socket.peer());
+        let mut sender = self.env.sender(self.host);
+        sender.has_wrong_list = self.env.has_undetectable_wrong_list(self.host, options, receiver);
         self.env.network.send(socket, Frame { sender, body });
     }
 

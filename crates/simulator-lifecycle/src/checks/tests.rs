@@ -185,3 +185,31 @@ fn foreign_call_stops_a_named_node_only_between_its_id_and_its_log() {
     env.machine_mut(FOREIGN).volume.members = Some(Members::majority([NodeId(1)]).unwrap());
     assert!(!env.has_cause(FOREIGN, &error));
 }
+
+#[test]
+fn wrong_list_is_judged_when_the_report_is_sent() {
+    let mut env = reused_address();
+    let options = Options { list: vec![(NodeId(1), "leader:1".to_owned())], ..Options::default() };
+    assert!(!env.has_undetectable_wrong_list(FOREIGN, &options, LEADER));
+
+    env.machine_mut(FOREIGN).volume.has_dialled_foreign = true;
+    let has_wrong_list = env.has_undetectable_wrong_list(FOREIGN, &options, LEADER);
+    let mut watch = ProcessWatcher::default();
+    watch.last_sender = Some(Sender { has_wrong_list, ..env.sender(FOREIGN) });
+
+    env.machine_mut(FOREIGN).volume = Volume::empty(1, true);
+    env.on_change(LEADER, &watch, &Change::Reserve("reused:1".to_owned()));
+    assert!(env.violation.is_none() && env.clusters[0].is_merged, "{:?}", env.notes);
+}
+
+#[test]
+fn recovery_clears_only_a_failure_to_start() {
+    let failure = Error::Recover { reason: String::new() };
+    let conflict = Error::Stranger { node: NodeId(1), peer: NodeId(2) };
+    for (exit, remains) in [(failure, false), (conflict, true)] {
+        let mut env = reused_address();
+        env.machine_mut(JOINER).exit = Some(exit);
+        env.on_recovery(JOINER);
+        assert_eq!(env.machine(JOINER).exit.is_some(), remains);
+    }
+}
