@@ -24,6 +24,8 @@ pub(crate) struct Core<P: Process, H> {
     warnings: Vec<Warning>,
     /// The cluster versions that are stored in the `identity` file.
     rules: Rules,
+    /// Whether the process has reported a replicated log, whose origin is then stored.
+    has_log: bool,
     pub(crate) monitor: Monitor,
     is_bulk: fn(&P::Message) -> bool,
     pub(crate) outputs: Outputs<H>,
@@ -65,6 +67,7 @@ where
             choices: Seeded::new(seed),
             warnings: Vec::new(),
             rules: Rules::default(),
+            has_log: false,
             monitor,
             is_bulk,
             outputs,
@@ -104,6 +107,11 @@ where
 
     pub(crate) fn step(&mut self, input: Input<P>) -> Result<(), Error> {
         self.call(|process, cx| process.step(input, cx));
+
+        if !self.has_log && self.process.standing().is_founded {
+            self.outputs.sockets.lock().begin_log(&self.process)?;
+            self.has_log = true;
+        }
 
         let rules = self.process.rules();
         if rules != self.rules {

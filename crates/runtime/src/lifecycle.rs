@@ -36,6 +36,7 @@ pub(crate) use dialling::LinkView;
 pub use dialling::Route;
 pub use discovery::Names;
 pub use files::{File, Files, MemoryFiles, cluster_id_in, fork, give_up_peers};
+pub use hello::is_guess;
 pub(crate) use hello::{MessageFormat, Parcel, encryption_required};
 
 use std::collections::{BTreeMap, VecDeque};
@@ -294,6 +295,33 @@ impl Lifecycle {
         Ok(true)
     }
 
+    /// Stores the origin of a new log, and reports it to the peers. Call it after the first step at
+    /// whose end the process has a log, before any effect of that step is executed.
+    ///
+    /// A later [`observe`](Self::observe) may find the first entry compacted, and a follower that
+    /// starts from a snapshot never sees that entry.
+    ///
+    /// # Errors
+    ///
+    /// The file `identity` cannot be written.
+    pub fn begin_log(
+        &mut self,
+        standing: Standing,
+        founding: Founding,
+        files: &mut dyn Files,
+    ) -> Result<(), Error> {
+        let Some(identity) = self.identity.as_mut().filter(|it| !it.has_log()) else {
+            return Ok(());
+        };
+        identity.begin_log(standing, founding);
+        identity.ids.store_changes(files)?;
+        self.share_cluster_id();
+
+        self.next_heartbeat = self.now;
+        self.send_due_heartbeats();
+        Ok(())
+    }
+
     /// Records that every record up to `newest` is durable.
     pub const fn durable(&mut self, newest: Token) {
         if let Some(identity) = &mut self.identity {
@@ -463,7 +491,8 @@ impl Lifecycle {
     }
 
     /// The encoded [`Origin`] of the cluster.
-    pub(crate) fn origin(&self) -> u64 {
+    #[must_use]
+    pub fn origin(&self) -> u64 {
         self.identity.as_ref().map_or(0, |identity| identity.ids.cluster().origin)
     }
 

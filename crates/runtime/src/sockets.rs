@@ -194,6 +194,12 @@ impl Sockets {
         Ok(has_begun)
     }
 
+    pub(crate) fn begin_log(&mut self, process: &impl Process) -> Result<(), Error> {
+        self.lifecycle.begin_log(process.standing(), process.founding(), &mut self.directory)?;
+        self.execute_actions();
+        Ok(())
+    }
+
     pub(crate) fn raise(&mut self, rules: Rules) -> Result<(), Error> {
         self.lifecycle.raise(rules, &mut self.directory)?;
         self.execute_actions();

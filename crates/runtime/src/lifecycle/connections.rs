@@ -107,6 +107,7 @@ impl Lifecycle {
         }
 
         let is_accepted = matches!(connection.state, State::Accepted);
+        let predates_log = connection.predates_log;
         let mut rest = bytes;
         let result = match connection.state {
             State::Accepted if self.is_query(bytes) => self.receive_query(id, &mut rest),
@@ -118,6 +119,11 @@ impl Lifecycle {
             State::Querying(_) => self.receive_report(id, &mut rest),
             State::Dialling(_) | State::Open(_) => self.receive_heartbeats(id, &mut rest),
         };
+
+        // The origin may be newer than the handshake, and must precede the first message.
+        if predates_log && self.identity.as_ref().is_some_and(|identity| identity.has_log()) {
+            self.send_due_heartbeats();
+        }
 
         match result {
             Ok(()) => bytes.len() - rest.len(),
@@ -163,7 +169,9 @@ impl Lifecycle {
         if matches!(self.phase, Phase::Exited(_)) {
             return None;
         }
-        self.identity.as_mut()?.ids.advance(session.peer, session.credentials.mark(header));
+        let identity = self.identity.as_mut()?;
+        identity.record_sender(session.peer);
+        identity.ids.advance(session.peer, session.credentials.mark(header));
         Some(session.peer)
     }
 

@@ -236,6 +236,12 @@ pub(super) fn take<T: DeserializeOwned>(bytes: &mut &[u8]) -> Result<T, FrameErr
     Ok(frame)
 }
 
+/// Whether `bytes` begin with a greeting to a guessed address.
+#[must_use]
+pub fn is_guess(mut bytes: &[u8]) -> bool {
+    Greeting::take(&mut bytes).is_ok_and(|greeting| greeting.is_guess)
+}
+
 impl Greeting {
     /// Decodes a greeting. If the version is unknown, only `Hello` is read.
     pub(super) fn take(bytes: &mut &[u8]) -> Result<Self, FrameError> {

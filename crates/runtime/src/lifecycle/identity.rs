@@ -19,8 +19,8 @@
 //!   storage ID is not enough: the peer may have rejected this node, or either node may now have a
 //!   different backup.
 //! - **Nodes whose logs have different origins never connect.** Raft would treat their entries as
-//!   equal. A backup's fingerprint is durable before its first record, and is fixed once the node
-//!   has a log. A node without a backup adopts its leader's origin.
+//!   equal. The origin is durable before the log's first record. A node that starts from a snapshot
+//!   adopts the origin that the sender has reported ahead of that snapshot.
 //!
 //! # Delayed handshakes
 //!
@@ -66,6 +66,8 @@ pub(super) struct Identity {
     has_configured_cluster: bool,
     /// The cluster identity that each peer reported in its last handshake or heartbeat.
     peer_clusters: BTreeMap<NodeId, ClusterId>,
+    /// The origin of the last sender that had one, while this node had no log.
+    sender_origin: u64,
     agreement: Agreement,
     may_lose_disks: bool,
     configured_origin: u64,
@@ -131,6 +133,7 @@ impl Identity {
             voters: Vec::new(),
             has_configured_cluster: settings.cluster_id.is_some(),
             peer_clusters: BTreeMap::new(),
+            sender_origin: 0,
             agreement: Agreement::new(ids.cluster()),
             may_lose_disks: settings.may_lose_disks,
             configured_origin: settings.origin,
@@ -160,11 +163,8 @@ impl Identity {
             self.ids.created_cluster_alone =
                 self.standing.members.len() == 1 && self.configured_origin == 0;
         }
-        // An earlier run may have stopped after storing a backup's fingerprint, but before its
-        // records.
-        if would_create_cluster
-            && matches!(Origin::decode(self.agreement.id.origin), Origin::Backup(_))
-        {
+        // An earlier run may have stopped after storing an origin, but before its first record.
+        if would_create_cluster {
             self.set_origin(0);
         }
 
@@ -178,6 +178,23 @@ impl Identity {
             self.ids.store_changes(files)?;
         }
         self.ids.serve_clients(files)
+    }
+
+    /// Records that a peer has sent a frame, which may begin this node's log.
+    pub(super) fn record_sender(&mut self, peer: NodeId) {
+        if !self.has_log()
+            && let Some(cluster) = self.peer_clusters.get(&peer).filter(|it| it.origin != 0)
+        {
+            self.sender_origin = cluster.origin;
+        }
+    }
+
+    /// Applies the first view with a log. Without a leader, any voter may have sent its snapshot.
+    pub(super) fn begin_log(&mut self, standing: Standing, founding: Founding) {
+        self.observe(standing, founding);
+        if self.agreement.id.origin == 0 {
+            self.set_origin(self.sender_origin);
+        }
     }
 
     fn set_origin(&mut self, origin: u64) {
@@ -273,7 +290,7 @@ impl Identity {
         // storage ID is stored when this node dials it.
         let may_reject = self.expects_other_storage(credentials)
             || self.is_called_with_other_list(peer, credentials);
-        if may_reject && !self.standing.is_founded && !self.may_lose_disks {
+        if may_reject && !self.may_lose_disks {
             return Response::Welcome.into();
         }
 
@@ -319,7 +336,7 @@ impl Identity {
         // proof.
         let (caller, called) =
             if credentials.proof.is_some() { (theirs, own) } else { (own, theirs) };
-        let is_unproven = caller.is_unknown_joiner(&called) || self.is_empty_voter(&pair);
+        let is_unproven = caller.is_unknown_joiner(&called) || self.is_empty_namesake(&pair);
         let conflict = pair.conflict().or(is_unproven.then(Conflict::default));
 
         // A duplicate process must not be reported as a lost disk or a rollback. A node of another
@@ -368,14 +385,19 @@ impl Identity {
         self.standing.is_founded && own != 0 && theirs == Some(own)
     }
 
-    /// Whether the peer is new and unknown, and has a voter's ID but a different list. Once a
-    /// cluster has an ID, every voter has had a log, so the peer has lost it or belongs to another
-    /// cluster.
-    fn is_empty_voter(&self, pair: &Pair) -> bool {
+    /// Whether the peer is new and unknown, has a different list, and cannot be the member whose ID
+    /// it has.
+    fn is_empty_namesake(&self, pair: &Pair) -> bool {
         let Pair { own, peer_id, peer, .. } = pair;
-        let is_established = self.ids.cluster().random != 0 && self.voters.contains(peer_id);
+        let is_implausible = if self.voters.contains(peer_id) {
+            // Once a cluster has an ID, every voter has had a log.
+            self.ids.cluster().random != 0
+        } else {
+            // A learner may be empty, but would list the cluster that it joins.
+            !self.voters.is_empty() && !peer.has_peer
+        };
         let is_unknown = !own.knows_storage && !own.shares_id(peer) && own.list != peer.list;
-        is_established && peer.is_new() && is_unknown && !self.may_lose_disks
+        is_implausible && peer.is_new() && is_unknown && !self.may_lose_disks
     }
 
     /// Whether this node is new, and a first-time caller has a different member list.

@@ -202,6 +202,26 @@ fn unknown_empty_voter_is_rejected() {
 }
 
 #[test]
+fn empty_learner_must_list_the_member() {
+    let mut member = open(1, &mut MemoryFiles::new()).unwrap();
+    member.observe(standing(&[1, 2], true), Founding::default());
+    member.voters = vec![NodeId(1)];
+
+    assert_eq!(greet(&mut member, &first_greeting(&standing(&[2, 3], false))), Response::Apart);
+    assert!(!member.ids.knows(PEER));
+    assert_eq!(greet(&mut member, &first_greeting(&standing(&[1, 2, 3], false))), Response::Later);
+}
+
+#[test]
+fn member_does_not_store_caller_that_expects_other_storage() {
+    let mut single = open(1, &mut MemoryFiles::new()).unwrap();
+    single.observe(standing(&[1], true), Founding::default());
+    let proof = Some(Proof { known_storage_id: 99, nonce: 0 });
+    greet(&mut single, &Credentials { proof, ..first_greeting(&standing(&[1, 2, 3], true)) });
+    assert!(!single.ids.knows(PEER));
+}
+
+#[test]
 fn caller_with_different_members_is_not_stored() {
     let mut new = open(1, &mut MemoryFiles::new()).unwrap();
     new.observe(standing(&[1, 2], false), Founding::default());

@@ -1,0 +1,183 @@
+//! Tests that a node knows the origin of its log from the first record on, also if it never sees
+//! the first entry, or compacts it at once.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Settings};
+use runtime::{Config, Origin, Runtime};
+use testkit::sockets::{listen, wait};
+use transport::environment::{Founding, Standing};
+use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token};
+
+const SENDER: NodeId = NodeId(1);
+const RECEIVER: NodeId = NodeId(2);
+
+/// A life cycle with at most one connection.
+struct Node {
+    lifecycle: Lifecycle,
+    files: MemoryFiles,
+    connection: ConnectionId,
+}
+
+/// Two initial members without a log. Only the sender dials.
+struct Pair {
+    sender: Node,
+    receiver: Node,
+    now: Time,
+}
+
+fn standing(is_founded: bool) -> Standing {
+    let members = vec![SENDER, RECEIVER];
+    Standing { members, is_founded, was_member: true, ..Standing::default() }
+}
+
+impl Node {
+    fn open(id: NodeId, mut files: MemoryFiles, has_log: bool) -> Self {
+        let peers = vec![(RECEIVER, "receiver:1".to_owned())];
+        let settings = Settings { peers, ..Settings::new("test") };
+        let mut lifecycle = Lifecycle::new(settings, id.0.into(), Time::ZERO);
+
+        let newest = Token(has_log.into());
+        lifecycle.open(id, newest, standing(has_log), Founding::default(), &mut files).unwrap();
+        Self { lifecycle, files, connection: ConnectionId(0) }
+    }
+
+    fn begin_log(&mut self, initial_members: Vec<NodeId>) {
+        let founding = Founding::new(initial_members, Vec::new(), true);
+        self.lifecycle.begin_log(standing(true), founding, &mut self.files).unwrap();
+    }
+
+    /// Executes the next action, and returns whether there was one.
+    fn act(&mut self, peer: &mut Self) -> bool {
+        match self.lifecycle.next_action() {
+            Some(Action::Dial(connection, _)) => {
+                self.connection = connection;
+                peer.connection = peer.lifecycle.accepted();
+                self.lifecycle.connected(connection);
+            }
+            Some(Action::Send(_, bytes)) => _ = peer.lifecycle.received(peer.connection, &bytes),
+            Some(Action::Close(_)) => peer.lifecycle.closed(peer.connection, "closed"),
+            Some(Action::Store(file, bytes)) => {
+                self.files.insert(file, bytes);
+                self.lifecycle.stored(file, Ok(()));
+            }
+            Some(action) => panic!("unexpected {action:?}"),
+            None => return false,
+        }
+        true
+    }
+}
+
+impl Pair {
+    fn linked() -> Self {
+        let [sender, receiver] =
+            [SENDER, RECEIVER].map(|id| Node::open(id, MemoryFiles::new(), false));
+        let mut pair = Self { sender, receiver, now: Time::ZERO };
+        for _ in 0..5 {
+            pair.tick();
+            pair.settle();
+        }
+        pair
+    }
+
+    fn tick(&mut self) {
+        self.now = self.now + Duration::from_millis(100);
+        self.sender.lifecycle.tick(self.now, self.now);
+        self.receiver.lifecycle.tick(self.now, self.now);
+    }
+
+    fn settle(&mut self) {
+        while self.sender.act(&mut self.receiver) || self.receiver.act(&mut self.sender) {}
+    }
+
+    /// The sender gets a log, and the receiver a snapshot of it, before any timer runs.
+    fn send_first_snapshot(&mut self) {
+        self.sender.begin_log(vec![SENDER, RECEIVER]);
+        assert_ne!(self.sender.lifecycle.origin(), 0);
+        self.settle();
+
+        assert_eq!(self.receiver.lifecycle.accept(self.receiver.connection, 0), Some(SENDER));
+        self.receiver.begin_log(Vec::new());
+    }
+}
+
+#[test]
+fn origin_is_durable_before_first_snapshot() {
+    let mut pair = Pair::linked();
+    pair.send_first_snapshot();
+
+    let after_crash = Node::open(RECEIVER, pair.receiver.files, true);
+    assert_eq!(after_crash.lifecycle.origin(), pair.sender.lifecycle.origin());
+}
+
+#[test]
+fn origin_is_forgotten_with_first_record() {
+    let mut pair = Pair::linked();
+    pair.send_first_snapshot();
+
+    let after_crash = Node::open(RECEIVER, pair.receiver.files, false);
+    assert_eq!(after_crash.lifecycle.origin(), 0);
+}
+
+#[test]
+fn origin_follows_outdated_handshake() {
+    let mut pair = Pair::linked();
+    for node in [&mut pair.sender, &mut pair.receiver] {
+        node.lifecycle.closed(node.connection, "cut");
+    }
+
+    // The sender dials again, and composes its greeting while it has no log.
+    pair.tick();
+    assert!(pair.sender.act(&mut pair.receiver));
+    pair.send_first_snapshot();
+    assert_eq!(pair.receiver.lifecycle.origin(), pair.sender.lifecycle.origin());
+}
+
+/// Creates a cluster in its first step, and compacts the first entry in the second.
+struct Compactor {
+    steps: u32,
+}
+
+impl Process for Compactor {
+    type Message = ();
+    type Request = ();
+    type Event = ();
+    type Record = ();
+
+    fn step(&mut self, _: Input<Self>, _: &mut Context<'_, Self>) {
+        self.steps += 1;
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        (self.steps == 1).then_some(Time::ZERO)
+    }
+
+    fn standing(&self) -> Standing {
+        Standing { members: vec![NodeId(1)], is_founded: self.steps > 0, ..Standing::default() }
+    }
+
+    fn founding(&self) -> Founding {
+        let initial_members = Vec::from_iter((self.steps == 1).then_some(NodeId(1)));
+        Founding::new(initial_members, vec![NodeId(1)], true)
+    }
+}
+
+impl Recover for Compactor {
+    type Config = ();
+    type Error = Infallible;
+
+    fn recover((): &(), _: Vec<Stored<()>>) -> Result<Self, Infallible> {
+        Ok(Self { steps: 0 })
+    }
+}
+
+#[test]
+fn origin_outlives_first_entry() {
+    let directory = tempfile::tempdir().unwrap();
+    let config = Config::new("test", NodeId(1), directory.path(), listen());
+    let node = Runtime::<Compactor>::start(config, &(), |()| {}).unwrap();
+
+    wait("the compaction", || node.inspect(|process| process.steps) == Some(2));
+    assert_eq!(node.origin(), Origin::Empty);
+}
