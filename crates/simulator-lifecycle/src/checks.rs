@@ -8,6 +8,7 @@ mod watch;
 pub(crate) use watch::ProcessWatcher;
 
 use runtime::Error;
+use runtime::lifecycle::is_guess;
 use transport::environment::Change;
 use transport::{NodeId, RequestId, Token};
 
@@ -77,6 +78,7 @@ impl Environment {
         let (cluster, machine) = (self.cluster_of(host), self.machine_mut(host));
         let is_new = machine.volume.owner.replace(node).is_none();
         let address = machine.address.clone();
+        machine.volume.record_start(&address, process.options.addresses());
         process.watch.node = Some(node);
 
         if is_new && process.options.by_name {
@@ -143,7 +145,7 @@ impl Environment {
             let joined = self.machine(sender.host).joined_members.as_ref();
             let peers = joined.or(peer_options.map(|options| &options.list));
             let is_listed = peers.into_iter().flatten().any(|(_, it)| *it == machine.address);
-            let is_early = self.may_miss_rejection(&process.watch, &process.options, socket);
+            let is_early = self.may_miss_rejection(&process.watch, &process.options, socket, bytes);
             (socket.has_dialled() || is_listed && !is_early)
                 && machine.volume.has_witness(sender.volume)
         };
@@ -165,15 +167,25 @@ impl Environment {
 
     /// Whether an empty node may bootstrap before the rejection, which is the second frame of an
     /// inbound handshake. A single node waits for no peer, and a dialler that has already closed
-    /// its socket does not continue the handshake.
+    /// its socket does not continue the handshake. Nor does one that has guessed the address.
     fn may_miss_rejection(
         &self,
         watch: &ProcessWatcher,
         options: &Options,
         socket: Socket,
+        frame: &[u8],
     ) -> bool {
-        watch.is_first_frame(socket)
-            && (options.list.len() == 1 || !self.network.is_open(socket.peer()))
+        let is_last_frame = !self.network.is_open(socket.peer()) || is_guess(frame);
+        watch.is_first_frame(socket) && (options.list.len() == 1 || is_last_frame)
+    }
+
+    /// Called when a node gets a log, or restarts with one. `origin` is what it reports to peers.
+    pub(crate) fn on_log(&mut self, host: NodeId, origin: u64) {
+        // The log of an import begins with a snapshot, and has no fingerprint.
+        let may_be_imported = self.clusters[self.cluster_of(host)].former_domain.is_some();
+        if origin == 0 && !may_be_imported && self.is_checked(host) {
+            self.violate("origin", format!("{} has a log of unknown origin", self.name(host)));
+        }
     }
 
     /// Called when a node accepts a message from node `from`.
@@ -194,6 +206,10 @@ impl Environment {
         }
 
         let source = &self.machine(sender.host).volume;
+        if source.members.is_some() {
+            process.watch.received_backup = source.origin.or(process.watch.received_backup);
+        }
+
         let loss = source.loss.as_ref().filter(|_| source.number == sender.volume);
         if let Some(loss) = loss {
             if loss.witnesses.contains(&self.machine(host).volume.number) {

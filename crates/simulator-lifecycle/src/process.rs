@@ -77,6 +77,8 @@ pub(crate) struct Running {
     /// `None` during cluster discovery.
     node: Option<Box<dyn Node>>,
     has_begun: bool,
+    /// Whether the node has reported a log, whose origin is then stored.
+    has_log: bool,
     rules: Rules,
     sockets: BTreeMap<ConnectionId, Socket>,
     connections: BTreeMap<Socket, ConnectionId>,
@@ -195,6 +197,7 @@ impl Step<'_, '_> {
             resolves_at: if is_slow { self.cx.now() + SLOW_START } else { Time::ZERO },
             node: None,
             has_begun: false,
+            has_log: false,
             rules: Rules::default(),
             sockets: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -429,6 +432,7 @@ impl Step<'_, '_> {
     /// Executes the outputs of the runtime and of the node until none remain.
     fn settle(&mut self, process: &mut Running) -> Result<(), Exit> {
         loop {
+            self.begin_log(process)?;
             self.handle_outputs(process)?;
             if process.observed_at + OBSERVE_INTERVAL <= self.cx.now() {
                 process.observe(self.cx.now());
@@ -485,6 +489,24 @@ impl Step<'_, '_> {
         self.env.on_begin(self.host);
         self.step_node(process, Input::Wake).map_err(Exit::Failed)?;
         Ok(true)
+    }
+
+    /// Lets the runtime store and report the origin, ahead of the outputs that create the log.
+    fn begin_log(&mut self, process: &mut Running) -> Result<(), Exit> {
+        let is_due = process.is_unchecked && !process.has_log;
+        let Some(node) = process.node.as_ref().filter(|it| is_due && it.standing().is_founded)
+        else {
+            return Ok(());
+        };
+        process.has_log = true;
+
+        let volume = &mut self.env.machine_mut(self.host).volume;
+        process.lifecycle.begin_log(node.standing(), node.founding(), volume)?;
+        self.env.on_log(self.host, process.lifecycle.origin());
+        while let Some(action) = process.lifecycle.next_action() {
+            self.act(process, action)?;
+        }
+        Ok(())
     }
 
     fn handle_outputs(&mut self, process: &mut Running) -> Result<(), Exit> {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, ErrorKind};
 
-use raft_core::Members;
+use raft_core::{Index, Members};
 use runtime::lifecycle::{File, Files, MemoryFiles};
 use transport::environment::Disk;
 use transport::{NodeId, Token};
@@ -40,12 +40,16 @@ pub(crate) struct Volume {
     pub(crate) has_dialled_foreign: bool,
     /// Whether a delayed query of an abandoned cluster with the same list has reached the node.
     pub(crate) has_abandoned_contact: bool,
-    /// The backup that was configured when the log was created.
+    /// The backup that was configured when the log was created, or else was received from a peer.
     pub(crate) origin: Option<Backup>,
     /// Whether the log began with a restore, or before the cluster had committed an entry.
     pub(crate) is_initial_log: bool,
     /// Whether the node's configured backup was later changed or removed.
     pub(crate) has_changed_backup: bool,
+    /// The node's own and listed addresses at its last start.
+    last_start: Option<(String, Vec<String>)>,
+    /// Whether all of those changed at one start, as they do for a copy of the cluster.
+    pub(crate) resembles_copy: bool,
     /// For each peer, its newest durable record that this node has seen and has had time to note on
     /// disk.
     pub(crate) watermarks: BTreeMap<NodeId, Token>,
@@ -144,6 +148,25 @@ impl Volume {
                 *contents = None;
             }
         }
+    }
+
+    pub(crate) fn record_start(&mut self, address: &str, list: Vec<String>) {
+        if let Some((old_address, old_list)) = &self.last_start {
+            let has_new_list = list.iter().all(|it| !old_list.contains(it));
+            self.resembles_copy |= has_new_list && old_address != address;
+        }
+        self.last_start = Some((address.to_owned(), list));
+    }
+
+    /// Adopts a peer's backup if the log, which ends at `last`, has just begun with that peer's
+    /// snapshot. Returns whether it has.
+    pub(crate) fn inherit_origin(&mut self, backup: Option<Backup>, last: Index) -> bool {
+        let is_received =
+            self.members.is_none() && self.origin.is_none() && last >= Index(Backup::INDEX);
+        if is_received {
+            self.origin = backup;
+        }
+        is_received
     }
 }
 

@@ -33,8 +33,9 @@ impl Environment {
 
         // With configuration by name, bootstrap is a separate step. Otherwise a node bootstraps by
         // winning an election, or restoring a backup, while its log is empty.
+        let is_received = volume.inherit_origin(watch.received_backup, progress.last);
         let has_only_backup = volume.origin.is_some() && progress.commit == Index(Backup::INDEX);
-        let restores = has_only_backup && progress.leader.is_none();
+        let restores = has_only_backup && progress.leader.is_none() && !is_received;
         let bootstraps =
             volume.members.is_none() && (watch.leads() || restores) && !options.by_name;
         let has_new_members = progress.members_since != before.members_since;

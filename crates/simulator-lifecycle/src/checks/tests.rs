@@ -3,8 +3,9 @@
 use std::io;
 use std::rc::Rc;
 
-use raft_core::Members;
+use raft_core::{Index, Members};
 use transport::Stored;
+use transport::codec::{Bincode, Framing};
 use transport::environment::Seeded;
 
 use super::*;
@@ -104,13 +105,29 @@ fn greeting_of_closed_socket_is_no_rejection() {
 
     let mut watch = ProcessWatcher::default();
     watch.on_control(socket, &sender);
-    assert!(!env.may_miss_rejection(&watch, &options, socket));
+    assert!(!env.may_miss_rejection(&watch, &options, socket, b""));
 
     env.network.close(dialler);
-    assert!(env.may_miss_rejection(&watch, &options, socket));
+    assert!(env.may_miss_rejection(&watch, &options, socket, b""));
 
     watch.on_control(socket, &sender);
-    assert!(!env.may_miss_rejection(&watch, &options, socket));
+    assert!(!env.may_miss_rejection(&watch, &options, socket, b""));
+}
+
+#[test]
+fn guessed_greeting_is_no_rejection() {
+    const GUESS_FLAG: u32 = 1 << 16;
+    let mut env = reused_address();
+    let socket = env.network.dial(LEADER, JOINER, "new:1").peer();
+    let mut watch = ProcessWatcher::default();
+    watch.on_control(socket, &env.sender(LEADER));
+
+    for (version, may_miss) in [(1, false), (1 | GUESS_FLAG, true)] {
+        let hello = (version, "simulated", LEADER, JOINER, 1_000_u32);
+        let mut frame = Vec::new();
+        Framing::new(Bincode, 256).encode(&hello, &mut frame).unwrap();
+        assert_eq!(env.may_miss_rejection(&watch, &Options::default(), socket, &frame), may_miss);
+    }
 }
 
 #[test]
@@ -212,4 +229,25 @@ fn recovery_clears_only_a_failure_to_start() {
         env.on_recovery(JOINER);
         assert_eq!(env.machine(JOINER).exit.is_some(), remains);
     }
+}
+
+#[test]
+fn only_a_first_snapshot_passes_on_its_backup() {
+    let mut volume = Volume::empty(1, false);
+    assert!(!volume.inherit_origin(Some(Backup::Newer), Index(1)));
+    assert!(volume.inherit_origin(Some(Backup::Older), Index(Backup::INDEX)));
+    assert!(!volume.inherit_origin(Some(Backup::Newer), Index(Backup::INDEX)));
+    assert_eq!(volume.origin, Some(Backup::Older));
+}
+
+#[test]
+fn only_a_move_with_a_new_list_resembles_a_copy() {
+    let mut volume = Volume::empty(1, false);
+    for (address, listed) in [("a:1", "x:1"), ("b:1", "x:1"), ("b:1", "y:1")] {
+        volume.record_start(address, vec![listed.to_owned()]);
+    }
+    assert!(!volume.resembles_copy);
+
+    volume.record_start("c:1", vec!["z:1".to_owned()]);
+    assert!(volume.resembles_copy);
 }

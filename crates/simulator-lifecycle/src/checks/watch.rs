@@ -11,6 +11,7 @@ use raft_core::Index;
 use transport::{NodeId, Time, Token};
 
 use super::Sender;
+use crate::Backup;
 use crate::network::Socket;
 use crate::node::Progress;
 use crate::volume::Volume;
@@ -34,6 +35,8 @@ pub(crate) struct ProcessWatcher {
     pub(crate) is_ready: bool,
     /// The sender of the latest control frame.
     pub(super) last_sender: Option<Sender>,
+    /// The backup in the log of the last restored node that sent a message.
+    pub(super) received_backup: Option<Backup>,
     /// The cluster's commit index when the process started.
     pub(super) commit_at_start: Index,
     /// Whether a member contacted the node while the node was empty.

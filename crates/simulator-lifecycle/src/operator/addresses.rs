@@ -132,7 +132,7 @@ impl OperatorContext<'_, '_> {
 
     /// Appends a voter to the member list if necessary. With configuration by name, a node at a new
     /// address needs a member in its list. A node at a member's address does not, because the
-    /// cluster dials it.
+    /// cluster dials it. A voter that resembles a copy dials only listed addresses.
     fn extend_list(&mut self, cluster: usize) {
         let history = &self.env.clusters[cluster];
         let hosts = self.env.hosts_of(cluster);
@@ -143,9 +143,13 @@ impl OperatorContext<'_, '_> {
         let members = history.member_ids();
         let is_dialled =
             |address| members.iter().any(|&node| history.fixed_address(node) == Some(address));
-        let is_needed = history.options.by_name
-            && others.iter().any(|it| !is_dialled(&it.address))
+        let has_stranded_joiner = others.iter().any(|it| !is_dialled(&it.address))
             && !hosts.iter().any(|&it| history.options.lists(&self.env.machine(it).address));
+        let has_stranded_voter = self.has_waited(STRANDED_FOR)
+            && voters.iter().any(|it| it.volume.resembles_copy && !it.is_ready())
+            && !voters.iter().any(|it| history.options.lists(&it.address));
+
+        let is_needed = history.options.by_name && (has_stranded_joiner || has_stranded_voter);
         if let Some(voter) = voters.first().filter(|_| is_needed) {
             let entry = (NodeId(history.options.list.len() as u32 + 1), voter.address.clone());
             self.env.clusters[cluster].options.list.push(entry);
