@@ -317,8 +317,8 @@ impl Lifecycle {
         identity.ids.store_changes(files)?;
         self.share_cluster_id();
 
-        self.next_heartbeat = self.now;
-        self.send_due_heartbeats();
+        // Any connection can become the route to its peer before the next heartbeat.
+        self.send_heartbeats(|_, _, _| true);
         Ok(())
     }
 
@@ -456,6 +456,11 @@ impl Lifecycle {
         let (Phase::Running { since }, Some(identity)) = (&self.phase, &self.identity) else {
             return false;
         };
+        // Without messages, a new node can neither vote nor win an election.
+        if !identity.has_log() && identity.unconfirmed_losses(self.now).next().is_some() {
+            return false;
+        }
+
         let has_known_records = |peer| identity.ids.mark(peer).token > 0;
         self.now >= *since + PEER_CHECK_TIMEOUT || !self.links.opening().any(has_known_records)
     }

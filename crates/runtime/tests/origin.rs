@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Settings};
+use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings};
 use runtime::{Config, Origin, Runtime};
 use testkit::sockets::{listen, wait};
 use transport::environment::{Founding, Standing};
@@ -97,7 +97,7 @@ impl Pair {
         assert_ne!(self.sender.lifecycle.origin(), 0);
         self.settle();
 
-        assert_eq!(self.receiver.lifecycle.accept(self.receiver.connection, 0), Some(SENDER));
+        self.receiver.lifecycle.accept(self.receiver.connection, 0).unwrap();
         self.receiver.begin_log(Vec::new());
     }
 }
@@ -118,6 +118,39 @@ fn origin_is_forgotten_with_first_record() {
 
     let after_crash = Node::open(RECEIVER, pair.receiver.files, false);
     assert_eq!(after_crash.lifecycle.origin(), 0);
+}
+
+#[test]
+fn origin_is_reported_on_unused_connection() {
+    let Pair { sender: caller, receiver: mut called, now } = Pair::linked();
+
+    // Its messages wait for its own dial. If that fails, they use the inbound connection.
+    called.lifecycle.connect(SENDER, "sender:1".to_owned());
+    assert_eq!(called.lifecycle.route(SENDER), Route::Hold);
+
+    let mut pair = Pair { sender: called, receiver: caller, now };
+    pair.send_first_snapshot();
+    assert_eq!(pair.receiver.lifecycle.origin(), pair.sender.lifecycle.origin());
+}
+
+#[test]
+fn origin_survives_delayed_greeting() {
+    let mut pair = Pair::linked();
+    let mut before_log = pair.sender.lifecycle.clone();
+    before_log.closed(pair.sender.connection, "cut");
+    before_log.tick(pair.now + Duration::from_millis(100), pair.now);
+    let Some(Action::Dial(connection, _)) = before_log.next_action() else { panic!("no dial") };
+    before_log.connected(connection);
+    let Some(Action::Send(_, greeting)) = before_log.next_action() else { panic!("no greeting") };
+
+    pair.sender.begin_log(vec![SENDER, RECEIVER]);
+    pair.settle();
+    let delayed = pair.receiver.lifecycle.accepted();
+    pair.receiver.lifecycle.received(delayed, &greeting);
+
+    pair.receiver.lifecycle.accept(pair.receiver.connection, 0).unwrap();
+    pair.receiver.begin_log(Vec::new());
+    assert_eq!(pair.receiver.lifecycle.origin(), pair.sender.lifecycle.origin());
 }
 
 #[test]

@@ -178,7 +178,9 @@ pub trait Process: Sized {
 
     /// The cluster identity and membership known to this node.
     ///
-    /// The environment calls this between steps, a few times per second.
+    /// The environment calls this between steps, a few times per second. Until
+    /// [`is_founded`](Standing::is_founded) is set, it calls this after every step, so that it sees
+    /// the initial members before they can be compacted.
     fn standing(&self) -> Standing {
         Standing::default()
     }

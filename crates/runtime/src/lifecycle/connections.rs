@@ -107,7 +107,7 @@ impl Lifecycle {
         }
 
         let is_accepted = matches!(connection.state, State::Accepted);
-        let predates_log = connection.predates_log;
+        let is_early_handshake = connection.predates_log && self.session(id).is_none();
         let mut rest = bytes;
         let result = match connection.state {
             State::Accepted if self.is_query(bytes) => self.receive_query(id, &mut rest),
@@ -121,8 +121,8 @@ impl Lifecycle {
         };
 
         // The origin may be newer than the handshake, and must precede the first message.
-        if predates_log && self.identity.as_ref().is_some_and(|identity| identity.has_log()) {
-            self.send_due_heartbeats();
+        if is_early_handshake && self.identity.as_ref().is_some_and(|it| it.has_log()) {
+            self.send_heartbeats(|_, connection, _| connection == id);
         }
 
         match result {
@@ -265,16 +265,19 @@ impl Lifecycle {
 
     /// Sends this node's view of the cluster on each connection that carries its messages.
     pub(super) fn send_due_heartbeats(&mut self) {
-        let Some(identity) = self.identity.as_ref().filter(|_| self.next_heartbeat <= self.now)
-        else {
-            return;
-        };
-        self.next_heartbeat = self.now + HEARTBEAT_INTERVAL;
+        if self.identity.is_some() && self.next_heartbeat <= self.now {
+            self.next_heartbeat = self.now + HEARTBEAT_INTERVAL;
+            self.send_heartbeats(|this, id, peer| this.route(peer) == Route::Send(id));
+        }
+    }
 
+    /// Sends that view on the selected connections, if they are open and can carry it.
+    pub(super) fn send_heartbeats(&mut self, select: impl Fn(&Self, ConnectionId, NodeId) -> bool) {
+        let Some(identity) = &self.identity else { return };
         let addresses = Parcel::<()>::Addresses(self.addresses());
         let mut heartbeats = Vec::new();
         for (id, Session { peer, version, .. }) in self.sessions() {
-            if *version < V4 || self.route(*peer) != Route::Send(id) {
+            if *version < V4 || !select(self, id, *peer) {
                 continue;
             }
             let claim = identity.claim(*peer);

@@ -20,7 +20,7 @@
 //!   different backup.
 //! - **Nodes whose logs have different origins never connect.** Raft would treat their entries as
 //!   equal. The origin is durable before the log's first record. A node that starts from a snapshot
-//!   adopts the origin that the sender has reported ahead of that snapshot.
+//!   adopts the origin that the sender has reported ahead of that snapshot, if any.
 //!
 //! # Delayed handshakes
 //!
@@ -99,7 +99,7 @@ struct Suspicion {
     nonce: u64,
     mark: Mark,
     until: Time,
-    /// Whether the greeting claims that this node has lost its disk.
+    /// Whether the greeting claims that this node, which is new, has lost its disk.
     is_lost_disk: bool,
 }
 
@@ -254,18 +254,27 @@ impl Identity {
         // waiting on this connection, it has been rolled back.
         let may_be_overtaken =
             credentials.proof.is_some() && decision.response == Response::RolledBack;
-        if decision.exit.is_none() && !may_be_overtaken {
+        let needs_confirmation = decision.exit.is_some() || may_be_overtaken;
+
+        // A caller that is welcomed confirms the loss with its rejection.
+        let is_lost_disk = (needs_confirmation || decision.response == Response::Welcome)
+            && self.expects_other_storage(credentials)
+            && self.claim(peer).is_new()
+            && !self.may_lose_disks;
+        if !needs_confirmation && !is_lost_disk {
             return decision;
         }
 
         let nonce = self.random.choose(u64::MAX).max(1);
         if self.suspicions.len() < PEERS_MAX {
             let until = now + CONFIRM_TIMEOUT;
-            let is_lost_disk = matches!(decision.exit, Some(Error::OtherFolder { .. }));
             self.suspicions.insert(peer, Suspicion { nonce, mark, until, is_lost_disk });
         }
-        if credentials.proof.is_some() { Response::Confirm { nonce } } else { Response::Later }
-            .into()
+        match credentials.proof {
+            _ if !needs_confirmation => decision,
+            Some(_) => Response::Confirm { nonce }.into(),
+            None => Response::Later.into(),
+        }
     }
 
     /// The peers that may still confirm that this node has lost its disk, with their deadlines.
@@ -393,7 +402,7 @@ impl Identity {
             // Once a cluster has an ID, every voter has had a log.
             self.ids.cluster().random != 0
         } else {
-            // A learner may be empty, but would list the cluster that it joins.
+            // A learner may be empty. If it has a list at all, that names the cluster it joins.
             !self.voters.is_empty() && !peer.has_peer
         };
         let is_unknown = !own.knows_storage && !own.shares_id(peer) && own.list != peer.list;
@@ -470,6 +479,7 @@ impl Identity {
         // A joining node becomes the peer's follower later, and may lose contact before the next
         // heartbeat.
         self.peer_clusters.extend(theirs.identity.map(|reported| (peer, reported.id)));
+        self.record_sender(peer);
 
         if let Some(reported) = theirs.identity.filter(|_| own.has_peer) {
             self.agreement.handle_report(

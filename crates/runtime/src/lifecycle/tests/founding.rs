@@ -188,6 +188,19 @@ fn unconfirmed_lost_disk_delays_restore() {
 }
 
 #[test]
+fn unconfirmed_lost_disk_delays_election() {
+    let mut network = lost_disk(0, 0, false);
+    network.host(1).founding.waits_for_all = false;
+    network.hold_rejection();
+    network.stop(3);
+    network.run(4);
+    assert!(!network.awaits(1, THREE) && !network.host(1).lifecycle.takes_messages());
+
+    network.run(2);
+    assert!(network.host(1).lifecycle.takes_messages());
+}
+
+#[test]
 fn empty_follower_adopts_origin_immediately() {
     let mut network = created_cluster(BACKUP_A);
     network.host(3).standing = member(&[1, 2, 3], Some(THREE));
