@@ -149,7 +149,14 @@ impl Environment {
             (socket.has_dialled() || is_listed && !is_early)
                 && machine.volume.has_witness(sender.volume)
         };
-        if is_evidence {
+
+        // A greeting alone may come from an abandoned cluster, so it cannot count for ever.
+        let is_greeting = !process.options.by_name
+            && !socket.has_dialled()
+            && process.watch.is_first_frame(socket);
+        if is_evidence && is_greeting {
+            process.watch.greeted_at = Some(process.watch.now);
+        } else if is_evidence {
             process.watch.on_member_contact();
         }
     }

@@ -311,6 +311,7 @@ impl Step<'_, '_> {
         arrivals: VecDeque<(Socket, Arrival<Frame>)>,
     ) -> Result<(), Exit> {
         let now = self.cx.now();
+        process.watch.now = now;
         process.lifecycle.tick(now, self.cx.wall());
         self.settle(process)?;
         for (socket, arrival) in arrivals {

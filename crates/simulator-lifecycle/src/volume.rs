@@ -48,7 +48,8 @@ pub(crate) struct Volume {
     pub(crate) has_changed_backup: bool,
     /// The node's own and listed addresses at its last start.
     last_start: Option<(String, Vec<String>)>,
-    /// Whether all of those changed at one start, as they do for a copy of the cluster.
+    /// Whether all of those changed at one start, as they do for a copy of the cluster, and the
+    /// node has not been ready since.
     pub(crate) resembles_copy: bool,
     /// For each peer, its newest durable record that this node has seen and has had time to note on
     /// disk.

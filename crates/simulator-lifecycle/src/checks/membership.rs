@@ -17,6 +17,9 @@ use crate::node::{Node, Progress};
 /// A voter counts as down if the leader has received no message from it for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
 
+/// How long an empty node must wait for the rest of a member's handshake.
+const GREETING_LIFETIME: Duration = Duration::from_secs(5);
+
 impl Environment {
     pub(crate) fn on_step(
         &mut self,
@@ -30,6 +33,7 @@ impl Environment {
         let is_founded = self.clusters[self.cluster_of(host)].is_founded();
         let volume = &mut self.machine_mut(host).volume;
         watch.is_ready = node.is_ready(volume.is_full);
+        volume.resembles_copy &= !watch.is_ready;
 
         // With configuration by name, bootstrap is a separate step. Otherwise a node bootstraps by
         // winning an election, or restoring a backup, while its log is empty.
@@ -91,6 +95,8 @@ impl Environment {
             Some("it is configured with a cluster ID")
         } else if watch.has_seen_cluster || volume.has_seen_cluster {
             Some("a member has contacted it")
+        } else if watch.greeted_at.is_some_and(|at| watch.now < at + GREETING_LIFETIME) {
+            Some("a member has just greeted it")
         } else {
             options.list.iter().any(is_initial_witness).then_some("an initial member has its data")
         };

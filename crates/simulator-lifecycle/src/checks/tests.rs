@@ -2,6 +2,7 @@
 
 use std::io;
 use std::rc::Rc;
+use std::time::Duration;
 
 use raft_core::{Index, Members};
 use transport::Stored;
@@ -250,4 +251,21 @@ fn only_a_move_with_a_new_list_resembles_a_copy() {
 
     volume.record_start("c:1", vec!["z:1".to_owned()]);
     assert!(volume.resembles_copy);
+}
+
+#[test]
+fn incomplete_handshake_only_delays_a_second_cluster() {
+    let list = [1, 2].map(|id| (NodeId(id), format!("db{id}:1"))).into();
+    let options = Options { list, ..Options::default() };
+
+    for (seconds, is_violation) in [(4, true), (5, false)] {
+        let mut env = reused_address();
+        env.machine_mut(JOINER).volume.is_late = true;
+        let mut watch = ProcessWatcher::default();
+        watch.greeted_at = Some(watch.now);
+
+        watch.now = watch.now + Duration::from_secs(seconds);
+        env.on_bootstrap(JOINER, &watch, &options);
+        assert_eq!(env.violation.is_some(), is_violation, "after {seconds} s");
+    }
 }

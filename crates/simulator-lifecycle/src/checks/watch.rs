@@ -33,6 +33,8 @@ pub(crate) struct ProcessWatcher {
     pub(crate) node: Option<NodeId>,
     pub(crate) progress: Progress,
     pub(crate) is_ready: bool,
+    /// The host's clock in the current step.
+    pub(crate) now: Time,
     /// The sender of the latest control frame.
     pub(super) last_sender: Option<Sender>,
     /// The backup in the log of the last restored node that sent a message.
@@ -41,6 +43,8 @@ pub(crate) struct ProcessWatcher {
     pub(super) commit_at_start: Index,
     /// Whether a member contacted the node while the node was empty.
     pub(super) has_seen_cluster: bool,
+    /// When a member last began a handshake with the empty node.
+    pub(super) greeted_at: Option<Time>,
     /// Whether the empty node was contacted by a member that cannot detect its disk loss, because
     /// that member has seen none of the lost records.
     pub(super) has_non_witness_contact: bool,
