@@ -1,13 +1,14 @@
 //! Tests that a node knows the origin of its log from the first record on, also if it never sees
-//! the first entry, or compacts it at once.
+//! the first entry, or compacts it at once, and that members recognise a late initial member.
 
 use std::convert::Infallible;
+use std::num::NonZeroU64;
 use std::time::Duration;
 
-use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings};
+use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings, fork};
 use runtime::{Config, Origin, Runtime};
 use testkit::sockets::{listen, wait};
-use transport::environment::{Founding, Standing};
+use transport::environment::{Founding, Peer, Peers, Standing};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 const SENDER: NodeId = NodeId(1);
@@ -20,7 +21,7 @@ struct Node {
     connection: ConnectionId,
 }
 
-/// Two initial members without a log. Only the sender dials.
+/// Two nodes. Only the sender dials.
 struct Pair {
     sender: Node,
     receiver: Node,
@@ -70,9 +71,14 @@ impl Node {
 }
 
 impl Pair {
+    /// Two initial members without a log.
     fn linked() -> Self {
         let [sender, receiver] =
             [SENDER, RECEIVER].map(|id| Node::open(id, MemoryFiles::new(), false));
+        Self::meet(sender, receiver)
+    }
+
+    fn meet(sender: Node, receiver: Node) -> Self {
         let mut pair = Self { sender, receiver, now: Time::ZERO };
         for _ in 0..5 {
             pair.tick();
@@ -165,6 +171,44 @@ fn origin_follows_outdated_handshake() {
     assert!(pair.sender.act(&mut pair.receiver));
     pair.send_first_snapshot();
     assert_eq!(pair.receiver.lifecycle.origin(), pair.sender.lifecycle.origin());
+}
+
+/// A member of a cluster that has grown from `initial_members`. It has met no peer.
+fn member(id: u32, voters: &[u32], initial_members: &[u32], cluster_id: u64) -> Node {
+    let mut files = MemoryFiles::new();
+    if let Some(cluster_id) = NonZeroU64::new(cluster_id) {
+        fork(&mut files, NodeId(id), cluster_id, id.into()).unwrap();
+    }
+    let mut node = Node::open(NodeId(id), files, true);
+
+    let ids = |ids: &[u32]| ids.iter().copied().map(NodeId).collect();
+    let standing = Standing { members: ids(voters), reign: Some((1, SENDER)), ..standing(true) };
+    let founding = Founding::new(ids(initial_members), vec![NodeId(id)], true);
+    let peers = voters.iter().map(|id| Peer::new(NodeId(*id), true, None)).collect();
+    node.lifecycle.observe(standing, founding, Some(Peers::new(peers, Some(SENDER), true)));
+    node
+}
+
+fn accepts(member: Node, empty: Node) -> bool {
+    matches!(Pair::meet(member, empty).sender.lifecycle.route(RECEIVER), Route::Send(_))
+}
+
+#[test]
+fn empty_voter_needs_initial_list() {
+    let empty = || Node::open(RECEIVER, MemoryFiles::new(), false);
+    assert!(accepts(member(4, &[1, 2, 3, 4], &[1, 2], 0), empty()));
+    assert!(!accepts(member(4, &[1, 2, 3, 4], &[1, 2, 3], 0), empty()));
+}
+
+#[test]
+fn empty_voter_presents_cluster_id_of_linked_member() {
+    let empty = || Node::open(RECEIVER, MemoryFiles::new(), false);
+    let newcomer = || member(3, &[1, 2, 3], &[1, 2], 9);
+    assert!(!accepts(newcomer(), empty()));
+
+    let mut known = Pair::meet(member(1, &[1, 2], &[1, 2], 9), empty()).receiver;
+    known.lifecycle.closed(known.connection, "cut");
+    assert!(accepts(newcomer(), known));
 }
 
 /// Creates a cluster in its first step, and compacts the first entry in the second.

@@ -20,7 +20,7 @@
 //! |---|---|
 //! | a new node, and a member whose membership does not include it | the new node: `Stranger` |
 //! | a silent node dials a node with members that has not added it and does not share its cluster ID | neither; the link is rejected until the node is added |
-//! | a new node with a voter's ID, and a member that has a cluster ID and a different list, and has never seen it | neither; the link is rejected |
+//! | a new node with a voter's ID, and a member that has a different list, and has never seen it | neither; the link is rejected, unless they share the cluster ID, or there is none and the node may be an initial member |
 //! | a new node with a learner's ID, and a member that is not in its list and has never seen it | neither; the link is rejected |
 //! | two new nodes with different lists | neither; the link is rejected |
 //! | a new node, and a member with a different origin | neither, unless the member expects a different storage ID; the link is rejected. A node without a backup may follow a restored quorum |

@@ -399,14 +399,23 @@ impl Identity {
     fn is_empty_namesake(&self, pair: &Pair) -> bool {
         let Pair { own, peer_id, peer, .. } = pair;
         let is_implausible = if self.voters.contains(peer_id) {
-            // Once a cluster has an ID, every voter has had a log.
-            self.ids.cluster().random != 0
+            // Once a cluster has an ID, an empty voter learns it from a member that knows it.
+            self.ids.cluster().random != 0 || !self.may_be_initial(*peer_id, peer.list)
         } else {
             // A learner may be empty. If it has a list at all, that names the cluster it joins.
             !self.voters.is_empty() && !peer.has_peer
         };
         let is_unknown = !own.knows_storage && !own.shares_id(peer) && own.list != peer.list;
         is_implausible && peer.is_new() && is_unknown && !self.may_lose_disks
+    }
+
+    /// Whether a new peer with this list checksum may be an initial member of this node's cluster.
+    fn may_be_initial(&self, peer: NodeId, list: u64) -> bool {
+        let origin = self.agreement.id.origin;
+        // A peer with a backup compares the origins itself.
+        let has_backup = matches!(Origin::decode(list), Origin::Backup(_));
+        let fits = !differ(origin, list) || origin == list ^ self.configured_origin;
+        has_backup || fits || self.founding.configured_members.contains(&peer)
     }
 
     /// Whether this node is new, and a first-time caller has a different member list.
@@ -482,6 +491,10 @@ impl Identity {
         self.record_sender(peer);
 
         if let Some(reported) = theirs.identity.filter(|_| own.has_peer) {
+            // A leader that has never met this empty node accepts it only with the cluster ID.
+            if own.is_new() && theirs.has_quorum() && self.expected_cluster.is_none() {
+                self.expected_cluster = NonZeroU64::new(reported.id.random);
+            }
             self.agreement.handle_report(
                 (own_id, own.leadership),
                 (peer, theirs.leadership),
