@@ -224,6 +224,16 @@ impl Environment {
         self.abandon_requests(|request| request.host == host);
     }
 
+    /// Makes a stopped host a spare. If it is paused, requests for its former cluster may still be
+    /// queued there, and its next cluster must not execute them.
+    pub(crate) fn release(&mut self, host: NodeId) {
+        self.abandon_requests(|request| request.host == host);
+        *self.machine_mut(host) = Machine::default();
+        for machine in &mut self.machines {
+            machine.successor.take_if(|successor| *successor == host);
+        }
+    }
+
     pub(crate) fn abandon_requests(&mut self, is_lost: impl Fn(&Request) -> bool) {
         let lost = self.requests.iter().filter(|(_, request)| is_lost(request));
         for id in lost.map(|(&id, _)| id).collect::<Vec<_>>() {

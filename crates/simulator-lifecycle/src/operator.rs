@@ -23,7 +23,7 @@ use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId, Time};
 
 use crate::cluster::{Cluster, Options};
-use crate::environment::{Environment, Machine, Request};
+use crate::environment::{Environment, Request};
 use crate::plan::{Action, pick};
 use crate::{Backup, Command, Coverage, Event, Host, Operation, coverage};
 
@@ -360,10 +360,7 @@ impl OperatorContext<'_, '_> {
     fn retire(&mut self, host: NodeId) {
         self.env.note(format!("the operator retires {}", self.env.name(host)));
         self.kill(host);
-        *self.env.machine_mut(host) = Machine::default();
-        for machine in &mut self.env.machines {
-            machine.successor.take_if(|successor| *successor == host);
-        }
+        self.env.release(host);
     }
 }
 

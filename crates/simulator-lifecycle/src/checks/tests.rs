@@ -5,13 +5,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use raft_core::{Index, Members};
-use transport::Stored;
 use transport::codec::{Bincode, Framing};
 use transport::environment::Seeded;
+use transport::{Stored, Time};
 
 use super::*;
 use crate::cluster::Cluster;
-use crate::environment::Machine;
+use crate::environment::{Machine, Request};
 use crate::node::{Node, Program, Record};
 use crate::volume::Volume;
 use crate::{Backup, Launch, Plan};
@@ -268,4 +268,17 @@ fn incomplete_handshake_only_delays_a_second_cluster() {
         env.on_bootstrap(JOINER, &watch, &options);
         assert_eq!(env.violation.is_some(), is_violation, "after {seconds} s");
     }
+}
+
+#[test]
+fn spare_host_has_no_requests() {
+    let mut env = reused_address();
+    for (id, host) in [(1, LEADER), (2, JOINER)] {
+        let (operation, sent) = (Operation::Read, Time::ZERO);
+        let request = Request { host, cluster: 0, operation, sent, count_before: 0 };
+        env.requests.insert(RequestId(id), request);
+    }
+
+    env.release(JOINER);
+    assert!(env.requests.keys().eq([&RequestId(1)]));
 }
