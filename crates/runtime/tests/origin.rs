@@ -201,6 +201,20 @@ fn empty_voter_needs_initial_list() {
 }
 
 #[test]
+fn empty_learner_must_list_the_member() {
+    for (id, is_listed) in [(1, true), (3, false)] {
+        let members = [1, 2, 3].map(NodeId).to_vec();
+        let peers = members.iter().map(|it| Peer::new(*it, *it != RECEIVER, None)).collect();
+        let peers = Some(Peers::new(peers, None, true));
+        let standing = Standing { members, ..standing(true) };
+
+        let mut member = Node::open(NodeId(id), MemoryFiles::new(), true);
+        member.lifecycle.observe(standing, Founding::default(), peers);
+        assert_eq!(accepts(member, Node::open(RECEIVER, MemoryFiles::new(), false)), is_listed);
+    }
+}
+
+#[test]
 fn empty_voter_presents_cluster_id_of_linked_member() {
     let empty = || Node::open(RECEIVER, MemoryFiles::new(), false);
     let newcomer = || member(3, &[1, 2, 3], &[1, 2], 9);

@@ -585,8 +585,11 @@ impl Machine {
 
         let Some(own) = self.state.stage.id() else { return };
         self.state.correct_address(own, &self.address);
+        let is_reserved = self.state.stage == Stage::Reserved(own);
         for (id, address) in &report.state.peers {
-            if self.state.address_of(*id).is_some() {
+            // No member dials a reserved node, so only a report can undo a mistaken replacement.
+            let is_doubtful = is_reserved && self.state.replaced.contains(address);
+            if self.state.address_of(*id).is_some() && !is_doubtful {
                 continue;
             }
             // A member with the same edited list has a replaced address only if the node at that

@@ -362,6 +362,13 @@ fn list_edit_keeps_addresses_unique() {
     let mut early = Machine::new(name(0), [0, 1, 7].map(name).to_vec(), state);
     assert!(early.state.correct_address(NodeId(3), &name(2)));
     assert_eq!(early.state.peers, view.addresses);
+
+    // A reserved node learns that from a member.
+    let reserved = State { token: 5, stage: Stage::Reserved(NodeId(5)), ..leader().0 };
+    let mut reserved = Machine::new(name(4), early.state.list.clone(), reserved);
+    assert!(!reserved.targets().contains(&name(2)));
+    reserved.step(&replies(&[early]));
+    assert!(reserved.targets().contains(&name(2)));
 }
 
 #[test]

@@ -202,17 +202,6 @@ fn unknown_empty_voter_is_rejected() {
 }
 
 #[test]
-fn empty_learner_must_list_the_member() {
-    let mut member = open(1, &mut MemoryFiles::new()).unwrap();
-    member.observe(standing(&[1, 2], true), Founding::default());
-    member.voters = vec![NodeId(1)];
-
-    assert_eq!(greet(&mut member, &first_greeting(&standing(&[2, 3], false))), Response::Apart);
-    assert!(!member.ids.knows(PEER));
-    assert_eq!(greet(&mut member, &first_greeting(&standing(&[1, 2, 3], false))), Response::Later);
-}
-
-#[test]
 fn member_does_not_store_caller_that_expects_other_storage() {
     let mut single = open(1, &mut MemoryFiles::new()).unwrap();
     single.observe(standing(&[1], true), Founding::default());
