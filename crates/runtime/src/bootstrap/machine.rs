@@ -184,7 +184,7 @@ pub(crate) struct Machine {
     contacts: BTreeMap<String, u64>,
     /// The cluster ID in the last reports of members.
     found_cluster: u64,
-    /// Members that have queried this empty node, and that it has not yet queried in return.
+    /// Members that have queried this node before it was added, and that it has yet to query.
     callers: Vec<String>,
 }
 
@@ -197,6 +197,10 @@ impl Stage {
             Change::Learn(id, _) | Change::Replace { new: id, .. } => Some(Self::Learner(*id)),
             Change::Promote(id, _) => Some(Self::Member(*id)),
         }
+    }
+
+    pub(crate) const fn is_added(self) -> bool {
+        matches!(self, Self::Learner(_) | Self::Member(_))
     }
 
     pub(crate) const fn id(self) -> Option<NodeId> {
@@ -310,11 +314,11 @@ impl Machine {
         cluster_id: u64,
         now: Time,
     ) {
-        if self.state.stage != Stage::Empty || differ(cluster_id, self.configured_cluster) {
+        if self.state.stage.is_added() || differ(cluster_id, self.cluster_id()) {
             return;
         }
 
-        let is_configured = cluster_id != 0 && cluster_id == self.configured_cluster;
+        let is_configured = cluster_id != 0 && cluster_id == self.cluster_id();
         if is_configured || list_checksum == self.state.list_checksum() {
             self.remember_own_cluster();
             if self.callers.len() < ADDRESSES_MAX && self.callers.iter().all(|it| it != caller) {
@@ -585,10 +589,9 @@ impl Machine {
 
         let Some(own) = self.state.stage.id() else { return };
         self.state.correct_address(own, &self.address);
-        let is_reserved = self.state.stage == Stage::Reserved(own);
         for (id, address) in &report.state.peers {
             // No member dials a reserved node, so only a report can undo a mistaken replacement.
-            let is_doubtful = is_reserved && self.state.replaced.contains(address);
+            let is_doubtful = !self.state.stage.is_added() && self.state.replaced.contains(address);
             if self.state.address_of(*id).is_some() && !is_doubtful {
                 continue;
             }

@@ -184,15 +184,10 @@ impl Lifecycle {
         let mut callback = None;
         if has_same_name && !is_foreign {
             let machine = &mut discovery.machine;
-            if query.is_member && machine.state.stage == Stage::Empty {
-                machine.handle_caller(
-                    &query.address,
-                    query.list_checksum,
-                    query.cluster_id,
-                    self.now,
-                );
-                let lacks_list = query.list_checksum == 0;
-                callback = lacks_list.then(|| (machine.query(false), query.address.clone()));
+            if query.is_member && !machine.state.stage.is_added() {
+                let Query { ref address, list_checksum, cluster_id, .. } = query;
+                machine.handle_caller(address, list_checksum, cluster_id, self.now);
+                callback = (list_checksum == 0).then(|| (machine.query(false), address.clone()));
             }
             report.verdict = discovery.handle_query(query);
         }
