@@ -244,7 +244,8 @@ fn run(settings: &Settings, seed: u64) -> [u64; KINDS.len()] {
         "seed {seed}: {completed} operations; {}; snapshots taken {taken}, loaded {loaded}",
         counts.join(", ")
     );
-    assert!(taken > 0, "no snapshot was taken");
+    // A restart resets the counts, and loads a snapshot that was taken before it.
+    assert!(taken + loaded > 0, "no snapshot was taken");
     assert!(completed > 20 * settings.seconds, "only {completed} operations completed");
 
     drop(hosts);
