@@ -200,9 +200,10 @@ fn connection_burst_fits_listen_backlog() {
     let dir = tempfile::tempdir().unwrap();
     let node = Node::start(node_config(dir.path()), &[]).unwrap();
     let address = node.runtime.address();
-    // Block the event loop, so that it accepts no connections.
+    // Block the event loop, so that it accepts no connections. The watchdog soon does, so a dial
+    // must give up before the kernel retries it after a second.
     let connected = node.runtime.inspect(move |_| {
-        let dial = || TcpStream::connect_timeout(&address, PATIENCE).ok();
+        let dial = || TcpStream::connect_timeout(&address, Duration::from_millis(900)).ok();
         std::iter::repeat_with(dial).take(200).map_while(|stream| stream).count()
     });
     assert_eq!(connected, Some(200));
