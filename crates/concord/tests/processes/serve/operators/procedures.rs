@@ -152,11 +152,20 @@ impl Operator {
         self.retire(machine, node);
 
         let mut has_joined = false;
-        for args in commands {
+        for mut args in commands {
             // Skip advice for other cases, which has placeholders.
             let is_example = args.iter().any(|word| ["NUMBER", "DIR"].contains(&word.as_str()));
             if is_example {
                 continue;
+            }
+
+            // A node can exit before it has replayed the entry with the address of its caller.
+            if let Some(placeholder) = args.iter_mut().find(|word| *word == "HOST:PORT") {
+                let contact = self.wait_until("a member accepts writes", |operator| {
+                    let mut members = operator.site.members().into_iter();
+                    members.find(|&member| operator.site.accepts_writes(member))
+                });
+                *placeholder = self.site.address(contact);
             }
             if args[0] == "ctl" {
                 self.retry_command(&args);
