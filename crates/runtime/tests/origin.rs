@@ -210,7 +210,11 @@ fn empty_learner_must_list_the_member() {
 
         let mut member = Node::open(NodeId(id), MemoryFiles::new(), true);
         member.lifecycle.observe(standing, Founding::default(), peers);
-        assert_eq!(accepts(member, Node::open(RECEIVER, MemoryFiles::new(), false)), is_listed);
+        let before = member.files.clone();
+
+        let member = Pair::meet(member, Node::open(RECEIVER, MemoryFiles::new(), false)).sender;
+        assert_eq!(matches!(member.lifecycle.route(RECEIVER), Route::Send(_)), is_listed);
+        assert_eq!(member.files != before, is_listed, "only an accepted node is stored");
     }
 }
 
