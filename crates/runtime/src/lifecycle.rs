@@ -391,15 +391,16 @@ impl Lifecycle {
             Phase::AwaitingPeers { since } => Some(since + EXCLUDED_PEERS_TIMEOUT),
             Phase::Running { since } => Some(since + PEER_CHECK_TIMEOUT),
         };
+        let loss = self.identity.as_ref().and_then(|identity| identity.unconfirmed_loss(self.now));
         let deadlines = [
             phase_end.filter(|end| *end > self.now),
             self.connection_deadline(),
             self.links.deadline(),
             self.identity.as_ref().and_then(|identity| identity.ids.deadline()),
             self.discovery.as_ref().and_then(Discovery::deadline),
+            loss.map(|(_, until)| until),
         ];
-        let losses = self.identity.iter().flat_map(|it| it.unconfirmed_losses(self.now));
-        deadlines.into_iter().flatten().chain(losses.map(|(_, until)| until)).min()
+        deadlines.into_iter().flatten().min()
     }
 
     /// Returns the next action for the environment to execute.
@@ -457,7 +458,7 @@ impl Lifecycle {
             return false;
         };
         // Without messages, a new node can neither vote nor win an election.
-        if !identity.has_log() && identity.unconfirmed_losses(self.now).next().is_some() {
+        if !identity.has_log() && identity.unconfirmed_loss(self.now).is_some() {
             return false;
         }
 
@@ -476,7 +477,7 @@ impl Lifecycle {
         // failed since.
         let mut awaited = if self.discovery.is_some() { Vec::new() } else { identity.unreached() };
         if awaited.is_empty() {
-            awaited.extend(identity.unconfirmed_losses(self.now).map(|(peer, _)| peer));
+            awaited.extend(identity.unconfirmed_loss(self.now).map(|(peer, _)| peer));
         }
 
         if self.now < *since + EXCLUDED_PEERS_TIMEOUT {

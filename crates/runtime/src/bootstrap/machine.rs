@@ -318,8 +318,8 @@ impl Machine {
             return;
         }
 
-        let is_configured = cluster_id != 0 && cluster_id == self.cluster_id();
-        if is_configured || list_checksum == self.state.list_checksum() {
+        let has_same_id = cluster_id != 0 && cluster_id == self.cluster_id();
+        if has_same_id || list_checksum == self.state.list_checksum() {
             self.remember_own_cluster();
             if self.callers.len() < ADDRESSES_MAX && self.callers.iter().all(|it| it != caller) {
                 self.callers.push(caller.to_owned());
@@ -590,7 +590,7 @@ impl Machine {
         let Some(own) = self.state.stage.id() else { return };
         self.state.correct_address(own, &self.address);
         for (id, address) in &report.state.peers {
-            // No member dials a reserved node, so only a report can undo a mistaken replacement.
+            // A reserved node has no links, so only a report can undo a mistaken replacement.
             let is_doubtful = !self.state.stage.is_added() && self.state.replaced.contains(address);
             if self.state.address_of(*id).is_some() && !is_doubtful {
                 continue;

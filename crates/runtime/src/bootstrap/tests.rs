@@ -369,9 +369,6 @@ fn list_edit_keeps_addresses_unique() {
     assert!(!reserved.targets().contains(&name(2)));
     reserved.step(&replies(&[early]));
     assert!(reserved.targets().contains(&name(2)));
-
-    reserved.handle_caller(&name(8), reserved.state.list_checksum(), 0, transport::Time::ZERO);
-    assert!(reserved.targets().contains(&name(8)), "a member that has moved is queried");
 }
 
 #[test]

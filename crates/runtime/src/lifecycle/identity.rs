@@ -83,6 +83,8 @@ pub(super) struct Identity {
     /// The token whose epoch each peer has requested.
     epoch_requests: BTreeMap<NodeId, u64>,
     suspicions: BTreeMap<NodeId, Suspicion>,
+    /// The last caller that expected another storage ID of this new node, with its deadline.
+    loss_report: Option<(NodeId, Time)>,
 }
 
 /// The result of a check.
@@ -99,8 +101,6 @@ struct Suspicion {
     nonce: u64,
     mark: Mark,
     until: Time,
-    /// Whether the greeting claims that this node, which is new, has lost its disk.
-    is_lost_disk: bool,
 }
 
 impl From<Response> for Decision {
@@ -145,6 +145,7 @@ impl Identity {
             reached: BTreeSet::new(),
             epoch_requests: BTreeMap::new(),
             suspicions: BTreeMap::new(),
+            loss_report: None,
             ids,
         })
     }
@@ -257,30 +258,28 @@ impl Identity {
         let needs_confirmation = decision.exit.is_some() || may_be_overtaken;
 
         // A caller that is welcomed confirms the loss with its rejection.
-        let is_lost_disk = (needs_confirmation || decision.response == Response::Welcome)
-            && self.expects_other_storage(credentials)
-            && self.claim(peer).is_new()
-            && !self.may_lose_disks;
-        if !needs_confirmation && !is_lost_disk {
+        let may_confirm = needs_confirmation || decision.response == Response::Welcome;
+        let is_lost_disk = self.expects_other_storage(credentials) && self.claim(peer).is_new();
+        if may_confirm && is_lost_disk && !self.may_lose_disks {
+            self.loss_report = Some((peer, now + CONFIRM_TIMEOUT));
+        }
+        if !needs_confirmation {
             return decision;
         }
 
         let nonce = self.random.choose(u64::MAX).max(1);
         if self.suspicions.len() < PEERS_MAX {
-            let until = now + CONFIRM_TIMEOUT;
-            self.suspicions.insert(peer, Suspicion { nonce, mark, until, is_lost_disk });
+            self.suspicions.insert(peer, Suspicion { nonce, mark, until: now + CONFIRM_TIMEOUT });
         }
         match credentials.proof {
-            _ if !needs_confirmation => decision,
             Some(_) => Response::Confirm { nonce }.into(),
             None => Response::Later.into(),
         }
     }
 
-    /// The peers that may still confirm that this node has lost its disk, with their deadlines.
-    pub(super) fn unconfirmed_losses(&self, now: Time) -> impl Iterator<Item = (NodeId, Time)> {
-        let open = self.suspicions.iter().filter(move |(_, it)| it.is_lost_disk && now < it.until);
-        open.map(|(peer, suspicion)| (*peer, suspicion.until))
+    /// The peer that may still confirm that this node has lost its disk, with its deadline.
+    pub(super) fn unconfirmed_loss(&self, now: Time) -> Option<(NodeId, Time)> {
+        self.loss_report.filter(|(_, until)| now < *until)
     }
 
     /// Checks a peer whose credentials are newer than `mark`, and remembers it if it passes.
