@@ -426,7 +426,7 @@ impl Lifecycle {
         match (file, &mut self.identity, &mut self.discovery) {
             (File::Identity, Some(identity), _) => {
                 let was_storing = identity.ids.reported_cluster().is_storing;
-                identity.ids.end_store(result.is_ok(), self.now);
+                identity.ids.end_store(result.is_ok());
                 // Propagate a new cluster ID immediately, because this node may be lost or removed.
                 if was_storing && result.is_ok() {
                     self.next_heartbeat = self.now;

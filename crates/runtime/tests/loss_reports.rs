@@ -1,10 +1,11 @@
-//! Tests of how long a new node waits after a caller has reported that its disk was lost.
+//! Tests of the timing of lost-disk detection: how long a new node waits after a caller has
+//! reported the loss, and how soon a peer stores its evidence.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use runtime::Error;
-use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Settings};
+use runtime::lifecycle::{Action, ConnectionId, File, Lifecycle, MemoryFiles, Settings};
 use transport::environment::{Founding, Standing};
 use transport::{NodeId, Time, Token};
 
@@ -25,18 +26,26 @@ struct Network {
     hosts: BTreeMap<&'static str, Lifecycle>,
     connections: BTreeMap<Endpoint, Endpoint>,
     exits: Vec<Error>,
+    /// The host whose writes do not complete, and how many it has begun.
+    stalled_host: Option<&'static str>,
+    stalled_writes: u32,
     now: Time,
     starts: u64,
 }
 
 impl Network {
-    /// The caller is linked to the known node, and has just greeted the new one.
-    fn after_report() -> Self {
+    /// The caller is linked to the known node.
+    fn linked() -> Self {
         let mut network = Self::default();
         network.start(CALLER, 1, &[(2, NEW)], true);
         network.start(KNOWN, 2, &[(1, CALLER)], true);
         network.run(3);
+        network
+    }
 
+    /// The caller has also just greeted the new node.
+    fn after_report() -> Self {
+        let mut network = Self::linked();
         network.start(NEW, 2, &[], false);
         assert!(!network.is_waiting());
         network.run(1);
@@ -94,6 +103,7 @@ impl Network {
                     peer.closed(id, "closed");
                 }
             }
+            Action::Store(..) if self.stalled_host == Some(host) => self.stalled_writes += 1,
             Action::Store(file, _) => self.hosts.get_mut(host).unwrap().stored(file, Ok(())),
             Action::Exit(error) => self.exits.push(error),
             _ => {}
@@ -148,4 +158,19 @@ fn wait_survives_greeting_with_same_node_id() {
 
     network.run(3);
     assert!(!network.is_waiting());
+}
+
+#[test]
+fn slow_write_does_not_postpone_next_token() {
+    let mut network = Network::linked();
+    network.stalled_host = Some(CALLER);
+    for token in [2, 3] {
+        network.hosts.get_mut(KNOWN).unwrap().durable(Token(token));
+        network.run(2);
+    }
+    assert_eq!(network.stalled_writes, 1);
+
+    network.hosts.get_mut(CALLER).unwrap().stored(File::Identity, Ok(()));
+    network.run(1);
+    assert_eq!(network.stalled_writes, 2);
 }

@@ -29,10 +29,9 @@ use super::hello::{Credentials, Introduction};
 use super::{File, Files};
 use crate::Error;
 
-/// The minimum interval between writes that only update tokens.
+/// The minimum interval between writes that only update tokens. It does not grow on a slow disk,
+/// because a token that is lost in a crash can hide a peer's rollback.
 const STORE_INTERVAL: Duration = Duration::from_secs(1);
-/// On a slow disk, the next write is delayed by this multiple of the last write's duration.
-const SLOW_DISK_FACTOR: u32 = 20;
 /// Larger than any cluster. Links without TLS are unauthenticated, and must not be able to fill the
 /// disk.
 pub(super) const PEERS_MAX: usize = 4_096;
@@ -73,8 +72,8 @@ struct Writes {
     durable: u64,
     /// The first revision with the random cluster ID.
     cluster_since: u64,
-    /// The revision that is being written in the background, and since when.
-    in_progress: Option<(u64, Time)>,
+    /// The revision that is being written in the background.
+    in_progress: Option<u64>,
     /// When the next background write may begin.
     due: Time,
 }
@@ -243,20 +242,15 @@ impl StorageIds {
     /// The content for a background write, if one is due.
     pub(super) fn begin_store(&mut self, now: Time) -> Option<Vec<u8>> {
         self.deadline().filter(|due| *due <= now)?;
-        self.writes.in_progress = Some((self.writes.revision, now));
+        self.writes.in_progress = Some(self.writes.revision);
         self.writes.due = now + STORE_INTERVAL;
         Some(self.encode())
     }
 
-    pub(super) fn end_store(&mut self, is_durable: bool, now: Time) {
-        let Some((revision, since)) = self.writes.in_progress.take() else { return };
+    pub(super) fn end_store(&mut self, is_durable: bool) {
+        let Some(revision) = self.writes.in_progress.take() else { return };
         if is_durable {
             self.writes.durable = self.writes.durable.max(revision);
-        }
-
-        // Back off on a slow disk, unless an urgent change has reset the due time meanwhile.
-        if self.writes.due > since {
-            self.writes.due = self.writes.due.max(now + SLOW_DISK_FACTOR * now.since(since));
         }
     }
 
