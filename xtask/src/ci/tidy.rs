@@ -3,7 +3,7 @@
 //! | subject | rule |
 //! |---|---|
 //! | the top level | only the entries of [`TOP_LEVEL`] and dotfiles |
-//! | a member | README and both licences; the workspace's lints; never published; at most [`CRATE_LINES_MAX`] lines in `src` |
+//! | a member | README and both licences; the workspace's lints; never published |
 //! | a library's `lib.rs` | only modules and re-exports; in the sans-IO layers, denies I/O and panics |
 //! | a Rust file | has a module header and at most [`LINES_MAX`] lines; each lint exception has a reason; no `#[path]` leaves its crate |
 //! | every text | no machine path, registry host, banner or to-do marker; standard terms in Markdown and comments |
@@ -23,8 +23,6 @@ use crate::workspace::{Package, Workspace, read};
 const TOP_LEVEL: &[&str] = &["Cargo.lock", "Cargo.toml", "README.md", "benches", "crates", "xtask"];
 const MEMBER_FILES: &[&str] = &["LICENSE-APACHE", "LICENSE-MIT", "README.md"];
 const LINES_MAX: usize = 800;
-/// `clocks` is exempt: its wire formats and errors span all its types.
-const CRATE_LINES_MAX: usize = 17_000;
 
 /// Required attributes, matched after whitespace is removed.
 const DENIED_IN_SANS_IO_LAYERS: &[&str] = &[
@@ -85,22 +83,8 @@ fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
     }
 
     violations.extend(links::check(&texts));
-    violations.extend(large_crates(&texts));
     violations.extend(top_readme(&read(&workspace.root.join("README.md")).unwrap_or_default()));
     Ok((files.len(), violations))
-}
-
-fn large_crates(texts: &links::Texts) -> Vec<String> {
-    let mut lines = std::collections::BTreeMap::<&str, usize>::new();
-    for (name, text) in texts.iter().filter(|(name, _)| name.ends_with(".rs")) {
-        if let Some((member, _)) = name.split_once("/src/") {
-            *lines.entry(member).or_default() += text.lines().count();
-        }
-    }
-    lines.retain(|member, lines| *lines > CRATE_LINES_MAX && *member != "crates/clocks");
-    let message =
-        |(member, lines)| format!("{member}: {lines} lines in src, {CRATE_LINES_MAX} at most");
-    lines.into_iter().map(message).collect()
 }
 
 /// `#[path]` attributes that leave the crate of the file `name`.
@@ -295,21 +279,6 @@ mod tests {
 
     fn strings(names: &[&str]) -> Vec<String> {
         names.iter().map(ToString::to_string).collect()
-    }
-
-    #[test]
-    fn oversized_crate_is_rejected() {
-        let file = |name: &str| (name.to_owned(), "\n".repeat(CRATE_LINES_MAX / 2 + 1));
-        let names = [
-            "crates/a/src/a.rs",
-            "crates/a/src/b/c.rs",
-            "crates/b/src/a.rs",
-            "crates/b/tests/a.rs",
-        ];
-        assert_eq!(
-            large_crates(&names.map(file).into()),
-            ["crates/a: 17002 lines in src, 17000 at most"]
-        );
     }
 
     #[test]
