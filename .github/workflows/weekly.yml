@@ -44,7 +44,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5", "a0a09a95"]
+        release: ["5f63ea6", "55605d8", "b2d9a5f", "91fbe0d5", "a0a09a95", "82da3aaf"]
     steps:
       - uses: actions/checkout@v4
         with:

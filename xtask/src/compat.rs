@@ -30,7 +30,7 @@ use programs::Tree;
 const FIRST_RELEASE: &str = "5f63ea6";
 
 /// The newest release.
-const NEWEST: &str = "a0a09a95";
+const NEWEST: &str = "82da3aaf";
 
 /// Puts the doctests of the earlier README into a module, so that they can be selected by name.
 const README_MODULE: &str =
