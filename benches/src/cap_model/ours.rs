@@ -1,7 +1,7 @@
 //! The benchmark cases, computed with `strategy` and `staleness`.
 
 use quorum::QuorumSystem;
-use staleness::{Asks, Exact, Fit, Plan, Quorums, Sampler};
+use staleness::{Exact, Fit, Plan, Quorums, ReadFanout, Sampler};
 use strategy::search::{SearchQuestion, search};
 use strategy::{Costs, Limits, Objective, Question, ReadFractions, optimize};
 
@@ -89,7 +89,7 @@ fn best_load(params: &Search) -> Result<f64, Error> {
 /// Solves the staleness model exactly, and queries a quantile and the consistency probabilities.
 fn exact(fit: Fit, quorums: Quorums) -> Result<f64, Error> {
     let solve = || {
-        let exact = Exact::new(&fit.wars()?, quorums, Asks::All)?;
+        let exact = Exact::new(&fit.wars()?, quorums, ReadFanout::All)?;
         exact.visibility_ms(0.999)?;
         for t in 0..100_u32 {
             exact.consistent_at(f64::from(t))?;

@@ -23,7 +23,7 @@ fn main() -> Result<(), CapError> {
 
         // PACELC: in a Partition, Availability or Consistency; Else, Latency or Consistency.
         for claim in pacelc::classify(&store)?.claims {
-            println!("  {}: {}", claim.operation, claim.words());
+            println!("  {}: {}", claim.operation, claim.notation());
         }
     }
     Ok(())

@@ -34,7 +34,7 @@ use transport::{NodeId, Time};
 use crate::client::{Client, Reply};
 use crate::evidence::{Answered, Splice};
 use crate::subject::{InputOf, OutputOf};
-use crate::{CapError, Laboratory, Operation, Settings, Shape, Side, Subject, Witness, splits};
+use crate::{CapError, Harness, Operation, Settings, Shape, Side, Subject, Witness, splits};
 
 /// Shows that the subject is not both linearizable and available when `side` is partitioned from
 /// the other nodes.
@@ -77,7 +77,7 @@ pub fn refute<S: Subject>(
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 pub struct Adversary<'s, S: Subject> {
-    base: Laboratory<'s, S>,
+    base: Harness<'s, S>,
 }
 
 /// The adversary's findings for one split of the nodes into two sides.
@@ -185,13 +185,13 @@ impl<'s, S: Subject> Adversary<'s, S> {
     ///
     /// The cluster does not reach a steady state, or exceeds a limit.
     pub fn new(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
-        let base = Laboratory::steady(subject, settings)?;
+        let base = Harness::steady(subject, settings)?;
         Ok(Self { base })
     }
 
     /// The connected cluster in its steady state, from which all runs start.
     #[must_use]
-    pub const fn base(&self) -> &Laboratory<'s, S> {
+    pub const fn base(&self) -> &Harness<'s, S> {
         &self.base
     }
 
@@ -217,7 +217,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     /// Adds one case per observer on the other side, for the updating client at `home`.
     fn refute_from(
         &self,
-        cut: &Laboratory<'s, S>,
+        cut: &Harness<'s, S>,
         home: NodeId,
         reach: Side,
         cases: &mut Vec<Case<S::Model>>,
@@ -246,7 +246,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     /// Runs steps 3 to 5 of the construction, for an update that completed on its side alone.
     pub(crate) fn splice(
         &self,
-        cut: &Laboratory<'s, S>,
+        cut: &Harness<'s, S>,
         client: Client,
         update: &Answered<OutputOf<S>>,
         observer: Client,
@@ -342,7 +342,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     /// Runs a control for every pair of clients in `reach`, with no node frozen.
     fn run_controls(
         &self,
-        start: &Laboratory<'s, S>,
+        start: &Harness<'s, S>,
         kind: ControlKind,
         reach: Side,
         settle_ns: u64,
@@ -367,7 +367,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
     /// Runs an observation in the cluster that executed the update, and checks the pair.
     fn run_control(
         &self,
-        updated: &Laboratory<'s, S>,
+        updated: &Harness<'s, S>,
         update: &Result<Reply<S>, CapError>,
         observer: Client,
         settle_ns: u64,
@@ -440,8 +440,8 @@ fn history_entry<S: Subject>(
 
 /// Checks that the nodes of `side` took the same steps in both runs. Returns the number of steps.
 fn compare_traces<S: Subject>(
-    alone: &Laboratory<'_, S>,
-    both: &Laboratory<'_, S>,
+    alone: &Harness<'_, S>,
+    both: &Harness<'_, S>,
     side: Side,
 ) -> Result<usize, CapError> {
     let mut steps = 0;

@@ -21,9 +21,9 @@ use alloc::vec::Vec;
 
 use transport::{NodeId, RequestId, Time};
 
-use crate::evidence::{Answered, Asked, Outcome, Unanswered};
-use crate::subject::{Heard, OutputOf};
-use crate::{Answer, CapError, Laboratory, Operation, Shape, Side, Subject};
+use crate::evidence::{Answered, NodeAttempts, Outcome, Unanswered};
+use crate::subject::{OperationResult, OutputOf};
+use crate::{Answer, CapError, Harness, Operation, Shape, Side, Subject};
 
 /// A client: its own node, and the nodes that it can reach.
 #[derive(Clone, Copy)]
@@ -37,7 +37,7 @@ pub(crate) type Reply<S> = Result<Answered<OutputOf<S>>, Unanswered>;
 
 /// The client's state for one reachable node.
 struct Target {
-    asked: Asked,
+    asked: NodeAttempts,
     /// The outstanding request at this node.
     pending: Option<RequestId>,
 }
@@ -60,30 +60,30 @@ enum Response<O> {
 
 /// Runs the *preparation*, a setup operation such as opening a session, on a fully connected
 /// cluster.
-pub(crate) fn prepare<S: Subject>(laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
-    let client = Client { home: NodeId(0), reach: Side::all(laboratory.shape().nodes())? };
-    client.prepare(laboratory)
+pub(crate) fn prepare<S: Subject>(harness: &mut Harness<'_, S>) -> Result<(), CapError> {
+    let client = Client { home: NodeId(0), reach: Side::all(harness.shape().nodes())? };
+    client.prepare(harness)
 }
 
 /// Repeats the preparation while `node` is isolated, so that the node falls behind. Does nothing if
 /// the subject needs no preparation.
 pub(crate) fn prepare_without<S: Subject>(
-    laboratory: &mut Laboratory<'_, S>,
+    harness: &mut Harness<'_, S>,
     node: NodeId,
 ) -> Result<(), CapError> {
-    if !laboratory.subject().needs_preparation() {
+    if !harness.subject().needs_preparation() {
         return Ok(());
     }
 
-    let nodes = laboratory.shape().nodes();
+    let nodes = harness.shape().nodes();
     let mut alone = Side::EMPTY;
     alone.insert(node);
-    laboratory.cut(&Shape::split(nodes, alone)?)?;
+    harness.cut(&Shape::split(nodes, alone)?)?;
 
     let reach = alone.complement(nodes);
     let home = reach.nodes().next().unwrap_or(node);
     // If the isolated node was the leader, the others first elect a new one.
-    Client { home, reach }.prepare(laboratory)
+    Client { home, reach }.prepare(harness)
 }
 
 fn preparation_error(detail: alloc::string::String) -> CapError {
@@ -98,8 +98,8 @@ impl Client {
         Self { home, reach }
     }
 
-    fn prepare<S: Subject>(self, laboratory: &mut Laboratory<'_, S>) -> Result<(), CapError> {
-        match self.run(laboratory, Operation::Prepare)? {
+    fn prepare<S: Subject>(self, harness: &mut Harness<'_, S>) -> Result<(), CapError> {
+        match self.run(harness, Operation::Prepare)? {
             Completion::Prepared => Ok(()),
             Completion::Answered(_) => Err(preparation_error(
                 "a response that does not complete the preparation".to_string(),
@@ -111,10 +111,10 @@ impl Client {
     /// Issues an operation, and retries until it completes or the client gives up.
     pub(crate) fn execute<S: Subject>(
         self,
-        laboratory: &mut Laboratory<'_, S>,
+        harness: &mut Harness<'_, S>,
         operation: Operation,
     ) -> Result<Reply<S>, CapError> {
-        match self.run(laboratory, operation)? {
+        match self.run(harness, operation)? {
             Completion::Answered(answered) => Ok(Ok(answered)),
             Completion::Unanswered(unanswered) => Ok(Err(unanswered)),
             Completion::Prepared => {
@@ -125,28 +125,28 @@ impl Client {
 
     fn run<S: Subject>(
         self,
-        laboratory: &mut Laboratory<'_, S>,
+        harness: &mut Harness<'_, S>,
         operation: Operation,
     ) -> Result<Completion<OutputOf<S>>, CapError> {
-        let settings = *laboratory.settings();
-        let is_repeatable = laboratory.subject().is_repeatable(operation);
-        let from = laboratory.now();
+        let settings = *harness.settings();
+        let is_repeatable = harness.subject().is_repeatable(operation);
+        let from = harness.now();
         let end = from.plus_nanos(settings.horizon_ns);
         let pause_ns = settings.pause_ns.max(1);
 
         let mut targets = self.targets();
         let mut turn = 0;
         let mut next_send = Some(from);
-        let mut cursor = laboratory.answers().len();
+        let mut cursor = harness.answers().len();
 
         loop {
-            if next_send.is_some_and(|at| at <= laboratory.now()) {
-                let is_sent = send_to_next(&mut targets, &mut turn, laboratory, operation)?;
-                let retry_at = laboratory.now().plus_nanos(settings.patience_ns);
+            if next_send.is_some_and(|at| at <= harness.now()) {
+                let is_sent = send_to_next(&mut targets, &mut turn, harness, operation)?;
+                let retry_at = harness.now().plus_nanos(settings.patience_ns);
                 next_send = (is_sent && is_repeatable).then_some(retry_at);
             }
 
-            while let Some(answer) = laboratory.answers().get(cursor) {
+            while let Some(answer) = harness.answers().get(cursor) {
                 cursor += 1;
                 match Self::record_response(&mut targets, answer) {
                     Response::NotMine => {}
@@ -171,12 +171,12 @@ impl Client {
             }
 
             // Give up at the horizon, or as soon as it is certain that no response can arrive.
-            let is_quiescent = laboratory.is_quiescent() && is_blocked(&targets, is_repeatable);
-            if laboratory.now() >= end || is_quiescent {
+            let is_quiescent = harness.is_quiescent() && is_blocked(&targets, is_repeatable);
+            if harness.now() >= end || is_quiescent {
                 if is_quiescent {
                     mark_silent(&mut targets);
                 }
-                let waited_ns = nanos_between(from, laboratory.now());
+                let waited_ns = nanos_between(from, harness.now());
                 return Ok(Completion::Unanswered(Unanswered {
                     operation,
                     client: self.home,
@@ -188,7 +188,7 @@ impl Client {
                 }));
             }
 
-            laboratory.step(next_send.unwrap_or(end).min(end))?;
+            harness.step(next_send.unwrap_or(end).min(end))?;
         }
     }
 
@@ -201,13 +201,13 @@ impl Client {
 
         target.pending = None;
         match &answer.heard {
-            Heard::Answered(output) => Response::Answered(output.clone()),
-            Heard::Prepared => Response::Prepared,
-            Heard::Refused(reason) => {
+            OperationResult::Answered(output) => Response::Answered(output.clone()),
+            OperationResult::Prepared => Response::Prepared,
+            OperationResult::Refused(reason) => {
                 target.asked.outcome = Outcome::Refused(reason.clone());
                 Response::Refused
             }
-            Heard::Unknown(reason) => {
+            OperationResult::Unknown(reason) => {
                 target.asked.outcome = Outcome::Unknown(reason.clone());
                 Response::Unknown
             }
@@ -219,7 +219,7 @@ impl Client {
         let after = self.reach.nodes().filter(|&node| node > self.home);
         let before = self.reach.nodes().filter(|&node| node < self.home);
         let target = |node| Target {
-            asked: Asked { node, times: 0, outcome: Outcome::Silent },
+            asked: NodeAttempts { node, times: 0, outcome: Outcome::Silent },
             pending: None,
         };
         let nodes = core::iter::once(self.home).chain(after).chain(before);
@@ -232,7 +232,7 @@ impl Client {
 fn send_to_next<S: Subject>(
     targets: &mut [Target],
     turn: &mut usize,
-    laboratory: &mut Laboratory<'_, S>,
+    harness: &mut Harness<'_, S>,
     operation: Operation,
 ) -> Result<bool, CapError> {
     for _ in 0..targets.len() {
@@ -244,7 +244,7 @@ fn send_to_next<S: Subject>(
 
         if target.pending.is_none() {
             target.asked.times = target.asked.times.saturating_add(1);
-            target.pending = Some(laboratory.ask(operation, target.asked.node)?);
+            target.pending = Some(harness.request(operation, target.asked.node)?);
             return Ok(true);
         }
     }

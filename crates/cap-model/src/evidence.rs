@@ -4,4 +4,8 @@
 //! finding is an [`Unanswered`] request, or a [`Splice`] of two runs that is not linearizable.
 
 pub use crate::adversary::{Case, Control, ControlKind, Finding, Refutation};
-pub use crate::witness::{Answered, Asked, Outcome, Splice, Unanswered};
+pub use crate::witness::{Answered, NodeAttempts, Outcome, Splice, Unanswered};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::NodeAttempts as Asked;

@@ -23,6 +23,8 @@ mod classification;
 
 mod client;
 
+mod compat;
+
 #[cfg(any(doc, doctest))]
 pub mod docs;
 
@@ -34,8 +36,8 @@ pub mod evidence;
 mod forecast;
 pub use forecast::{Forecast, forecast};
 
-mod laboratory;
-pub use laboratory::{Answer, Laboratory};
+mod harness;
+pub use harness::{Answer, Harness};
 
 pub mod measure;
 
@@ -77,12 +79,16 @@ pub use transport;
 mod witness;
 pub use witness::Witness;
 
-// The paths of earlier releases.
+// Names and paths of earlier releases.
 #[doc(hidden)]
-pub use evidence::{
-    Answered, Asked, Case, Control, ControlKind, Finding, Outcome, Refutation, Splice, Unanswered,
+pub use self::{
+    Harness as Laboratory,
+    evidence::{
+        Answered, Case, Control, ControlKind, Finding, NodeAttempts as Asked, Outcome, Refutation,
+        Splice, Unanswered,
+    },
+    measure::{Availability, Cell, Consistency, Latency, Measurement, Pair, Trial},
+    subject::{
+        EventOf, InputOf, Invocation as Ask, KeyOf, OperationResult as Heard, OutputOf, RequestOf,
+    },
 };
-#[doc(hidden)]
-pub use measure::{Availability, Cell, Consistency, Latency, Measurement, Pair, Trial};
-#[doc(hidden)]
-pub use subject::{Ask, EventOf, Heard, InputOf, KeyOf, OutputOf, RequestOf};

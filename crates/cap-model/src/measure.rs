@@ -26,7 +26,7 @@ use transport::NodeId;
 use crate::client::Client;
 use crate::evidence::{Answered, Finding, Splice, Unanswered};
 use crate::subject::OutputOf;
-use crate::{Adversary, CapError, Laboratory, Operation, Settings, Shape, Side, Subject, Witness};
+use crate::{Adversary, CapError, Harness, Operation, Settings, Shape, Side, Subject, Witness};
 
 pub use crate::classification::{Availability, Consistency, Latency};
 
@@ -200,7 +200,7 @@ impl<S: Subject> Adversary<'_, S> {
     /// Repeats a pair with the messages to the observer delayed.
     fn late_pair(
         &self,
-        cut: &Laboratory<'_, S>,
+        cut: &Harness<'_, S>,
         node: NodeId,
         observer: NodeId,
         late_delays: u64,
@@ -217,7 +217,7 @@ impl<S: Subject> Adversary<'_, S> {
     /// Classifies a pair by observing immediately and, if necessary, after the settling time.
     fn pair_of(
         &self,
-        updated: &Laboratory<'_, S>,
+        updated: &Harness<'_, S>,
         update: &Answered<OutputOf<S>>,
         observer: NodeId,
     ) -> Result<Option<Pair<S::Model>>, CapError> {

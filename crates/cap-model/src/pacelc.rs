@@ -72,9 +72,7 @@ mod early;
 pub use early::{Early, Inversion};
 
 mod partition;
-#[doc(hidden)]
-pub use partition::InvariantViolation as Broken;
-pub use partition::{Asking, InvariantViolation, PartitionChoice, PartitionHalf};
+pub use partition::{ClientResult, InvariantViolation, PartitionChoice, PartitionHalf};
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -82,6 +80,10 @@ use core::fmt;
 use objects::Model;
 
 use crate::{Adversary, CapError, Operation, Settings, Subject};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{ClientResult as Asking, partition::InvariantViolation as Broken};
 
 /// The PACELC classification of both operations of a system under test.
 ///
@@ -93,7 +95,7 @@ use crate::{Adversary, CapError, Operation, Settings, Subject};
 /// let adversary = Adversary::new(&subject, &Settings::default())?;
 /// let derivation = derive(&adversary, &Injection::uniform(3)?)?;
 /// let [write, read] = &derivation.claims;
-/// assert_eq!((write.words().as_str(), read.words().as_str()), ("PC/EC", "PA/EL"));
+/// assert_eq!((write.notation().as_str(), read.notation().as_str()), ("PC/EC", "PA/EL"));
 /// assert!(write.is_confirmed() && read.is_confirmed());
 /// // Reads stay linearizable in a partition, because no write completes.
 /// assert!(read.partition.broken.is_none());

@@ -56,13 +56,13 @@ pub use alike::alike;
 mod attainable;
 
 mod count;
-pub use count::{LinkStateCounts, Tally, Word, link_state_counts};
+pub use count::{AvailabilityLevel, LinkStateCounts, Tally, link_state_counts};
 
 mod error;
 pub use error::PartitionError;
 
 mod evidence;
-pub use evidence::{Because, Reason};
+pub use evidence::{Explanation, Reason};
 
 mod leader_change;
 pub use leader_change::{LeaderChange, LeaderTiming, Outage, Succession};
@@ -81,3 +81,7 @@ mod shapes;
 pub use shapes::{named_shapes, shape_count};
 
 mod succession;
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{AvailabilityLevel as Word, Explanation as Because};

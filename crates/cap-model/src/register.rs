@@ -6,7 +6,7 @@ use core::fmt::{self, Debug};
 use objects::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{NodeId, Process, RequestId};
 
-use crate::subject::{Ask, Heard};
+use crate::subject::{Invocation, OperationResult};
 use crate::{Operation, Side, Subject};
 
 /// The value of the update. The register starts at 0.
@@ -33,7 +33,7 @@ const WRITTEN: i64 = 1;
 ///         SampleEvent::Overloaded { id } => Some((id, RegisterReply::Rejected)),
 ///     },
 /// );
-/// assert_eq!(pacelc::classify(&subject)?.claims[0].words(), "PC/EC");
+/// assert_eq!(pacelc::classify(&subject)?.claims[0].notation(), "PC/EC");
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 pub struct RegisterSubject<P: Process> {
@@ -117,22 +117,22 @@ where
         }
     }
 
-    fn request(&self, ask: &Ask<'_, P::Event>) -> P::Request {
-        match ask.operation {
-            Operation::Update => (self.write)(ask.id, WRITTEN),
-            Operation::Prepare | Operation::Observe => (self.read)(ask.id),
+    fn request(&self, invocation: &Invocation<'_, P::Event>) -> P::Request {
+        match invocation.operation {
+            Operation::Update => (self.write)(invocation.id, WRITTEN),
+            Operation::Prepare | Operation::Observe => (self.read)(invocation.id),
         }
     }
 
-    fn hear(&self, event: &P::Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &P::Event) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         let (id, reply) = (self.reply)(event)?;
         let result = match reply {
-            RegisterReply::Written => Heard::Answered(RegisterOutput::Done),
+            RegisterReply::Written => OperationResult::Answered(RegisterOutput::Done),
             RegisterReply::Value(value) => {
-                Heard::Answered(RegisterOutput::Value(Value::Int(value)))
+                OperationResult::Answered(RegisterOutput::Value(Value::Int(value)))
             }
-            RegisterReply::Rejected => Heard::Refused("rejected".into()),
-            RegisterReply::Unknown => Heard::Unknown("outcome unknown".into()),
+            RegisterReply::Rejected => OperationResult::Refused("rejected".into()),
+            RegisterReply::Unknown => OperationResult::Unknown("outcome unknown".into()),
         };
         Some((id, result))
     }

@@ -15,7 +15,7 @@ use objects::{Register, RegisterInput, RegisterOutput, Value};
 use transport::sorted::SortedMap;
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
-use crate::subject::{Ask, Heard};
+use crate::subject::{Invocation, OperationResult};
 use crate::{CapError, Operation, Side, Subject};
 
 /// The maximum number of pending requests at a node.
@@ -133,22 +133,22 @@ impl Subject for SampleStore {
         }
     }
 
-    fn request(&self, ask: &Ask<'_, SampleEvent>) -> SampleRequest {
-        let id = ask.id;
-        match ask.operation {
+    fn request(&self, invocation: &Invocation<'_, SampleEvent>) -> SampleRequest {
+        let id = invocation.id;
+        match invocation.operation {
             Operation::Update => SampleRequest::Write { id, value: 1 },
             Operation::Prepare | Operation::Observe => SampleRequest::Read { id },
         }
     }
 
-    fn hear(&self, event: &SampleEvent) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &SampleEvent) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         Some(match event {
-            SampleEvent::Written { id } => (*id, Heard::Answered(RegisterOutput::Done)),
+            SampleEvent::Written { id } => (*id, OperationResult::Answered(RegisterOutput::Done)),
             SampleEvent::Value { id, value } => {
                 let output = RegisterOutput::Value(Value::Int(*value));
-                (*id, Heard::Answered(output))
+                (*id, OperationResult::Answered(output))
             }
-            SampleEvent::Overloaded { id } => (*id, Heard::Refused("overloaded".into())),
+            SampleEvent::Overloaded { id } => (*id, OperationResult::Refused("overloaded".into())),
         })
     }
 

@@ -9,6 +9,10 @@ use transport::{NodeId, Process, RequestId};
 
 use crate::Side;
 
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{Invocation as Ask, OperationResult as Heard};
+
 /// The requests to the subject `S`.
 pub type RequestOf<S> = <<S as Subject>::Process as Process>::Request;
 /// The events that the subject `S` sends to clients.
@@ -57,10 +61,10 @@ pub trait Subject {
     fn input(&self, operation: Operation) -> InputOf<Self>;
 
     /// The same operation as a request to a node.
-    fn request(&self, ask: &Ask<'_, EventOf<Self>>) -> RequestOf<Self>;
+    fn request(&self, invocation: &Invocation<'_, EventOf<Self>>) -> RequestOf<Self>;
 
     /// Translates a final event into its request ID and result. Returns `None` for any other event.
-    fn hear(&self, event: &EventOf<Self>) -> Option<(RequestId, Heard<OutputOf<Self>>)>;
+    fn hear(&self, event: &EventOf<Self>) -> Option<(RequestId, OperationResult<OutputOf<Self>>)>;
 
     /// The readable name of an operation.
     fn operation_name(&self, operation: Operation) -> &'static str {
@@ -80,7 +84,7 @@ pub trait Subject {
 
     /// Whether clients must prepare while all nodes are connected, for example by opening a
     /// session, or by writing the initial value of the [`model`](Self::model). The response is
-    /// passed to later requests in [`Ask::prepared`].
+    /// passed to later requests in [`Invocation::prepared`].
     fn needs_preparation(&self) -> bool {
         false
     }
@@ -136,11 +140,11 @@ impl<S: Subject + ?Sized> Subject for Box<S> {
         (**self).input(operation)
     }
 
-    fn request(&self, ask: &Ask<'_, EventOf<Self>>) -> RequestOf<Self> {
-        (**self).request(ask)
+    fn request(&self, invocation: &Invocation<'_, EventOf<Self>>) -> RequestOf<Self> {
+        (**self).request(invocation)
     }
 
-    fn hear(&self, event: &EventOf<Self>) -> Option<(RequestId, Heard<OutputOf<Self>>)> {
+    fn hear(&self, event: &EventOf<Self>) -> Option<(RequestId, OperationResult<OutputOf<Self>>)> {
         (**self).hear(event)
     }
 
@@ -199,16 +203,16 @@ impl fmt::Display for Operation {
 ///
 /// ```
 /// use cap_model::sample::{SampleRequest, SampleStore};
-/// use cap_model::subject::Ask;
+/// use cap_model::subject::Invocation;
 /// use cap_model::{Operation, Subject};
 /// use transport::{NodeId, RequestId};
 /// let (id, node) = (RequestId(1), NodeId(0));
-/// let ask = Ask { operation: Operation::Observe, id, node, prepared: None };
-/// assert_eq!(SampleStore::local(3)?.request(&ask), SampleRequest::Read { id });
+/// let invocation = Invocation { operation: Operation::Observe, id, node, prepared: None };
+/// assert_eq!(SampleStore::local(3)?.request(&invocation), SampleRequest::Read { id });
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
 #[derive(Clone, Copy, Debug)]
-pub struct Ask<'a, E> {
+pub struct Invocation<'a, E> {
     /// The operation.
     pub operation: Operation,
     /// The ID of the request, which its response must carry.
@@ -222,12 +226,12 @@ pub struct Ask<'a, E> {
 /// The final result of a request.
 ///
 /// ```
-/// use cap_model::subject::Heard;
-/// let heard: Heard<u64> = Heard::Refused("not the leader".into());
-/// assert!(heard.output().is_none());
+/// use cap_model::subject::OperationResult;
+/// let result: OperationResult<u64> = OperationResult::Refused("not the leader".into());
+/// assert!(result.output().is_none());
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Heard<O> {
+pub enum OperationResult<O> {
     /// The operation took effect, with this output.
     Answered(O),
     /// The preparation succeeded. [`Answered`](Self::Answered) means the same for a preparation.
@@ -239,7 +243,7 @@ pub enum Heard<O> {
     Unknown(String),
 }
 
-impl<O> Heard<O> {
+impl<O> OperationResult<O> {
     /// The output, if the operation took effect.
     pub const fn output(&self) -> Option<&O> {
         match self {

@@ -52,7 +52,7 @@ pub struct Unanswered {
     /// The nodes that the client could reach.
     pub reach: Side,
     /// The outcome at each of these nodes, in the order in which the client tried them.
-    pub asked: Vec<Asked>,
+    pub asked: Vec<NodeAttempts>,
     /// The time of the client's first request.
     pub from: Time,
     /// The time that the client waited: `Settings::horizon_ns`, or less if no response could
@@ -70,13 +70,13 @@ pub struct Unanswered {
 /// The requests that a client sent to one node without success.
 ///
 /// ```
-/// use cap_model::evidence::{Asked, Outcome};
+/// use cap_model::evidence::{NodeAttempts, Outcome};
 /// use transport::NodeId;
-/// let asked = Asked { node: NodeId(1), times: 3, outcome: Outcome::Refused("not the leader".into()) };
-/// assert_eq!(asked.to_string(), "n1 (asked 3 times) rejected it: not the leader");
+/// let attempts = NodeAttempts { node: NodeId(1), times: 3, outcome: Outcome::Refused("not the leader".into()) };
+/// assert_eq!(attempts.to_string(), "n1 (asked 3 times) rejected it: not the leader");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Asked {
+pub struct NodeAttempts {
     /// The node.
     pub node: NodeId,
     /// The number of requests sent to the node, which may be zero.
@@ -190,7 +190,7 @@ impl fmt::Display for Outcome {
     }
 }
 
-impl fmt::Display for Asked {
+impl fmt::Display for NodeAttempts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, times, outcome } = self;
         match (times, outcome) {

@@ -22,7 +22,7 @@ use crate::text::{Form, Name};
 /// use clocks::Actor;
 ///
 /// let before = Actor::new("paris", 1);
-/// let restored = before.next_life()?;
+/// let restored = before.next_incarnation()?;
 /// assert_ne!(before, restored);
 /// assert_eq!(restored.to_string(), "paris#2");
 /// # Ok::<(), clocks::ClockError>(())
@@ -62,10 +62,10 @@ impl<I> Actor<I> {
     /// ```
     /// use clocks::{Actor, ClockError};
     ///
-    /// assert_eq!(Actor::new(7, 0).next_life(), Ok(Actor::new(7, 1)));
-    /// assert_eq!(Actor::new(7, u64::MAX).next_life(), Err(ClockError::CounterExhausted));
+    /// assert_eq!(Actor::new(7, 0).next_incarnation(), Ok(Actor::new(7, 1)));
+    /// assert_eq!(Actor::new(7, u64::MAX).next_incarnation(), Err(ClockError::CounterExhausted));
     /// ```
-    pub fn next_life(self) -> Result<Self, ClockError> {
+    pub fn next_incarnation(self) -> Result<Self, ClockError> {
         let incarnation = self.incarnation.checked_add(1).ok_or(ClockError::CounterExhausted)?;
         Ok(Self { id: self.id, incarnation })
     }

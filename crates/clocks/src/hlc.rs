@@ -91,7 +91,7 @@ pub struct Hlc {
 
 impl Hlc {
     /// Creates a clock without reservations, for a process that never restarts. Otherwise use
-    /// [`first_life`](Self::first_life).
+    /// [`first_incarnation`](Self::first_incarnation).
     ///
     /// ```
     /// use clocks::{DriftPolicy, Hlc, HlcStamp};
@@ -110,7 +110,7 @@ impl Hlc {
     /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
     ///
     /// let mut disk = None;
-    /// let mut clock = Hlc::first_life(DriftPolicy::Off);
+    /// let mut clock = Hlc::first_incarnation(DriftPolicy::Off);
     /// let mut stamp = |now_ms| loop {
     ///     match clock.tick(now_ms) {
     ///         Err(ClockError::BeyondReserve { .. }) => {
@@ -126,7 +126,7 @@ impl Hlc {
     /// # Ok::<(), ClockError>(())
     /// ```
     #[must_use]
-    pub const fn first_life(policy: DriftPolicy) -> Self {
+    pub const fn first_incarnation(policy: DriftPolicy) -> Self {
         Self { last: HlcStamp::MIN, reserved: HlcStamp::MIN, policy }
     }
 

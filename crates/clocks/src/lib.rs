@@ -24,6 +24,8 @@ extern crate std;
 mod causality;
 pub use causality::Causality;
 
+mod compat;
+
 mod error;
 pub use error::{ClockError, Defect};
 
@@ -89,15 +91,14 @@ pub mod kernel;
 
 mod counters;
 
-// Re-exports that keep the import paths of earlier releases working.
-#[doc(hidden)]
-pub use broadcast::{CausalBuffer, CausalMessage, Receipt, Stability, StableCut};
-#[doc(hidden)]
-pub use delta::{Delta, Span, VectorDelta};
-#[doc(hidden)]
-pub use dots::{DotContext, DotSet, DottedVersionVector, DvvSet, ReadContext};
+// Names and paths of earlier releases.
 #[cfg(feature = "tree-clock")]
 #[doc(hidden)]
-pub use specialized::TreeClock;
+pub use self::specialized::TreeClock;
 #[doc(hidden)]
-pub use specialized::{BloomClock, BloomOrder, MatrixClock, Truncated, TruncatedOrder};
+pub use self::{
+    broadcast::{CausalBuffer, CausalMessage, Receipt, Stability, StableCut},
+    delta::{Delta, Span, VectorDelta},
+    dots::{DotContext, DotSet, DottedVersionVector, DvvSet, ReadContext},
+    specialized::{BloomClock, BloomOrder, MatrixClock, Truncated, TruncatedOrder},
+};

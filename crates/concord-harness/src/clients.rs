@@ -22,7 +22,7 @@ mod load;
 use std::time::Duration;
 
 use simulator::{Cluster, Simulated, Violation, Workload, WorkloadContext};
-use transport::{Ends, NodeId, Process, Recover, RequestId, Time};
+use transport::{FinalEvent, NodeId, Process, Recover, RequestId, Time};
 
 pub use self::load::{Expectations, Kind, LOADED_KEY, Load, LoadedClients};
 use super::answers::Answers;
@@ -39,7 +39,7 @@ pub const SETTLED: u64 = u64::MAX;
 /// `client` is a zero-based client index. An error is a protocol violation, and ends the run.
 pub trait Dialogue {
     /// The process on each node.
-    type Process: Simulated<Event: Ends>;
+    type Process: Simulated<Event: FinalEvent>;
     /// An operation in progress.
     type Operation;
 

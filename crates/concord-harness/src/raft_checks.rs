@@ -16,7 +16,7 @@ mod leaders;
 mod rounds;
 
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
-use raft_core::parts::Verdict;
+use raft_core::parts::AppendResult;
 use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record};
 use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
@@ -135,12 +135,11 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         let raft = |node| cluster.process(node).map(self.raft);
         let keeper = match *message {
             Message::InstallSnapshot { .. } => raft(from),
-            Message::AppendReply { verdict: Verdict::Matched { index }, .. } => {
-                raft(to).filter(|leader| {
+            Message::AppendReply { verdict: AppendResult::Matched { index }, .. } => raft(to)
+                .filter(|leader| {
                     leader.config().has_external_snapshots()
                         && leader.snapshot().is_some_and(|it| index < it.position().index)
-                })
-            }
+                }),
             _ => None,
         };
         if let Some(keeper) = keeper {

@@ -38,9 +38,9 @@ pub fn raft<T: Command>(raft: &Raft<T>, name: fn(&T) -> String) -> Vec<Row> {
         };
         let term = log.term_at(Index(index)).unwrap_or_default();
         let cell = Cell::new(term.0.to_string()).caption(caption).round(term.to_string());
-        cell.pending(index > raft.commit().0)
+        cell.pending(index > raft.commit_index().0)
     };
-    let mut notes = vec![format!("commit index {}", raft.commit().0)];
+    let mut notes = vec![format!("commit index {}", raft.commit_index().0)];
     notes.extend(raft.vote().map(|candidate| format!("voted for {candidate}")));
     let changed = raft.members().filter(|_| raft.members_since() > Index(1));
     notes.extend(changed.map(|members| format!("members {members}")));

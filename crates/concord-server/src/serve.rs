@@ -396,13 +396,13 @@ impl Serve {
             .and_then(|raft| raft.election_timeout(timeout))
             .and_then(|raft| raft.heartbeat_interval(timeout / 10))
             .map_err(|error| BadInput::at("--member", error))?
-            .members_change()
-            .fate_patience(Duration::from_secs(1).max(2 * timeout));
+            .allow_membership_changes()
+            .outcome_timeout(Duration::from_secs(1).max(2 * timeout));
 
         let mut node = NodeConfig::new(raft).memory_max(self.memory_max.unwrap_or_default());
         node = node.eviction(self.memory_policy).comparison_interval(self.compare_interval);
         // A request must outlast an election.
-        node = node.patience(Duration::from_secs(4).max(4 * timeout));
+        node = node.request_timeout(Duration::from_secs(4).max(4 * timeout));
         if let Some(entries) = self.snapshot_entries {
             node = node.snapshots(entries, 16 << 20);
         }

@@ -181,7 +181,7 @@ fn raft_request(raft: &Raft<u64>, number: u64) -> raft_core::Request<u64> {
     if !number.is_multiple_of(7) {
         return raft_core::Request::Propose { id, command: number };
     }
-    let index = raft.commit().previous();
+    let index = raft.commit_index().previous();
     raft_core::Request::Snapshot { id, index, commands: vec![index.0], is_last: true }
 }
 

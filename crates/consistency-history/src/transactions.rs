@@ -3,6 +3,10 @@
 mod convert;
 mod history;
 
-pub use history::{Builder, Ending, MicroOperation, Transaction, Transactions};
+pub use history::{Builder, MicroOperation, Transaction, TransactionOutcome, Transactions};
 #[doc(hidden)]
 pub use history::{Header, Micro, MicroKind};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::TransactionOutcome as Ending;

@@ -17,10 +17,14 @@ mod weak;
 pub use anomalies::{Found, FoundAnomaly, anomalies};
 pub use check::check;
 pub use consistency_history::transactions::{
-    Builder, Ending, MicroOperation, Transaction, Transactions,
+    Builder, MicroOperation, Transaction, TransactionOutcome, Transactions,
 };
 pub(crate) use consistency_history::transactions::{Header, Micro, MicroKind};
 pub use generate::{Plan, Planted, generate};
 #[doc(hidden)]
 pub use rules::{INTERNAL, NON_REPEATABLE};
 pub use verify::verify;
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::TransactionOutcome as Ending;

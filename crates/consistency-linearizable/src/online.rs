@@ -18,8 +18,9 @@ use object::Object;
 /// withdrawn, but a violation of one object replaces the `Unknown` of another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", serde(rename = "Standing"))]
 #[must_use]
-pub enum Standing<K> {
+pub enum OnlineVerdict<K> {
     /// The events so far are linearizable.
     Holds,
     /// The events so far are not linearizable, and no later event can change that.
@@ -40,7 +41,7 @@ pub enum Standing<K> {
     },
 }
 
-impl<K> Standing<K> {
+impl<K> OnlineVerdict<K> {
     /// Whether the events so far were shown linearizable.
     #[must_use]
     pub const fn holds(&self) -> bool {
@@ -71,7 +72,7 @@ impl<K> Standing<K> {
 /// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::Value;
 /// use consistency::history::ProcessId;
-/// use consistency::linearizable::{Online, Standing};
+/// use consistency::linearizable::{Online, OnlineVerdict};
 /// use consistency::model::{Register, RegisterInput, RegisterOutput};
 ///
 /// let mut online = Online::new(Register::new(Value::Nil));
@@ -82,7 +83,7 @@ impl<K> Standing<K> {
 /// // That read observed the write, so the old value is now stale.
 /// let stale = online.invoke(ProcessId(1), RegisterInput::read())?;
 /// let standing = online.ok(stale, RegisterOutput::Value(Value::Nil))?;
-/// assert_eq!(*standing, Standing::Violated { key: None, operation: stale, events: 5 });
+/// assert_eq!(*standing, OnlineVerdict::Violated { key: None, operation: stale, events: 5 });
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug)]
@@ -95,7 +96,7 @@ pub struct Online<M: Model> {
     processes: BTreeMap<OperationId, ProcessId>,
     operations_count: usize,
     events_count: u64,
-    standing: Standing<M::Key>,
+    standing: OnlineVerdict<M::Key>,
 }
 
 #[derive(Debug)]
@@ -128,7 +129,7 @@ impl<M: Model> Online<M> {
             processes: BTreeMap::new(),
             operations_count: 0,
             events_count: 0,
-            standing: Standing::Holds,
+            standing: OnlineVerdict::Holds,
         }
     }
 
@@ -166,7 +167,7 @@ impl<M: Model> Online<M> {
         let key = self.model.key(&input);
         let call = self.events_count;
 
-        if !matches!(self.standing, Standing::Violated { .. }) {
+        if !matches!(self.standing, OnlineVerdict::Violated { .. }) {
             let model = &self.model;
             let new = || Some(Object::new(model, &key));
             let object = self.objects.entry(key.clone()).or_insert_with(new);
@@ -190,7 +191,7 @@ impl<M: Model> Online<M> {
         &mut self,
         id: OperationId,
         output: M::Output,
-    ) -> Result<&Standing<M::Key>, Refused<M::Output>> {
+    ) -> Result<&OnlineVerdict<M::Key>, Refused<M::Output>> {
         match self.close(id) {
             Ok(open) => Ok(self.end(open, End::Ok(output))),
             Err(error) => Err(Refused { error, value: output }),
@@ -201,7 +202,7 @@ impl<M: Model> Online<M> {
     ///
     /// # Errors
     /// [`Error::NotOpen`] when the operation is complete or unknown.
-    pub fn fail(&mut self, id: OperationId) -> Result<&Standing<M::Key>, Error> {
+    pub fn fail(&mut self, id: OperationId) -> Result<&OnlineVerdict<M::Key>, Error> {
         let open = self.close(id)?;
         Ok(self.end(open, End::Fail))
     }
@@ -211,13 +212,13 @@ impl<M: Model> Online<M> {
     ///
     /// # Errors
     /// [`Error::NotOpen`] when the operation is complete or unknown.
-    pub fn info(&mut self, id: OperationId) -> Result<&Standing<M::Key>, Error> {
+    pub fn info(&mut self, id: OperationId) -> Result<&OnlineVerdict<M::Key>, Error> {
         let open = self.close(id)?;
         Ok(self.end(open, End::Info))
     }
 
     /// The verdict on the events so far.
-    pub const fn standing(&self) -> &Standing<M::Key> {
+    pub const fn verdict(&self) -> &OnlineVerdict<M::Key> {
         &self.standing
     }
 
@@ -241,9 +242,9 @@ impl<M: Model> Online<M> {
             .ok_or(Error::NotOpen { operation: id })
     }
 
-    fn end(&mut self, open: OpenOperation<M>, end: End<M::Output>) -> &Standing<M::Key> {
+    fn end(&mut self, open: OpenOperation<M>, end: End<M::Output>) -> &OnlineVerdict<M::Key> {
         self.events_count = self.events_count.saturating_add(1);
-        if matches!(self.standing, Standing::Violated { .. }) {
+        if matches!(self.standing, OnlineVerdict::Violated { .. }) {
             return &self.standing;
         }
         let Some(slot) = self.objects.get_mut(&open.key) else {
@@ -267,13 +268,13 @@ impl<M: Model> Online<M> {
             Ok(true) => {}
             Ok(false) => {
                 self.standing =
-                    Standing::Violated { key: open.key, operation: open.id, events: now };
+                    OnlineVerdict::Violated { key: open.key, operation: open.id, events: now };
                 self.objects.clear();
             }
             Err(reason) => {
                 *slot = None;
                 if self.standing.holds() {
-                    self.standing = Standing::Unknown { key: open.key, reason };
+                    self.standing = OnlineVerdict::Unknown { key: open.key, reason };
                 }
             }
         }
@@ -302,7 +303,7 @@ impl<M: Notation> Online<M> {
     /// }
     /// # Ok::<(), consistency::Error>(())
     /// ```
-    pub fn event(&mut self, event: &Event) -> Result<&Standing<M::Key>, Error> {
+    pub fn event(&mut self, event: &Event) -> Result<&OnlineVerdict<M::Key>, Error> {
         let line = self.events_count.saturating_add(1);
         let event = &normalize(event);
         let process = event.process;

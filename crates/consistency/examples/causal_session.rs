@@ -5,7 +5,7 @@ use std::error::Error;
 use consistency::crdt::LwwRegister;
 use consistency::eventual::typed::{Config, CrdtStore, Event, Request, Session};
 use transport::cluster::Cluster;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 type Store = CrdtStore<LwwRegister<String>>;
 

@@ -27,7 +27,7 @@ use alloc::{boxed::Box, vec::Vec};
 use crate::history::{OperationId, ProcessId};
 use crate::indexed::IndexedSet;
 use crate::order::Arrange;
-use crate::transactions::{Ending, Header, MicroKind, Transactions};
+use crate::transactions::{Header, MicroKind, TransactionOutcome, Transactions};
 use crate::verdict::{Anomaly, Edge, Judgement, NotCheckable, Reason, Rule, UnknownReason};
 use crate::{Limits, Value};
 
@@ -77,7 +77,7 @@ pub struct ConvergedKey {
 /// use consistency::Limits;
 /// use consistency::history::{Moment, OperationId, ProcessId};
 /// use consistency::properties::convergence;
-/// use consistency::transactions::{Builder, Ending, MicroOperation};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation};
 /// use consistency::verdict::Judgement;
 ///
 /// let mut builder = Builder::new();
@@ -85,7 +85,7 @@ pub struct ConvergedKey {
 /// let mut done = |process, step| {
 ///     let mut now = || Moment { position: position.next().unwrap_or(0), time_ns: None };
 ///     let id = builder.invoke(ProcessId(process), now());
-///     builder.complete(id, Ending::Committed, Some(now()), [step])?;
+///     builder.complete(id, TransactionOutcome::Committed, Some(now()), [step])?;
 ///     Ok::<_, consistency::Error>(id)
 /// };
 /// let read = |value: i64| MicroOperation::Read { key: "x".into(), value: Some(value.into()) };
@@ -207,14 +207,14 @@ pub struct FinalAnswer {
 /// ```
 /// use consistency::history::{Moment, ProcessId};
 /// use consistency::properties::final_answers;
-/// use consistency::transactions::{Builder, Ending, MicroOperation};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation};
 ///
 /// let mut builder = Builder::new();
 /// for (position, (process, value)) in (0..).step_by(2).zip([(0, 1), (1, 2), (1, 1)]) {
 ///     let at = |position| Moment { position, time_ns: None };
 ///     let id = builder.invoke(ProcessId(process), at(position));
 ///     let read = MicroOperation::Read { key: "x".into(), value: Some(value.into()) };
-///     builder.complete(id, Ending::Committed, Some(at(position + 1)), [read])?;
+///     builder.complete(id, TransactionOutcome::Committed, Some(at(position + 1)), [read])?;
 /// }
 /// let answers = final_answers(&builder.finish());
 /// assert!(answers.iter().all(|answer| answer.value == 1.into()));
@@ -284,14 +284,14 @@ struct Step {
     is_write: bool,
     /// Whether it is one of the reads that must agree.
     is_selected: bool,
-    ending: Ending,
+    ending: TransactionOutcome,
     call: u64,
     end: u64,
 }
 
 impl Step {
     fn is_committed(&self) -> bool {
-        self.ending == Ending::Committed
+        self.ending == TransactionOutcome::Committed
     }
 
     const fn id(&self) -> OperationId {
@@ -310,7 +310,7 @@ fn steps(history: &Transactions) -> Result<Vec<Step>, OperationId> {
                 _ => return Err(OperationId(index)),
             };
             let Header { session, ending, call, end_position: end, .. } = *header;
-            if is_write || ending == Ending::Committed {
+            if is_write || ending == TransactionOutcome::Committed {
                 steps.push(Step {
                     key: micro.key,
                     value: micro.value,
@@ -338,13 +338,13 @@ struct Key<'a> {
 impl Key<'_> {
     fn writes(&self) -> impl Iterator<Item = &Step> {
         let writes = self.steps.iter().filter(|it| it.is_write);
-        writes.filter(|it| it.ending != Ending::Aborted)
+        writes.filter(|it| it.ending != TransactionOutcome::Aborted)
     }
 
     /// Whether no operation writes the key from `quiet_from` on.
     fn is_quiet(&self, is_inferred: bool) -> bool {
         self.writes().all(|write| match write.ending {
-            Ending::Committed => write.end < self.quiet_from,
+            TransactionOutcome::Committed => write.end < self.quiet_from,
             _ => !is_inferred && write.call < self.quiet_from,
         })
     }

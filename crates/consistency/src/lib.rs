@@ -71,44 +71,42 @@ mod visibility;
 
 mod workload;
 
-// Re-exports that keep the import paths of earlier releases working.
+// Names and paths of earlier releases.
 #[doc(hidden)]
-pub use classification::{
-    MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all_beside,
-    check_all_of_object, check_all_transactions, check_all_transactions_within, check_all_within,
-};
-#[doc(hidden)]
-pub use history::{
-    Annotations, Completion, Event, EventKind, FaultEvent, Function, HistoryKeys, KeyPlace, Lines,
-    Moment, Operation, OperationId, Operations, OperationsBuilder, Outcomes, ProcessId, Reader,
-    Recorded, RecordedReader, Recorder, Refused, generate, parse_recorded, write_json_lines,
-    write_transactions,
-};
-#[doc(hidden)]
-pub use linearizable::{
-    Checked, Keys, Method, Online, Standing, check_linearizable_by_search,
-    check_linearizable_in_full, replay, replay_sequential, split_by_key,
-};
-#[doc(hidden)]
-pub use model::{
-    Bank, BankInput, BankOutput, CasRegister, Contents, Counter, CounterCall, CounterInput,
-    CounterOutput, FifoQueue, Held, InUse, KeyValue, KvInput, KvOutput, MultiInput, MultiOutput,
-    MultiRegister, MultiStep, Mutex, MutexCall, MutexInput, Nondeterministic,
-    NondeterministicModel, Notation, Object, ObjectInput, ObjectOutput, ObjectState, OwnedMutex,
-    PoolCall, PoolInput, PoolOutput, PriorityQueue, Register, RegisterCall, RegisterInput,
-    RegisterOutput, Role, Set, SetCall, SetInput, SetOutput, Shape, Stack, Tally, UniqueIds,
-    UnorderedQueue, Whole, WholeState,
-};
-#[doc(hidden)]
-pub use properties::{
-    Converged, ConvergedKey, Element, ElementFate, Fault, Faults, FinalAnswer, STALENESS_STEPS_MAX,
-    StaleEvidence, Staleness, Visibility, Workload, convergence, final_answers, staleness,
-    verify_staleness, visibility, visibility_in_history, visibility_with_final_reads,
-};
-#[doc(hidden)]
-pub use report::{page, space_time};
-#[doc(hidden)]
-pub use verdict::{
-    Anomaly, Consistency, Edge, Judgement, Linearization, NotCheckable, Reason, Rule,
-    UnknownReason, Violation,
+pub use self::{
+    classification::{
+        MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all_beside,
+        check_all_of_object, check_all_transactions, check_all_transactions_within,
+        check_all_within,
+    },
+    history::{
+        Annotations, Completion, Event, EventKind, FaultEvent, Function, HistoryKeys, KeyPlace,
+        Lines, Moment, Operation, OperationId, Operations, OperationsBuilder, Outcomes, ProcessId,
+        Reader, Recorded, RecordedReader, Recorder, Refused, generate, parse_recorded,
+        write_json_lines, write_transactions,
+    },
+    linearizable::{
+        Checked, Keys, Method, Online, OnlineVerdict as Standing, check_linearizable_by_search,
+        check_linearizable_in_full, replay, replay_sequential, split_by_key,
+    },
+    model::{
+        Bank, BankInput, BankOutput, CasRegister, Contents, Counter, CounterCall, CounterInput,
+        CounterOutput, FifoQueue, Held, InUse, KeyValue, KvInput, KvOutput, MultiInput,
+        MultiOutput, MultiRegister, MultiStep, Mutex, MutexCall, MutexInput, Nondeterministic,
+        NondeterministicModel, Notation, Object, ObjectInput, ObjectOutput, ObjectState,
+        OwnedMutex, PoolCall, PoolInput, PoolOutput, PriorityQueue, Register, RegisterCall,
+        RegisterInput, RegisterOutput, Role, Set, SetCall, SetInput, SetOutput, Shape, Stack,
+        Tally, UniqueIds, UnorderedQueue, Whole, WholeState,
+    },
+    properties::{
+        Converged, ConvergedKey, Element, ElementFate, FinalAnswer, STALENESS_STEPS_MAX,
+        StaleEvidence, Staleness, Visibility, Workload, WorkloadReport as Faults,
+        WorkloadViolation as Fault, convergence, final_answers, staleness, verify_staleness,
+        visibility, visibility_in_history, visibility_with_final_reads,
+    },
+    report::{page, space_time},
+    verdict::{
+        Anomaly, Consistency, Edge, Judgement, Linearization, NotCheckable, Reason, Rule,
+        UnknownReason, Violation,
+    },
 };

@@ -5,6 +5,10 @@
 
 #[doc(inline)]
 pub use consistency_linearizable::{
-    Checked, Keys, Method, Online, Standing, check_linearizable_by_search,
+    Checked, Keys, Method, Online, OnlineVerdict, check_linearizable_by_search,
     check_linearizable_in_full, replay, replay_sequential, split_by_key,
 };
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::OnlineVerdict as Standing;

@@ -31,7 +31,7 @@ use crate::history::{Completion, Operation, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
 use crate::properties::{Converged, Staleness};
-use crate::transactions::{self, Ending, Found, Transactions};
+use crate::transactions::{self, Found, TransactionOutcome, Transactions};
 use crate::verdict::{Anomaly, Consistency, Judgement, NotCheckable, Rule, UnknownReason};
 use crate::{Limits, Model, Verdict, check_linearizable, check_sequential, convergence, staleness};
 
@@ -216,8 +216,8 @@ pub fn check_all_transactions_within(
     timeout: &mut dyn Timeout,
 ) -> ModelMap {
     let headers = history.headers().iter();
-    let moments = headers.filter(|it| it.ending != Ending::Aborted).map(|it| {
-        let end = (it.ending == Ending::Committed).then_some(it.end_position);
+    let moments = headers.filter(|it| it.ending != TransactionOutcome::Aborted).map(|it| {
+        let end = (it.ending == TransactionOutcome::Committed).then_some(it.end_position);
         (history.process(it.session), it.call.position, end)
     });
     let is_requested = |it: &Consistency| Consistency::ALL.contains(it) || more.contains(it);

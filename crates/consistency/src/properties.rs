@@ -20,4 +20,8 @@ pub use crate::visibility::{
     visibility_with_final_reads,
 };
 
-pub use crate::workload::{Fault, Faults, Workload};
+pub use crate::workload::{Workload, WorkloadReport, WorkloadViolation};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{WorkloadReport as Faults, WorkloadViolation as Fault};

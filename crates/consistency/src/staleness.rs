@@ -83,7 +83,7 @@ pub struct Staleness {
 /// use consistency::Limits;
 /// use consistency::history::{Moment, ProcessId};
 /// use consistency::properties::{StaleEvidence, staleness, verify_staleness};
-/// use consistency::transactions::{Builder, Ending, MicroOperation};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation};
 /// use consistency::verdict::Judgement;
 ///
 /// let mut builder = Builder::new();
@@ -91,7 +91,7 @@ pub struct Staleness {
 /// let mut done = |process, step| {
 ///     let mut now = || Moment { position: position.next().unwrap_or(0), time_ns: None };
 ///     let id = builder.invoke(ProcessId(process), now());
-///     builder.complete(id, Ending::Committed, Some(now()), [step])?;
+///     builder.complete(id, TransactionOutcome::Committed, Some(now()), [step])?;
 ///     Ok::<_, consistency::Error>(id)
 /// };
 /// let key = || "x".into();

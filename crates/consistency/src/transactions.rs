@@ -2,7 +2,7 @@
 
 #[doc(inline)]
 pub use consistency_history::transactions::{
-    Builder, Ending, MicroOperation, Transaction, Transactions,
+    Builder, MicroOperation, Transaction, TransactionOutcome, Transactions,
 };
 pub(crate) use consistency_history::transactions::{Header, MicroKind};
 #[doc(inline)]
@@ -10,3 +10,7 @@ pub use consistency_isolation::transactions::{
     Found, FoundAnomaly, Plan, Planted, anomalies, check, generate, verify,
 };
 pub(crate) use consistency_isolation::transactions::{INTERNAL, NON_REPEATABLE};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::TransactionOutcome as Ending;

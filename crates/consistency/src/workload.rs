@@ -57,8 +57,9 @@ pub enum Workload {
 /// The violations in the history of a [`Workload`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[cfg_attr(feature = "serde", serde(rename = "Faults"))]
 #[non_exhaustive]
-pub struct Faults {
+pub struct WorkloadReport {
     /// The number of responses that were checked.
     pub judged: usize,
     /// The number of possible violations that an operation without a recorded result may explain.
@@ -66,14 +67,15 @@ pub struct Faults {
     /// The number of violations, by their names in the original checker.
     pub counts: BTreeMap<&'static str, usize>,
     /// The first few violations of each kind, with descriptions.
-    pub faults: Vec<Fault>,
+    pub faults: Vec<WorkloadViolation>,
 }
 
 /// One violation in the history of a [`Workload`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
+#[cfg_attr(feature = "serde", serde(rename = "Fault"))]
 #[non_exhaustive]
-pub struct Fault {
+pub struct WorkloadViolation {
     /// Its name, such as `lost-write`.
     pub name: &'static str,
     /// The operations that show it.
@@ -102,9 +104,9 @@ impl Workload {
     ///
     /// # Errors
     /// [`Error::Notation`] for an event that does not belong to the workload.
-    pub fn check(self, history: &History) -> Result<Faults, Error> {
+    pub fn check(self, history: &History) -> Result<WorkloadReport, Error> {
         let operations = history.operations(&UntypedModel(self))?;
-        let mut found = Faults::default();
+        let mut found = WorkloadReport::default();
         match self {
             Self::Echo => echo::check(&operations, &mut found),
             Self::PnCounter => counter::last_reads(
@@ -123,7 +125,7 @@ impl Workload {
     }
 }
 
-impl Faults {
+impl WorkloadReport {
     /// Whether there is no violation; `None` if no response could be checked, or a possible
     /// violation is undecided.
     #[must_use]
@@ -144,7 +146,11 @@ impl Faults {
         let count = self.counts.entry(name).or_default();
         *count = count.saturating_add(1);
         if *count <= DESCRIBED_MAX {
-            self.faults.push(Fault { name, operations: operations.to_vec(), about: about() });
+            self.faults.push(WorkloadViolation {
+                name,
+                operations: operations.to_vec(),
+                about: about(),
+            });
         }
     }
 }

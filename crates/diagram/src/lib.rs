@@ -7,6 +7,8 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod compat;
+
 mod finding;
 pub use finding::Finding;
 

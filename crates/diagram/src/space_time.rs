@@ -35,7 +35,7 @@ const MOMENTS_MAX: usize = 20_000;
 /// use consistency::report::space_time::{Condition, NodeState, SpaceTime};
 ///
 /// let mut run = SpaceTime::new("a ping", ["alice", "bob"]);
-/// run.asked(0, 0, "ping bob");
+/// run.requested(0, 0, "ping bob");
 /// let sent = run.point(5_000);
 /// run.received(2_000_000, (0, 1), sent, "ping");
 /// run.state(2_000_000, 1, NodeState { role: "awake".into(), ..NodeState::default() });
@@ -333,7 +333,7 @@ impl SpaceTime {
     }
 
     /// Records a client request to a node.
-    pub fn asked(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
+    pub fn requested(&mut self, at_ns: u64, node: usize, text: impl Into<String>) {
         self.push(at_ns, EventKind::Request { node }, text.into());
     }
 

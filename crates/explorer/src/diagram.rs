@@ -7,7 +7,7 @@ use diagram::space_time::{Condition, NodeState, Point, Row, SpaceTime};
 use transport::network::Envelope;
 use transport::{Describe, NodeId, Summary};
 
-use crate::{Cause, Ended, Explorable, Explored, Happening};
+use crate::{Cause, Ended, Explorable, Explored, TraceStep};
 
 impl<P> Explored<P>
 where
@@ -95,7 +95,7 @@ where
         }
 
         let trace = self.violation.as_ref().map_or(&self.longest, |violation| &violation.way);
-        trace.iter().for_each(|happening| drawing.add(happening));
+        trace.iter().for_each(|trace_step| drawing.add(trace_step));
 
         let mut run = drawing.end();
         if let Some(from) = self.violation.as_ref().and_then(|violation| violation.repeats_from) {
@@ -179,19 +179,19 @@ where
         sent.from
     }
 
-    fn add(&mut self, happening: &Happening<P>) {
+    fn add(&mut self, trace_step: &TraceStep<P>) {
         self.step += 1;
-        let (step, node) = (self.step, self.index(happening.cause.node()));
+        let (step, node) = (self.step, self.index(trace_step.cause.node()));
         let others =
-            happening.others.iter().map(|other| self.describe_alternative(other)).collect();
-        if happening.is_late {
+            trace_step.others.iter().map(|other| self.describe_alternative(other)).collect();
+        if trace_step.is_late {
             self.run.acts(step, node, "waits for a long time");
         }
 
-        match &happening.cause {
-            Cause::Request { request, .. } => self.run.asked(step, node, P::request(request)),
+        match &trace_step.cause {
+            Cause::Request { request, .. } => self.run.requested(step, node, P::request(request)),
             Cause::Message(it) | Cause::Repeated(it) => {
-                let is_duplicated = matches!(happening.cause, Cause::Repeated(_));
+                let is_duplicated = matches!(trace_step.cause, Cause::Repeated(_));
                 let (link, from) = (self.link(it), self.sent(it, is_duplicated));
                 let copy = if is_duplicated { " (and again later)" } else { "" };
                 self.run.received(step, link, from, P::message(&it.message) + copy);
@@ -211,25 +211,25 @@ where
 
         // The alternatives apply to the whole step.
         self.run.others(others);
-        if !happening.choices.is_empty() {
-            self.run.acts(step, node, format!("chooses {:?}", happening.choices));
+        if !trace_step.choices.is_empty() {
+            self.run.acts(step, node, format!("chooses {:?}", trace_step.choices));
         }
-        if let Some(process) = &happening.process {
+        if let Some(process) = &trace_step.process {
             let summary = process.summary();
             self.headlines[node] = summary.headline();
             self.run.state_with_rows(step, node, state(summary), (self.rows)(process));
         }
 
         let from = self.run.point(step);
-        let sent = happening.sent.iter().cloned();
+        let sent = trace_step.sent.iter().cloned();
         self.sent.extend(sent.map(|envelope| SentMessage { envelope, from, has_arrived: false }));
-        for event in happening.events.iter().filter_map(P::event) {
+        for event in trace_step.events.iter().filter_map(P::event) {
             self.run.told(step, node, event);
         }
     }
 
     /// Describes an alternative step and its effect on its node.
-    fn describe_alternative(&self, other: &Happening<P>) -> String {
+    fn describe_alternative(&self, other: &TraceStep<P>) -> String {
         let late = if other.is_late { "much later, " } else { "" };
         let message = |it: &Envelope<P::Message>, arrow: &str| {
             format!("{} {arrow} {}  {}", it.source, it.target, P::message(&it.message))

@@ -4,7 +4,7 @@ use core::fmt::{self, Debug, Display};
 
 use transport::NodeId;
 
-use crate::{Explorable, Happening};
+use crate::{Explorable, TraceStep};
 
 /// The statistics of a search.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -64,7 +64,7 @@ pub struct Explored<P: Explorable> {
     /// The initial state of the trace in `violation` or `longest`.
     pub start: Vec<(NodeId, P)>,
     /// A sample trace: the shortest path to a state of maximum depth. Empty after a violation.
-    pub longest: Vec<Happening<P>>,
+    pub longest: Vec<TraceStep<P>>,
     /// The names of the [`sometimes`](crate::Explorer::sometimes) properties that no explored state
     /// satisfies.
     pub never: Vec<String>,
@@ -82,7 +82,7 @@ pub struct Violation<P: Explorable> {
     /// The name of the property.
     pub rule: String,
     /// The counterexample trace, from the initial state.
-    pub way: Vec<Happening<P>>,
+    pub way: Vec<TraceStep<P>>,
     /// For a livelock, the index in `way` at which the cycle starts.
     pub repeats_from: Option<usize>,
 }
@@ -126,8 +126,8 @@ where
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "broken after {} steps: {}", self.way.len(), self.rule)?;
-        for (number, happening) in (1..).zip(&self.way) {
-            write!(f, "\n{number:>3}. {happening}")?;
+        for (number, step) in (1..).zip(&self.way) {
+            write!(f, "\n{number:>3}. {step}")?;
         }
         match self.repeats_from {
             Some(from) => write!(f, "\nand so on forever, from step {} on", from + 1),

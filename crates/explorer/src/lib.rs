@@ -45,7 +45,7 @@ mod search;
 mod steps;
 
 mod trace;
-pub use trace::{Cause, Happening};
+pub use trace::{Cause, TraceStep};
 
 mod view;
 pub use view::View;
@@ -54,3 +54,7 @@ mod visited;
 
 mod weaken;
 pub use weaken::{Weakened, weaken};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::TraceStep as Happening;

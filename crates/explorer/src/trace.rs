@@ -14,7 +14,7 @@ use crate::{Clients, ExploreError};
 /// One step of a trace: its cause and its effects.
 #[derive(Clone)]
 #[non_exhaustive]
-pub struct Happening<P: Explorable> {
+pub struct TraceStep<P: Explorable> {
     /// The input or fault that caused the step.
     pub cause: Cause<P>,
     /// Whether a [pause](crate::Explorer::with_pauses) preceded the step.
@@ -68,7 +68,7 @@ pub enum Cause<P: Explorable> {
     },
 }
 
-impl<P: Explorable> Happening<P> {
+impl<P: Explorable> TraceStep<P> {
     fn new<C: Clients<P>>(moves: &mut Moves<P, C>, state: &[u32], transition: Transition) -> Self {
         let cause = Cause::new(moves, state, transition.action);
         let (steps, outcome) = (&moves.steps, transition.outcome);
@@ -164,11 +164,11 @@ pub(crate) fn trace_to<P: Explorable, C: Clients<P>>(
     seen: &Visited,
     mut index: usize,
     last: Option<Transition>,
-) -> Result<Vec<Happening<P>>, ExploreError> {
+) -> Result<Vec<TraceStep<P>>, ExploreError> {
     let (mut trace, mut transitions, mut after) = (Vec::new(), Vec::new(), Vec::new());
     if let Some(last) = last {
         moves.list(seen.state(index), &mut transitions)?;
-        trace.push(Happening::with_alternatives(moves, seen.state(index), last, &transitions));
+        trace.push(TraceStep::with_alternatives(moves, seen.state(index), last, &transitions));
     }
 
     while seen.parent(index) != index {
@@ -178,7 +178,7 @@ pub(crate) fn trace_to<P: Explorable, C: Clients<P>>(
         for transition in &transitions {
             moves.successor(before, *transition, &mut after);
             if after == seen.state(index) {
-                trace.push(Happening::with_alternatives(moves, before, *transition, &transitions));
+                trace.push(TraceStep::with_alternatives(moves, before, *transition, &transitions));
                 break;
             }
         }
@@ -194,7 +194,7 @@ pub(crate) fn trace_to<P: Explorable, C: Clients<P>>(
 pub(crate) fn extend_to_cycle<P: Explorable, C: Clients<P>>(
     moves: &mut Moves<P, C>,
     state: &[u32],
-    trace: &mut Vec<Happening<P>>,
+    trace: &mut Vec<TraceStep<P>>,
 ) -> Result<Option<usize>, ExploreError> {
     /// A longer cycle would be unreadable.
     const STEPS_MAX: usize = 1_000;
@@ -214,7 +214,7 @@ pub(crate) fn extend_to_cycle<P: Explorable, C: Clients<P>>(
                 !moves.is_idle(&state, &after)
             });
         let Some(next) = next else { break };
-        trace.push(Happening::with_alternatives(moves, &state, *next, &transitions));
+        trace.push(TraceStep::with_alternatives(moves, &state, *next, &transitions));
         std::mem::swap(&mut state, &mut after);
     }
 
@@ -244,7 +244,7 @@ where
     }
 }
 
-impl<P> Display for Happening<P>
+impl<P> Display for TraceStep<P>
 where
     P: Explorable<Message: Debug, Request: Debug, Event: Debug>,
 {
@@ -275,7 +275,7 @@ where
     }
 }
 
-impl<P> Debug for Happening<P>
+impl<P> Debug for TraceStep<P>
 where
     P: Explorable<Message: Debug, Request: Debug, Event: Debug>,
 {

@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 
 use raft_core::{Index, Members, Term};
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use crate::{Operation, Rejection, Reply, SessionId};
 
@@ -60,7 +60,7 @@ pub enum Ask {
 ///
 /// ```
 /// use kv::{Event, Reply};
-/// use transport::{Ends, RequestId};
+/// use transport::{FinalEvent, RequestId};
 /// let event = Event::Done { id: RequestId(7), reply: Reply::Written };
 /// assert_eq!(event.ends(), Some(RequestId(7)));
 /// ```
@@ -118,7 +118,7 @@ pub enum Event {
 }
 
 /// After [`Refusal::RepeatedId`], the earlier request with that ID is still pending.
-impl Ends for Event {
+impl FinalEvent for Event {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Done { id, .. }

@@ -26,12 +26,12 @@ use crate::{Ballot, Proposal};
 /// The state of a Paxos acceptor. The caller persists its changes.
 ///
 /// ```
-/// use paxos_core::{Acceptor, Ballot, Change, Outbid, Proposal};
+/// use paxos_core::{Acceptor, Ballot, Change, Preempted, Proposal};
 /// use transport::NodeId;
 /// let ballot = |round| Ballot { round, node: NodeId(1) };
 /// let mut acceptor = Acceptor::new();
 /// assert_eq!(acceptor.prepare(ballot(2)), Ok(Change::New));
-/// assert_eq!(acceptor.prepare(ballot(1)), Err(Outbid { promised: ballot(2) }));
+/// assert_eq!(acceptor.prepare(ballot(1)), Err(Preempted { promised: ballot(2) }));
 /// let proposal = Proposal { ballot: ballot(2), value: "left" };
 /// assert_eq!(acceptor.accept(proposal.clone()), Ok(Change::New));
 /// assert_eq!(acceptor.accepted(), Some(&proposal));
@@ -54,7 +54,7 @@ pub enum Change {
 /// A request was rejected because the acceptor has promised a higher ballot.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[error("{promised} was promised")]
-pub struct Outbid {
+pub struct Preempted {
     /// The promised ballot.
     pub promised: Ballot,
 }
@@ -62,19 +62,19 @@ pub struct Outbid {
 /// The reason why a proposal was not accepted.
 ///
 /// ```
-/// use paxos_core::{Acceptor, Ballot, Denial, Proposal};
+/// use paxos_core::{Acceptor, Ballot, AcceptError, Proposal};
 /// use transport::NodeId;
 /// let ballot = Ballot { round: 1, node: NodeId(1) };
 /// let mut acceptor = Acceptor::new();
 /// acceptor.accept(Proposal { ballot, value: "left" }).unwrap();
-/// let denial = acceptor.accept(Proposal { ballot, value: "right" }).unwrap_err();
-/// assert_eq!(denial, Denial::SecondValue { ballot });
+/// let error = acceptor.accept(Proposal { ballot, value: "right" }).unwrap_err();
+/// assert_eq!(error, AcceptError::SecondValue { ballot });
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
-pub enum Denial {
+pub enum AcceptError {
     /// A higher ballot was promised.
     #[error(transparent)]
-    Outbid(#[from] Outbid),
+    Outbid(#[from] Preempted),
     /// A different value was accepted in the same ballot. No correct proposer causes this.
     #[error("another value was accepted in {ballot}")]
     SecondValue {
@@ -96,9 +96,9 @@ impl<V> Acceptor<V> {
     /// # Errors
     ///
     /// A higher ballot was promised.
-    pub fn prepare(&mut self, ballot: Ballot) -> Result<Change, Outbid> {
+    pub fn prepare(&mut self, ballot: Ballot) -> Result<Change, Preempted> {
         match self.promised {
-            Some(promised) if promised > ballot => Err(Outbid { promised }),
+            Some(promised) if promised > ballot => Err(Preempted { promised }),
             Some(promised) if promised == ballot => Ok(Change::Repeated),
             _ => {
                 self.promised = Some(ballot);
@@ -126,7 +126,7 @@ impl<V: PartialEq> Acceptor<V> {
     /// # Errors
     ///
     /// A higher ballot was promised, or a different value was accepted in this ballot.
-    pub fn accept(&mut self, proposal: Proposal<V>) -> Result<Change, Denial> {
+    pub fn accept(&mut self, proposal: Proposal<V>) -> Result<Change, AcceptError> {
         // The proposer of a higher ballot relied on the promise when it picked its value. Accepting
         // a lower ballot now could choose a second value (Paxos Made Simple, P1a).
         let ballot = proposal.ballot;
@@ -134,12 +134,12 @@ impl<V: PartialEq> Acceptor<V> {
             && promised > ballot
             && !weakness("accepts-below-the-promise")
         {
-            return Err(Outbid { promised }.into());
+            return Err(Preempted { promised }.into());
         }
 
         match &self.accepted {
             Some(accepted) if *accepted == proposal => Ok(Change::Repeated),
-            Some(accepted) if accepted.ballot == ballot => Err(Denial::SecondValue { ballot }),
+            Some(accepted) if accepted.ballot == ballot => Err(AcceptError::SecondValue { ballot }),
             _ => {
                 // The prepare request of this ballot may never have arrived. Without the promise, a
                 // delayed lower ballot could overwrite this proposal.

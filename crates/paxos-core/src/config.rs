@@ -18,8 +18,8 @@ const VALUE_BYTES_MAX: usize = (1 << 20) - OVERHEAD_BYTES;
 /// |---|---|---|
 /// | `resend_interval` | 50 ms | A round trip plus an fsync takes longer. |
 /// | `backoff` | 10 ms to 1 s | Raise both if many nodes propose at once over a slow network. |
-/// | `ask_interval` | 1 s | To reduce idle traffic, or to let lagging nodes learn the decision sooner. |
-/// | `patience` | 10 s | Requests should time out sooner. |
+/// | `poll_interval` | 1 s | To reduce idle traffic, or to let lagging nodes learn the decision sooner. |
+/// | `request_timeout` | 10 s | Requests should time out sooner. |
 /// | `requests_max` | 1,024 | To limit the memory of pending requests. |
 /// | `value_bytes_max` | 1 MiB, less overhead | Values are larger. [`fit`](transport::Process::fit) lowers it to the limit of the environment. |
 /// | `records_max` | 64 | To trade the size of the log against the frequency of checkpoints. |
@@ -151,15 +151,15 @@ impl Config {
     /// # Errors
     ///
     /// The interval is zero.
-    pub fn ask_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
-        self.poll_interval_ns = positive(nanos(interval), "ask_interval")?;
+    pub fn poll_interval(mut self, interval: Duration) -> Result<Self, ConfigError> {
+        self.poll_interval_ns = positive(nanos(interval), "poll_interval")?;
         Ok(self)
     }
 
     /// Sets the timeout of client requests.
     #[must_use]
-    pub fn patience(mut self, patience: Duration) -> Self {
-        self.request_timeout_ns = nanos(patience);
+    pub fn request_timeout(mut self, timeout: Duration) -> Self {
+        self.request_timeout_ns = nanos(timeout);
         self
     }
 

@@ -1,7 +1,7 @@
 //! The client interface: requests to a node, and the events that it emits.
 
 use transport::environment::EncodingError;
-use transport::{Ends, RequestId};
+use transport::{FinalEvent, RequestId};
 
 use crate::Ballot;
 
@@ -58,7 +58,7 @@ impl<V> Request<V> {
 ///
 /// ```
 /// use paxos_core::Event;
-/// use transport::{Ends, RequestId};
+/// use transport::{FinalEvent, RequestId};
 /// let event = Event::Decided { id: RequestId(1), value: 42_u64, is_own: true };
 /// assert_eq!(event.ends(), Some(RequestId(1)));
 /// assert_eq!(Event::Learned { value: 42_u64 }.ends(), None);
@@ -112,7 +112,7 @@ pub enum Event<V> {
     },
 }
 
-impl<V> Ends for Event<V> {
+impl<V> FinalEvent for Event<V> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Learned { .. } | Self::RecordsLost { .. } => None,
@@ -132,7 +132,7 @@ impl<V> Ends for Event<V> {
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]
 pub enum Refusal {
-    /// The request timed out: see [`Config::patience`](crate::Config::patience).
+    /// The request timed out: see [`Config::request_timeout`](crate::Config::request_timeout).
     #[error("no quorum responded in time")]
     GaveUp,
     /// Too many requests are pending.

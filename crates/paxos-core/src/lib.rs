@@ -18,10 +18,12 @@ extern crate alloc;
 extern crate std;
 
 mod acceptor;
-pub use acceptor::{Acceptor, Change, Denial, Outbid};
+pub use acceptor::{AcceptError, Acceptor, Change, Preempted};
 
 mod ballot;
 pub use ballot::{Ballot, Proposal};
+
+mod compat;
 
 mod config;
 pub use config::{Config, ConfigError};
@@ -59,3 +61,7 @@ pub use value::Value;
 
 #[doc(no_inline)]
 pub use {quorum::QuorumSystem, transport};
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{AcceptError as Denial, Preempted as Outbid};

@@ -17,7 +17,7 @@
 
 use transport::{NodeId, Stored, weakness};
 
-use crate::{Acceptor, Ballot, Change, Config, Denial, Learner, Outbid, Proposal, Value};
+use crate::{AcceptError, Acceptor, Ballot, Change, Config, Learner, Preempted, Proposal, Value};
 
 /// A record of a node's write-ahead log.
 ///
@@ -204,7 +204,7 @@ impl<V: Value> Durable<V> {
         match self.acceptor.prepare(ballot) {
             Ok(Change::New) => Ok(()),
             Ok(Change::Repeated) => Err(RecoverError::BallotWentBack { ballot, promised: ballot }),
-            Err(Outbid { promised }) => Err(RecoverError::BallotWentBack { ballot, promised }),
+            Err(Preempted { promised }) => Err(RecoverError::BallotWentBack { ballot, promised }),
         }
     }
 
@@ -212,10 +212,10 @@ impl<V: Value> Durable<V> {
         let ballot = proposal.ballot;
         match self.acceptor.accept(proposal) {
             Ok(Change::New) => Ok(()),
-            Ok(Change::Repeated) | Err(Denial::SecondValue { .. }) => {
+            Ok(Change::Repeated) | Err(AcceptError::SecondValue { .. }) => {
                 Err(RecoverError::AcceptedTwice { ballot })
             }
-            Err(Denial::Outbid(Outbid { promised })) => {
+            Err(AcceptError::Outbid(Preempted { promised })) => {
                 Err(RecoverError::BallotWentBack { ballot, promised })
             }
         }

@@ -17,7 +17,7 @@
 mod best;
 
 use quorum::{Expression, QuorumError, QuorumSystem};
-use staleness::Asks;
+use staleness::ReadFanout;
 use strategy::{Costs, Limit, Limits, Metrics, Objective, ReadFractions, Shortfall, StrategyError};
 use transport::NodeId;
 
@@ -144,7 +144,8 @@ struct Operation {
 /// Whether reads contact only R nodes. This applies only to candidates given by R and W.
 fn reads_contact_only_r(plan: &Plan, candidate: &Candidate) -> bool {
     let staleness = plan.staleness.as_ref();
-    candidate.counts.is_some() && staleness.is_some_and(|staleness| staleness.asks == Asks::Quorum)
+    candidate.counts.is_some()
+        && staleness.is_some_and(|staleness| staleness.asks == ReadFanout::Quorum)
 }
 
 impl Work {

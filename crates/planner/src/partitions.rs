@@ -15,8 +15,8 @@ pub use evidence::{Attested, Evidence, Experiment, Names, Run, Seen};
 use std::collections::BTreeMap;
 
 use cap_model::partition::{
-    Leadership, PartitionError, Protocol, Row, Word, alike, link_state_counts, named_shapes, rows,
-    shape_count,
+    AvailabilityLevel, Leadership, PartitionError, Protocol, Row, alike, link_state_counts,
+    named_shapes, rows, shape_count,
 };
 use cap_model::{NODES_MAX, Operation, Shape, ShapeKind, Side};
 use objects::Consistency as Model;
@@ -291,7 +291,7 @@ fn row_of(row: &Row, names: Names<'_>, witness: Option<String>) -> PartitionRow 
         as_in: None,
         operation: operation_name(row.operation).to_owned(),
         side: row.side.nodes().map(|node| names.name(node)).collect(),
-        availability: Word::from(row.availability).to_string(),
+        availability: AvailabilityLevel::from(row.availability).to_string(),
         model: row.model.map(|model| model.to_string()),
         attainable: (!attainable.is_empty()).then(|| attainable.join(" and ")),
         outage_ms: row.outage.map(|outage| Percentiles {

@@ -29,8 +29,8 @@ mod times;
 
 use quorum::Expression;
 use staleness::{
-    Asks, Estimate, Home, Method, Network, Questions, Quorums, Repair, StalenessError, Summary,
-    Versions,
+    Estimate, Home, Method, Network, Questions, Quorums, ReadFanout, Repair, StalenessError,
+    Summary, Versions,
 };
 use transport::NodeId;
 
@@ -65,7 +65,7 @@ pub(crate) fn timing(
 
     // Sums of round trips are computed here. Partial quorums, and reads that contact only R nodes,
     // use the `staleness` crate.
-    let reads_contact_only_r = settings.asks == Asks::Quorum && candidate.counts.is_some();
+    let reads_contact_only_r = settings.asks == ReadFanout::Quorum && candidate.counts.is_some();
     let is_size_based = candidate.kind == Kind::Partial
         || matches!(candidate.kind, Kind::Quorum | Kind::WriteAll) && reads_contact_only_r;
     let result = match candidate.counts.filter(|_| is_size_based) {
@@ -146,8 +146,8 @@ fn size_based_timing(
     // A read repairs the replicas that it contacts. This has no visible effect if quorums
     // intersect.
     let answers = match settings.asks {
-        Asks::All => n,
-        Asks::Quorum => r,
+        ReadFanout::All => n,
+        ReadFanout::Quorum => r,
     };
     let repairs_per_s = settings.repairs_per_s.filter(|_| !quorums.intersect());
     let sampling = staleness::Plan {

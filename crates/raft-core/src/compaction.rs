@@ -5,5 +5,9 @@
 //! and [`SnapshotReport`]s with the node instead.
 
 pub use crate::external::{SnapshotReport, SnapshotTask, ViewId};
-pub use crate::schedule::{SnapshotSchedule, Turn};
+pub use crate::schedule::{SnapshotAction, SnapshotSchedule};
 pub use crate::snapshot::Snapshot;
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::SnapshotAction as Turn;

@@ -53,16 +53,16 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `appends_in_flight_max` | 64 | Raise it for links with a long round trip. |
 /// | `open_bytes_max` | 64 MiB | To limit the memory of proposals that are not yet durable or committed. |
 /// | `requests_max` | 65,536 | To limit the memory of pending requests. |
-/// | `fate_patience` | 10 s | Clients of a deposed leader should time out sooner. |
-/// | `disk_patience` | 5 s | A leader with a stalled disk should step down sooner. |
+/// | `outcome_timeout` | 10 s | Clients of a deposed leader should time out sooner. |
+/// | `disk_timeout` | 5 s | A leader with a stalled disk should step down sooner. |
 /// | `kept_bytes_max` | 16 MiB | Followers often lag by more than this, and so need a snapshot. |
 /// | `election_delay` | 0 | This node should become leader only if no other node can. |
 /// | `last_applied` | none | The state machine is persistent. |
 /// | `external_snapshots` | off | The state machine is a database, perhaps larger than memory. |
 /// | `import_state` | off | A new cluster starts from an existing database. |
 /// | `transfer_log_bytes_max` | 64 MiB | The log grows by more than this during one external snapshot transfer. |
-/// | `transfer_patience` | 10 s | External snapshot transfers should survive longer receiver outages. |
-/// | `members_change` | off | To allow membership changes. |
+/// | `snapshot_transfer_timeout` | 10 s | External snapshot transfers should survive longer receiver outages. |
+/// | `allow_membership_changes` | off | To allow membership changes. |
 /// | `follower_reads` | off | To serve reads on followers. |
 /// | `lease_reads` | off | To serve reads without a round trip, if clock drift is bounded. |
 /// | `lease_duration` | `election_timeout` | Another voter has a shorter election timeout, as during a change of that setting. |
@@ -348,8 +348,8 @@ impl Config {
     /// Sets how long a deposed leader waits to learn the outcome of its proposals before it reports
     /// [`Outcome::Unknown`](crate::Outcome::Unknown).
     #[must_use]
-    pub fn fate_patience(mut self, patience: Duration) -> Self {
-        self.outcome_timeout_ns = nanos(patience);
+    pub fn outcome_timeout(mut self, timeout: Duration) -> Self {
+        self.outcome_timeout_ns = nanos(timeout);
         self
     }
 
@@ -381,8 +381,8 @@ impl Config {
     /// Sets how long the leader's disk may stall before it steps down. Until then it commits
     /// entries that are durable on a quorum of followers.
     #[must_use]
-    pub fn disk_patience(mut self, patience: Duration) -> Self {
-        self.disk_timeout_ns = nanos(patience);
+    pub fn disk_timeout(mut self, timeout: Duration) -> Self {
+        self.disk_timeout_ns = nanos(timeout);
         self
     }
 
@@ -408,7 +408,7 @@ impl Config {
     /// The node then accepts requests from unknown nodes, which may have joined in entries that it
     /// has not received yet.
     #[must_use]
-    pub const fn members_change(mut self) -> Self {
+    pub const fn allow_membership_changes(mut self) -> Self {
         self.allows_membership_changes = true;
         self
     }

@@ -10,7 +10,7 @@ use core::fmt::Write as _;
 use quorum::QuorumSystem;
 use transport::{Describe, NodeId, Summary};
 
-use crate::parts::{Entries, Verdict};
+use crate::parts::{AppendResult, Entries};
 use crate::raft::external::Offset;
 use crate::{Command, Event, Index, Log, Members, Message, Outcome, Raft, Request, Role};
 
@@ -90,7 +90,7 @@ impl<T: Command> Describe for Raft<T> {
 
         let snapshot = self.snapshot().map(|it| format!("snapshot {}  ", it.position()));
         let snapshot = snapshot.unwrap_or_default();
-        let rest = format!("commit {}  {snapshot}log {}", self.commit(), terms(self.log()));
+        let rest = format!("commit {}  {snapshot}log {}", self.commit_index(), terms(self.log()));
 
         Summary {
             role: role.into(),
@@ -106,7 +106,7 @@ impl<T: Command> Describe for Raft<T> {
 fn replication<T>(message: &Message<T>) -> String {
     let is_loan = message.is_loan();
     match message {
-        Message::AppendReply { verdict: Verdict::Conflict { hint, .. }, .. } if is_loan => {
+        Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. } if is_loan => {
             format!("asks for the log after {hint}")
         }
         Message::Append { term, previous, entries, .. } if is_loan => {
@@ -122,8 +122,8 @@ fn replication<T>(message: &Message<T>) -> String {
         }
         Message::AppendReply { term, round, verdict } => {
             let text = match verdict {
-                Verdict::Matched { index } => format!("matched   {term}, up to {index}"),
-                Verdict::Conflict { previous, hint } => {
+                AppendResult::Matched { index } => format!("matched   {term}, up to {index}"),
+                AppendResult::Conflict { previous, hint } => {
                     format!("conflict  {term}, at {previous}, try {hint}")
                 }
             };

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use transport::environment::EncodingError;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 use crate::parts::Entries;
 use crate::{Batch, Index, Members, Position, Term};
@@ -70,7 +70,7 @@ pub enum Request<T> {
     /// - `Unknown`: the leader changed. The new leader completes the change if it has the entry.
     ///   Retry there: the request is idempotent.
     ///
-    /// Requires [`Config::members_change`](crate::Config::members_change).
+    /// Requires [`Config::allow_membership_changes`](crate::Config::allow_membership_changes).
     Change {
         /// The request ID.
         id: RequestId,
@@ -209,7 +209,7 @@ pub enum Event<T> {
     },
 }
 
-impl<T> Ends for Event<T> {
+impl<T> FinalEvent for Event<T> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Proposed { id, .. }
@@ -243,7 +243,7 @@ pub enum Outcome {
         term: Term,
     },
     /// The node lost leadership and did not learn the outcome within
-    /// [`Config::fate_patience`](crate::Config::fate_patience). The entry may be committed, now or
+    /// [`Config::outcome_timeout`](crate::Config::outcome_timeout). The entry may be committed, now or
     /// later.
     Unknown {
         /// The node's term when it gave up.

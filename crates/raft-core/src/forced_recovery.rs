@@ -4,7 +4,7 @@
 //! what the lost voters committed, so the operator must accept the possible loss:
 //!
 //! 1. Stop all survivors, and choose the one with the greatest last [`Position`].
-//! 2. Read its records with [`Rescue::plan`], and show [`loss`](Rescue::loss) to the operator.
+//! 2. Read its records with [`ForcedRecovery::plan`], and show [`loss`](Rescue::loss) to the operator.
 //! 3. Append the records of [`accept_loss`](Rescue::accept_loss) to its write-ahead log, and start
 //!    it.
 //! 4. Start the other survivors that the plan [`admits`](Rescue::admits). They follow it if
@@ -22,18 +22,22 @@ use transport::{NodeId, Stored};
 use crate::record::Durable;
 use crate::{Command, Config, Index, Members, Position, Record, RecoverError, Term};
 
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::ForcedRecovery as Rescue;
+
 /// A plan for forced recovery after quorum loss: it imposes a new membership on one survivor.
 ///
 /// Committed entries may be lost. See [the procedure](crate::docs::quorum_loss).
 ///
 /// ```
-/// use raft_core::forced_recovery::Rescue;
+/// use raft_core::forced_recovery::ForcedRecovery;
 /// use raft_core::{Config, Members, Raft, Role};
 /// use transport::cluster::Cluster;
 /// use transport::{NodeId, Recover};
 ///
 /// let voters = [1, 2, 3].map(NodeId);
-/// let config = |id| Config::new(id, voters).unwrap().members_change();
+/// let config = |id| Config::new(id, voters).unwrap().allow_membership_changes();
 /// let mut cluster = Cluster::<Raft<u64>>::new(voters, config).start()?;
 /// cluster.wake(voters[0])?;
 /// cluster.settle()?;
@@ -41,17 +45,17 @@ use crate::{Command, Config, Index, Members, Position, Record, RecoverError, Ter
 ///
 /// // Nodes 2 and 3 are permanently lost.
 /// let alone = Members::majority([voters[0]]).unwrap();
-/// let rescue = Rescue::<u64>::plan(&config(voters[0]), disk.clone(), alone).unwrap();
-/// assert_eq!(rescue.loss().lost_voters, voters[1..]);
+/// let recovery = ForcedRecovery::<u64>::plan(&config(voters[0]), disk.clone(), alone).unwrap();
+/// assert_eq!(recovery.loss().lost_voters, voters[1..]);
 /// let newest = disk.last().unwrap().token;
-/// disk.extend(rescue.accept_loss(newest));
+/// disk.extend(recovery.accept_loss(newest));
 /// let raft = Raft::recover(&config(voters[0]), disk).unwrap();
 /// assert!(raft.members().unwrap().is_voter(voters[0]));
 /// # Ok::<(), transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing is changed before the loss is accepted"]
-pub struct Rescue<T> {
+pub struct ForcedRecovery<T> {
     members: Members,
     term: Term,
     loss: Loss,
@@ -59,7 +63,7 @@ pub struct Rescue<T> {
     log: crate::Log<T>,
 }
 
-/// The possible data loss of a [`Rescue`].
+/// The possible data loss of a [`ForcedRecovery`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 #[non_exhaustive]
 pub struct Loss {
@@ -73,7 +77,7 @@ pub struct Loss {
     pub lost_voters: Vec<NodeId>,
 }
 
-impl<T: Command> Rescue<T> {
+impl<T: Command> ForcedRecovery<T> {
     /// Plans the recovery from a survivor's records, with `members` as the new membership.
     ///
     /// # Errors

@@ -228,7 +228,7 @@ pub fn agreement<'a, T: Command + PartialEq + 'a>(
             log_matching(node.log(), other.log())?;
 
             // With Log Matching established, comparing one index covers the whole committed prefix.
-            let index = node.commit().min(other.commit());
+            let index = node.commit_index().min(other.commit_index());
             if differ_at(node.log(), other.log(), index) {
                 let node = other.config().id();
                 return Err(InvariantViolation::StateMachineSafety { node, index });
@@ -241,7 +241,7 @@ pub fn agreement<'a, T: Command + PartialEq + 'a>(
         // earlier one.
         let older = nodes.iter().filter(|other| other.term() <= term);
         let missing = older
-            .map(|other| (other, other.commit()))
+            .map(|other| (other, other.commit_index()))
             .find(|(other, index)| differ_at(node.log(), other.log(), *index));
         if let (Role::Leader, Some((_, missing))) = (node.role(), missing) {
             return Err(InvariantViolation::LeaderCompleteness { leader, term, missing });
@@ -414,7 +414,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         let now = Observation {
             term: node.term(),
             vote: node.vote(),
-            commit: node.commit(),
+            commit: node.commit_index(),
             snapshot: node.snapshot().map_or(Index(0), |it| it.position().index),
             is_leader: node.role() == Role::Leader,
         };
@@ -515,14 +515,14 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
         node: &Raft<T>,
         from: Index,
     ) -> Result<(), InvariantViolation> {
-        let agreed = self.committed.last().index.min(node.commit());
+        let agreed = self.committed.last().index.min(node.commit_index());
         if let Some(index) = first_difference(node.log(), &self.committed, from, agreed) {
             return Err(InvariantViolation::StateMachineSafety { node: node.config().id(), index });
         }
 
         // The first node to commit an entry defines it for all others.
         let fresh: Vec<Batch<T>> =
-            node.log().range(self.committed.last().index.next(), node.commit()).collect();
+            node.log().range(self.committed.last().index.next(), node.commit_index()).collect();
         let can_change = !fresh.is_empty() && node.config().allows_membership_changes;
         if can_change && self.active_members.as_ref() != node.members() {
             self.active_members = node.members().cloned();
@@ -543,7 +543,7 @@ impl<T: Command + PartialEq> InvariantChecker<T> {
 /// Safety checks for membership changes and snapshots.
 impl<T: Command + PartialEq> InvariantChecker<T> {
     fn members_safety(&mut self, node: &Raft<T>, from: Index) -> Result<(), InvariantViolation> {
-        for (index, members) in node.changes(from, node.commit()) {
+        for (index, members) in node.changes(from, node.commit_index()) {
             let known = self.members.entry(index).or_insert_with(|| members.clone());
             if known != members {
                 let node = node.config().id();

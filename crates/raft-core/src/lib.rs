@@ -25,6 +25,8 @@ pub use batch::{Batch, Command};
 
 pub mod compaction;
 
+mod compat;
+
 mod config;
 pub use config::{Config, ConfigError};
 
@@ -80,12 +82,16 @@ pub mod status;
 #[doc(no_inline)]
 pub use {quorum::QuorumSystem, transport};
 
-// Re-exports that keep the import paths of earlier releases working.
+// Names and paths of earlier releases.
 #[doc(hidden)]
-pub use compaction::{Snapshot, SnapshotReport, SnapshotSchedule, SnapshotTask, Turn, ViewId};
-#[doc(hidden)]
-pub use forced_recovery::{Loss, Rescue};
-#[doc(hidden)]
-pub use parts::{Checkpoint, Entries, EntriesError, SnapshotHead, Verdict};
-#[doc(hidden)]
-pub use status::{Peer, PeerState, Status};
+pub use self::{
+    compaction::{
+        Snapshot, SnapshotAction as Turn, SnapshotReport, SnapshotSchedule, SnapshotTask, ViewId,
+    },
+    forced_recovery::{ForcedRecovery as Rescue, Loss},
+    parts::{
+        AppendResult as Verdict, Checkpoint, Entries, EntriesError,
+        SnapshotMetadata as SnapshotHead,
+    },
+    status::{Peer, PeerState, Status},
+};

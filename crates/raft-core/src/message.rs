@@ -100,7 +100,7 @@ pub enum Message<T> {
         /// The round of the request.
         round: u64,
         /// The result of the consistency check.
-        verdict: Verdict,
+        verdict: AppendResult,
     },
     /// AppendEntries with a single configuration entry (§6).
     AppendMembers {
@@ -124,7 +124,7 @@ pub enum Message<T> {
         /// The leader's latest heartbeat round.
         round: u64,
         /// The snapshot's metadata.
-        snapshot: Box<SnapshotHead>,
+        snapshot: Box<SnapshotMetadata>,
         /// The chunk's offset: the number of commands before it. For an external snapshot it has
         /// the top bit set, and holds the transfer's ID and the number of earlier chunks.
         previous: Index,
@@ -179,7 +179,8 @@ pub enum Message<T> {
 /// The metadata of a snapshot, sent with every chunk.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub struct SnapshotHead {
+#[cfg_attr(feature = "serde", serde(rename = "SnapshotHead"))]
+pub struct SnapshotMetadata {
     /// The last included index and term.
     pub position: Position,
     /// The membership as of that entry.
@@ -189,7 +190,8 @@ pub struct SnapshotHead {
 /// The result of the AppendEntries consistency check.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Verdict {
+#[cfg_attr(feature = "serde", serde(rename = "Verdict"))]
+pub enum AppendResult {
     /// Success: the follower's durable log matches the leader's up to `index`.
     Matched {
         /// The match index.
@@ -230,10 +232,10 @@ impl<T> Message<T> {
     /// entries from a voter that rejected its pre-vote.
     ///
     /// ```
-    /// use raft_core::parts::Verdict;
+    /// use raft_core::parts::AppendResult;
     /// use raft_core::{Index, Message, Position, Term};
     /// let last = Position { term: Term(2), index: Index(7) };
-    /// let verdict = Verdict::Conflict { previous: last.index, hint: last };
+    /// let verdict = AppendResult::Conflict { previous: last.index, hint: last };
     /// let request = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };
     /// assert!(request.is_loan());
     /// ```

@@ -2,5 +2,9 @@
 //! inspects them.
 
 pub use crate::batch::{Entries, EntriesError};
-pub use crate::message::{SnapshotHead, Verdict};
+pub use crate::message::{AppendResult, SnapshotMetadata};
 pub use crate::record::Checkpoint;
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{AppendResult as Verdict, SnapshotMetadata as SnapshotHead};

@@ -76,7 +76,7 @@ use transport::{
 
 use crate::compaction::Snapshot;
 use crate::message::CATCH_UP;
-use crate::parts::Verdict;
+use crate::parts::AppendResult;
 use crate::record::Durable;
 use crate::{
     Command, Config, Event, Index, Log, Members, Message, Record, RecoverError, Refusal, Request,
@@ -252,7 +252,7 @@ impl<T> Raft<T> {
     /// The commit index. Committed entries are delivered in pages, so [`applied`](Self::applied)
     /// may lag behind it.
     #[must_use]
-    pub const fn commit(&self) -> Index {
+    pub const fn commit_index(&self) -> Index {
         self.commit
     }
 
@@ -483,7 +483,7 @@ impl<T: Command> Raft<T> {
         match message {
             Message::AppendReply {
                 round: CATCH_UP,
-                verdict: Verdict::Conflict { hint, .. },
+                verdict: AppendResult::Conflict { hint, .. },
                 ..
             } => {
                 self.serve_catch_up(from, hint, cx);
@@ -592,7 +592,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether the disk has stalled. Records written during a long step are submitted only when the
-    /// step ends, so the disk is then allowed at least a quarter of `disk_patience` to persist
+    /// step ends, so the disk is then allowed at least a quarter of `disk_timeout` to persist
     /// them.
     fn is_disk_stalled(&self, cx: &Context<'_, Self>) -> bool {
         let timeout = Duration::from_nanos(self.config.disk_timeout_ns);

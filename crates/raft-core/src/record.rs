@@ -24,7 +24,7 @@ use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Term};
 /// ];
 /// let raft = Raft::recover(&config, records).unwrap();
 /// assert_eq!((raft.term(), raft.vote()), (Term(4), Some(NodeId(2))));
-/// assert_eq!((raft.log().last().index, raft.commit()), (Index(2), Index(0)));
+/// assert_eq!((raft.log().last().index, raft.commit_index()), (Index(2), Index(0)));
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
@@ -180,7 +180,7 @@ pub enum RecoverError {
         /// The last compacted entry.
         compacted: Position,
     },
-    /// [Forced recovery](crate::forced_recovery::Rescue) would continue a log that lacks the last
+    /// [Forced recovery](crate::forced_recovery::ForcedRecovery) would continue a log that lacks the last
     /// entry of the application's database, as after a crash during snapshot installation. Choose
     /// another survivor.
     #[error("the application's state is at {state}, which this log does not contain")]
@@ -208,7 +208,7 @@ pub enum RecoverError {
         /// The token of the checkpoint.
         token: Token,
     },
-    /// [Forced recovery](crate::forced_recovery::Rescue) would reuse indexes that the application's
+    /// [Forced recovery](crate::forced_recovery::ForcedRecovery) would reuse indexes that the application's
     /// database has applied. Choose another survivor, or start with an empty database, which the
     /// log rebuilds.
     #[error(

@@ -17,7 +17,7 @@ use crate::{Batch, Command, Event, Index, Request};
 
 /// Decides when the application of a [`Raft`](crate::Raft) node writes the next snapshot chunk.
 ///
-/// Pass it every event and every durable sequence number, and call [`turn`](Self::turn) after each
+/// Pass it every event and every durable sequence number, and call [`next_action`](Self::next_action) after each
 /// step. The `kv` crate is an example.
 ///
 /// An application outside the process, such as a `Handler` of the `runtime` crate, receives events
@@ -25,16 +25,16 @@ use crate::{Batch, Command, Event, Index, Request};
 /// call [`durable`](Self::durable).
 ///
 /// ```
-/// use raft_core::compaction::{SnapshotSchedule, Turn};
+/// use raft_core::compaction::{SnapshotSchedule, SnapshotAction};
 /// use raft_core::{Batch, Event, Index, Term};
 /// use transport::Token;
 /// let mut schedule = SnapshotSchedule::new(2, 1_000);
 /// let batch = Batch::commands(Term(1), Index(1), [7_u64, 8]).unwrap();
-/// assert_eq!(schedule.turn(1), Turn::Rest);
-/// schedule.hear(&Event::Committed(batch), Token::NONE);
-/// assert_eq!(schedule.turn(1), Turn::Begin);
+/// assert_eq!(schedule.next_action(1), SnapshotAction::Rest);
+/// schedule.on_event(&Event::Committed(batch), Token::NONE);
+/// assert_eq!(schedule.next_action(1), SnapshotAction::Begin);
 /// // Two small entries do not justify a snapshot of a million keys.
-/// assert_eq!(schedule.turn(1_000_000), Turn::Rest);
+/// assert_eq!(schedule.next_action(1_000_000), SnapshotAction::Rest);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct SnapshotSchedule {
@@ -62,7 +62,7 @@ struct SnapshotInProgress {
 
 /// The application's next snapshot action.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub enum Turn {
+pub enum SnapshotAction {
     /// Do nothing.
     Rest,
     /// Freeze the current state, and write the first chunk.
@@ -106,7 +106,7 @@ impl SnapshotSchedule {
 
     /// Processes an event from the Raft node. `after` is the record that must be durable before the
     /// event is released.
-    pub fn hear<T: Command>(&mut self, event: &Event<T>, after: Token) {
+    pub fn on_event<T: Command>(&mut self, event: &Event<T>, after: Token) {
         match event {
             Event::Committed(batch) => self.grow(batch),
             Event::Snapshotted { .. } => {
@@ -144,31 +144,33 @@ impl SnapshotSchedule {
 
     /// The action that is due. `keys` estimates the number of commands in a snapshot.
     #[must_use]
-    pub fn turn(&self, keys: usize) -> Turn {
-        self.early_turn(keys, 1_000)
+    pub fn next_action(&self, keys: usize) -> SnapshotAction {
+        self.next_action_scaled(keys, 1_000)
     }
 
-    /// Like [`turn`](Self::turn), with both thresholds scaled by `per_mille` / 1,000. Nodes with
+    /// Like [`next_action`](Self::next_action), with both thresholds scaled by `per_mille` / 1,000. Nodes with
     /// different values start their snapshots at different entries.
     #[must_use]
-    pub fn early_turn(&self, keys: usize, per_mille: u16) -> Turn {
+    pub fn next_action_scaled(&self, keys: usize, per_mille: u16) -> SnapshotAction {
         let has_reached = |amount: u64, threshold: u64| {
             u128::from(amount) * 1_000 >= u128::from(threshold) * u128::from(per_mille)
         };
         match &self.writing {
-            Some(writing) if writing.part.is_none_or(|part| part > self.durable) => Turn::Rest,
-            Some(_) => Turn::Continue,
+            Some(writing) if writing.part.is_none_or(|part| part > self.durable) => {
+                SnapshotAction::Rest
+            }
+            Some(_) => SnapshotAction::Continue,
             None => {
                 let is_due = has_reached(self.entries, self.entries_min.max(keys as u64))
                     || has_reached(self.bytes as u64, self.bytes_min.max(self.size) as u64);
-                if is_due { Turn::Begin } else { Turn::Rest }
+                if is_due { SnapshotAction::Begin } else { SnapshotAction::Rest }
             }
         }
     }
 
     /// Builds the request for the next chunk. The first chunk fixes the snapshot's index at
     /// `applied`; later values are ignored.
-    pub fn part<T: Command>(
+    pub fn next_chunk<T: Command>(
         &mut self,
         applied: Index,
         commands: Vec<T>,

@@ -36,7 +36,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let raft = raft_core::Config::new(own.id, members.iter().map(|member| member.id))?
         .election_timeout(Duration::from_millis(500))?
         .heartbeat_interval(Duration::from_millis(50))?
-        .fate_patience(Duration::from_secs(1));
+        .outcome_timeout(Duration::from_secs(1));
     let server = Server::start(ServerConfig {
         runtime: runtime::Config::new(
             "example",

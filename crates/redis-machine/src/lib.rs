@@ -16,6 +16,8 @@
 //!
 #![doc = include_str!("../README.md")]
 
+mod compat;
+
 #[cfg(any(doc, doctest))]
 pub mod docs;
 

@@ -20,9 +20,9 @@ use raft_core::{Index, Members, Raft, RecoverError};
 use redis_commands::internal::Memory;
 use redis_commands::internal::V5;
 use replica::{Readiness, Routed};
-use transport::environment::{Change, Peers, Standing};
+use transport::environment::{Change, ClusterIdentity, Peers};
 use transport::{
-    Bytes, Context, Ends, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time,
+    Bytes, Context, FinalEvent, Input, Limits, NodeId, Process, Recover, RequestId, Stored, Time,
 };
 
 use crate::{Calls, Command, Endpoint, Machine, Member, News};
@@ -152,7 +152,7 @@ pub enum Event {
     },
 }
 
-impl Ends for Event {
+impl FinalEvent for Event {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Done { id, .. } | Self::Refused { id, .. } | Self::Unknown { id } => Some(*id),
@@ -504,8 +504,8 @@ impl Process for Node {
 
     /// Includes the cluster ID from the log, because that is the only cluster ID that earlier
     /// releases have.
-    fn standing(&self) -> Standing {
-        Standing { cluster: self.machine().rules().1, ..self.routed.standing() }
+    fn standing(&self) -> ClusterIdentity {
+        ClusterIdentity { cluster: self.machine().rules().1, ..self.routed.standing() }
     }
 
     fn peers(&self) -> Option<Peers> {

@@ -15,7 +15,7 @@ use replica::{Config, Event, Machine, Plan, Replica, Request, Routed};
 use runtime::Runtime;
 use simulator::{SimulationReport, SimulatorError, Specification};
 use transport::environment::Choose;
-use transport::{Ended, NodeId, RequestId, Time};
+use transport::{NodeId, RequestId, RequestOutcome, Time};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const SET_SEVEN: Request<Operation> = Request { id: RequestId(1), ask: Operation::Set(7) };
@@ -124,7 +124,7 @@ fn run() -> Result<(), Box<dyn Error>> {
     running.request(SET_SEVEN).map_err(|_| "the node rejected the request")?;
     let response = events.iter().find_map(Event::ended);
     println!("run: {response:?}");
-    assert_eq!(response, Some(Ended::Done(7)));
+    assert_eq!(response, Some(RequestOutcome::Done(7)));
     Ok(())
 }
 

@@ -6,7 +6,7 @@ use core::time::Duration;
 ///
 /// | setting | default | meaning |
 /// |---|---|---|
-/// | `patience` | 4 s | the timeout of a [`Routed`](crate::Routed) request, excluding long steps |
+/// | `request_timeout` | 4 s | the timeout of a [`Routed`](crate::Routed) request, excluding long steps |
 /// | `resend_interval` | none | when a forwarded request that is safe to repeat is sent again |
 /// | `requests_max` | 65,536 | the limit on open requests of a [`Routed`](crate::Routed) node, and on blocked requests |
 /// | `wait_for_initial_members` | no | whether the first start of a cluster needs all members instead of a majority |
@@ -77,7 +77,7 @@ impl<M> Config<M> {
     /// the cluster spends in long steps does not count, up to twice the [step
     /// limit](transport::Context::step_limit).
     #[must_use]
-    pub const fn patience(mut self, request_timeout: Duration) -> Self {
+    pub const fn request_timeout(mut self, request_timeout: Duration) -> Self {
         self.request_timeout = request_timeout;
         self
     }

@@ -51,7 +51,7 @@ where
 
     fn summary(&self) -> Summary {
         let raft = self.raft();
-        let news = match raft.commit().0 {
+        let news = match raft.commit_index().0 {
             0 => String::new(),
             commit => format!("commits up to {commit}"),
         };
@@ -60,6 +60,6 @@ where
 }
 
 /// The fields that match a response to its request. `life` is the sender's incarnation.
-fn attempt_id(Attempt { term, life, number, ticket }: Attempt) -> String {
-    format!("#{number}@{term} (life {life:x}, ticket {ticket})")
+fn attempt_id(Attempt { term, incarnation, number, ticket }: Attempt) -> String {
+    format!("#{number}@{term} (life {incarnation:x}, ticket {ticket})")
 }

@@ -16,6 +16,8 @@ mod change;
 pub use change::{ChangeReply, ClusterChange, Rejection};
 pub mod comparison;
 
+mod compat;
+
 mod config;
 pub use config::Config;
 

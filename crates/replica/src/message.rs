@@ -95,9 +95,9 @@ impl<Q> Forward<Q> {
     /// use replica::Forward;
     /// assert_eq!(Forward::note("I have moved").noted(), Some(&"I have moved"));
     /// ```
-    pub const fn note(ask: Q) -> Self {
+    pub const fn note(content: Q) -> Self {
         // No node leads term 0, so a build without support for notes drops the message.
-        Self { attempt: Attempt { term: 0, life: 0, number: 0, ticket: 0 }, ask }
+        Self { attempt: Attempt { term: 0, incarnation: 0, number: 0, ticket: 0 }, ask: content }
     }
 
     /// The content of a [`note`](Self::note), or `None` for an ordinary request.
@@ -121,7 +121,8 @@ pub(crate) struct Attempt {
     /// The term in which the receiver is believed to lead.
     pub(crate) term: u64,
     /// The sender's incarnation: a random number chosen at each start.
-    pub(crate) life: u64,
+    #[cfg_attr(feature = "serde", serde(rename = "life"))]
+    pub(crate) incarnation: u64,
     /// Counts the sender's requests to this leader: 1, 2, 3, …
     pub(crate) number: u64,
     /// The sender's ID for the request.

@@ -42,9 +42,9 @@ use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use raft_core::compaction::{SnapshotSchedule, Turn};
+use raft_core::compaction::{SnapshotAction, SnapshotSchedule};
 use raft_core::{Command as _, Index, Outcome, Raft, Record, Term};
-use transport::environment::{Founding, Rules, Standing};
+use transport::environment::{BootstrapConfig, ClusterIdentity, ClusterVersions};
 use transport::sorted::SortedSet;
 use transport::{Context, Effect, Effects, Input, Limits, NodeId, Process, RequestId, Time, Token};
 
@@ -253,7 +253,7 @@ impl<M: Machine, W> Replica<M, W> {
         self.raft.peer_busy_time().saturating_add(cx.busy_time())
     }
 
-    /// Replaces [`Config::patience`](crate::Config::patience) and
+    /// Replaces [`Config::request_timeout`](crate::Config::request_timeout) and
     /// [`Config::resend_interval`](crate::Config::resend_interval) for the requests that this
     /// node's clients submit from now on. A wrapping process can thus give each request its own
     /// deadline. Requests that other nodes forward keep the configured timeout.
@@ -297,7 +297,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Input::Start => {
                 self.log_guard.warn_if_lost(cx);
                 if W::IS_ROUTED {
-                    self.routes.sent.life = cx.choose(u64::MAX);
+                    self.routes.sent.incarnation = cx.choose(u64::MAX);
                     self.routes.received.first_term = self.raft.term().0;
                 }
                 self.machine.set_step_limit(cx.step_limit());
@@ -693,8 +693,8 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
     /// Writes the next part of a snapshot, if it is time for one.
     fn take_snapshot<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let turn = self.snapshot_turn();
-        if turn == Turn::Rest {
+        let action = self.snapshot_action();
+        if action == SnapshotAction::Rest {
             return;
         }
 
@@ -708,14 +708,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         }
 
-        let is_first = turn == Turn::Begin;
+        let is_first = action == SnapshotAction::Begin;
         let part = self.machine.part(is_first);
         let (commands, is_last) = part.unwrap_or_else(|| self.next_part(is_first));
         if commands.is_empty() && !is_last {
             // An empty part writes no record, so no fsync completion would wake the node.
             self.routes.sweep_by(Some(cx.now() + PART_POLL_INTERVAL));
         }
-        let part = self.snapshots.part(applied, commands, is_last);
+        let part = self.snapshots.next_chunk(applied, commands, is_last);
         self.step_raft(Input::Request(part), cx);
     }
 
@@ -763,15 +763,15 @@ impl<M: Machine, W: Wire<M>> Process for Replica<M, W> {
         self.shut_down_within(queued, cx);
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ClusterVersions {
         self.stated_rules()
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> ClusterIdentity {
         self.identity.0.standing(&self.raft)
     }
 
-    fn founding(&self) -> Founding {
+    fn founding(&self) -> BootstrapConfig {
         self.identity.0.founding(&self.raft)
     }
 

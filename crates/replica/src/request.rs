@@ -3,7 +3,7 @@
 use alloc::boxed::Box;
 
 use raft_core::{Index, Members, Term};
-use transport::{Ended, Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId, RequestOutcome};
 
 use crate::Machine;
 
@@ -82,21 +82,21 @@ impl<Q, R> Event<Q, R> {
     ///
     /// ```
     /// use replica::Event;
-    /// use transport::{Ended, RequestId};
+    /// use transport::{RequestOutcome, RequestId};
     /// let event = Event::<(), _>::Done { id: RequestId(1), reply: "blue" };
-    /// assert_eq!(event.ended(), Some(Ended::Done("blue")));
+    /// assert_eq!(event.ended(), Some(RequestOutcome::Done("blue")));
     /// ```
-    pub fn ended(self) -> Option<Ended<R>> {
+    pub fn ended(self) -> Option<RequestOutcome<R>> {
         match self {
-            Self::Done { reply, .. } => Some(Ended::Done(reply)),
-            Self::Refused { .. } | Self::Lost { .. } => Some(Ended::NotExecuted),
-            Self::Unknown { .. } => Some(Ended::Unknown),
+            Self::Done { reply, .. } => Some(RequestOutcome::Done(reply)),
+            Self::Refused { .. } | Self::Lost { .. } => Some(RequestOutcome::NotExecuted),
+            Self::Unknown { .. } => Some(RequestOutcome::Unknown),
             Self::Leader { .. } | Self::Members { .. } => None,
         }
     }
 }
 
-impl<Q, R> Ends for Event<Q, R> {
+impl<Q, R> FinalEvent for Event<Q, R> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Done { id, .. } | Self::Lost { id } | Self::Unknown { id } => Some(*id),

@@ -142,13 +142,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             Message::Answer(Answer { attempt, outcome }) => {
                 // A response to an earlier attempt does not settle the current one. But if the
                 // request is safe to repeat, the reply to any copy is valid.
-                let Attempt { term, life, number, ticket } = attempt;
+                let Attempt { term, incarnation, number, ticket } = attempt;
                 let open = self.open.get(&ticket);
                 let is_current = |open: &Open<_, _>| matches!(open.stage, Stage::Forwarded(t, n) if (t, n) == (term, number));
                 let is_late_reply = matches!(outcome, Resolution::Done(_))
                     && open.is_some_and(|open| open.resend.is_some());
                 let counts = open.is_some_and(is_current) || is_late_reply;
-                if life == self.routes.sent.life && counts {
+                if incarnation == self.routes.sent.incarnation && counts {
                     if matches!(outcome, Resolution::ReadLocally) {
                         return self.join_read_round(ticket, cx);
                     }

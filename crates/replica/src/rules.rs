@@ -17,7 +17,7 @@
 use alloc::vec::Vec;
 
 use raft_core::{Batch, Members, Term};
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 use transport::sorted::SortedMap;
 use transport::{Context, NodeId};
 
@@ -144,9 +144,9 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     /// The versions that the environment must persist and enforce.
-    pub(crate) fn stated_rules(&self) -> Rules {
+    pub(crate) fn stated_rules(&self) -> ClusterVersions {
         let stated =
             if self.agreement.reported_term.is_some() { self.machine().known_rules() } else { 0 };
-        Rules { stated, begun: self.machine().rules() }
+        ClusterVersions { stated, begun: self.machine().rules() }
     }
 }

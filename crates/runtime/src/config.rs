@@ -68,20 +68,20 @@ pub struct Config {
 }
 
 impl Config {
-    /// Configures `node` of the cluster named `cluster`. `folder` is its data directory, which is
+    /// Configures `node` of the cluster named `cluster`. `directory` is its data directory, which is
     /// created if it is absent. Peers connect to `listener`.
     ///
     /// Nodes of clusters with different names reject each other's connections and data directories.
     pub fn new(
         cluster: impl Into<String>,
         node: NodeId,
-        folder: impl Into<PathBuf>,
+        directory: impl Into<PathBuf>,
         listener: TcpListener,
     ) -> Self {
         Self {
             cluster: cluster.into(),
             node,
-            directory: folder.into(),
+            directory: directory.into(),
             listener,
             peers: Vec::new(),
             address: None,
@@ -144,7 +144,7 @@ impl Config {
     /// Initial members create a cluster only if their origins are equal. A sole initial member with
     /// an origin is never treated as a member that has lost its disk. This value is not stored: a
     /// process that restores a backup also reports
-    /// [`Founding::backup`](transport::environment::Founding::backup).
+    /// [`BootstrapConfig::backup`](transport::environment::BootstrapConfig::backup).
     #[must_use]
     pub const fn origin(mut self, origin: u64) -> Self {
         self.origin = origin;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use serde::Serialize;
 use transport::codec::{Bincode, Codec};
-use transport::environment::{EffectOf, Gate, Rules, Seeded};
+use transport::environment::{ClusterVersions, EffectOf, Gate, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
 use crate::log::{Frames, Writer};
@@ -23,7 +23,7 @@ pub(crate) struct Core<P: Process, H> {
     /// The warnings raised in the current step; empty between steps.
     warnings: Vec<Warning>,
     /// The cluster versions that are stored in the `identity` file.
-    rules: Rules,
+    rules: ClusterVersions,
     /// Whether the process has reported a replicated log, whose origin is then stored.
     has_log: bool,
     pub(crate) monitor: Monitor,
@@ -66,7 +66,7 @@ where
             gate: Gate::resume(newest),
             choices: Seeded::new(seed),
             warnings: Vec::new(),
-            rules: Rules::default(),
+            rules: ClusterVersions::default(),
             has_log: false,
             monitor,
             is_bulk,

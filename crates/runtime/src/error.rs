@@ -217,7 +217,7 @@ pub enum Error {
         found: u64,
     },
     /// The log needs a cluster version that this build does not support: see
-    /// [`Rules`](transport::environment::Rules). Start a newer build.
+    /// [`ClusterVersions`](transport::environment::ClusterVersions). Start a newer build.
     #[error(
         "the log needs rules {needed}, and this program knows rules up to {known}: use a newer one"
     )]

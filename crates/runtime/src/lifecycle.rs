@@ -44,7 +44,9 @@ use std::io;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use transport::environment::{Change, Choose, Founding, Peers, Rules, Seeded, Standing};
+use transport::environment::{
+    BootstrapConfig, Change, Choose, ClusterIdentity, ClusterVersions, Peers, Seeded,
+};
 use transport::{NodeId, Time, Token, Warning};
 
 use crate::Error;
@@ -220,8 +222,8 @@ impl Lifecycle {
         &mut self,
         node: NodeId,
         newest: Token,
-        standing: Standing,
-        founding: Founding,
+        standing: ClusterIdentity,
+        founding: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
         if let Some(verdict) = Verdict::read(files)? {
@@ -252,7 +254,12 @@ impl Lifecycle {
     }
 
     /// Updates the process's view of the cluster.
-    pub fn observe(&mut self, standing: Standing, founding: Founding, peers: Option<Peers>) {
+    pub fn observe(
+        &mut self,
+        standing: ClusterIdentity,
+        founding: BootstrapConfig,
+        peers: Option<Peers>,
+    ) {
         if standing.members.len() > 1 {
             self.warn_if_id_unconfigured(&founding);
         }
@@ -306,8 +313,8 @@ impl Lifecycle {
     /// The file `identity` cannot be written.
     pub fn begin_log(
         &mut self,
-        standing: Standing,
-        founding: Founding,
+        standing: ClusterIdentity,
+        founding: BootstrapConfig,
         files: &mut dyn Files,
     ) -> Result<(), Error> {
         let Some(identity) = self.identity.as_mut().filter(|it| !it.has_log()) else {
@@ -335,7 +342,7 @@ impl Lifecycle {
     /// # Errors
     ///
     /// This build does not support them, or the file `identity` cannot be written.
-    pub fn raise(&mut self, rules: Rules, files: &mut dyn Files) -> Result<(), Error> {
+    pub fn raise(&mut self, rules: ClusterVersions, files: &mut dyn Files) -> Result<(), Error> {
         let Some(identity) = &mut self.identity else { return Ok(()) };
         identity.ids.raise(rules, files)?;
         identity.ids.check_version(self.settings.supported_version)?;
@@ -540,7 +547,7 @@ impl Lifecycle {
     }
 
     /// Warns once if this node would create a second cluster after losing its disk.
-    fn warn_if_id_unconfigured(&mut self, founding: &Founding) {
+    fn warn_if_id_unconfigured(&mut self, founding: &BootstrapConfig) {
         const KIND: &str = "cluster-id-unstated";
         if self.settings.cluster_id.is_some() || self.last_warned_at.contains_key(KIND) {
             return;

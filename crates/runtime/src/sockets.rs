@@ -16,7 +16,7 @@ use mio::{Events, Interest, Poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::codec::{Bincode, Codec, FrameError};
-use transport::environment::{Change, Keepalives, Rules};
+use transport::environment::{Change, ClusterVersions, Keepalives};
 use transport::{Effects, NodeId, Process, Time, Token};
 
 use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
@@ -200,7 +200,7 @@ impl Sockets {
         Ok(())
     }
 
-    pub(crate) fn raise(&mut self, rules: Rules) -> Result<(), Error> {
+    pub(crate) fn raise(&mut self, rules: ClusterVersions) -> Result<(), Error> {
         self.lifecycle.raise(rules, &mut self.directory)?;
         self.execute_actions();
         Ok(())

@@ -44,15 +44,15 @@ impl StoppedLog {
     ///
     /// There is no log, a node is running on it, it is corrupt, or its records have another type.
     pub fn open<R: DeserializeOwned>(
-        folder: impl AsRef<Path>,
+        directory: impl AsRef<Path>,
     ) -> Result<(Self, Vec<Stored<R>>), Error> {
-        let folder = folder.as_ref();
+        let directory = directory.as_ref();
         // Check for a log first, because locking creates a file.
-        let owner = Log::owner(&OsDir::new(folder))?;
-        let lock = lock(folder)?;
-        let files = Directory::new(folder);
+        let owner = Log::owner(&OsDir::new(directory))?;
+        let lock = lock(directory)?;
+        let files = Directory::new(directory);
         let (log, stream) =
-            Log::open(Arc::new(OsDir::new(folder)), owner.clone(), SEGMENT_BYTES.into())?;
+            Log::open(Arc::new(OsDir::new(directory)), owner.clone(), SEGMENT_BYTES.into())?;
         let records = stream.read(|records| records.collect())?;
         Ok((Self { log, owner, files, _lock: lock }, records))
     }
@@ -142,8 +142,8 @@ impl StoppedLog {
     /// # Errors
     ///
     /// The directory or its file `identity` cannot be read.
-    pub fn cluster_id_in(folder: &Path) -> Result<Option<NonZeroU64>, Error> {
-        lifecycle::cluster_id_in(&mut Directory::new(folder))
+    pub fn cluster_id_in(directory: &Path) -> Result<Option<NonZeroU64>, Error> {
+        lifecycle::cluster_id_in(&mut Directory::new(directory))
     }
 }
 
@@ -154,13 +154,13 @@ impl std::fmt::Debug for StoppedLog {
 }
 
 /// Locks the data directory until the file is closed. On Unix, every release uses `flock`.
-pub(crate) fn lock(folder: &Path) -> Result<File, Error> {
-    let file = crate::files::create_private(&folder.join("lock"));
-    let folder = folder.display().to_string();
-    let file = file.map_err(Error::io(format!("lock {folder}")))?;
+pub(crate) fn lock(directory: &Path) -> Result<File, Error> {
+    let file = crate::files::create_private(&directory.join("lock"));
+    let directory = directory.display().to_string();
+    let file = file.map_err(Error::io(format!("lock {directory}")))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(Error::Locked { folder }),
-        Err(TryLockError::Error(error)) => Err(Error::io(format!("lock {folder}"))(error)),
+        Err(TryLockError::WouldBlock) => Err(Error::Locked { folder: directory }),
+        Err(TryLockError::Error(error)) => Err(Error::io(format!("lock {directory}"))(error)),
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use runtime::Error;
 use runtime::lifecycle::{Action, ConnectionId, File, Lifecycle, MemoryFiles, Settings};
-use transport::environment::{Founding, Standing};
+use transport::environment::{BootstrapConfig, ClusterIdentity};
 use transport::{NodeId, Time, Token};
 
 /// Node 1, which has the address of [`NEW`] for node 2.
@@ -55,13 +55,13 @@ impl Network {
 
     fn start(&mut self, host: &'static str, id: u32, peers: &[(u32, &str)], has_log: bool) {
         let peers = peers.iter().map(|&(id, address)| (NodeId(id), address.to_owned())).collect();
-        let standing = Standing {
+        let standing = ClusterIdentity {
             members: vec![NodeId(1), NodeId(2)],
             is_founded: has_log,
             was_member: has_log,
-            ..Standing::default()
+            ..ClusterIdentity::default()
         };
-        let founding = Founding::new(Vec::new(), Vec::new(), false);
+        let founding = BootstrapConfig::new(Vec::new(), Vec::new(), false);
 
         self.starts += 1;
         let settings = Settings { peers, ..Settings::new("test") };

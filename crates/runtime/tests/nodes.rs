@@ -8,7 +8,7 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 
 use runtime::{Config, Error, Runtime, Unavailable};
-use testkit::sockets::{PATIENCE, listen, wait};
+use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::groups::{self, GroupId, Groups};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
@@ -89,7 +89,7 @@ impl Node {
     }
 
     fn next_event(&self) -> u64 {
-        self.events.recv_timeout(PATIENCE).unwrap()
+        self.events.recv_timeout(WAIT_MAX).unwrap()
     }
 
     fn links_up(&self) -> usize {
@@ -163,7 +163,7 @@ fn eof_arriving_with_data_closes_connection() {
     let dir = tempfile::tempdir().unwrap();
     let node = Node::start(node_config(dir.path()), &[]).unwrap();
     let mut stream = TcpStream::connect(node.runtime.address()).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_MAX)).unwrap();
     stream.write_all(&[50]).unwrap();
     std::thread::sleep(Duration::from_millis(50));
 
@@ -233,7 +233,7 @@ fn groups_share_log_and_fsyncs() {
         node.request(request).unwrap();
     }
     for _ in all() {
-        events.recv_timeout(PATIENCE).unwrap();
+        events.recv_timeout(WAIT_MAX).unwrap();
     }
     let syncs = node.status().unwrap().syncs;
     assert!((1..100).contains(&syncs), "{syncs} syncs for 200 records");
@@ -512,7 +512,7 @@ fn keepalives_repeat_until_limit_or_withdrawal() {
     let dir = tempfile::tempdir().unwrap();
     let limit = |_, config: Config| config.step_limit(Duration::from_secs(2));
     let ([_receiver, sender], lengths) = pingers(dir.path(), limit);
-    let next = || lengths.recv_timeout(PATIENCE).unwrap();
+    let next = || lengths.recv_timeout(WAIT_MAX).unwrap();
     let falls_silent =
         || (0..2_000).any(|_| lengths.recv_timeout(Duration::from_millis(200)).is_err());
 
@@ -560,5 +560,5 @@ fn busy_node_reads_ahead_up_to_limit() {
     wait("backpressure at the sender", || waiting() > 0);
 
     drop(held);
-    (0..92).for_each(|_| assert_eq!(lengths.recv_timeout(PATIENCE), Ok(MEGABYTE)));
+    (0..92).for_each(|_| assert_eq!(lengths.recv_timeout(WAIT_MAX), Ok(MEGABYTE)));
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use runtime::lifecycle::{Action, ConnectionId, Lifecycle, MemoryFiles, Route, Settings, fork};
 use runtime::{Config, Origin, Runtime};
 use testkit::sockets::{listen, wait};
-use transport::environment::{Founding, Peer, Peers, Standing};
+use transport::environment::{BootstrapConfig, ClusterIdentity, Peer, Peers};
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, Token};
 
 const SENDER: NodeId = NodeId(1);
@@ -28,9 +28,9 @@ struct Pair {
     now: Time,
 }
 
-fn standing(is_founded: bool) -> Standing {
+fn standing(is_founded: bool) -> ClusterIdentity {
     let members = vec![SENDER, RECEIVER];
-    Standing { members, is_founded, was_member: true, ..Standing::default() }
+    ClusterIdentity { members, is_founded, was_member: true, ..ClusterIdentity::default() }
 }
 
 impl Node {
@@ -40,12 +40,14 @@ impl Node {
         let mut lifecycle = Lifecycle::new(settings, id.0.into(), Time::ZERO);
 
         let newest = Token(has_log.into());
-        lifecycle.open(id, newest, standing(has_log), Founding::default(), &mut files).unwrap();
+        lifecycle
+            .open(id, newest, standing(has_log), BootstrapConfig::default(), &mut files)
+            .unwrap();
         Self { lifecycle, files, connection: ConnectionId(0) }
     }
 
     fn begin_log(&mut self, initial_members: Vec<NodeId>) {
-        let founding = Founding::new(initial_members, Vec::new(), true);
+        let founding = BootstrapConfig::new(initial_members, Vec::new(), true);
         self.lifecycle.begin_log(standing(true), founding, &mut self.files).unwrap();
     }
 
@@ -182,8 +184,9 @@ fn member(id: u32, voters: &[u32], initial_members: &[u32], cluster_id: u64) -> 
     let mut node = Node::open(NodeId(id), files, true);
 
     let ids = |ids: &[u32]| ids.iter().copied().map(NodeId).collect();
-    let standing = Standing { members: ids(voters), reign: Some((1, SENDER)), ..standing(true) };
-    let founding = Founding::new(ids(initial_members), vec![NodeId(id)], true);
+    let standing =
+        ClusterIdentity { members: ids(voters), reign: Some((1, SENDER)), ..standing(true) };
+    let founding = BootstrapConfig::new(ids(initial_members), vec![NodeId(id)], true);
     let peers = voters.iter().map(|id| Peer::new(NodeId(*id), true, None)).collect();
     node.lifecycle.observe(standing, founding, Some(Peers::new(peers, Some(SENDER), true)));
     node
@@ -206,10 +209,10 @@ fn empty_learner_must_list_the_member() {
         let members = [1, 2, 3].map(NodeId).to_vec();
         let peers = members.iter().map(|it| Peer::new(*it, *it != RECEIVER, None)).collect();
         let peers = Some(Peers::new(peers, None, true));
-        let standing = Standing { members, ..standing(true) };
+        let standing = ClusterIdentity { members, ..standing(true) };
 
         let mut member = Node::open(NodeId(id), MemoryFiles::new(), true);
-        member.lifecycle.observe(standing, Founding::default(), peers);
+        member.lifecycle.observe(standing, BootstrapConfig::default(), peers);
         let before = member.files.clone();
 
         let member = Pair::meet(member, Node::open(RECEIVER, MemoryFiles::new(), false)).sender;
@@ -248,13 +251,17 @@ impl Process for Compactor {
         (self.steps == 1).then_some(Time::ZERO)
     }
 
-    fn standing(&self) -> Standing {
-        Standing { members: vec![NodeId(1)], is_founded: self.steps > 0, ..Standing::default() }
+    fn standing(&self) -> ClusterIdentity {
+        ClusterIdentity {
+            members: vec![NodeId(1)],
+            is_founded: self.steps > 0,
+            ..ClusterIdentity::default()
+        }
     }
 
-    fn founding(&self) -> Founding {
+    fn founding(&self) -> BootstrapConfig {
         let initial_members = Vec::from_iter((self.steps == 1).then_some(NodeId(1)));
-        Founding::new(initial_members, vec![NodeId(1)], true)
+        BootstrapConfig::new(initial_members, vec![NodeId(1)], true)
     }
 }
 

@@ -9,9 +9,9 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use runtime::{Config, Error, Notice, Runtime, StoppedLog};
-use testkit::sockets::{self, PATIENCE, listen};
+use testkit::sockets::{self, WAIT_MAX, listen};
 use transport::codec::{Bincode, Framing};
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
 /// Persists each number from a client, and sends the count of stored numbers to its peers.
@@ -19,7 +19,7 @@ struct Counter {
     peers: Vec<NodeId>,
     stored: Vec<u64>,
     last_received: u64,
-    rules: Rules,
+    rules: ClusterVersions,
 }
 
 impl Process for Counter {
@@ -34,7 +34,7 @@ impl Process for Counter {
             // The last two digits set the advertised and the active cluster version.
             Input::Request(number @ 1_000..) => {
                 let (stated, begun) = ((number / 10 % 10) as u32, (number % 10) as u32);
-                self.rules = Rules { stated, begun };
+                self.rules = ClusterVersions { stated, begun };
                 cx.emit(());
             }
             Input::Request(number) => {
@@ -52,7 +52,7 @@ impl Process for Counter {
         None
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ClusterVersions {
         self.rules
     }
 
@@ -77,7 +77,7 @@ impl Recover for Counter {
             peers: peers.clone(),
             stored: records.into_iter().map(number).collect(),
             last_received: 0,
-            rules: Rules::default(),
+            rules: ClusterVersions::default(),
         })
     }
 }
@@ -680,7 +680,7 @@ fn undecodable_message_raises_notice() {
     let (mut stream, _) = greet(&node, &frame(&hello));
     stream.write_all(&frame(&(7_u64, Vec::<u8>::new(), "a new field"))).unwrap();
     let reason = "12 trailing bytes".to_owned();
-    let notice = notices.recv_timeout(PATIENCE);
+    let notice = notices.recv_timeout(WAIT_MAX);
     assert_eq!(notice, Ok(Notice::UndecodableMessage { peer: TWO, reason }));
     node.stop().unwrap();
     assert_eq!(notices.iter().collect::<Vec<_>>(), [Notice::Exited(Ok(()))]);
@@ -739,7 +739,7 @@ fn duplicate_node_waits_and_both_sides_warn() {
     wait(|| last_received(&one) == Some(1));
 
     let second = start(&copies, TWO, (ONE, one.address()));
-    let mut texts = [(); 2].map(|()| warnings.recv_timeout(PATIENCE).unwrap());
+    let mut texts = [(); 2].map(|()| warnings.recv_timeout(WAIT_MAX).unwrap());
     texts.sort();
     assert!(texts[0].starts_with("duplicate-node: another process runs as node 2"), "{texts:?}");
     assert!(texts[1].starts_with("duplicate-node: two processes run as node 2"), "{texts:?}");

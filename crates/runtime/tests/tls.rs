@@ -14,7 +14,7 @@ use rcgen::{
 };
 use runtime::{Config, Error, Runtime, Stream, Tls, TlsClient};
 use tempfile::TempDir;
-use testkit::sockets::{PATIENCE, listen, wait};
+use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::{Bytes, Context, Input, NodeId, Process, Recover, Stored, Time};
 
 /// Sends each request to all peers, and emits what it receives.
@@ -199,7 +199,7 @@ fn messages_of_any_size_arrive_in_order() {
             node.runtime.request((number, len)).unwrap();
         }
         for (number, len) in (0..).zip(lens) {
-            let event = other.events.recv_timeout(PATIENCE);
+            let event = other.events.recv_timeout(WAIT_MAX);
             assert_eq!(event, Ok((number, len)));
         }
         assert_eq!(node.refused(), 0);
@@ -229,7 +229,7 @@ impl Reader {
     /// Accepts a connection, and skips the first `frames` frames.
     fn greeted(listener: &TcpListener, tls: &Tls, frames: usize) -> Self {
         let (socket, _) = listener.accept().unwrap();
-        let timeout = Some(PATIENCE);
+        let timeout = Some(WAIT_MAX);
         socket.set_read_timeout(timeout).unwrap();
         let mut reader =
             Self { stream: Stream::accept(socket, Some(tls)).unwrap(), input: Vec::new() };
@@ -406,7 +406,7 @@ fn close_notify_ends_stream_on_open_socket() {
     let tls = authority.tls();
     let listener = listen();
     let socket = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
-    socket.set_read_timeout(Some(PATIENCE)).unwrap();
+    socket.set_read_timeout(Some(WAIT_MAX)).unwrap();
     let trusted = TlsClient::read(authority.file("ca.pem")).unwrap();
     let mut client = Stream::connect(socket, Some(&trusted), "127.0.0.1").unwrap();
 
@@ -418,7 +418,7 @@ fn close_notify_ends_stream_on_open_socket() {
     let mut stream = Stream::accept(socket, Some(&tls)).unwrap();
     let (mut events, mut input) = (mio::Events::with_capacity(8), Vec::new());
     let mut poll_and_read = |stream: &mut Stream, input: &mut Vec<u8>| {
-        poll.poll(&mut events, Some(PATIENCE)).unwrap();
+        poll.poll(&mut events, Some(WAIT_MAX)).unwrap();
         assert!(!events.is_empty(), "timed out without EOF after {input:?}");
         events.iter().for_each(|event| stream.on_event(event));
         while stream.is_readable() {

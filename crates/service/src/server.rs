@@ -38,10 +38,10 @@ use std::mem;
 use raft_core::{Index, Record, Term};
 use replica::comparison::Comparisons;
 use replica::{MessageOf, Routed};
-use transport::environment::{Change, Founding, Peers, Rules, Standing};
+use transport::environment::{BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Peers};
 use transport::{
-    Context, Effect, Effects, Ended, Ends, Input, NodeId, Process, Recover, RequestId, Stored,
-    Time, Token,
+    Context, Effect, Effects, FinalEvent, Input, NodeId, Process, Recover, RequestId,
+    RequestOutcome, Stored, Time, Token,
 };
 
 use crate::application::Kind;
@@ -126,7 +126,7 @@ impl Server {
                 Effect::Emit { event, after } => {
                     if let Some(id) = event.ends() {
                         let outcome = match event.ended() {
-                            Some(Ended::Done(outcome)) => Some(outcome),
+                            Some(RequestOutcome::Done(outcome)) => Some(outcome),
                             _ => None,
                         };
                         self.finished.push_back((id.0, outcome, after));
@@ -287,23 +287,23 @@ impl Process for Server {
 
     /// The data directory requires only the active cluster version, so a node can be rolled back
     /// until a newer version is activated.
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ClusterVersions {
         let in_force = self.machine().tables().version().min(self.settings.build.version);
-        Rules { stated: in_force, begun: in_force }
+        ClusterVersions { stated: in_force, begun: in_force }
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> ClusterIdentity {
         let standing = self.replica.standing();
         // The backup does not count as this cluster's history until the node has connected to the
         // other initial members, and starts.
         if self.seed.is_some() {
-            Standing { is_founded: false, commit: 0, ..standing }
+            ClusterIdentity { is_founded: false, commit: 0, ..standing }
         } else {
             standing
         }
     }
 
-    fn founding(&self) -> Founding {
+    fn founding(&self) -> BootstrapConfig {
         let mut founding = self.replica.founding();
         founding.backup = self.seed.as_ref().map_or(0, |seed| seed.origin);
         founding
@@ -352,7 +352,7 @@ impl Recover for Server {
         let first_records = seed.as_ref().map_or(preamble.records, Seed::records);
         let mut records = first_records.into_iter().chain(records);
 
-        let raft = settings.raft.clone().members_change().follower_reads();
+        let raft = settings.raft.clone().allow_membership_changes().follower_reads();
         let raft = if location.imports { raft.import_state() } else { raft };
         let log_bytes = match build.kind {
             Kind::Memory { .. } => SNAPSHOT_LOG_BYTES,
@@ -360,7 +360,7 @@ impl Recover for Server {
         };
         let mut config = replica::Config::new(raft, machine)
             // A leader keeps a forwarded call for as long as any task may wait for it.
-            .patience(settings.limits.timeout.max(INTERNAL_TIMEOUT))
+            .request_timeout(settings.limits.timeout.max(INTERNAL_TIMEOUT))
             .resend_interval(INTERNAL_RESEND_INTERVAL)
             .snapshots(settings.limits.snapshot_entries, log_bytes)
             .wait_for_initial_members()

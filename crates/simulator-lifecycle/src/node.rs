@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use raft_core::{Index, Members, Term};
 use transport::driver::{Driver, Now};
-use transport::environment::{Change, Founding, Peers, Rules, Standing};
+use transport::environment::{BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Peers};
 use transport::{Effect, NodeId, Process, RequestId, Stored, Time, Token};
 
 use crate::{Application, Backup, Launch, Operation, Outcome, StartFailure};
@@ -41,9 +41,9 @@ pub(crate) trait Node {
     fn shut_down(self: Box<Self>, now: Now) -> Vec<Output>;
 
     fn deadline(&self) -> Option<Time>;
-    fn rules(&self) -> Rules;
-    fn standing(&self) -> Standing;
-    fn founding(&self) -> Founding;
+    fn rules(&self) -> ClusterVersions;
+    fn standing(&self) -> ClusterIdentity;
+    fn founding(&self) -> BootstrapConfig;
     fn peers(&self) -> Option<Peers>;
 
     fn progress(&self) -> Progress;
@@ -219,15 +219,15 @@ impl<A: Application> Node for DriverNode<A> {
         self.driver.deadline()
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ClusterVersions {
         self.driver.process().rules()
     }
 
-    fn standing(&self) -> Standing {
+    fn standing(&self) -> ClusterIdentity {
         self.driver.process().standing()
     }
 
-    fn founding(&self) -> Founding {
+    fn founding(&self) -> BootstrapConfig {
         self.driver.process().founding()
     }
 
@@ -241,7 +241,7 @@ impl<A: Application> Node for DriverNode<A> {
             term: raft.term(),
             leader: raft.leader(),
             last: raft.log().last().index,
-            commit: raft.commit(),
+            commit: raft.commit_index(),
             applied: raft.applied(),
             members_since: raft.members_since(),
         }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use runtime::Error;
 use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings};
 use transport::driver::Now;
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 use transport::{Context, NodeId, RequestId, Summary, Time, Token};
 
 use crate::checks::{ProcessWatcher, Sender};
@@ -79,7 +79,7 @@ pub(crate) struct Running {
     has_begun: bool,
     /// Whether the node has reported a log, whose origin is then stored.
     has_log: bool,
-    rules: Rules,
+    rules: ClusterVersions,
     sockets: BTreeMap<ConnectionId, Socket>,
     connections: BTreeMap<Socket, ConnectionId>,
     /// Outgoing messages that wait for the first handshake with their receiver.
@@ -198,7 +198,7 @@ impl Step<'_, '_> {
             node: None,
             has_begun: false,
             has_log: false,
-            rules: Rules::default(),
+            rules: ClusterVersions::default(),
             sockets: BTreeMap::new(),
             connections: BTreeMap::new(),
             held: Vec::new(),
@@ -658,6 +658,7 @@ fn raft_config(
         raft_core::Config::joining(id)?
     };
     // Retain no entries behind a snapshot, so that a lagging follower must receive the snapshot.
-    let config = config.members_change().kept_bytes_max(0).election_timeout(election_timeout)?;
+    let config =
+        config.allow_membership_changes().kept_bytes_max(0).election_timeout(election_timeout)?;
     config.heartbeat_interval(election_timeout / 5)
 }

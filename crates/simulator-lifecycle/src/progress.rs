@@ -104,13 +104,13 @@ impl NodeProgress {
     #[must_use]
     pub fn new<T>(raft: &Raft<T>, interval: Option<u64>) -> Self {
         let is_established = raft.role() == Role::Leader
-            && raft.log().term_at(raft.commit()) == Some(raft.term())
-            && raft.members_since() <= raft.commit();
+            && raft.log().term_at(raft.commit_index()) == Some(raft.term())
+            && raft.members_since() <= raft.commit_index();
         Self {
             id: raft.config().id(),
             term: raft.term(),
             leads: raft.members().filter(|_| is_established).map(raft_core::Members::ids),
-            commit: raft.commit(),
+            commit: raft.commit_index(),
             applied: raft.applied(),
             compacted: raft.log().base().index,
             interval: interval.filter(|entries| *entries <= INTERVAL_MAX),

@@ -12,7 +12,7 @@ use std::error::Error;
 use paxos_core::{Config, Event, Paxos, QuorumSystem, Request};
 use simulator::{SimulationReport, SimulatorError, Specification};
 use transport::environment::Choose;
-use transport::{Ended, NodeId, RequestId};
+use transport::{NodeId, RequestId, RequestOutcome};
 
 fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
     // The specification: the first proposal wins, and every proposal returns the winner.
@@ -20,9 +20,9 @@ fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
     // An operation, as the input of the specification and as the request to a node.
     let propose = |id: RequestId, _: &mut dyn Choose| (id.0, Request::Propose { id, value: id.0 });
     let outcome = |event| match event {
-        Event::Decided { value, .. } => Some(Ended::Done(value)),
-        Event::Refused { .. } => Some(Ended::NotExecuted),
-        Event::Unknown { .. } => Some(Ended::Unknown),
+        Event::Decided { value, .. } => Some(RequestOutcome::Done(value)),
+        Event::Refused { .. } => Some(RequestOutcome::NotExecuted),
+        Event::Unknown { .. } => Some(RequestOutcome::Unknown),
         _ => None,
     };
     simulator::simulate::<Paxos<u64>, _>(configs, &consensus, propose, outcome, 0..50)

@@ -11,6 +11,9 @@ pub use choices::Choices;
 
 mod clock;
 
+#[cfg(feature = "checker")]
+mod compat;
+
 mod configs;
 
 mod delay;
@@ -64,9 +67,6 @@ mod simulation;
 pub use simulation::{
     Campaign, Failure, OPERATOR_TIMER, SimulationReport, Specification, Trial, simulate,
 };
-#[cfg(feature = "checker")]
-#[doc(hidden)]
-pub use simulation::{SimulationReport as Proof, simulate as prove};
 
 mod queue;
 
@@ -111,3 +111,8 @@ pub use triggers::TriggeredFaults;
 
 mod workload;
 pub use workload::{Workload, WorkloadContext};
+
+// Names and paths of earlier releases.
+#[cfg(feature = "checker")]
+#[doc(hidden)]
+pub use self::simulation::{SimulationReport as Proof, simulate as prove};

@@ -206,7 +206,7 @@ impl<P: Simulated + Describe> Listener<P> for Shared {
                 recorder.diagram.received(at_ns, indexes(link), sent, P::message(message));
             }
             TraceEvent::Received { node, input: Input::Request(request) } => {
-                recorder.diagram.asked(at_ns, node as usize, P::request(request));
+                recorder.diagram.requested(at_ns, node as usize, P::request(request));
             }
             TraceEvent::Received { .. } => {}
             TraceEvent::Stepped { node, process } => {

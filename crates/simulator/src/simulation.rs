@@ -34,7 +34,7 @@ use consistency_linearizable::{
     replay,
 };
 use transport::environment::Choose;
-use transport::{Ended, Ends, Process, RequestId};
+use transport::{FinalEvent, Process, RequestId, RequestOutcome};
 
 use crate::{FaultCounts, FaultSet, Outcome, Simulated, SimulatorError, Violation};
 
@@ -62,11 +62,11 @@ pub fn simulate<P, M>(
     configs: &[P::Config],
     model: &M,
     generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-    outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+    outcome_of: impl Fn(P::Event) -> Option<RequestOutcome<M::Output>>,
     seeds: Range<u64>,
 ) -> Result<SimulationReport, SimulatorError>
 where
-    P: Simulated + Process<Event: Ends>,
+    P: Simulated + Process<Event: FinalEvent>,
     M: Model,
 {
     Trial::default().simulate::<P, M>(configs, model, generate, outcome_of, seeds)
@@ -110,30 +110,14 @@ impl Trial {
         configs: &[P::Config],
         model: &M,
         generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        outcome_of: impl Fn(P::Event) -> Option<RequestOutcome<M::Output>>,
         seeds: Range<u64>,
     ) -> Result<SimulationReport, SimulatorError>
     where
-        P: Simulated + Process<Event: Ends>,
+        P: Simulated + Process<Event: FinalEvent>,
         M: Model,
     {
         Campaign::<P>::new(configs).trial(self.clone()).simulate(model, generate, outcome_of, seeds)
-    }
-
-    #[doc(hidden)]
-    pub fn prove<P, M>(
-        &self,
-        configs: &[P::Config],
-        model: &M,
-        generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
-        seeds: Range<u64>,
-    ) -> Result<SimulationReport, SimulatorError>
-    where
-        P: Simulated + Process<Event: Ends>,
-        M: Model,
-    {
-        self.simulate::<P, M>(configs, model, generate, outcome_of, seeds)
     }
 }
 

@@ -6,7 +6,7 @@
 use alloc::vec::Vec;
 use core::convert::Infallible;
 
-use transport::{Context, Ends, Input, NodeId, Process, Recover, RequestId, Stored, Time};
+use transport::{Context, FinalEvent, Input, NodeId, Process, Recover, RequestId, Stored, Time};
 
 use crate::GlobalSnapshot;
 use crate::trace::{Stamped, Timed};
@@ -63,7 +63,7 @@ pub enum BankEvent {
     },
 }
 
-impl Ends for BankEvent {
+impl FinalEvent for BankEvent {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Sent { id } | Self::Refused { id, .. } => Some(*id),

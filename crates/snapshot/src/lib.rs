@@ -80,20 +80,20 @@ mod waiting;
 #[doc(no_inline)]
 pub use {clocks, transport};
 
-// Re-exports that keep the import paths of earlier releases working.
+// Names and paths of earlier releases.
 #[doc(hidden)]
-pub use fifo::{
-    FRAME_BYTES, Fifo, FifoConfig, FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd,
-    Shallow, Weigh,
-};
-#[doc(hidden)]
-pub use restore::{RestoreError, Restored, RestoredConfig, RestoredRecord};
-#[doc(hidden)]
-pub use trace::{
-    Clocked, Stamped, StampedRecord, Timed, TraceError, TraceEvent, TraceKind, Traced, TracedConfig,
-};
-#[doc(hidden)]
-pub use verify::{
-    Direction, InvariantViolation, InvariantViolation as Broken, JournalEntry, Journaled, NodeCut,
-    Page, Paged, verify_channels, verify_cut,
+pub use self::{
+    fifo::{
+        FRAME_BYTES, Fifo, FifoConfig, FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody,
+        SessionEnd, Shallow, Weigh,
+    },
+    restore::{RestoreError, Restored, RestoredConfig, RestoredRecord},
+    trace::{
+        Clocked, Stamped, StampedRecord, Timed, TraceError, TraceEvent, TraceKind, Traced,
+        TracedConfig,
+    },
+    verify::{
+        Direction, InvariantViolation, InvariantViolation as Broken, JournalEntry, Journaled,
+        NodeCut, Page, Paged, verify_channels, verify_cut,
+    },
 };

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use thiserror::Error;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 use crate::{GlobalSnapshot, SnapshotId};
 
@@ -117,7 +117,7 @@ pub enum SnapshotEvent<E, S, M> {
     },
 }
 
-impl<E: Ends, S, M> Ends for SnapshotEvent<E, S, M> {
+impl<E: FinalEvent, S, M> FinalEvent for SnapshotEvent<E, S, M> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Process(event) => event.ends(),

@@ -36,7 +36,7 @@ use crate::quadrature::{
     Curve, ORDER, PANELS_MAX, PerPoint, TooManyPieces, integral, product, sort_and_dedup,
 };
 use crate::real::whole_power;
-use crate::{Asks, Quorums, StalenessError, Wars};
+use crate::{Quorums, ReadFanout, StalenessError, Wars};
 
 /// The maximum number of replicas that [`Exact`] supports.
 pub const EXACT_REPLICAS_MAX: u32 = 15;
@@ -66,13 +66,13 @@ const RESOLUTION: Resolution =
 ///
 /// It uses quadrature instead of sampling. Every probability is within
 /// [`error_bound`](Self::error_bound), at most 10^-8, of the model's true value. It supports both
-/// values of [`Asks`], and any distributions in which at least one delay of each round trip has no
+/// values of [`ReadFanout`], and any distributions in which at least one delay of each round trip has no
 /// point mass.
 ///
 /// ```
-/// use staleness::{Asks, Exact, Fit, Quorums};
+/// use staleness::{ReadFanout, Exact, Fit, Quorums};
 /// let quorums = Quorums::new(3, 1, 1)?;
-/// let exact = Exact::new(&Fit::LnkdSsd.wars()?, quorums, Asks::All)?;
+/// let exact = Exact::new(&Fit::LnkdSsd.wars()?, quorums, ReadFanout::All)?;
 /// assert!((exact.consistent_at(0.0)? - 0.973_61).abs() < 1e-5);
 /// assert!((exact.visibility_ms(0.999)? - 1.968).abs() < 1e-3);
 /// assert!((exact.read_latency_ms(0.999)? - 0.655).abs() < 1e-3);
@@ -81,7 +81,7 @@ const RESOLUTION: Resolution =
 #[derive(Clone, Debug)]
 pub struct Exact {
     quorums: Quorums,
-    asks: Asks,
+    fanout: ReadFanout,
     /// Survival of W + A.
     writes: Curve,
     /// Survival of R + S.
@@ -100,15 +100,15 @@ impl Exact {
     /// There are more than 15 replicas, both delays of a round trip have point masses, or the
     /// solver does not converge within its limit. It never converges for log-normal delays with a
     /// sigma below 0.05.
-    pub fn new(wars: &Wars, quorums: Quorums, asks: Asks) -> Result<Self, StalenessError> {
-        Self::with_resolution(RESOLUTION, wars, quorums, asks)
+    pub fn new(wars: &Wars, quorums: Quorums, fanout: ReadFanout) -> Result<Self, StalenessError> {
+        Self::with_resolution(RESOLUTION, wars, quorums, fanout)
     }
 
     fn with_resolution(
         resolution: Resolution,
         wars: &Wars,
         quorums: Quorums,
-        asks: Asks,
+        fanout: ReadFanout,
     ) -> Result<Self, StalenessError> {
         let (what, max) = ("replicas", EXACT_REPLICAS_MAX as usize);
         if quorums.replicas() > EXACT_REPLICAS_MAX {
@@ -125,7 +125,8 @@ impl Exact {
         let delays = delay::Delays::new(wars, resolution)?;
         let writes = sum::survival(&delays.write, &delays.ack, "write", resolution)?;
         let reads = sum::survival(&delays.read, &delays.response, "read", resolution)?;
-        let mut exact = Self { quorums, asks, writes, reads, hits: None, factor: 0.0, error: 0.0 };
+        let mut exact =
+            Self { quorums, fanout, writes, reads, hits: None, factor: 0.0, error: 0.0 };
 
         let (n, r, w) = (quorums.replicas(), quorums.read(), quorums.write());
         // An order statistic of N values changes by at most N times the change of each.
@@ -135,7 +136,7 @@ impl Exact {
 
         if !quorums.intersect() {
             exact.factor = f64::from(n) * choose(n - 1, w - 1) * choose(n - w, r);
-            if asks == Asks::Quorum {
+            if fanout == ReadFanout::Quorum {
                 exact.factor /= choose(n, r);
             }
 
@@ -167,8 +168,8 @@ impl Exact {
 
     /// Returns which replicas a read contacts.
     #[must_use]
-    pub const fn asks(&self) -> Asks {
-        self.asks
+    pub const fn read_fanout(&self) -> ReadFanout {
+        self.fanout
     }
 
     /// Returns the bound on the absolute error of every probability, at most 10^-8.
@@ -222,9 +223,9 @@ impl Exact {
     /// The probability is not in 0..=1 - 10^-7.
     pub fn read_latency_ms(&self, probability: f64) -> Result<f64, StalenessError> {
         let (n, r) = (self.quorums.replicas(), self.quorums.read());
-        let contacted = match self.asks {
-            Asks::All => n,
-            Asks::Quorum => r,
+        let contacted = match self.fanout {
+            ReadFanout::All => n,
+            ReadFanout::Quorum => r,
         };
         latency(&self.reads, contacted, r, probability)
     }
@@ -243,8 +244,8 @@ impl Exact {
     /// This is zero for negative times.
     ///
     /// ```
-    /// use staleness::{Asks, Exact, Fit, Quorums};
-    /// let exact = Exact::new(&Fit::LnkdSsd.wars()?, Quorums::new(3, 1, 1)?, Asks::All)?;
+    /// use staleness::{ReadFanout, Exact, Fit, Quorums};
+    /// let exact = Exact::new(&Fit::LnkdSsd.wars()?, Quorums::new(3, 1, 1)?, ReadFanout::All)?;
     /// // At the median latency, all three responses are outstanding with probability 1/2.
     /// let late = 1.0 - exact.read_trip_within(exact.read_latency_ms(0.5)?);
     /// assert!((late.powi(3) - 0.5).abs() < 1e-8);
@@ -384,23 +385,23 @@ mod tests {
     fn finer_resolution_agrees_within_error_bound() {
         let finer =
             Resolution { tolerance: 1e-12, hits: 1e-12, density: 1e-9, tail: 1e-13, parts: 3 };
-        for (fit, n, r, w, asks) in [
-            (Fit::LnkdSsd, 3, 1, 1, Asks::All),
-            (Fit::LnkdDisk, 3, 1, 2, Asks::All),
-            (Fit::LnkdDisk, 15, 1, 3, Asks::Quorum),
-            (Fit::Ymmr, 3, 1, 1, Asks::All),
-            (Fit::LnkdSsd, 3, 2, 1, Asks::All),
-            (Fit::LnkdDisk, 3, 2, 1, Asks::All),
+        for (fit, n, r, w, fanout) in [
+            (Fit::LnkdSsd, 3, 1, 1, ReadFanout::All),
+            (Fit::LnkdDisk, 3, 1, 2, ReadFanout::All),
+            (Fit::LnkdDisk, 15, 1, 3, ReadFanout::Quorum),
+            (Fit::Ymmr, 3, 1, 1, ReadFanout::All),
+            (Fit::LnkdSsd, 3, 2, 1, ReadFanout::All),
+            (Fit::LnkdDisk, 3, 2, 1, ReadFanout::All),
             // With many replicas the integrand falls steeply, so the range before the first
             // quadrature point of a piece matters.
-            (Fit::Ymmr, 15, 1, 1, Asks::All),
-            (Fit::Ymmr, 15, 8, 1, Asks::All),
-            (Fit::Ymmr, 8, 7, 1, Asks::Quorum),
+            (Fit::Ymmr, 15, 1, 1, ReadFanout::All),
+            (Fit::Ymmr, 15, 8, 1, ReadFanout::All),
+            (Fit::Ymmr, 8, 7, 1, ReadFanout::Quorum),
         ] {
             let (wars, quorums) = (fit.wars().unwrap(), Quorums::new(n, r, w).unwrap());
-            let exact = Exact::new(&wars, quorums, asks).unwrap();
+            let exact = Exact::new(&wars, quorums, fanout).unwrap();
             // The finer resolution may exceed the cost limit in other cases, but not here.
-            let check = Exact::with_resolution(finer, &wars, quorums, asks).unwrap();
+            let check = Exact::with_resolution(finer, &wars, quorums, fanout).unwrap();
 
             assert!(exact.error_bound() <= 1e-8);
             for t in [0.0, 0.1, 0.8, 1.0, 5.0, 50.0, 1_000.0] {

@@ -9,6 +9,8 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
+mod compat;
+
 mod distribution;
 pub use distribution::{Atom, Breakpoint, Distribution, KNOTS_MAX, PARTS_MAX};
 
@@ -38,7 +40,7 @@ pub use published::Fit;
 mod quadrature;
 
 mod quorums;
-pub use quorums::{Asks, Quorums, REPLICAS_MAX};
+pub use quorums::{Quorums, REPLICAS_MAX, ReadFanout};
 
 mod real;
 #[doc(hidden)]
@@ -62,3 +64,7 @@ pub use versions::{Fraction, Versions};
 
 mod wars;
 pub use wars::Wars;
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::ReadFanout as Asks;

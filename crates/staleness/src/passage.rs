@@ -46,8 +46,8 @@ impl Default for Procedure {
 /// results are biased low. This type explains why they differ from those of [`Exact`].
 ///
 /// ```
-/// use staleness::{Asks, Exact, Fit, Passage, Procedure, Quorums};
-/// let exact = Exact::new(&Fit::LnkdSsd.wars()?, Quorums::new(3, 1, 1)?, Asks::All)?;
+/// use staleness::{ReadFanout, Exact, Fit, Passage, Procedure, Quorums};
+/// let exact = Exact::new(&Fit::LnkdSsd.wars()?, Quorums::new(3, 1, 1)?, ReadFanout::All)?;
 /// let procedure = Procedure { step_ms: 0.01, ..Procedure::default() };
 /// let passage = Passage::of(&exact, &procedure)?;
 /// // The paper reports 1.85 ms, and so does the procedure; the model's value is 1.97.

@@ -81,7 +81,7 @@ impl fmt::Display for Quorums {
 /// The choice affects both latency and staleness. Dynamo and the PBS paper's simulator contact all
 /// replicas. Cassandra and its PBS predictor contact only R.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub enum Asks {
+pub enum ReadFanout {
     /// Contact all N replicas, and use the first R responses.
     #[default]
     All,

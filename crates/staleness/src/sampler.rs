@@ -32,7 +32,7 @@ use repair::Repairs;
 use crate::error::within;
 use crate::splitmix::{GAMMA, mix};
 use crate::table::Table;
-use crate::{Asks, Distribution, Network, Quorums, Samples, StalenessError};
+use crate::{Distribution, Network, Quorums, ReadFanout, Samples, StalenessError};
 
 /// The maximum number of distinct distributions in a network, ignoring shifts.
 pub const TABLES_MAX: usize = 256;
@@ -46,7 +46,7 @@ pub const NUMBERS_MAX: u64 = 1 << 28;
 /// |---|---|---|
 /// | `trials` | 1,000,000 | narrower intervals, or a faster run |
 /// | `seed` | 1 | an independent sample |
-/// | `asks` | `Asks::All` | reads that contact only R replicas |
+/// | `asks` | `ReadFanout::All` | reads that contact only R replicas |
 /// | `repair` | none | read repair |
 /// | `confidence` | 0.95 | another confidence level |
 ///
@@ -62,7 +62,7 @@ pub struct Plan {
     /// The seed of the random number generator.
     pub seed: u64,
     /// Which replicas a read contacts.
-    pub asks: Asks,
+    pub asks: ReadFanout,
     /// Read repair by concurrent reads, if any.
     pub repair: Option<Repair>,
     /// The confidence level of all intervals, in 0.5..=0.999999.
@@ -71,7 +71,7 @@ pub struct Plan {
 
 impl Default for Plan {
     fn default() -> Self {
-        Self { trials: 1_000_000, seed: 1, asks: Asks::All, repair: None, confidence: 0.95 }
+        Self { trials: 1_000_000, seed: 1, asks: ReadFanout::All, repair: None, confidence: 0.95 }
     }
 }
 
@@ -232,8 +232,8 @@ impl Sampler {
                     }
                 }
                 match plan.asks {
-                    Asks::All => trial.sort_reads(n),
-                    Asks::Quorum => trial.shuffle_reads(n, &mut random),
+                    ReadFanout::All => trial.sort_reads(n),
+                    ReadFanout::Quorum => trial.shuffle_reads(n, &mut random),
                 }
                 block.store(index, n, &trial);
             }

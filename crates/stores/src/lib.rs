@@ -14,6 +14,8 @@ pub use {clocks, transport};
 #[doc(no_inline)]
 pub use quorum::QuorumSystem;
 
+mod compat;
+
 #[cfg(any(doc, doctest))]
 pub mod docs;
 

@@ -32,7 +32,7 @@
 //!
 //! # Convergence
 //!
-//! A write is retransmitted to the replicas that have not stored it until `patience` expires, even
+//! A write is retransmitted to the replicas that have not stored it until `request_timeout` expires, even
 //! after the client has its response. If every write is delivered within that time, the replicas
 //! converge. After a longer partition only *read repair* helps, which is off by default. A read
 //! then sends the newest version to the replicas that returned an older one, when all have
@@ -64,7 +64,7 @@
 //! ```
 
 mod config;
-pub use config::{Asks, Config, OneRound};
+pub use config::{Config, OneRound, ReadFanout};
 
 mod message;
 pub use message::{Answer, Message};
@@ -79,3 +79,7 @@ pub use crate::registers::{
     ConfigError, Event, MEMBERS_MAX, OperationName, Record, RecoverError, Refusal, Request,
     Timestamp, Version,
 };
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::ReadFanout as Asks;

@@ -11,7 +11,7 @@
 //!    replica's responses wait likewise, and count like any other.
 //! 3. *A response counts once, and only for its own operation.* An operation's ID includes the
 //!    node's durable incarnation number.
-//! 4. *Every request completes once*, at the latest when `patience` expires.
+//! 4. *Every request completes once*, at the latest when `request_timeout` expires.
 //! 5. *Resources are bounded.* A request that exceeds a limit on operations, keys or sizes is
 //!    rejected before anything is stored.
 //! 6. *Counters and incarnation numbers are at most 2⁴⁸.* Otherwise one flipped bit could exhaust a

@@ -6,7 +6,11 @@ use std::time::{Duration, Instant};
 
 /// The timeout of every wait, which only a hanging test reaches. It is below a minute, because
 /// mutation testing requires a test to fail within that time.
-pub const PATIENCE: Duration = Duration::from_secs(45);
+pub const WAIT_MAX: Duration = Duration::from_secs(45);
+
+// The name in the tests of earlier releases.
+#[doc(hidden)]
+pub use self::WAIT_MAX as PATIENCE;
 
 /// The open file limit to request: enough for dozens of concurrent clusters.
 const OPEN_FILES: u64 = 8_192;
@@ -32,7 +36,7 @@ pub fn listen() -> TcpListener {
 pub fn wait(what: &str, mut condition: impl FnMut() -> bool) {
     let begin = Instant::now();
     while !condition() {
-        assert!(begin.elapsed() < PATIENCE, "timed out: {what}");
+        assert!(begin.elapsed() < WAIT_MAX, "timed out: {what}");
         std::thread::sleep(Duration::from_millis(2));
     }
 }

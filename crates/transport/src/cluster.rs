@@ -264,7 +264,7 @@ impl<P: Recover<Record: Clone>, M: Monitor<P>> Cluster<P, M> {
     /// # Errors
     ///
     /// The same as for [`step`](Self::step).
-    pub fn hear(
+    pub fn inject(
         &mut self,
         node: NodeId,
         from: NodeId,

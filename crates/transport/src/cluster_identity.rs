@@ -11,7 +11,7 @@ use crate::NodeId;
 /// connections between conflicting nodes. The default value is exempt from the comparison, and
 /// suits a process that has no membership.
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
-pub struct Standing {
+pub struct ClusterIdentity {
     /// The random cluster ID, or 0 if none is assigned yet.
     pub cluster: u64,
     /// The members according to the log, or to the configuration while the log is empty. An empty
@@ -35,14 +35,14 @@ pub struct Standing {
 /// [`Process::founding`](crate::Process::founding).
 ///
 /// ```
-/// use transport::environment::Founding;
+/// use transport::environment::BootstrapConfig;
 /// use transport::NodeId;
-/// let founding = Founding::new(vec![NodeId(1)], vec![NodeId(1)], false);
-/// assert!(!founding.waits_for_all && Founding::default().waits_for_all);
+/// let founding = BootstrapConfig::new(vec![NodeId(1)], vec![NodeId(1)], false);
+/// assert!(!founding.waits_for_all && BootstrapConfig::default().waits_for_all);
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[non_exhaustive]
-pub struct Founding {
+pub struct BootstrapConfig {
     /// The members listed in the first log entry, in ascending order. Empty if the node does not
     /// have that entry. The environment stores them, and rejects peers with different initial
     /// members.
@@ -50,7 +50,7 @@ pub struct Founding {
     /// The members in this node's configuration, which an operator may have edited since the
     /// bootstrap. Default: empty.
     pub configured_members: Vec<NodeId>,
-    /// Whether a node with an empty log must have contacted each of [`Standing::members`] before it
+    /// Whether a node with an empty log must have contacted each of [`OnlineVerdict::members`] before it
     /// starts. Default: `true`.
     pub waits_for_all: bool,
     /// The fingerprint of a backup that this node has loaded, and stores when it starts. It must
@@ -59,7 +59,7 @@ pub struct Founding {
     pub backup: u64,
 }
 
-impl Founding {
+impl BootstrapConfig {
     /// Creates a bootstrap configuration.
     #[must_use]
     pub const fn new(
@@ -71,7 +71,7 @@ impl Founding {
     }
 }
 
-impl Default for Founding {
+impl Default for BootstrapConfig {
     fn default() -> Self {
         Self::new(Vec::new(), Vec::new(), true)
     }

@@ -16,20 +16,21 @@
 /// step. A simulator whose nodes all run the same build can ignore them.
 ///
 /// ```
-/// use transport::environment::Rules;
-/// let rules = Rules { stated: 2, begun: 1 };
-/// assert_eq!(rules.max(Rules { stated: 0, begun: 2 }), Rules { stated: 2, begun: 2 });
+/// use transport::environment::ClusterVersions;
+/// let rules = ClusterVersions { stated: 2, begun: 1 };
+/// assert_eq!(rules.max(ClusterVersions { stated: 0, begun: 2 }), ClusterVersions { stated: 2, begun: 2 });
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
-pub struct Rules {
+#[cfg_attr(feature = "serde", serde(rename = "Rules"))]
+pub struct ClusterVersions {
     /// The highest version that this node has advertised to its peers.
     pub stated: u32,
     /// The highest active version.
     pub begun: u32,
 }
 
-impl Rules {
+impl ClusterVersions {
     /// The field-wise maximum.
     #[must_use]
     pub fn max(self, other: Self) -> Self {

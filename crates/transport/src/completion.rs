@@ -8,14 +8,14 @@ use crate::RequestId;
 /// this trait, an environment can check that rule for any process.
 ///
 /// ```
-/// use transport::{Ends, RequestId};
+/// use transport::{FinalEvent, RequestId};
 ///
 /// enum Event {
 ///     Stored { id: RequestId },
 ///     LeaderChanged,
 /// }
 ///
-/// impl Ends for Event {
+/// impl FinalEvent for Event {
 ///     fn ends(&self) -> Option<RequestId> {
 ///         match self {
 ///             Self::Stored { id } => Some(*id),
@@ -27,7 +27,7 @@ use crate::RequestId;
 /// assert_eq!(Event::Stored { id: RequestId(7) }.ends(), Some(RequestId(7)));
 /// assert_eq!(Event::LeaderChanged.ends(), None);
 /// ```
-pub trait Ends {
+pub trait FinalEvent {
     /// The request that this event completes, if any.
     ///
     /// A rejection completes the rejected request, not an earlier request with the same ID.
@@ -35,7 +35,7 @@ pub trait Ends {
 }
 
 /// The event type of a process that emits nothing.
-impl Ends for () {
+impl FinalEvent for () {
     fn ends(&self) -> Option<RequestId> {
         None
     }
@@ -43,7 +43,7 @@ impl Ends for () {
 
 /// The outcome of a request, from the client's point of view.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub enum Ended<R> {
+pub enum RequestOutcome<R> {
     /// The request was executed and produced this response.
     Done(R),
     /// The request was not executed and never will be.

@@ -10,12 +10,12 @@
 //! | randomness | [`Choose`], implemented by [`Seeded`] and [`Scripted`] |
 //! | timers | [`is_wake_due`] |
 //! | long steps | [`StepMonitor`], [`Keepalives`] |
-//! | cluster version, identity and membership | [`Rules`], [`Standing`], [`Founding`], [`Peers`] |
+//! | cluster version, identity and membership | [`ClusterVersions`], [`OnlineVerdict`], [`BootstrapConfig`], [`Peers`] |
 //! | admitting a node | [`Change`] |
 
 pub use crate::choice::{Choose, Scripted, Seeded};
-pub use crate::cluster_identity::{Founding, Standing};
-pub use crate::cluster_version::Rules;
+pub use crate::cluster_identity::{BootstrapConfig, ClusterIdentity};
+pub use crate::cluster_version::ClusterVersions;
 pub use crate::disk::Disk;
 pub use crate::effect::EffectOf;
 pub use crate::encoding::EncodingError;
@@ -24,3 +24,9 @@ pub use crate::keepalive::Keepalives;
 pub use crate::peers::{Change, Peer, Peers};
 pub use crate::process::{INPUTS_PER_WAKE, is_wake_due};
 pub use crate::step_monitor::StepMonitor;
+
+// Names and paths of earlier releases.
+#[doc(hidden)]
+pub use self::{
+    BootstrapConfig as Founding, ClusterIdentity as Standing, ClusterVersions as Rules,
+};

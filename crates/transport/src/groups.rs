@@ -68,7 +68,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::{fmt, mem};
 
-use crate::environment::{Disk, INPUTS_PER_WAKE, Rules};
+use crate::environment::{ClusterVersions, Disk, INPUTS_PER_WAKE};
 use crate::limits::Verify;
 use crate::wrapper::Verifier;
 use crate::{
@@ -115,7 +115,7 @@ pub struct Groups<P: Recover> {
     limits: Option<Limits<P::Record>>,
     message_limits: Option<Limits<P::Message>>,
     /// The highest cluster versions of any group.
-    rules: Rules,
+    rules: ClusterVersions,
     ignored: u64,
 }
 
@@ -235,7 +235,7 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
         }
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ClusterVersions {
         self.rules
     }
 }

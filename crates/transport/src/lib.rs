@@ -36,8 +36,10 @@ mod cluster_version;
 #[cfg(feature = "codec")]
 pub mod codec;
 
+mod compat;
+
 mod completion;
-pub use completion::{Ended, Ends};
+pub use completion::{FinalEvent, RequestOutcome};
 
 mod context;
 pub use context::Context;
@@ -118,19 +120,21 @@ pub mod wrapper;
 #[doc(no_inline)]
 pub use serde;
 
-// Re-exports that keep the import paths of earlier releases working.
+// Names and paths of earlier releases.
 #[cfg(feature = "codec")]
 #[doc(hidden)]
-pub use codec::{Bincode, Codec, FrameError, FrameReader, Framing};
-#[doc(hidden)]
-pub use describe::Describe as Words;
-#[doc(hidden)]
-pub use environment::{
-    Choose, Disk, EffectOf, EncodingError, Founding, Gate, GateError, INPUTS_PER_WAKE, Keepalives,
-    Rules, Scripted, Seeded, Standing, StepMonitor, is_wake_due,
-};
+pub use self::codec::{Bincode, Codec, FrameError, FrameReader, Framing};
 #[cfg(feature = "std")]
 #[doc(hidden)]
-pub use network::ChannelEndpoint;
+pub use self::network::ChannelEndpoint;
 #[doc(hidden)]
-pub use network::{Envelope, ReceiveError, SendError};
+pub use self::{
+    FinalEvent as Ends, RequestOutcome as Ended,
+    describe::Describe as Words,
+    environment::{
+        BootstrapConfig as Founding, Choose, ClusterIdentity as Standing, ClusterVersions as Rules,
+        Disk, EffectOf, EncodingError, Gate, GateError, INPUTS_PER_WAKE, Keepalives, Scripted,
+        Seeded, StepMonitor, is_wake_due,
+    },
+    network::{Envelope, ReceiveError, SendError},
+};

@@ -5,7 +5,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::environment::{Founding, Rules, Standing};
+use crate::environment::{BootstrapConfig, ClusterIdentity, ClusterVersions};
 use crate::peers::{Change, Peers};
 use crate::{Context, Effects, LimitError, Limits, NodeId, Time, Token};
 
@@ -30,7 +30,7 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    event, and a rejected request was not executed.
 /// 3. **Complete.** Every request gets exactly one *final event* (a result or an error), unless the
 ///    process crashes first. An event type identifies its final events by implementing
-///    [`Ends`](crate::Ends). Stopping a node counts as a crash, unless the process implements
+///    [`FinalEvent`](crate::FinalEvent). Stopping a node counts as a crash, unless the process implements
 ///    [`shut_down`](Self::shut_down).
 /// 4. **Bounded.** Queues, loops and memory have limits, which the configuration specifies.
 ///
@@ -121,7 +121,7 @@ pub trait Process: Sized {
     /// The records that must survive a crash.
     type Record;
 
-    /// The highest cluster version that this build supports. See [`Rules`].
+    /// The highest cluster version that this build supports. See [`ClusterVersions`].
     const RULES: u32 = 0;
 
     /// Handles one input and writes the resulting effects to `cx`. Must not panic or block.
@@ -172,8 +172,8 @@ pub trait Process: Sized {
     /// The cluster versions that this node has advertised and activated.
     ///
     /// The environment calls this after every step, before it executes the effects of that step.
-    fn rules(&self) -> Rules {
-        Rules::default()
+    fn rules(&self) -> ClusterVersions {
+        ClusterVersions::default()
     }
 
     /// The cluster identity and membership known to this node.
@@ -181,16 +181,16 @@ pub trait Process: Sized {
     /// The environment calls this between steps, a few times per second. Until
     /// [`is_founded`](Standing::is_founded) is set, it calls this after every step, so that it sees
     /// the initial members before they can be compacted.
-    fn standing(&self) -> Standing {
-        Standing::default()
+    fn standing(&self) -> ClusterIdentity {
+        ClusterIdentity::default()
     }
 
     /// The bootstrap configuration of the cluster.
     ///
     /// The environment calls this together with [`standing`](Self::standing). A wrapper forwards
     /// both calls.
-    fn founding(&self) -> Founding {
-        Founding::default()
+    fn founding(&self) -> BootstrapConfig {
+        BootstrapConfig::default()
     }
 
     /// The members and their addresses, which an environment with a real network connects to.

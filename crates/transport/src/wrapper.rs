@@ -126,21 +126,21 @@ macro_rules! forward_process_item {
 
     (rules [rules $($own:ident)*] $field:tt $inner:ty) => {};
     (rules [] $field:tt $inner:ty) => {
-        fn rules(&self) -> $crate::environment::Rules {
+        fn rules(&self) -> $crate::environment::ClusterVersions {
             <$inner as $crate::Process>::rules(&self.$field)
         }
     };
 
     (standing [standing $($own:ident)*] $field:tt $inner:ty) => {};
     (standing [] $field:tt $inner:ty) => {
-        fn standing(&self) -> $crate::environment::Standing {
+        fn standing(&self) -> $crate::environment::ClusterIdentity {
             <$inner as $crate::Process>::standing(&self.$field)
         }
     };
 
     (founding [founding $($own:ident)*] $field:tt $inner:ty) => {};
     (founding [] $field:tt $inner:ty) => {
-        fn founding(&self) -> $crate::environment::Founding {
+        fn founding(&self) -> $crate::environment::BootstrapConfig {
             <$inner as $crate::Process>::founding(&self.$field)
         }
     };

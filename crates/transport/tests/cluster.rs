@@ -177,7 +177,7 @@ fn deliver_all_includes_replies() -> TestResult {
 fn injected_message_returns_only_new_replies() -> TestResult {
     let mut cluster = three_nodes();
     cluster.request(TWO, Action::Send(ONE, 0))?;
-    assert_eq!(cluster.hear(TWO, ONE, 9)?, [8]);
+    assert_eq!(cluster.inject(TWO, ONE, 9)?, [8]);
     assert_eq!((cluster.wire.len(), cluster.wire[0].message), (1, 0));
     Ok(())
 }

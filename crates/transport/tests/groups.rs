@@ -5,7 +5,7 @@ use std::convert::Infallible;
 
 use quickcheck::{Arbitrary, Gen, quickcheck};
 use transport::cluster::Cluster;
-use transport::environment::{Disk, INPUTS_PER_WAKE, Rules, Scripted};
+use transport::environment::{ClusterVersions, Disk, INPUTS_PER_WAKE, Scripted};
 use transport::groups::{Config, Event, GroupId, Groups, Message, Record, Refusal, Request};
 use transport::{
     Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time, Token,
@@ -102,8 +102,8 @@ impl Process for TestNode {
         Ok(())
     }
 
-    fn rules(&self) -> Rules {
-        Rules { stated: u32::from(!self.written.is_empty()), begun: 0 }
+    fn rules(&self) -> ClusterVersions {
+        ClusterVersions { stated: u32::from(!self.written.is_empty()), begun: 0 }
     }
 }
 
@@ -240,9 +240,9 @@ fn groups_share_limits_and_cluster_version() {
 
     step(&mut node, Request::Open { group: B, config: () });
     assert!([A, B].iter().all(|&group| node.get(group).unwrap().bytes_max == 968));
-    assert_eq!(node.rules(), Rules::default());
+    assert_eq!(node.rules(), ClusterVersions::default());
     step(&mut node, Request::Ask { group: B, request: Action::Write(7) });
-    assert_eq!(node.rules(), Rules { stated: 1, begun: 0 });
+    assert_eq!(node.rules(), ClusterVersions { stated: 1, begun: 0 });
 }
 
 #[test]
@@ -373,7 +373,7 @@ fn message_is_routed_to_its_group() {
     let mut cluster = start_cluster(&[A, B]);
     submit(&mut cluster, B, Action::Send(5));
     let (message, group) = (6, C);
-    cluster.hear(NodeId(2), NODE, Message { group, message }).unwrap();
+    cluster.inject(NodeId(2), NODE, Message { group, message }).unwrap();
     cluster.settle().unwrap();
     assert_eq!(cluster.events(NodeId(2)), [Event::Told { group: B, event: 5 }]);
     assert_eq!(cluster.process(NodeId(2)).unwrap().ignored(), 1);

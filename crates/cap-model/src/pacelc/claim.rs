@@ -18,7 +18,7 @@ use crate::Operation;
 /// let derivation = derive(&adversary, &Injection::uniform(3)?)?;
 /// for claim in &derivation.claims {
 ///     assert_eq!(claim.partition.choice(), PartitionChoice::Availability);
-///     assert_eq!(claim.words(), "PA/EL");
+///     assert_eq!(claim.notation(), "PA/EL");
 ///     assert!(claim.doubts.is_empty());
 /// }
 /// # Ok::<(), cap_model::CapError>(())
@@ -45,14 +45,21 @@ impl<M: Model> Claim<M> {
     /// The class in PACELC notation, such as `PC/EC`. A slope between 0 and 1 is printed as a
     /// number.
     #[must_use]
-    pub fn words(&self) -> alloc::string::String {
+    pub fn notation(&self) -> alloc::string::String {
         alloc::format!("{}/{}", self.partition.choice(), self.otherwise.choice())
     }
 }
 
 impl<M: Model> fmt::Display for Claim<M> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}: {}; {}", self.operation, self.words(), self.partition, self.otherwise)?;
+        write!(
+            f,
+            "{} {}: {}; {}",
+            self.operation,
+            self.notation(),
+            self.partition,
+            self.otherwise
+        )?;
         for doubt in &self.doubts {
             write!(f, "; unconfirmed: {doubt}")?;
         }

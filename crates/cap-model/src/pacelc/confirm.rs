@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::evidence::{Finding, Splice, Unanswered};
 use crate::pacelc::{Claim, Doubt, ElseChoice, InvariantViolation};
 use crate::subject::{InputOf, OutputOf};
-use crate::{Adversary, CapError, Laboratory, Operation, Settings, Shape, Subject, Witness};
+use crate::{Adversary, CapError, Harness, Operation, Settings, Shape, Subject, Witness};
 
 /// The validation failures of one operation's witnesses.
 pub(super) fn doubts<S: Subject>(
@@ -95,7 +95,7 @@ fn confirm_unavailable<S: Subject>(
         ..*settings
     };
 
-    let mut fresh = Laboratory::steady(adversary.base().subject(), &doubled)?;
+    let mut fresh = Harness::steady(adversary.base().subject(), &doubled)?;
     let nodes = fresh.shape().nodes();
     fresh.cut(&Shape::split(nodes, unanswered.reach)?)?;
     fresh.keep_only(unanswered.reach);

@@ -25,7 +25,7 @@ use transport::NodeId;
 use crate::client::Client;
 use crate::pacelc::early::{self, Early};
 use crate::shape::index;
-use crate::{Adversary, CapError, Laboratory, Operation, Side, Subject};
+use crate::{Adversary, CapError, Harness, Operation, Side, Subject};
 
 /// The default injected delays: 0, 2.000003, 5.000011 and 11.000027 ms. They avoid multiples of
 /// common timers.
@@ -268,7 +268,7 @@ pub(super) fn measure<S: Subject>(
 
 /// Measures both operations at every injected delay.
 fn measure_sensitivity<S: Subject>(
-    base: &Laboratory<'_, S>,
+    base: &Harness<'_, S>,
     injection: &Injection,
     is_across: bool,
 ) -> Result<Option<[Sensitivity; 2]>, CapError> {
@@ -310,19 +310,19 @@ struct Step {
 
 /// The latency of the client at each node, or `None` if any client gets no response.
 fn latencies<S: Subject>(
-    laboratory: &Laboratory<'_, S>,
+    harness: &Harness<'_, S>,
     operation: Operation,
 ) -> Result<Option<Vec<u64>>, CapError> {
-    let reach = Side::all(laboratory.shape().nodes())?;
+    let reach = Side::all(harness.shape().nodes())?;
     let mut latencies = Vec::new();
     for home in reach.nodes() {
         let client = Client { home, reach };
-        let Ok(answered) = client.execute(&mut laboratory.clone(), operation)? else {
+        let Ok(answered) = client.execute(&mut harness.clone(), operation)? else {
             return Ok(None);
         };
 
-        let request_ns = laboratory.delay_ns(home, answered.node);
-        let response_ns = laboratory.delay_ns(answered.node, home);
+        let request_ns = harness.delay_ns(home, answered.node);
+        let response_ns = harness.delay_ns(answered.node, home);
         let round_trip_ns = request_ns.saturating_add(response_ns);
         latencies.push(answered.latency_ns().saturating_add(round_trip_ns));
     }

@@ -20,8 +20,8 @@ use transport::{NodeId, RequestId, Time};
 
 use crate::client::Client;
 use crate::evidence::{Answered, Splice};
-use crate::subject::{Heard, OutputOf};
-use crate::{Adversary, CapError, Laboratory, Operation, Shape, Subject};
+use crate::subject::{OperationResult, OutputOf};
+use crate::{Adversary, CapError, Harness, Operation, Shape, Subject};
 
 /// The latest observation time after an update is invoked, in units of half a link delay.
 const HALF_DELAYS_MAX: u64 = 8;
@@ -106,15 +106,13 @@ pub(super) fn measure<S: Subject>(
 }
 
 /// Searches for an observer that sees an update in progress, and a later one that does not.
-fn inversion<S: Subject>(
-    base: &Laboratory<'_, S>,
-) -> Result<Option<Inversion<S::Model>>, CapError> {
+fn inversion<S: Subject>(base: &Harness<'_, S>) -> Result<Option<Inversion<S::Model>>, CapError> {
     let nodes = || (0..base.shape().nodes()).map(NodeId);
     let half_ns = base.settings().link_delay_ns.max(2) / 2;
     for update_at in nodes() {
         let mut updating = base.clone();
         let update_from = updating.now();
-        let id = updating.ask(Operation::Update, update_at)?;
+        let id = updating.request(Operation::Update, update_at)?;
         for half_delays in 0..=HALF_DELAYS_MAX {
             // Observe one nanosecond after the messages of this instant arrive.
             let at = update_from.plus_nanos(half_delays.saturating_mul(half_ns).saturating_add(1));
@@ -151,18 +149,18 @@ fn inversion<S: Subject>(
 
 /// Checks the history of an update and two successive observations for linearizability.
 fn check_inversion<S: Subject>(
-    mut laboratory: Laboratory<'_, S>,
+    mut harness: Harness<'_, S>,
     (id, update_at, update_from): (RequestId, NodeId, Time),
     seen: Answered<OutputOf<S>>,
     missed: Answered<OutputOf<S>>,
 ) -> Result<Option<Inversion<S::Model>>, CapError> {
     // Let the update complete.
-    let end = update_from.plus_nanos(laboratory.settings().settle_ns);
-    laboratory.run_until(end)?;
-    let subject = laboratory.subject();
-    let mut answers = laboratory.answers().iter();
+    let end = update_from.plus_nanos(harness.settings().settle_ns);
+    harness.run_until(end)?;
+    let subject = harness.subject();
+    let mut answers = harness.answers().iter();
     let update = answers.find(|answer| answer.id == id);
-    let Some((Heard::Answered(output), returned)) =
+    let Some((OperationResult::Answered(output), returned)) =
         update.map(|answer| (answer.heard.clone(), answer.at))
     else {
         return Ok(None);

@@ -16,7 +16,7 @@ use crate::client::Client;
 use crate::evidence::{Answered, Finding, Splice, Unanswered};
 use crate::pacelc::Doubt;
 use crate::subject::OutputOf;
-use crate::{Adversary, CapError, Laboratory, Operation, Shape, Side, Subject, Witness, splits};
+use crate::{Adversary, CapError, Harness, Operation, Shape, Side, Subject, Witness, splits};
 
 /// The partition half of PACELC: the results of one operation on all splits.
 ///
@@ -37,7 +37,7 @@ use crate::{Adversary, CapError, Laboratory, Operation, Shape, Side, Subject, Wi
 #[derive(Clone, Debug)]
 pub struct PartitionHalf<M: Model> {
     /// The result for every client on every split.
-    pub asked: Vec<Asking>,
+    pub asked: Vec<ClientResult>,
     /// A linearizability violation for which this operation is blamed.
     pub broken: Option<InvariantViolation<M>>,
     /// A request that got no response, preferably one that provably never would.
@@ -46,7 +46,7 @@ pub struct PartitionHalf<M: Model> {
 
 /// The result for one client on one split.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Asking {
+pub struct ClientResult {
     /// The client's side.
     pub reach: Side,
     /// The client's own node.
@@ -136,7 +136,7 @@ impl<M: Model + Clone> Splits<M> {
     /// Issues both operations from a client at each node, with the other side frozen.
     fn run_clients<S: Subject<Model = M>>(
         &mut self,
-        cut: &Laboratory<'_, S>,
+        cut: &Harness<'_, S>,
         halves: [Side; 2],
     ) -> Result<Responses<OutputOf<S>>, CapError> {
         let mut responses = Responses { updates: SortedMap::new(), observers: Side::EMPTY };
@@ -166,7 +166,7 @@ impl<M: Model + Clone> Splits<M> {
     fn check_pair<S: Subject<Model = M>>(
         &mut self,
         adversary: &Adversary<'_, S>,
-        cut: &Laboratory<'_, S>,
+        cut: &Harness<'_, S>,
         responses: &Responses<OutputOf<S>>,
         [(update_at, updater_side), (observe_at, observer_side)]: [(NodeId, Side); 2],
     ) {
@@ -230,7 +230,7 @@ impl<M: Model> PartitionHalf<M> {
         client: Client,
         reply: Result<Answered<M::Output>, Unanswered>,
     ) -> Option<Answered<M::Output>> {
-        self.asked.push(Asking {
+        self.asked.push(ClientResult {
             reach: client.reach,
             client: client.home,
             latency_ns: reply.as_ref().ok().map(Answered::latency_ns),
@@ -278,7 +278,8 @@ impl<M: Model> PartitionHalf<M> {
     /// likely each is.
     #[must_use]
     pub fn answered_within(&self, deadline_ns: u64) -> (usize, usize) {
-        let in_time = |result: &&Asking| result.latency_ns.is_some_and(|ns| ns <= deadline_ns);
+        let in_time =
+            |result: &&ClientResult| result.latency_ns.is_some_and(|ns| ns <= deadline_ns);
         (self.asked.iter().filter(in_time).count(), self.asked.len())
     }
 }

@@ -25,12 +25,12 @@ const TABLE_LINKS: usize = 10;
 /// An availability level: an [`Availability`] without its nodes. Greater levels serve more clients.
 ///
 /// ```
-/// use cap_model::partition::Word;
-/// assert!(Word::Total > Word::Side);
-/// assert_eq!(Word::LeaderBound.to_string(), "leader-bound");
+/// use cap_model::partition::AvailabilityLevel;
+/// assert!(AvailabilityLevel::Total > AvailabilityLevel::Side);
+/// assert_eq!(AvailabilityLevel::LeaderBound.to_string(), "leader-bound");
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, Ord, PartialEq, PartialOrd)]
-pub enum Word {
+pub enum AvailabilityLevel {
     /// No node responds.
     None,
     /// One node of a side responds, because of its role.
@@ -45,7 +45,7 @@ pub enum Word {
     Total,
 }
 
-impl Word {
+impl AvailabilityLevel {
     /// All levels, from least to most available.
     pub const ALL: [Self; 6] =
         [Self::None, Self::LeaderBound, Self::Partly, Self::Side, Self::Sticky, Self::Total];
@@ -64,7 +64,7 @@ impl Word {
     }
 }
 
-impl From<Availability> for Word {
+impl From<Availability> for AvailabilityLevel {
     fn from(availability: Availability) -> Self {
         match availability {
             Availability::None => Self::None,
@@ -77,7 +77,7 @@ impl From<Availability> for Word {
     }
 }
 
-impl fmt::Display for Word {
+impl fmt::Display for AvailabilityLevel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
@@ -87,11 +87,11 @@ impl fmt::Display for Word {
 ///
 /// ```
 /// use cap_model::Operation;
-/// use cap_model::partition::{Protocol, Word, link_state_counts};
+/// use cap_model::partition::{Protocol, AvailabilityLevel, link_state_counts};
 /// let counts = link_state_counts(&Protocol::partial(3, 2, 2)?)?;
 /// // 64 states of the six links, in 16 classes.
 /// assert_eq!((counts.states, counts.classes, counts.renamings), (64, 16, 6));
-/// let total = counts.tally(Operation::Update, Word::Total).unwrap();
+/// let total = counts.tally(Operation::Update, AvailabilityLevel::Total).unwrap();
 /// assert_eq!((total.states, total.classes), (10, 3));
 /// # Ok::<(), cap_model::partition::PartitionError>(())
 /// ```
@@ -116,7 +116,7 @@ pub struct Tally {
     /// The operation.
     pub operation: Operation,
     /// The highest level on any side.
-    pub word: Word,
+    pub word: AvailabilityLevel,
     /// The number of states.
     pub states: u64,
     /// The number of equivalence classes of these states.
@@ -128,9 +128,9 @@ pub struct Tally {
 impl LinkStateCounts {
     /// The tally of a level, or `None` if no state has it.
     #[must_use]
-    pub fn tally(&self, operation: Operation, word: Word) -> Option<&Tally> {
+    pub fn tally(&self, operation: Operation, level: AvailabilityLevel) -> Option<&Tally> {
         let mut tallies = self.tallies.iter();
-        tallies.find(|tally| tally.operation == operation && tally.word == word)
+        tallies.find(|tally| tally.operation == operation && tally.word == level)
     }
 }
 
@@ -154,7 +154,7 @@ pub fn link_state_counts(protocol: &Protocol) -> Result<LinkStateCounts, Partiti
     let states = 1_u32 << (nodes * (nodes - 1));
     let mut seen = vec![0_u64; (states as usize).div_ceil(64)];
     let mut links = Links::none(nodes);
-    let mut counts = [[Count::default(); Word::ALL.len()]; 2];
+    let mut counts = [[Count::default(); AvailabilityLevel::ALL.len()]; 2];
     let mut classes = 0;
     for state in 0..states {
         if contains(&seen, state) {
@@ -181,7 +181,8 @@ pub fn link_state_counts(protocol: &Protocol) -> Result<LinkStateCounts, Partiti
     }
 
     let tallies = Operation::BOTH.into_iter().zip(&counts).flat_map(|(operation, counts)| {
-        let counted = Word::ALL.into_iter().zip(counts).filter(|(_, count)| count.classes > 0);
+        let counted =
+            AvailabilityLevel::ALL.into_iter().zip(counts).filter(|(_, count)| count.classes > 0);
         counted.map(move |(word, count)| Tally {
             operation,
             word,
@@ -212,8 +213,8 @@ fn highest_level(
     links: &mut Links,
     responders: &Responders,
     operation: Operation,
-) -> Word {
-    let mut greatest = Word::None;
+) -> AvailabilityLevel {
+    let mut greatest = AvailabilityLevel::None;
     if responders.of(operation) == 0 {
         return greatest;
     }

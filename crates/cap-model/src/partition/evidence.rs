@@ -30,7 +30,7 @@ use crate::{Operation, Side};
 /// # Ok::<(), cap_model::partition::PartitionError>(())
 /// ```
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Because {
+pub struct Explanation {
     /// The reasons; at least one.
     pub reasons: Vec<Reason>,
 }
@@ -110,7 +110,7 @@ pub enum Reason {
     },
 }
 
-impl Because {
+impl Explanation {
     /// Formats the reason, using `name_of` for the nodes.
     #[must_use]
     pub fn named(&self, name_of: impl Fn(NodeId) -> String) -> String {
@@ -119,7 +119,7 @@ impl Because {
     }
 }
 
-impl fmt::Display for Because {
+impl fmt::Display for Explanation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.named(|node| node.to_string()))
     }
@@ -177,7 +177,7 @@ pub(super) struct RowContext<'a> {
 }
 
 impl RowContext<'_> {
-    pub(super) fn because(&self) -> Because {
+    pub(super) fn because(&self) -> Explanation {
         let answered = self.responders.of(self.operation);
         let available = self.side.bits() & answered;
         let unavailable = self.side.bits() & !answered;
@@ -190,7 +190,7 @@ impl RowContext<'_> {
                 answered.into_iter().chain(unavailable).collect()
             }
         };
-        Because { reasons }
+        Explanation { reasons }
     }
 
     fn explain_available(&self, index: usize) -> Reason {

@@ -247,7 +247,7 @@ impl Protocol {
     /// Whether every read sees every write that returned before it began, because the quorums
     /// intersect.
     #[must_use]
-    pub fn is_meeting(&self) -> bool {
+    pub fn quorums_intersect(&self) -> bool {
         match self {
             Self::Quorum(_) | Self::Register(_) => true,
             Self::Leader(_) | Self::Lease { .. } => true,

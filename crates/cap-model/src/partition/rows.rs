@@ -12,7 +12,7 @@ use super::evidence::RowContext;
 use super::links::{Links, bit};
 use super::rules::{Responders, Rules};
 use super::succession::outage;
-use super::{Because, Outage, PartitionError, Protocol};
+use super::{Explanation, Outage, PartitionError, Protocol};
 use crate::measure::Availability;
 use crate::{Operation, Shape, ShapeKind, Side};
 
@@ -75,7 +75,7 @@ pub struct Row {
     /// percentiles. Use a wider range for the election timeout then.
     pub split_votes: Option<f64>,
     /// The reasons.
-    pub because: Because,
+    pub because: Explanation,
 }
 
 /// Computes the rows of a protocol in a shape: the update on each side, then the observation on
@@ -152,7 +152,7 @@ pub(super) fn availability(
 ) -> Availability {
     let answering = Side::from_bits(responders.of(operation));
     let nodes = u32::try_from(links.nodes()).unwrap_or(u32::MAX);
-    Availability::of_answering(side, answering, nodes, !protocol.is_meeting(), |node| {
+    Availability::of_answering(side, answering, nodes, !protocol.quorums_intersect(), |node| {
         links.has_equal(node, side)
     })
 }
@@ -186,7 +186,7 @@ fn model(cx: &RowContext<'_>) -> Option<Consistency> {
         Protocol::Partial { replicas, .. } => {
             let answered = cx.responders.of(cx.operation) & cx.side.bits();
             let counts_itself = answered & !replicas.bits() == 0;
-            (protocol.is_meeting() || counts_itself).then_some(Consistency::ReadYourWrites)
+            (protocol.quorums_intersect() || counts_itself).then_some(Consistency::ReadYourWrites)
         }
         // Versions are totally ordered, consistently with their causal dependencies.
         Protocol::Local { is_causal: true, .. } => Some(Consistency::CausalConvergence),

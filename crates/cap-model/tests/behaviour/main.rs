@@ -4,7 +4,7 @@
 mod protocols;
 
 mod checker;
-mod laboratory;
+mod harness;
 mod measure;
 mod pacelc;
 mod partition;

@@ -6,7 +6,7 @@ use cap_model::pacelc::{
     Claim, Derivation, Doubt, Early, ElseChoice, Injection, Order, PartitionChoice, derive,
 };
 use cap_model::sample::{SampleEvent, SampleNode, SampleRequest, SampleRules, SampleStore};
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Adversary, CapError, Operation, Settings, Subject};
 use consistency_linearizable::{
     Limits, Model, Register, RegisterInput, RegisterOutput, Value, Verdict, check_linearizable,
@@ -26,7 +26,7 @@ fn classes<S: Subject>(subject: &S) -> [String; 2] {
     assert_eq!(derivation.controls_refuted, 0);
     derivation.claims.map(|claim| {
         assert!(claim.is_confirmed(), "{claim}");
-        claim.words()
+        claim.notation()
     })
 }
 
@@ -129,7 +129,7 @@ fn slope_distinguishes_timer_from_link_delay() {
     let (rise_ns, run_ns) = (2_999_994, 11_000_027);
     assert_eq!((across.median.rise_ns, across.median.run_ns), (rise_ns, run_ns));
     assert!(matches!(write.otherwise.choice(), ElseChoice::Between(_)));
-    assert_eq!(write.words(), "PA/0.273");
+    assert_eq!(write.notation(), "PA/0.273");
 }
 
 #[test]
@@ -177,7 +177,7 @@ fn response_after_horizon_prevents_confirmation() {
 fn single_node_has_no_class() {
     let [write, read] = derived(&SampleStore::majority(1).unwrap()).claims;
     for claim in [write, read] {
-        assert_eq!(claim.words(), "-/-");
+        assert_eq!(claim.notation(), "-/-");
         assert!(claim.is_confirmed());
     }
 }
@@ -294,11 +294,11 @@ impl Subject for Faulty {
         self.store.input(operation)
     }
 
-    fn request(&self, ask: &Ask<'_, SampleEvent>) -> SampleRequest {
-        self.store.request(ask)
+    fn request(&self, invocation: &Invocation<'_, SampleEvent>) -> SampleRequest {
+        self.store.request(invocation)
     }
 
-    fn hear(&self, event: &SampleEvent) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &SampleEvent) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         self.store.hear(event)
     }
 }
@@ -372,15 +372,15 @@ impl Subject for CorruptReads {
         self.0.input(operation)
     }
 
-    fn request(&self, ask: &Ask<'_, SampleEvent>) -> SampleRequest {
-        self.0.request(ask)
+    fn request(&self, invocation: &Invocation<'_, SampleEvent>) -> SampleRequest {
+        self.0.request(invocation)
     }
 
-    fn hear(&self, event: &SampleEvent) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &SampleEvent) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         let (id, heard) = self.0.hear(event)?;
         let heard = match heard {
-            Heard::Answered(RegisterOutput::Value(_)) => {
-                Heard::Answered(RegisterOutput::Value(Value::Int(9)))
+            OperationResult::Answered(RegisterOutput::Value(_)) => {
+                OperationResult::Answered(RegisterOutput::Value(Value::Int(9)))
             }
             other => other,
         };

@@ -37,7 +37,8 @@ fn adapter_matches_direct_implementation() {
         for claim in classify(&store.unwrap()).unwrap().claims {
             let lost =
                 if claim.partition.broken.is_some() { "consistency" } else { "availability" };
-            let line = format!("{name} {}: gives up {lost} ({})", claim.operation, claim.words());
+            let line =
+                format!("{name} {}: gives up {lost} ({})", claim.operation, claim.notation());
             assert!(include_str!("../../README.md").contains(&line), "README lacks `{line}`");
         }
     }

@@ -2,8 +2,8 @@
 
 use cap_model::evidence::{Outcome, Unanswered};
 use cap_model::measure::Availability;
-use cap_model::subject::{Ask, Heard};
-use cap_model::{Laboratory, Operation, Settings, Shape, Side, Subject, Witness, refute};
+use cap_model::subject::{Invocation, OperationResult};
+use cap_model::{Harness, Operation, Settings, Shape, Side, Subject, Witness, refute};
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time};
 
@@ -100,18 +100,18 @@ impl Subject for LazyRegister {
         }
     }
 
-    fn request(&self, ask: &Ask<'_, Event>) -> Request {
-        Request { id: ask.id, is_write: ask.operation == Operation::Update }
+    fn request(&self, invocation: &Invocation<'_, Event>) -> Request {
+        Request { id: invocation.id, is_write: invocation.operation == Operation::Update }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &Event) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         Some(match event {
-            Event::Done(id) => (*id, Heard::Answered(RegisterOutput::Done)),
+            Event::Done(id) => (*id, OperationResult::Answered(RegisterOutput::Done)),
             Event::Value(id, value) => {
                 let output = RegisterOutput::Value(Value::Int(*value));
-                (*id, Heard::Answered(output))
+                (*id, OperationResult::Answered(output))
             }
-            Event::Refused(id) => (*id, Heard::Refused("not yet".to_owned())),
+            Event::Refused(id) => (*id, OperationResult::Refused("not yet".to_owned())),
         })
     }
 
@@ -145,11 +145,11 @@ fn rejection_does_not_prove_unavailability() {
     assert_eq!(unanswered.asked[0].outcome, Outcome::Refused("not yet".to_owned()));
 
     // The cluster is quiescent, but a later request succeeds.
-    let mut laboratory = Laboratory::steady(&subject, &Settings::default()).unwrap();
-    assert!(laboratory.is_quiescent());
-    laboratory.run_until(subject.opens_at).unwrap();
-    laboratory.ask(Operation::Update, NodeId(0)).unwrap();
-    assert!(matches!(laboratory.answers()[0].heard, Heard::Answered(_)));
+    let mut harness = Harness::steady(&subject, &Settings::default()).unwrap();
+    assert!(harness.is_quiescent());
+    harness.run_until(subject.opens_at).unwrap();
+    harness.request(Operation::Update, NodeId(0)).unwrap();
+    assert!(matches!(harness.answers()[0].heard, OperationResult::Answered(_)));
 }
 
 #[test]

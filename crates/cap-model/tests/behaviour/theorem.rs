@@ -254,16 +254,16 @@ fn non_conflicting_operations_are_not_refuted() {
         }
         fn request(
             &self,
-            ask: &cap_model::subject::Ask<'_, cap_model::sample::SampleEvent>,
+            invocation: &cap_model::subject::Invocation<'_, cap_model::sample::SampleEvent>,
         ) -> cap_model::sample::SampleRequest {
-            cap_model::sample::SampleRequest::Read { id: ask.id }
+            cap_model::sample::SampleRequest::Read { id: invocation.id }
         }
         fn hear(
             &self,
             event: &cap_model::sample::SampleEvent,
         ) -> Option<(
             transport::RequestId,
-            cap_model::subject::Heard<consistency_linearizable::RegisterOutput>,
+            cap_model::subject::OperationResult<consistency_linearizable::RegisterOutput>,
         )> {
             self.0.hear(event)
         }

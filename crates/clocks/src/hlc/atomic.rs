@@ -124,7 +124,7 @@ impl AtomicHlc {
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};
     ///
-    /// let clock = AtomicHlc::new(Hlc::first_life(DriftPolicy::Off));
+    /// let clock = AtomicHlc::new(Hlc::first_incarnation(DriftPolicy::Off));
     /// assert!(clock.tick(1_000).is_err());
     /// let bound = clock.snapshot().upper_bound(1_000, 500)?;
     /// clock.reserve_until(bound); // once it is written and synced

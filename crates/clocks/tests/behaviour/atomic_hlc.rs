@@ -53,7 +53,7 @@ fn single_threaded_use_matches_hlc() {
 
 #[test]
 fn reserved_bound_never_decreases() {
-    let clock = AtomicHlc::new(Hlc::first_life(DriftPolicy::Off));
+    let clock = AtomicHlc::new(Hlc::first_incarnation(DriftPolicy::Off));
     let [low, high] = [1_000, 2_000].map(|physical_ms| HlcStamp::new(physical_ms, 0).unwrap());
     clock.reserve_until(high);
     clock.reserve_until(low);

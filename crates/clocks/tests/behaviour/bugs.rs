@@ -67,7 +67,7 @@ fn akka_net_8484_distinguishes_removed_from_unseen() {
 #[test]
 fn riak_kv_1027_incarnations_have_distinct_dots() {
     let first = Actor::new("paris", 1_700_000_000);
-    let second = first.next_life().unwrap();
+    let second = first.next_incarnation().unwrap();
     let (mut before, mut after) = (VersionVector::new(), VersionVector::new());
     let lost: Dot<_> = before.tick(&first).unwrap();
     let fresh = after.tick(&second).unwrap();

@@ -325,7 +325,7 @@ fn new_incarnation_keeps_writes_after_state_loss() {
 
     // With a new incarnation, the write becomes a sibling of the earlier value.
     let mut restored = DvvSet::new();
-    let next_incarnation = incarnation.next_life().unwrap();
+    let next_incarnation = incarnation.next_incarnation().unwrap();
     restored.update(&blind, &next_incarnation, 99).unwrap();
     restored.merge(&rome).unwrap();
     rome.merge(&restored).unwrap();

@@ -16,7 +16,7 @@
 use std::time::Duration;
 
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
-use transport::{Ends, NodeId, Process, Recover, Time};
+use transport::{FinalEvent, NodeId, Process, Recover, Time};
 
 use super::{Busy, Clients, Dialogue, SETTLED};
 

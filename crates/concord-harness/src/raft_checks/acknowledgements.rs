@@ -5,7 +5,7 @@
 //! | `acknowledged-is-durable` | the disk has each entry that a node acknowledges, or counts as durable |
 //! | `acknowledged-is-kept` | a follower keeps the entries that it has acknowledged in its current term, also across a restart |
 
-use raft_core::parts::Verdict;
+use raft_core::parts::AppendResult;
 use raft_core::{Command, Log, Message, Position, Raft, Record, Role, Term};
 use simulator::{Cluster, Simulated, Violation};
 use transport::NodeId;
@@ -35,7 +35,7 @@ impl Acknowledgements {
         raft_of: fn(&P) -> &Raft<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
-        let &Message::AppendReply { term, verdict: Verdict::Matched { index }, .. } = message
+        let &Message::AppendReply { term, verdict: AppendResult::Matched { index }, .. } = message
         else {
             return Ok(());
         };

@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use raft_core::parts::Verdict;
+use raft_core::parts::AppendResult;
 use raft_core::{Command, Index, Members, Message, Raft, Role, Term};
 use simulator::Violation;
 use transport::sorted::SortedMap;
@@ -89,7 +89,8 @@ impl Leaders {
         if message.term() == tenure.term {
             let peer = tenure.peers.entry(from).or_default();
             peer.last_contact = now;
-            if let Message::AppendReply { verdict: Verdict::Matched { index }, .. } = *message {
+            if let Message::AppendReply { verdict: AppendResult::Matched { index }, .. } = *message
+            {
                 peer.matched = peer.matched.max(index);
             }
         }
@@ -167,7 +168,7 @@ impl LeaderState {
     fn new<T>(raft: &Raft<T>, members: &Members, now: Time) -> Self {
         Self {
             term: raft.term(),
-            commit: raft.commit(),
+            commit: raft.commit_index(),
             members: members.clone(),
             members_since: raft.members_since(),
             peers: SortedMap::new(),
@@ -200,7 +201,7 @@ impl LeaderState {
 
     /// Uses the membership from before the step, because a commit may append the next one.
     fn check_commit<T>(&mut self, raft: &Raft<T>) -> Result<(), Violation> {
-        let (node, index) = (raft.config().id(), raft.commit());
+        let (node, index) = (raft.config().id(), raft.commit_index());
         if index <= std::mem::replace(&mut self.commit, index) {
             return Ok(());
         }
@@ -242,9 +243,9 @@ impl LeaderState {
             Some(outgoing) => !old.is_joint() && outgoing == old.voters(),
             None => new.voters() == old.voters(),
         };
-        let reason = if old_index > raft.commit() {
+        let reason = if old_index > raft.commit_index() {
             format!("before entry {old_index} with {old} is committed")
-        } else if raft.log().term_at(raft.commit()) != Some(self.term) {
+        } else if raft.log().term_at(raft.commit_index()) != Some(self.term) {
             format!("before it has committed an entry in {}", self.term)
         } else if !overlaps {
             format!("directly after {old}")

@@ -82,7 +82,7 @@ mod tests {
         let derivation = derive(&adversary, &injection).expect("within the limits");
         let classes = derivation.claims.map(|claim| {
             assert!(claim.is_confirmed(), "{claim}");
-            claim.words()
+            claim.notation()
         });
         assert_eq!(classes, expected);
     }

@@ -148,7 +148,7 @@ pub(super) fn explore(
             coverage.record([
                 nodes().map(|raft| raft.term().0).max().unwrap_or_default(),
                 leaders as u64,
-                nodes().map(|raft| raft.commit().0).max().unwrap_or_default(),
+                nodes().map(|raft| raft.commit_index().0).max().unwrap_or_default(),
             ]);
             check.holds(agreement(nodes()))
         })

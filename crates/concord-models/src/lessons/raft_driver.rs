@@ -46,7 +46,7 @@ pub(super) fn run(
             true => Config::new(NodeId(id), (0..members).map(NodeId)),
             false => Config::joining(NodeId(id)),
         };
-        config.map(Config::members_change).map_err(TestbedError::new)
+        config.map(Config::allow_membership_changes).map_err(TestbedError::new)
     };
     let configs: Vec<Config> = (0..nodes).map(config).collect::<Result<_, _>>()?;
     let driver = Driver { actions: actions.iter().copied().collect(), ..Driver::default() };

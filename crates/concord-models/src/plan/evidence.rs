@@ -19,7 +19,7 @@ mod describe;
 use cap_model::pacelc::{self, Derivation, ElseChoice, Injection, PartitionChoice, STEPS_NS};
 use cap_model::partition::Protocol;
 use cap_model::sample::SampleStore;
-use cap_model::{Adversary, CapError, Laboratory, Settings, Shape, Subject};
+use cap_model::{Adversary, CapError, Harness, Settings, Shape, Subject};
 use kv::Kv;
 use planner::outcome::Claim;
 use planner::{Evidence, Experiment, Seen};
@@ -100,9 +100,9 @@ fn error_text(error: impl std::fmt::Display) -> String {
 fn seed_electing(subject: &AnySubject, leader: NodeId) -> Option<u64> {
     (1..=SEEDS_MAX).find(|&seed| {
         let settings = Settings { seed, ..Settings::default() };
-        let laboratory = Laboratory::steady(subject, &settings);
-        laboratory.is_ok_and(|laboratory| {
-            let process = laboratory.process(leader);
+        let harness = Harness::steady(subject, &settings);
+        harness.is_ok_and(|harness| {
+            let process = harness.process(leader);
             let store = process.and_then(|node| node.process::<Kv>());
             store.is_some_and(|store| store.raft().role() == Role::Leader)
         })

@@ -2,13 +2,13 @@
 //! an entry.
 //!
 //! It edits the data directory of a stopped node, because there is no leader to execute a command.
-//! `raft_core::forced_recovery::Rescue` documents the rules.
+//! `raft_core::forced_recovery::ForcedRecovery` documents the rules.
 
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use raft_core::forced_recovery::Rescue;
+use raft_core::forced_recovery::ForcedRecovery;
 use raft_core::{Config, Index, Members, Position};
 use redis_machine::Node;
 use runtime::StoppedLog;
@@ -45,7 +45,7 @@ pub(super) fn run(
     });
     let dropped = dropped.transpose().map_err(|error| dir_error(&error))?;
 
-    let rescue = Rescue::plan(&config.members_change(), records, members);
+    let rescue = ForcedRecovery::plan(&config.allow_membership_changes(), records, members);
     let mut rescue = rescue.map_err(|error| dir_error(&error))?;
     let end = rescue.loss().last;
     if let Some(before) = before {
@@ -104,7 +104,7 @@ fn node_of_local(data: &Path) -> Option<PathBuf> {
 fn explain(
     log: &StoppedLog,
     last: Position,
-    rescue: &Rescue<redis_machine::Command>,
+    rescue: &ForcedRecovery<redis_machine::Command>,
     dropped: Option<&str>,
 ) {
     let (node, loss) = (log.node().0, rescue.loss());

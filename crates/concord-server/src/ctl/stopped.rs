@@ -45,7 +45,8 @@ pub(super) fn backup(data: &Path, before: Option<Index>, file: &Path) -> Result<
 /// Rebuilds a node from its records, without applying its log.
 pub(super) fn recover(node: NodeId, records: Vec<Stored<Record>>) -> io::Result<Node> {
     let config = Config::joining(node).map_err(Error::other)?;
-    Node::recover(&NodeConfig::new(config.members_change()), records).map_err(Error::other)
+    Node::recover(&NodeConfig::new(config.allow_membership_changes()), records)
+        .map_err(Error::other)
 }
 
 /// Describes the entries from `first` on, including the command names of entry `first`. Fails

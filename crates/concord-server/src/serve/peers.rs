@@ -104,7 +104,7 @@ impl Peers {
         let members = |node: &Node| {
             let raft = node.raft();
             let members = raft.members().map_or(Vec::new(), Members::ids);
-            (raft.commit() > Index(0)).then_some(members)
+            (raft.commit_index() > Index(0)).then_some(members)
         };
         if self.listed.is_empty() {
             return;

@@ -3,7 +3,7 @@
 
 use consistency::classification::ModelMap;
 use consistency::history::OperationId;
-use consistency::transactions::{Ending as End, MicroOperation, Transactions, check};
+use consistency::transactions::{MicroOperation, TransactionOutcome, Transactions, check};
 use consistency::verdict::Consistency;
 use consistency::{Format, Value};
 
@@ -77,7 +77,8 @@ enum ForeignValue {
 
 fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<ForeignValue> {
     let reads = core.iter().filter_map(|id| history.get(*id));
-    let reads = reads.filter(|it| it.ending == End::Committed).flat_map(|it| it.steps);
+    let reads =
+        reads.filter(|it| it.ending == TransactionOutcome::Committed).flat_map(|it| it.steps);
     let mut seen: Vec<(Value, Value)> = Vec::new();
     for step in reads {
         match step {
@@ -97,7 +98,7 @@ fn foreign_value(history: &Transactions, core: &[OperationId]) -> Option<Foreign
             return None;
         }
         let Some(transaction) = history.get(id) else { continue };
-        let has_failed = transaction.ending == End::Aborted;
+        let has_failed = transaction.ending == TransactionOutcome::Aborted;
         for step in transaction.steps {
             let (MicroOperation::Write { key, value } | MicroOperation::Append { key, value }) =
                 step

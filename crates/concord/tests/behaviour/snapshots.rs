@@ -53,7 +53,7 @@ impl Recorder<Kv> for Audit {
             term: kv.raft().term(),
             is_leader: kv.raft().role() == Role::Leader,
             log_end: kv.raft().log().last().index,
-            commit: kv.raft().commit(),
+            commit: kv.raft().commit_index(),
             applied: kv.machine().applied(),
             value: kv.machine().get(b"log").cloned(),
         }

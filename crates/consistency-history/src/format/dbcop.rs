@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     Error, Value,
-    transactions::{Ending, MicroOperation},
+    transactions::{MicroOperation, TransactionOutcome},
 };
 
 /// The position of the parser in the structure of the file.
@@ -148,7 +148,7 @@ fn parse_transaction(
     cursor: &Cursor<'_>,
     node: &Node<'_>,
     texts: &mut StringCache,
-) -> Result<(Ending, Vec<MicroOperation>), Error> {
+) -> Result<(TransactionOutcome, Vec<MicroOperation>), Error> {
     let mut events = None;
     let mut ending = None;
     let Tree::Map(entries) = &node.tree else {
@@ -160,7 +160,11 @@ fn parse_transaction(
             (Some("events"), Tree::List(nodes)) => events.replace(nodes).is_none(),
             (Some("events"), _) => return Err(cursor.error(value.offset, "a list of events")),
             (Some("committed" | "success"), Tree::Bool(is_committed)) => {
-                let known = if *is_committed { Ending::Committed } else { Ending::Aborted };
+                let known = if *is_committed {
+                    TransactionOutcome::Committed
+                } else {
+                    TransactionOutcome::Aborted
+                };
                 ending.replace(known).is_none()
             }
             (Some("committed" | "success"), _) => {
@@ -182,7 +186,7 @@ fn parse_transaction(
     for event in events {
         if let Some(step) = step(cursor, event, texts)? {
             steps.push(match step {
-                MicroOperation::Read { key, .. } if ending != Ending::Committed => {
+                MicroOperation::Read { key, .. } if ending != TransactionOutcome::Committed => {
                     MicroOperation::Read { key, value: None }
                 }
                 step => step,

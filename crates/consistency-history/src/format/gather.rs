@@ -17,7 +17,7 @@ use crate::indexed::IndexedMap;
 use crate::{
     Error, EventKind, Moment, OperationId, ProcessId,
     history::time_order::{Layout, TimestampCheck},
-    transactions::{Builder, Ending, MicroOperation, Transactions},
+    transactions::{Builder, MicroOperation, TransactionOutcome, Transactions},
 };
 
 #[derive(Debug)]
@@ -82,11 +82,11 @@ impl Assembler {
         };
 
         let ending = match event.kind {
-            EventKind::Ok => Ending::Committed,
-            EventKind::Fail => Ending::Aborted,
-            EventKind::Info | EventKind::Invoke => Ending::Indeterminate,
+            EventKind::Ok => TransactionOutcome::Committed,
+            EventKind::Fail => TransactionOutcome::Aborted,
+            EventKind::Info | EventKind::Invoke => TransactionOutcome::Indeterminate,
         };
-        if ending != Ending::Committed {
+        if ending != TransactionOutcome::Committed {
             return self.builder.complete(open.id, ending, None, open.plan);
         }
 
@@ -127,8 +127,8 @@ impl Assembler {
         self.builder.record_line(event.line);
 
         let ending = match event.kind {
-            EventKind::Ok => Ending::Committed,
-            _ => Ending::Indeterminate,
+            EventKind::Ok => TransactionOutcome::Committed,
+            _ => TransactionOutcome::Indeterminate,
         };
         self.builder.complete(id, ending, Some(at), event.steps.unwrap_or_default())
     }
@@ -177,7 +177,7 @@ impl Assembler {
 
         let open = core::mem::take(&mut self.open).into_values();
         for open in open.chain(self.anonymous.take()) {
-            let ending = Ending::Indeterminate;
+            let ending = TransactionOutcome::Indeterminate;
             self.builder.complete(open.id, ending, None, open.plan)?;
         }
 

@@ -6,7 +6,7 @@ use super::{context::Context, simple_event::SimpleEvent};
 use crate::{
     Error, Event, EventKind, ProcessId,
     history::{Marks, time_order::Layout},
-    transactions::{Ending, MicroOperation},
+    transactions::{MicroOperation, TransactionOutcome},
 };
 
 /// One parsed item of a file.
@@ -25,7 +25,7 @@ pub(super) enum Item {
     /// The invocation and the completion of an operation that is written on one line.
     Both(Box<[Self; 2]>),
     /// A whole transaction of the current session, and its line.
-    Whole(u64, Ending, Vec<MicroOperation>),
+    Whole(u64, TransactionOutcome, Vec<MicroOperation>),
     /// The end of the current session.
     SessionEnd,
     /// A step of the current transaction, and its line.

@@ -14,7 +14,7 @@ use super::{
 use crate::order::Arrange;
 use crate::{
     Error, Moment, ProcessId, Value,
-    transactions::{Builder, Ending, MicroOperation, Transactions},
+    transactions::{Builder, MicroOperation, TransactionOutcome, Transactions},
 };
 
 const NO_TIME: Moment = Moment { position: 0, time_ns: None };
@@ -73,14 +73,14 @@ impl Assembler {
 
     fn end(&mut self) -> Result<(), Error> {
         let steps = core::mem::take(&mut self.steps);
-        self.add(self.session, self.line, Ending::Committed, steps)
+        self.add(self.session, self.line, TransactionOutcome::Committed, steps)
     }
 
     fn add(
         &mut self,
         session: u64,
         line: u64,
-        ending: Ending,
+        ending: TransactionOutcome,
         steps: Vec<MicroOperation>,
     ) -> Result<(), Error> {
         if steps.is_empty() {
@@ -139,7 +139,7 @@ struct Step {
 struct Header {
     session: u64,
     line: u64,
-    ending: Ending,
+    ending: TransactionOutcome,
 }
 
 impl Interleaved {
@@ -155,7 +155,11 @@ impl Interleaved {
         };
 
         if number == next_number {
-            let ending = if is_aborted { Ending::Aborted } else { Ending::Committed };
+            let ending = if is_aborted {
+                TransactionOutcome::Aborted
+            } else {
+                TransactionOutcome::Committed
+            };
             self.transactions.push(Header { session: step.session, line: step.line, ending });
         }
         self.last = (!is_aborted).then_some((step.transaction, number));

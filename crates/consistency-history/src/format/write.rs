@@ -8,7 +8,7 @@ use objects::write_json_text;
 use crate::indexed::IndexedMap;
 use crate::{
     Error, Event, EventKind, History, OperationId, ProcessId,
-    transactions::{Ending, MicroOperation, Transaction, Transactions},
+    transactions::{MicroOperation, Transaction, TransactionOutcome, Transactions},
 };
 
 /// The history as JSON lines. [`parse`](crate::parse) gives an equal history. O(length).
@@ -91,7 +91,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
     let mut moments: Vec<(u64, bool, usize)> = Vec::new();
     for (id, header) in history.headers().iter().enumerate() {
         moments.push((header.call.position, false, id));
-        if header.ending == Ending::Committed {
+        if header.ending == TransactionOutcome::Committed {
             moments.push((header.end_position, true, id));
         }
     }
@@ -114,10 +114,10 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
         if let Some(before) = open.insert(process, id) {
             let ended = history.get(OperationId(before));
             match ended.map(|ended| (ended.ending, ended)) {
-                Some((Ending::Aborted, ended)) => {
+                Some((TransactionOutcome::Aborted, ended)) => {
                     write_transaction_event(&mut text, &ended, EventKind::Fail)
                 }
-                Some((Ending::Indeterminate, ended)) => {
+                Some((TransactionOutcome::Indeterminate, ended)) => {
                     write_transaction_event(&mut text, &ended, EventKind::Info);
                 }
                 _ => {
@@ -134,7 +134,7 @@ pub fn write_transactions(history: &Transactions) -> Result<String, Error> {
 
     for id in open.into_values() {
         if let Some(ended) = history.get(OperationId(id))
-            && ended.ending == Ending::Aborted
+            && ended.ending == TransactionOutcome::Aborted
         {
             write_transaction_event(&mut text, &ended, EventKind::Fail);
         }

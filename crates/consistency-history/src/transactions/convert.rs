@@ -3,7 +3,7 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{Ending, MicroKind, MicroOperation, Transactions};
+use super::{MicroKind, MicroOperation, TransactionOutcome, Transactions};
 use crate::order::Arrange;
 use crate::{
     Error, Event, EventKind, Function, History, NotCheckable, OperationId, Value,
@@ -58,7 +58,8 @@ impl Transactions {
             let micros = self.micros_of(transaction).iter();
             let mut writes = micros.filter(|it| it.is_write() && it.value == number);
             let duplicate = writes.find(|write| is_read.get(write.key as usize) == Some(&true));
-            if let Some(write) = duplicate.filter(|_| header.ending != Ending::Aborted) {
+            if let Some(write) = duplicate.filter(|_| header.ending != TransactionOutcome::Aborted)
+            {
                 return Err(NotCheckable::WrittenTwice {
                     key: self.key(write.key),
                     value: initial,
@@ -84,7 +85,7 @@ impl Transactions {
 
             // The notation cannot express a read without a result. Such a read constrains nothing,
             // so drop it.
-            let is_committed = transaction.ending == Ending::Committed;
+            let is_committed = transaction.ending == TransactionOutcome::Committed;
             transaction.steps.retain(|step| !is_committed || !step.is_unrecorded());
 
             let call = transaction.call;
@@ -99,9 +100,9 @@ impl Transactions {
                 time_ns,
             };
             let kind = match transaction.ending {
-                Ending::Committed => EventKind::Ok,
-                Ending::Aborted => EventKind::Fail,
-                Ending::Indeterminate => EventKind::Info,
+                TransactionOutcome::Committed => EventKind::Ok,
+                TransactionOutcome::Aborted => EventKind::Fail,
+                TransactionOutcome::Indeterminate => EventKind::Info,
             };
 
             let invoke = event(EventKind::Invoke, call.time_ns);

@@ -17,7 +17,8 @@ use crate::{Error, Moment, OperationId, ProcessId, Value, history::Lines, intern
 /// The outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
-pub enum Ending {
+#[cfg_attr(feature = "serde", serde(rename = "Ending"))]
+pub enum TransactionOutcome {
     /// It committed, and its reads are known.
     Committed,
     /// It definitely did not happen. A read of its writes is an aborted read.
@@ -145,7 +146,7 @@ impl Micro {
 pub struct Header {
     /// Sessions are counted from zero in the order of their first transactions.
     pub session: u32,
-    pub ending: Ending,
+    pub ending: TransactionOutcome,
     pub first: u32,
     pub count: u32,
     pub call: Moment,
@@ -163,13 +164,13 @@ const OPEN: u32 = u32::MAX;
 /// ```
 /// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::{Moment, ProcessId};
-/// use consistency::transactions::{Builder, Ending, MicroOperation};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation};
 ///
 /// let mut builder = Builder::new();
 /// let at = |position| Moment { position, time_ns: None };
 /// let first = builder.invoke(ProcessId(0), at(0));
 /// let steps = [MicroOperation::Append { key: "x".into(), value: 1.into() }];
-/// builder.complete(first, Ending::Committed, Some(at(1)), steps)?;
+/// builder.complete(first, TransactionOutcome::Committed, Some(at(1)), steps)?;
 /// let history = builder.finish();
 /// assert_eq!(history.len(), 1);
 /// assert_eq!(history.get(first).map(|it| it.process), Some(ProcessId(0)));
@@ -205,7 +206,7 @@ pub struct Transaction {
     /// The moment of its commit; `None` when it did not commit or its end is unknown.
     pub end: Option<Moment>,
     /// How it ended.
-    pub ending: Ending,
+    pub ending: TransactionOutcome,
     /// Its steps.
     pub steps: Vec<MicroOperation>,
 }
@@ -273,7 +274,7 @@ impl Transactions {
     pub fn is_tie(&self, earlier: &Header, later: &Header) -> bool {
         self.layout != Layout::Events
             && earlier.session == later.session
-            && earlier.ending == Ending::Committed
+            && earlier.ending == TransactionOutcome::Committed
             && earlier.end_time_ns.is_some()
             && earlier.end_time_ns == later.call.time_ns
             && earlier.call.position < later.call.position
@@ -403,7 +404,7 @@ impl Transactions {
 
     #[doc(hidden)]
     #[inline]
-    pub fn ending(&self, transaction: u32) -> Option<Ending> {
+    pub fn ending(&self, transaction: u32) -> Option<TransactionOutcome> {
         Some(self.headers.get(transaction as usize)?.ending)
     }
 
@@ -561,7 +562,7 @@ impl Builder {
         let id = OperationId(self.history.headers.len());
         self.history.headers.push(Header {
             session,
-            ending: Ending::Indeterminate,
+            ending: TransactionOutcome::Indeterminate,
             first: OPEN,
             count: 0,
             call,
@@ -586,7 +587,7 @@ impl Builder {
     pub fn complete(
         &mut self,
         id: OperationId,
-        ending: Ending,
+        ending: TransactionOutcome,
         at: Option<Moment>,
         steps: impl IntoIterator<Item = MicroOperation>,
     ) -> Result<(), Error> {
@@ -607,7 +608,7 @@ impl Builder {
             header.ending = ending;
             header.first = first as u32;
             header.count = count;
-            if let (Some(at), Ending::Committed) = (at, ending) {
+            if let (Some(at), TransactionOutcome::Committed) = (at, ending) {
                 header.end_position = at.position.max(header.call.position);
                 header.end_time_ns = at.time_ns;
             }

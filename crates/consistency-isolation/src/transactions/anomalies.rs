@@ -87,7 +87,7 @@ pub struct Found {
 /// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
 /// use consistency::Limits;
 /// use consistency::history::{Moment, ProcessId};
-/// use consistency::transactions::{Builder, Ending, MicroOperation, anomalies};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation, anomalies};
 /// use consistency::verdict::Consistency;
 ///
 /// let mut builder = Builder::new();
@@ -98,7 +98,7 @@ pub struct Found {
 ///         MicroOperation::ReadList { key: seen.into(), values: Some(vec![]) },
 ///         MicroOperation::Append { key: key.into(), value: 1.into() },
 ///     ];
-///     builder.complete(id, Ending::Committed, Some(at(9)), steps)?;
+///     builder.complete(id, TransactionOutcome::Committed, Some(at(9)), steps)?;
 /// }
 /// let found = anomalies(&builder.finish(), &Limits::default(), &mut || true);
 /// assert_eq!(found.anomalies.len(), 1);

@@ -39,7 +39,7 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
 /// use consistency::Limits;
 /// use consistency::history::{Moment, OperationId, ProcessId};
-/// use consistency::transactions::{Builder, Ending, MicroOperation, check};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation, check};
 /// use consistency::verdict::Consistency;
 ///
 /// let mut builder = Builder::new();
@@ -47,8 +47,8 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// let append = MicroOperation::Append { key: "x".into(), value: 1.into() };
 /// let read = MicroOperation::ReadList { key: "x".into(), values: Some(vec![1.into()]) };
 /// let (first, second) = (builder.invoke(ProcessId(0), at(0)), builder.invoke(ProcessId(1), at(1)));
-/// builder.complete(first, Ending::Committed, Some(at(2)), [read])?;
-/// builder.complete(second, Ending::Committed, Some(at(3)), [append])?;
+/// builder.complete(first, TransactionOutcome::Committed, Some(at(2)), [read])?;
+/// builder.complete(second, TransactionOutcome::Committed, Some(at(3)), [append])?;
 /// let history = builder.finish();
 /// let judgement = check(&history, Consistency::StrictSerializable, &Limits::default(), &mut || true);
 /// assert_eq!(judgement, consistency::verdict::Judgement::Holds(vec![second, first]));

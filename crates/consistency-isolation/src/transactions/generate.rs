@@ -23,7 +23,7 @@ use alloc::{collections::VecDeque, vec, vec::Vec};
 
 pub use planted::Planted;
 
-use super::{Builder, Ending, MicroOperation, Transactions};
+use super::{Builder, MicroOperation, TransactionOutcome, Transactions};
 use crate::order::Arrange;
 use crate::{Consistency, Moment, ProcessId, Rng, Value};
 
@@ -127,7 +127,7 @@ enum Step {
 
 struct Draft {
     session: u32,
-    ending: Ending,
+    ending: TransactionOutcome,
     /// The commit time.
     moment: u64,
     steps_end: u32,
@@ -214,9 +214,11 @@ impl<'a> Generator<'a> {
         self.deliver(replica);
 
         let ending = match self.random.percent(self.plan.faults_percent) {
-            true => Ending::Aborted,
-            false if self.random.percent(self.plan.faults_percent) => Ending::Indeterminate,
-            false => Ending::Committed,
+            true => TransactionOutcome::Aborted,
+            false if self.random.percent(self.plan.faults_percent) => {
+                TransactionOutcome::Indeterminate
+            }
+            false => TransactionOutcome::Committed,
         };
 
         let mut snapshot = self.snapshot(session);
@@ -265,14 +267,16 @@ impl<'a> Generator<'a> {
         }
 
         let takes_effect = match ending {
-            Ending::Committed => true,
-            Ending::Aborted => false,
-            Ending::Indeterminate => self.random.below(2) == 0,
+            TransactionOutcome::Committed => true,
+            TransactionOutcome::Aborted => false,
+            TransactionOutcome::Indeterminate => self.random.below(2) == 0,
         };
         if takes_effect {
             self.commit(replica, &own);
         }
-        if let (Some(last), Ending::Committed) = (self.session_moments.get_mut(session), ending) {
+        if let (Some(last), TransactionOutcome::Committed) =
+            (self.session_moments.get_mut(session), ending)
+        {
             *last = self.moment.saturating_add(1);
         }
 
@@ -398,8 +402,13 @@ impl<'a> Generator<'a> {
         let _ = builder.complete(id, draft.ending, Some(Moment::at(end)), operations);
     }
 
-    fn to_micro_operation(&self, step: Step, earlier: &[Step], ending: Ending) -> MicroOperation {
-        let has_results = ending == Ending::Committed;
+    fn to_micro_operation(
+        &self,
+        step: Step,
+        earlier: &[Step],
+        ending: TransactionOutcome,
+    ) -> MicroOperation {
+        let has_results = ending == TransactionOutcome::Committed;
         let name = |key: u32| Value::Int(i64::from(key));
         let number = |value: u32| Value::Int(i64::from(value));
 

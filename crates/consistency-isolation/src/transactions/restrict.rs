@@ -58,7 +58,7 @@ pub(super) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
 
     for (transaction, header) in history.headers().iter().enumerate() {
         let is_kept = core.binary_search(&OperationId(transaction)).is_ok();
-        let is_aborted = header.ending == super::Ending::Aborted;
+        let is_aborted = header.ending == super::TransactionOutcome::Aborted;
         for micro in history.micros_of(transaction) {
             if !micro.is_write() {
                 continue;

@@ -30,7 +30,7 @@ use alloc::collections::BTreeMap;
 
 use consistency_history::table::Table as _;
 
-use super::{Ending, MicroKind, Transactions};
+use super::{MicroKind, TransactionOutcome, Transactions};
 use crate::{Consistency, Error, OperationId};
 use order::{INITIAL, Order, positions};
 use reads::{OwnWrites, external_reads};
@@ -49,17 +49,17 @@ use visibility::{Snapshot, Visibility};
 /// ```
 /// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
 /// use consistency::history::{Moment, ProcessId};
-/// use consistency::transactions::{Builder, Ending, MicroOperation, verify};
+/// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation, verify};
 /// use consistency::verdict::Consistency;
 /// use consistency::{Error, Value};
 ///
 /// let (mut builder, at) = (Builder::new(), |position| Moment { position, time_ns: None });
 /// let writer = builder.invoke(ProcessId(0), at(0));
 /// let write = MicroOperation::Write { key: "x".into(), value: 1.into() };
-/// builder.complete(writer, Ending::Committed, Some(at(1)), [write])?;
+/// builder.complete(writer, TransactionOutcome::Committed, Some(at(1)), [write])?;
 /// let reader = builder.invoke(ProcessId(1), at(2));
 /// let read = MicroOperation::Read { key: "x".into(), value: Some(Value::Nil) };
-/// builder.complete(reader, Ending::Committed, Some(at(3)), [read])?;
+/// builder.complete(reader, TransactionOutcome::Committed, Some(at(3)), [read])?;
 /// let history = builder.finish();
 ///
 /// assert_eq!(verify(&history, Consistency::Serializable, &[reader, writer]), Ok(()));
@@ -127,7 +127,9 @@ fn appends_are_in_order(history: &Transactions, positions: &[usize]) -> Result<(
     let mut writers: BTreeMap<(u32, u32), usize> = BTreeMap::new();
     let mut longest: BTreeMap<u32, &[u32]> = BTreeMap::new();
     let headers = history.headers().iter().enumerate();
-    for (transaction, _) in headers.filter(|(_, header)| header.ending == Ending::Committed) {
+    for (transaction, _) in
+        headers.filter(|(_, header)| header.ending == TransactionOutcome::Committed)
+    {
         for step in history.micros_of(transaction) {
             let list = history.list(*step);
             if step.kind == MicroKind::Append {

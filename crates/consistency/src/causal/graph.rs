@@ -18,7 +18,7 @@ use alloc::{collections::BTreeMap, vec, vec::Vec};
 use super::order::{Chains, NONE};
 use crate::history::OperationId;
 use crate::intern::{Mixer, Slots};
-use crate::transactions::{Ending, MicroKind, Transactions};
+use crate::transactions::{MicroKind, TransactionOutcome, Transactions};
 use crate::verdict::NotCheckable;
 
 /// [`Node::source`]: the read returned "never written".
@@ -132,9 +132,9 @@ impl Graph {
                 read: NONE,
                 source: NONE,
                 written: NONE,
-                is_indeterminate: header.ending == Ending::Indeterminate,
+                is_indeterminate: header.ending == TransactionOutcome::Indeterminate,
             };
-            if header.ending != Ending::Committed && !sources.is_read(index) {
+            if header.ending != TransactionOutcome::Committed && !sources.is_read(index) {
                 continue;
             }
 
@@ -508,7 +508,7 @@ impl Writers {
     fn of(history: &Transactions) -> Result<Self, NotCheckable> {
         let mut writers = Self { writes: Vec::new(), slots: Slots::new() };
         for (index, header) in history.headers().iter().enumerate() {
-            if header.ending == Ending::Aborted {
+            if header.ending == TransactionOutcome::Aborted {
                 continue;
             }
 
@@ -566,7 +566,9 @@ impl Writers {
         let mut sources = vec![NONE; history.len()];
         let mut is_read = vec![false; history.len()];
         let headers = history.headers().iter().enumerate();
-        for (mut reader, _) in headers.filter(|(_, header)| header.ending == Ending::Committed) {
+        for (mut reader, _) in
+            headers.filter(|(_, header)| header.ending == TransactionOutcome::Committed)
+        {
             // An indeterminate compare-and-set whose value was read is a reader in turn.
             loop {
                 let source = self.source(history, reader)?;
@@ -575,7 +577,7 @@ impl Writers {
                     break;
                 };
                 if core::mem::replace(was_read, true)
-                    || history.ending(source) == Some(Ending::Committed)
+                    || history.ending(source) == Some(TransactionOutcome::Committed)
                 {
                     break;
                 }

@@ -6,7 +6,7 @@ use crate::indexed::IndexedMap;
 use crate::model::{
     CasRegister, KeyValue, KvInput, KvOutput, Register, RegisterCall, RegisterInput, RegisterOutput,
 };
-use crate::transactions::{Builder, Ending, MicroOperation, Transactions};
+use crate::transactions::{Builder, MicroOperation, TransactionOutcome, Transactions};
 use crate::verdict::NotCheckable;
 use crate::{Model, Value};
 
@@ -183,14 +183,16 @@ pub fn of_operations<M: ReadWrite>(
 
         let id = builder.invoke(operation.process, operation.call);
         let (ending, at) = match &operation.completion {
-            Completion::Ok { at, .. } => (Ending::Committed, Some(*at)),
-            Completion::Fail { at } => (Ending::Aborted, Some(*at)),
-            Completion::Info { at } => (Ending::Indeterminate, *at),
+            Completion::Ok { at, .. } => (TransactionOutcome::Committed, Some(*at)),
+            Completion::Fail { at } => (TransactionOutcome::Aborted, Some(*at)),
+            Completion::Info { at } => (TransactionOutcome::Indeterminate, *at),
         };
         let access = match model.access(&operation.input, operation.completion.output()) {
-            Some(access) if ending == Ending::Aborted => Access { read: None, ..access },
+            Some(access) if ending == TransactionOutcome::Aborted => {
+                Access { read: None, ..access }
+            }
             Some(access) => access,
-            None if ending == Ending::Aborted => Access::default(),
+            None if ending == TransactionOutcome::Aborted => Access::default(),
             None => {
                 let operation = OperationId(index);
                 return Err(NotCheckable::NotReadOrWrite { operation });

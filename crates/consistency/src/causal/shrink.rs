@@ -11,7 +11,7 @@ use super::graph::Graph;
 use super::model::Model;
 use super::violation::{Link, LinkKind, Violation};
 use crate::history::OperationId;
-use crate::transactions::{Ending, MicroKind, Transactions};
+use crate::transactions::{MicroKind, TransactionOutcome, Transactions};
 use crate::verdict::{Anomaly, Edge, Reason};
 use crate::{Limits, Value};
 
@@ -146,7 +146,7 @@ impl<'a> Shrinker<'a> {
         };
 
         let headers = self.history.headers().iter().enumerate();
-        let mut failed = headers.filter(|(_, header)| header.ending == Ending::Aborted);
+        let mut failed = headers.filter(|(_, header)| header.ending == TransactionOutcome::Aborted);
         let is_writer = |index: usize| {
             let written = self.value(OperationId(index), MicroKind::Write);
             written.is_some_and(|it| it.0 == key && it.1 == value)

@@ -9,7 +9,9 @@ use super::steps::{name, result};
 use crate::Value;
 use crate::history::OperationId;
 use crate::indexed::IndexedMap;
-use crate::transactions::{Ending, INTERNAL, MicroOperation, NON_REPEATABLE, Transactions};
+use crate::transactions::{
+    INTERNAL, MicroOperation, NON_REPEATABLE, TransactionOutcome, Transactions,
+};
 use crate::verdict::{Anomaly, Edge, Reason};
 
 /// Rewrites the edges of an anomaly for display in a report.
@@ -21,7 +23,8 @@ pub(super) fn for_display(history: &Transactions, anomaly: &Anomaly) -> Anomaly 
         _ => |_, _: &[MicroOperation]| None,
     };
     let step = anomaly.operations.iter().find_map(|id| {
-        let transaction = history.as_recorded(*id).filter(|it| it.ending == Ending::Committed)?;
+        let transaction =
+            history.as_recorded(*id).filter(|it| it.ending == TransactionOutcome::Committed)?;
         let reason = Reason::Because(in_one_step(*id, &transaction.steps)?);
         Some(Edge { source: *id, target: *id, reason })
     });

@@ -10,7 +10,7 @@ use alloc::{
 use crate::Value;
 use crate::history::OperationId;
 use crate::indexed::IndexedSet;
-use crate::transactions::{Ending, MicroOperation, Transaction, Transactions};
+use crate::transactions::{MicroOperation, Transaction, TransactionOutcome, Transactions};
 use crate::verdict::{Edge, Reason};
 
 /// The number of trailing list elements that are shown. The end of a list identifies its version.
@@ -20,11 +20,11 @@ pub(super) fn name(id: OperationId) -> String {
     format!("T{id}")
 }
 
-pub(super) const fn ending(ending: Ending) -> &'static str {
+pub(super) const fn ending(ending: TransactionOutcome) -> &'static str {
     match ending {
-        Ending::Committed => "committed",
-        Ending::Aborted => "aborted",
-        Ending::Indeterminate => "unknown, may commit at any later time",
+        TransactionOutcome::Committed => "committed",
+        TransactionOutcome::Aborted => "aborted",
+        TransactionOutcome::Indeterminate => "unknown, may commit at any later time",
     }
 }
 

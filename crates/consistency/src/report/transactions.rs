@@ -9,7 +9,7 @@ use super::text::headline_subject;
 use super::{Finding, Report};
 use crate::history::OperationId;
 use crate::order::set_of;
-use crate::transactions::{Ending, MicroOperation, Transactions};
+use crate::transactions::{MicroOperation, TransactionOutcome, Transactions};
 use crate::verdict::{Consistency, Judgement};
 
 impl Report {
@@ -117,9 +117,9 @@ fn bar(history: &Transactions, id: usize, mark: Mark) -> Option<Bar> {
         call: transaction.call,
         end: transaction.end,
         outcome: match transaction.ending {
-            Ending::Committed => Outcome::Happened,
-            Ending::Aborted => Outcome::Failed,
-            Ending::Indeterminate => Outcome::Open,
+            TransactionOutcome::Committed => Outcome::Happened,
+            TransactionOutcome::Aborted => Outcome::Failed,
+            TransactionOutcome::Indeterminate => Outcome::Open,
         },
         is_update,
         key: None,

@@ -7,14 +7,19 @@ use super::object::View;
 use super::text::{format_count, letter};
 use super::{EVIDENCE, Finding, Report};
 use crate::History;
-use crate::properties::{Faults, Workload};
+use crate::properties::{Workload, WorkloadReport};
 use crate::source::Typed;
 use crate::workload::UntypedModel;
 
 impl Report {
     /// A report on the result of [`Workload::check`].
     #[must_use]
-    pub fn workload(title: &str, history: &History, workload: Workload, found: &Faults) -> Self {
+    pub fn workload(
+        title: &str,
+        history: &History,
+        workload: Workload,
+        found: &WorkloadReport,
+    ) -> Self {
         let (finding, headline) = match found.holds() {
             Some(true) => {
                 let headline = format!("No violation in {} responses.", format_count(found.judged));

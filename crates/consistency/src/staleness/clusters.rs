@@ -10,7 +10,7 @@ use alloc::{boxed::Box, vec, vec::Vec};
 
 use crate::history::OperationId;
 use crate::order::Arrange;
-use crate::transactions::{Ending, Header, MicroKind, Transactions};
+use crate::transactions::{Header, MicroKind, TransactionOutcome, Transactions};
 use crate::verdict::{Anomaly, Edge, NotCheckable, Reason, Rule};
 
 /// The end of an operation without a return.
@@ -304,10 +304,10 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, ClusterError> {
     for (index, header) in history.headers().iter().enumerate() {
         let (micro, is_conditional) = match history.micros_of(index) {
             [] => continue,
-            _ if header.ending == Ending::Aborted => continue,
+            _ if header.ending == TransactionOutcome::Aborted => continue,
             [micro] => (micro, false),
             [read, write]
-                if header.ending == Ending::Indeterminate
+                if header.ending == TransactionOutcome::Indeterminate
                     && (read.kind, write.kind) == (MicroKind::Read, MicroKind::Write) =>
             {
                 (write, true)
@@ -321,7 +321,7 @@ fn rows(history: &Transactions) -> Result<Vec<Row>, ClusterError> {
             MicroKind::Write => false,
             _ => return Err(not_read_or_write(index)),
         };
-        let is_committed = header.ending == Ending::Committed;
+        let is_committed = header.ending == TransactionOutcome::Committed;
         if is_read && !is_committed {
             continue;
         }

@@ -15,7 +15,7 @@ use super::{StaleEvidence, Staleness};
 use crate::history::OperationId;
 use crate::indexed::IndexedMap;
 use crate::order::Arrange;
-use crate::transactions::{Ending, Transactions};
+use crate::transactions::{TransactionOutcome, Transactions};
 use crate::verdict::Anomaly;
 
 /// The search's step budget per operation, in addition to its share of the history's limit.
@@ -95,7 +95,7 @@ fn nodes(history: &Transactions, clusters: &Clusters) -> Vec<Node> {
             nodes[previous].next.push(index);
         }
 
-        let is_committed = header.ending == Ending::Committed;
+        let is_committed = header.ending == TransactionOutcome::Committed;
         if is_committed {
             last.insert(header.session, index);
         }

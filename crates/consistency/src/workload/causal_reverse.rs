@@ -6,7 +6,7 @@
 
 use alloc::{format, vec::Vec};
 
-use super::{Faults, UntypedOperation};
+use super::{UntypedOperation, WorkloadReport};
 use crate::Value;
 use crate::history::{Completion, Function, OperationId, ProcessId};
 use crate::indexed::{IndexedMap, IndexedSet};
@@ -27,7 +27,7 @@ struct Writes<'a> {
 }
 
 /// O(n log n) for n operations and values read.
-pub(super) fn check(operations: &[UntypedOperation], keeps_ties: bool, found: &mut Faults) {
+pub(super) fn check(operations: &[UntypedOperation], keeps_ties: bool, found: &mut WorkloadReport) {
     let mut keys: IndexedMap<&Option<Value>, Writes<'_>> = IndexedMap::new();
     for (index, operation) in operations.iter().enumerate() {
         if operation.input.function == Function::Read {

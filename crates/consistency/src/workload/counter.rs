@@ -10,7 +10,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{Faults, UntypedOperation};
+use super::{UntypedOperation, WorkloadReport};
 use crate::Value;
 use crate::history::{Completion, Function, OperationId, ProcessId};
 use crate::indexed::IndexedMap;
@@ -64,7 +64,7 @@ pub(super) fn last_reads(
     operations: &[UntypedOperation],
     finals: &[OperationId],
     keeps_ties: bool,
-    found: &mut Faults,
+    found: &mut WorkloadReport,
 ) {
     let mut counters: IndexedMap<&Option<Value>, Adds> = IndexedMap::new();
     let mut last: IndexedMap<ProcessId, usize> = IndexedMap::new();
@@ -129,7 +129,11 @@ pub(super) fn last_reads(
 ///
 /// This is the rule of Jepsen's `checker/counter`, which supports only positive amounts. Here a
 /// negative amount counts towards the opposite bound.
-pub(super) fn bounds(operations: &[UntypedOperation], keeps_ties: bool, found: &mut Faults) {
+pub(super) fn bounds(
+    operations: &[UntypedOperation],
+    keeps_ties: bool,
+    found: &mut WorkloadReport,
+) {
     let mut moments: Vec<(u64, bool, usize)> =
         Vec::with_capacity(operations.len().saturating_mul(2));
     for (index, operation) in operations.iter().enumerate() {

@@ -5,10 +5,10 @@
 
 use alloc::format;
 
-use super::{Faults, UntypedOperation};
+use super::{UntypedOperation, WorkloadReport};
 use crate::history::OperationId;
 
-pub(super) fn check(operations: &[UntypedOperation], found: &mut Faults) {
+pub(super) fn check(operations: &[UntypedOperation], found: &mut WorkloadReport) {
     for (index, operation) in operations.iter().enumerate() {
         let Some(response) = operation.completion.output() else {
             continue;

@@ -26,7 +26,7 @@
 
 use alloc::{collections::BTreeMap, format, vec::Vec};
 
-use super::{Faults, UntypedOperation};
+use super::{UntypedOperation, WorkloadReport};
 use crate::Value;
 use crate::history::{Completion, OperationId, ProcessId};
 use crate::indexed::{IndexedMap, IndexedSet};
@@ -170,7 +170,7 @@ impl<'a> Log<'a> {
 pub(super) fn check(
     operations: &[UntypedOperation],
     unrecorded: &[OperationId],
-    found: &mut Faults,
+    found: &mut WorkloadReport,
 ) {
     let mut logs: IndexedMap<Value, Log<'_>> = IndexedMap::new();
     let mut has_subscribed = false;
@@ -247,7 +247,7 @@ fn responses(operation: &UntypedOperation) -> Vec<(&Value, Vec<Entry<'_>>, bool)
 }
 
 /// Checks that each offset has one message, and each message one offset.
-fn check_offsets(key: &Value, log: &Log<'_>, found: &mut Faults) {
+fn check_offsets(key: &Value, log: &Log<'_>, found: &mut WorkloadReport) {
     let mut before: IndexedMap<&Value, (i64, OperationId)> = IndexedMap::new();
     for (offset, messages) in &log.offsets {
         if let [(one, first), (other, second), ..] = messages.as_slice() {
@@ -275,7 +275,7 @@ fn check_messages(
     log: &Log<'_>,
     operations: &[UntypedOperation],
     unrecorded_until: Option<u64>,
-    found: &mut Faults,
+    found: &mut WorkloadReport,
 ) {
     let furthest = log.polls.iter().filter_map(|(message, (_, poll))| {
         let (first, _) = log.indices.get(message)?;
@@ -340,7 +340,7 @@ fn check_order(
     logs: &IndexedMap<Value, Log<'_>>,
     has_subscribed: bool,
     unrecorded: &[OperationId],
-    found: &mut Faults,
+    found: &mut WorkloadReport,
 ) {
     let mut processes: IndexedMap<ProcessId, LastMessages<'_>> = IndexedMap::new();
     // The last poll without a recorded result of each process.

@@ -4,7 +4,7 @@ use crate::common::{RandomModel, below, random_history};
 use consistency::history::{
     Completion, Event, EventKind, Function, Operation, OperationId, ProcessId,
 };
-use consistency::linearizable::{Online, Standing};
+use consistency::linearizable::{Online, OnlineVerdict};
 use consistency::model::{
     CasRegister, FifoQueue, KeyValue, Nondeterministic, NondeterministicModel, PoolInput,
     PoolOutput, Register, RegisterCall, RegisterInput, RegisterOutput,
@@ -118,18 +118,18 @@ fn compare_prefixes<M: Model + Clone>(
 
         let prefix = known(history, &events, number + 1);
         let offline = check_linearizable(model, &prefix, &Limits::default(), &mut || true);
-        match online.standing() {
-            Standing::Holds => {
+        match online.verdict() {
+            OnlineVerdict::Holds => {
                 assert!(offline.holds(), "too late: {}", text(history, &events, number))
             }
-            Standing::Violated { events: count, operation, .. } => {
+            OnlineVerdict::Violated { events: count, operation, .. } => {
                 let is_violated = matches!(offline, Verdict::Violated(_));
                 assert!(is_violated, "too early: {}", text(history, &events, number));
                 assert_eq!(*count, number as u64 + 1);
                 assert_eq!(ids[*index], Some(*operation));
                 return false;
             }
-            Standing::Unknown { reason, .. } => {
+            OnlineVerdict::Unknown { reason, .. } => {
                 panic!("{reason}: {}", text(history, &events, number))
             }
         }
@@ -241,7 +241,7 @@ fn read(online: &mut Online<Register>, process: u64) -> OperationId {
     id.expect("process is idle")
 }
 
-fn finish_write(online: &mut Online<Register>, id: OperationId) -> Standing<Option<Value>> {
+fn finish_write(online: &mut Online<Register>, id: OperationId) -> OnlineVerdict<Option<Value>> {
     online.ok(id, RegisterOutput::Done).expect("operation is open").clone()
 }
 
@@ -249,7 +249,7 @@ fn finish_read(
     online: &mut Online<Register>,
     id: OperationId,
     value: i64,
-) -> Standing<Option<Value>> {
+) -> OnlineVerdict<Option<Value>> {
     let output = RegisterOutput::Value(value.into());
     online.ok(id, output).expect("operation is open").clone()
 }
@@ -294,7 +294,7 @@ fn memory_stays_bounded_despite_timeouts() {
     assert!(peak < 200, "{peak} configurations");
 
     let stale = read(&mut online, 77);
-    assert!(matches!(finish_read(&mut online, stale, 1), Standing::Violated { .. }));
+    assert!(matches!(finish_read(&mut online, stale, 1), OnlineVerdict::Violated { .. }));
     assert_eq!(online.configurations_count(), 0, "a violation must free all configurations");
 }
 
@@ -305,7 +305,7 @@ fn observed_write_that_fails_is_violation() {
     let seeing = read(&mut online, 1);
     assert!(finish_read(&mut online, seeing, 1).holds());
     let standing = online.fail(failing).expect("operation is open");
-    let expected = Standing::Violated { key: None, operation: failing, events: 4 };
+    let expected = OnlineVerdict::Violated { key: None, operation: failing, events: 4 };
     assert_eq!(*standing, expected);
     let later = write(&mut online, 2, 2);
     assert_eq!(finish_write(&mut online, later), expected, "a violation is permanent");
@@ -321,7 +321,7 @@ fn configuration_limit_affects_only_its_key() {
     }
 
     let first = ids.remove(0);
-    let unknown = Standing::Unknown { key: None, reason: UnknownReason::MemoryBound };
+    let unknown = OnlineVerdict::Unknown { key: None, reason: UnknownReason::MemoryBound };
     assert_eq!(*online.ok(first, PoolOutput::Done).expect("operation is open"), unknown);
     for id in ids {
         assert_eq!(*online.ok(id, PoolOutput::Done).expect("operation is open"), unknown);
@@ -331,7 +331,7 @@ fn configuration_limit_affects_only_its_key() {
     let wrong = online.invoke(ProcessId(9), other).expect("process is idle");
     let taken = PoolOutput::Taken(5.into());
     let standing = online.ok(wrong, taken).expect("operation is open");
-    assert!(matches!(standing, Standing::Violated { operation, .. } if *operation == wrong));
+    assert!(matches!(standing, OnlineVerdict::Violated { operation, .. } if *operation == wrong));
 }
 
 /// A nondeterministic die: a roll picks any face, and a look returns the current face.
@@ -364,7 +364,7 @@ fn late_output_that_decides_state_gives_unknown() {
     assert!(online.ok(look, 4).expect("operation is open").holds());
     let standing = online.ok(roll, 5).expect("operation is open");
     let reason = UnknownReason::OutputDecides;
-    assert_eq!(*standing, Standing::Unknown { key: (), reason });
+    assert_eq!(*standing, OnlineVerdict::Unknown { key: (), reason });
 }
 
 #[test]
@@ -427,5 +427,5 @@ fn invalid_events_are_rejected_with_their_number() {
     cas.kind = EventKind::Fail;
     cas.error = Some(Value::map([("mismatch".into(), true.into())]));
     let standing = online.event(&cas).expect("operation is open");
-    assert!(matches!(standing, Standing::Violated { events: 4, .. }));
+    assert!(matches!(standing, OnlineVerdict::Violated { events: 4, .. }));
 }

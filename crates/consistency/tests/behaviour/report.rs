@@ -5,7 +5,7 @@ use consistency::history::{
 };
 use consistency::model::{CasRegister, Register, RegisterInput, RegisterOutput};
 use consistency::report::{Finding, Report};
-use consistency::transactions::{Builder, Ending, MicroOperation};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome};
 use consistency::verdict::{Anomaly, Consistency, Edge, Judgement, Reason, Rule};
 use consistency::{Format, Limits, Value, check_linearizable};
 
@@ -198,7 +198,7 @@ fn transaction_cycle_is_explained_and_drawn() {
         let id = builder.invoke(ProcessId(process), at(process));
         let steps = [MicroOperation::Write { key: "x".into(), value: 1.into() }];
         builder
-            .complete(id, Ending::Committed, Some(at(10 + process)), steps)
+            .complete(id, TransactionOutcome::Committed, Some(at(10 + process)), steps)
             .expect("operation is open");
     }
     let history = builder.finish();

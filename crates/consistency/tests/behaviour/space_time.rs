@@ -26,7 +26,7 @@ fn data(run: &SpaceTime) -> Value {
 fn run_with_terms(count: u64, moments_max: usize) -> SpaceTime {
     let mut run = SpaceTime::new("reigns", ["a", "b"]).moments_max(moments_max);
     for term in 1..=count {
-        run.asked(term, 0, format!("question {term}"));
+        run.requested(term, 0, format!("question {term}"));
         run.state(term, 0, NodeState { role: String::new(), ..leader_state(term) });
     }
     run
@@ -58,7 +58,7 @@ fn text_uses_transcript_format() {
 #[test]
 fn untimed_run_numbers_its_events() {
     let mut run = SpaceTime::new("a story", ["n0"]).untimed();
-    run.asked(0, 0, "x");
+    run.requested(0, 0, "x");
     run.others(vec!["a crash of n0".into()]);
     run.note(0, "the end");
 
@@ -124,7 +124,7 @@ fn slightly_truncated_run_keeps_start_state() {
 fn window_starts_at_requested_time() {
     let mut run = SpaceTime::new("reigns", ["a"]).from_ns(50);
     for term in 1..=60 {
-        run.asked(term, 0, "question");
+        run.requested(term, 0, "question");
         run.state(term, 0, NodeState { role: String::new(), ..leader_state(term) });
     }
     run.end(Finding::Violated, "something");
@@ -142,7 +142,7 @@ fn html_escapes_event_text() {
     let evil = "</script><script>alert(1)</script><img src=x onerror=alert(1)>";
     let mut run = SpaceTime::new(evil, [evil]);
     run.about(evil);
-    run.asked(0, 0, evil);
+    run.requested(0, 0, evil);
     run.end(Finding::Unknown, evil);
 
     let page = run.html();
@@ -185,7 +185,7 @@ fn chapters_outside_window_are_dropped() {
 fn chapters_and_cells_are_escaped() {
     let evil = "</script><img src=x>";
     let mut run = SpaceTime::new(evil, [evil]);
-    run.asked(1, 0, evil);
+    run.requested(1, 0, evil);
     let row = Row::new(evil, vec![Cell::new(evil).caption(evil).round(evil)]).note(evil);
     run.state_with_rows(1, 0, leader_state(1), vec![row]);
     run.chapter(run.find(None, &|_| true).expect("an event"), evil, evil);

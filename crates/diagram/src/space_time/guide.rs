@@ -110,7 +110,7 @@ impl SpaceTime {
     /// use consistency::report::space_time::SpaceTime;
     ///
     /// let mut run = SpaceTime::new("a request", ["n0"]);
-    /// run.asked(1_000, 0, "get x");
+    /// run.requested(1_000, 0, "get x");
     /// run.told(2_000, 0, "answers 7");
     /// let response = run.find(None, &|event| event.text().starts_with("answers")).unwrap();
     /// assert_eq!(run.find(Some(response), &|_| true), None);

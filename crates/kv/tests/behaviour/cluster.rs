@@ -62,9 +62,9 @@ fn retry_after_leader_change_is_applied_once() {
         let session = harness.session();
 
         let old = harness.await_leader();
-        let before = harness.kv(old).raft().commit();
+        let before = harness.kv(old).raft().commit_index();
         harness.submit(old, append(session, 1, "x", "1"));
-        harness.run_until(|harness| harness.kv(old).raft().commit() > before);
+        harness.run_until(|harness| harness.kv(old).raft().commit_index() > before);
         harness.crash(old);
 
         let new = harness.await_other_leader(old);
@@ -192,9 +192,9 @@ fn new_leader_defers_reads_until_noop_commits() {
         let old = harness.await_leader();
 
         // The write commits, but the leader crashes before any follower learns the commit index.
-        let before = harness.kv(old).raft().commit();
+        let before = harness.kv(old).raft().commit_index();
         harness.submit(old, put(session, 1, "x", "1"));
-        harness.run_until(|harness| harness.kv(old).raft().commit() > before);
+        harness.run_until(|harness| harness.kv(old).raft().commit_index() > before);
         harness.crash(old);
 
         let new = harness.await_other_leader(old);
@@ -252,9 +252,9 @@ fn log_stops_growing_after_single_write() {
     let session = harness.session();
     harness.call(append(session, 1, "x", "1"));
     let leader = harness.await_leader();
-    let commit = harness.kv(leader).raft().commit();
+    let commit = harness.kv(leader).raft().commit_index();
     harness.run_for(Duration::from_secs(30));
-    assert_eq!(harness.kv(leader).raft().commit(), commit);
+    assert_eq!(harness.kv(leader).raft().commit_index(), commit);
     assert_eq!(harness.kv(leader).raft().log().last().index, commit);
     assert_eq!(harness.get("x"), Some("1".into()));
 }
@@ -332,7 +332,7 @@ fn overwritten_write_is_lost_and_retry_succeeds() {
 fn unresolved_write_times_out_as_unknown() {
     let timeout = Duration::from_secs(3);
     let mut harness = Harness::with(3, 10, |config| {
-        kv::Config::new(config.raft().clone().fate_patience(timeout))
+        kv::Config::new(config.raft().clone().outcome_timeout(timeout))
     });
     let session = harness.session();
     let old = harness.await_leader();

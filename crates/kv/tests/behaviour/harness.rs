@@ -14,7 +14,7 @@ use raft_core::invariants::InvariantChecker;
 use raft_core::{Index, Role};
 use testkit::network::Network;
 use transport::cluster::{Cluster, Monitor, Node, Nodes};
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 /// Tracks client requests and checks the invariants.
 #[derive(Default)]

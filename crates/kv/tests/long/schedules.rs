@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kv::{Ask, Command, Event, Operation, Reply, SessionId};
 use quickcheck::{Arbitrary, Gen, QuickCheck};
-use raft_core::parts::{Entries, Verdict};
+use raft_core::parts::{AppendResult, Entries};
 use raft_core::{Batch, Index, Message, Position, Term};
 use transport::environment::Choose;
 use transport::{Bytes, Input, NodeId, RequestId};
@@ -190,7 +190,7 @@ fn inject(harness: &mut Harness, fault: Fault) {
 fn check_schedule(seed: u64, size: u8, faults: Vec<Fault>) -> bool {
     let count = [1, 2, 3, 3, 5][usize::from(size) % 5];
     let mut harness = Harness::with(count, seed, |config| {
-        let raft = config.raft().clone().fate_patience(Duration::from_secs(1));
+        let raft = config.raft().clone().outcome_timeout(Duration::from_secs(1));
         let raft = raft.kept_bytes_max(if seed.is_multiple_of(3) { 0 } else { 1_000 });
         let entries = 3 + seed % 50;
         kv::Config::new(raft).snapshot_entries(entries).unwrap()
@@ -293,11 +293,11 @@ impl Arbitrary for ArbitraryMessage {
             2 => Message::Vote { term, last },
             3 => Message::VoteReply { term, granted },
             4 => {
-                let verdict = Verdict::Matched { index };
+                let verdict = AppendResult::Matched { index };
                 Message::AppendReply { term, round: number(g), verdict }
             }
             5 => {
-                let verdict = Verdict::Conflict { previous: index, hint: last };
+                let verdict = AppendResult::Conflict { previous: index, hint: last };
                 Message::AppendReply { term, round: number(g), verdict }
             }
             _ => {
@@ -345,7 +345,9 @@ fn survives(seed: u64, lead: bool, messages: Vec<ArbitraryMessage>) -> bool {
             let now = harness.now().plus_nanos(iteration * 10_000_000);
             kv.step(input, &mut Context::new(now, now, &mut harness.random, &mut effects));
             let ends = |effect| match effect {
-                transport::Effect::Emit { event, .. } => transport::Ends::ends(&event).is_some(),
+                transport::Effect::Emit { event, .. } => {
+                    transport::FinalEvent::ends(&event).is_some()
+                }
                 _ => false,
             };
             completed += effects.drain().map(ends).filter(|&ended| ended).count() as u64;

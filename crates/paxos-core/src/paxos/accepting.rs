@@ -3,7 +3,7 @@
 use transport::{Context, NodeId, weakness};
 
 use super::Paxos;
-use crate::{Ballot, Change, Denial, Message, Outbid, Proposal, Record, Value};
+use crate::{AcceptError, Ballot, Change, Message, Preempted, Proposal, Record, Value};
 
 impl<V: Value> Paxos<V> {
     pub(super) fn on_prepare(&mut self, from: NodeId, ballot: Ballot, cx: &mut Context<'_, Self>) {
@@ -35,7 +35,7 @@ impl<V: Value> Paxos<V> {
                 }
                 cx.send(from, Message::Promise { ballot, accepted });
             }
-            Err(Outbid { promised }) => cx.send(from, Message::Refused { ballot, promised }),
+            Err(Preempted { promised }) => cx.send(from, Message::Refused { ballot, promised }),
         }
     }
 
@@ -66,10 +66,10 @@ impl<V: Value> Paxos<V> {
                 }
                 cx.send(from, Message::Accepted { ballot });
             }
-            Err(Denial::Outbid(Outbid { promised })) => {
+            Err(AcceptError::Outbid(Preempted { promised })) => {
                 cx.send(from, Message::Refused { ballot, promised });
             }
-            Err(Denial::SecondValue { .. }) => self.ignore(),
+            Err(AcceptError::SecondValue { .. }) => self.ignore(),
         }
     }
 
@@ -78,7 +78,7 @@ impl<V: Value> Paxos<V> {
         &mut self,
         proposal: Proposal<V>,
         cx: &mut Context<'_, Self>,
-    ) -> Result<Change, Denial> {
+    ) -> Result<Change, AcceptError> {
         let record = Record::Accepted(proposal.clone());
         let change = self.acceptor.accept(proposal)?;
         if change == Change::New {

@@ -7,7 +7,8 @@ use crate::common::{ballot, majority};
 use paxos_core::{Ballot, Config, Message, Paxos, Phase, Proposal, Record, Request};
 use transport::environment::{Choose, Seeded};
 use transport::{
-    Context, Effect, Effects, Ends, Input, NodeId, Process, Recover, RequestId, Stored, Time, Token,
+    Context, Effect, Effects, FinalEvent, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+    Token,
 };
 
 const STEPS_PER_RUN: usize = 100;
@@ -86,7 +87,7 @@ fn config(n: u32) -> Config {
         .unwrap()
         .records_max(RECORDS_MAX)
         .unwrap()
-        .patience(Duration::from_millis(300))
+        .request_timeout(Duration::from_millis(300))
 }
 
 impl Harness {
@@ -226,9 +227,9 @@ fn out_of_order_inputs_are_harmless() {
 #[test]
 fn maximum_timeouts_do_not_overflow() {
     let config = config(3)
-        .patience(Duration::MAX)
+        .request_timeout(Duration::MAX)
         .backoff(Duration::MAX, Duration::MAX)
-        .and_then(|config| config.ask_interval(Duration::MAX))
+        .and_then(|config| config.poll_interval(Duration::MAX))
         .and_then(|config| config.resend_interval(Duration::MAX))
         .unwrap();
 

@@ -7,7 +7,7 @@ use crate::common::{Net, ballot, majority};
 use paxos_core::{Ballot, Config, Event, Message, Paxos, Phase, Refusal, Request};
 use quorum::QuorumSystem;
 use transport::cluster::Cluster;
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 /// A single proposal under three network conditions. With a proposal at a follower,
 /// haraldng/omnipaxos 0.2.4 respectively decided it once, decided it twice, and dropped it
@@ -247,7 +247,7 @@ fn invalid_configuration_is_rejected() {
     let config = || Config::new(NodeId(0), majority(1)).unwrap();
     assert!(config().requests_max(0).is_err());
     assert!(config().records_max(0).is_err());
-    assert!(config().ask_interval(Duration::ZERO).is_err());
+    assert!(config().poll_interval(Duration::ZERO).is_err());
     assert!(config().resend_interval(Duration::ZERO).is_err());
     let (short, long) = (Duration::from_millis(1), Duration::from_millis(2));
     assert!(config().backoff(long, short).is_err());

@@ -5,8 +5,8 @@ use crate::common::{Net, ballot, majority, proposal};
 use std::time::Duration;
 
 use paxos_core::{
-    Acceptor, Ballot, Change, Config, Denial, Event, Learner, Mandate, Message, Outbid, Paxos,
-    Phase, Proposer, Request,
+    AcceptError, Acceptor, Ballot, Change, Config, Event, Learner, Mandate, Message, Paxos, Phase,
+    Preempted, Proposer, Request,
 };
 use transport::environment::Choose;
 use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token};
@@ -115,9 +115,9 @@ fn proposer_adopts_highest_accepted_value() {
 fn accept_below_promise_is_rejected() {
     let mut acceptor = Acceptor::new();
     assert_eq!(acceptor.prepare(ballot(3, 1)), Ok(Change::New));
-    let denial = acceptor.accept(proposal(3, 0, 7)).unwrap_err();
+    let error = acceptor.accept(proposal(3, 0, 7)).unwrap_err();
     let promised = ballot(3, 1);
-    assert_eq!(denial, Denial::Outbid(Outbid { promised }));
+    assert_eq!(error, AcceptError::Outbid(Preempted { promised }));
     assert_eq!(acceptor.accepted(), None);
 }
 

@@ -14,12 +14,12 @@ use transport::testing::times;
 /// Sets short timeouts and low limits, so that schedules reach every limit.
 fn tight_config(config: Config, seed: u64) -> Config {
     config
-        .patience(Duration::from_millis(200 + 200 * (seed % 3)))
+        .request_timeout(Duration::from_millis(200 + 200 * (seed % 3)))
         .backoff(Duration::from_millis(2), Duration::from_millis(100))
         .unwrap()
         .resend_interval(Duration::from_millis(10))
         .unwrap()
-        .ask_interval(Duration::from_millis(100))
+        .poll_interval(Duration::from_millis(100))
         .unwrap()
         .requests_max(4)
         .unwrap()

@@ -7,7 +7,7 @@
 //!    the tail, where the reported percentiles lie.
 
 use quorum::Expression;
-use staleness::{Asks, Distribution, Exact, Quorums, StalenessError, Wars};
+use staleness::{Distribution, Exact, Quorums, ReadFanout, StalenessError, Wars};
 use transport::NodeId;
 
 use crate::outcome::Percentiles;
@@ -100,7 +100,7 @@ impl Trip {
             read: outbound.clone(),
             response: inbound.clone(),
         };
-        match Exact::new(&wars, Quorums::new(1, 1, 1)?, Asks::All) {
+        match Exact::new(&wars, Quorums::new(1, 1, 1)?, ReadFanout::All) {
             Ok(exact) => Ok(Self::Solved(exact)),
             Err(_) => Ok(Self::Sum(Sum::new(outbound, inbound))),
         }

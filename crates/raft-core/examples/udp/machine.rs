@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use raft_core::compaction::{SnapshotSchedule, Turn};
+use raft_core::compaction::{SnapshotAction, SnapshotSchedule};
 use raft_core::transport::Token;
 use raft_core::{Batch, Event, Request};
 
@@ -28,14 +28,15 @@ impl Tail {
 
     /// Updates the state, and returns a snapshot if one is due.
     pub(crate) fn on_event(&mut self, event: &Event<String>) -> Option<Request<String>> {
-        self.schedule.hear(event, Token::NONE);
+        self.schedule.on_event(event, Token::NONE);
         match event {
             Event::Committed(batch) => {
                 self.apply(batch);
 
                 // The state is small enough for a single chunk.
-                (self.schedule.turn(self.lines.len()) == Turn::Begin)
-                    .then(|| self.schedule.part(batch.last(), self.lines.clone().into(), true))
+                (self.schedule.next_action(self.lines.len()) == SnapshotAction::Begin).then(|| {
+                    self.schedule.next_chunk(batch.last(), self.lines.clone().into(), true)
+                })
             }
             Event::Restore { commands, is_first, .. } => {
                 if *is_first {

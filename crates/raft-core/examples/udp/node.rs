@@ -15,7 +15,7 @@ use raft_core::transport::codec::{Bincode, Codec};
 use raft_core::transport::driver::{Driver, Output, SystemClock};
 use raft_core::transport::serde::Serialize;
 use raft_core::transport::serde::de::DeserializeOwned;
-use raft_core::transport::{Ends, Limits, Process, Recover, Stored, Token};
+use raft_core::transport::{FinalEvent, Limits, Process, Recover, Stored, Token};
 
 use super::log::{Log, Recovered};
 use super::socket::{MESSAGE_BYTES_MAX, Socket};
@@ -38,7 +38,7 @@ pub(crate) fn run<P>(
     on_event: impl FnMut(P::Event) -> Option<P::Request>,
 ) -> Result<(), Failure>
 where
-    P: Recover<Event: Ends>,
+    P: Recover<Event: FinalEvent>,
     P::Message: DeserializeOwned + Serialize,
     P::Record: DeserializeOwned + Serialize + Send,
 {
@@ -96,7 +96,7 @@ fn drive<P>(
     mut on_event: impl FnMut(P::Event) -> Option<P::Request>,
 ) -> Result<(), Failure>
 where
-    P: Process<Event: Ends>,
+    P: Process<Event: FinalEvent>,
     P::Message: DeserializeOwned + Serialize,
 {
     let clock = SystemClock::new();

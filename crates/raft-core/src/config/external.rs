@@ -37,7 +37,7 @@ impl Config {
     /// use raft_core::{Config, Index, Position, Raft, Term};
     /// use transport::{NodeId, Recover};
     /// let state = Position { term: Term(1), index: Index(1) };
-    /// let config = Config::new(NodeId(1), [NodeId(1)])?.members_change();
+    /// let config = Config::new(NodeId(1), [NodeId(1)])?.allow_membership_changes();
     /// let raft = Raft::<u64>::recover(&config.external_snapshots(state).import_state(), vec![])?;
     /// assert_eq!(raft.log().base(), state);
     /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -63,8 +63,8 @@ impl Config {
     /// Sets how long a node retains a snapshot view and log entries for an unresponsive peer. The
     /// effective value is at least two election timeouts.
     #[must_use]
-    pub fn transfer_patience(mut self, patience: Duration) -> Self {
-        self.transfer_timeout_ns = nanos(patience);
+    pub fn snapshot_transfer_timeout(mut self, timeout: Duration) -> Self {
+        self.transfer_timeout_ns = nanos(timeout);
         self
     }
 

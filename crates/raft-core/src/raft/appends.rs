@@ -5,7 +5,7 @@ use alloc::boxed::Box;
 use super::membership::Membership;
 use super::sizing::Sizer;
 use crate::compaction::Snapshot;
-use crate::parts::{Entries, SnapshotHead};
+use crate::parts::{Entries, SnapshotMetadata};
 use crate::{Batch, Command, Config, Index, Log, Message, Position, Term};
 
 /// The sender's log, and the fields that all its requests share.
@@ -165,6 +165,6 @@ pub(super) fn empty_part<T: Command>(
     Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
 }
 
-fn head<T>(snapshot: &Snapshot<T>) -> Box<SnapshotHead> {
-    Box::new(SnapshotHead { position: snapshot.position, members: snapshot.members.clone() })
+fn head<T>(snapshot: &Snapshot<T>) -> Box<SnapshotMetadata> {
+    Box::new(SnapshotMetadata { position: snapshot.position, members: snapshot.members.clone() })
 }

@@ -49,7 +49,7 @@ use super::follower::{Payload, is_well_formed};
 use super::snapshots::{Chunk, Received};
 use super::{Raft, RoleState};
 use crate::message::CATCH_UP;
-use crate::parts::Verdict;
+use crate::parts::AppendResult;
 use crate::{Command, Index, Message, Position, Term};
 
 /// The catch-up state of the requester.
@@ -141,7 +141,7 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
-        let verdict = Verdict::Conflict { previous: last.index, hint: last };
+        let verdict = AppendResult::Conflict { previous: last.index, hint: last };
         self.reply(source, Message::AppendReply { term, round: CATCH_UP, verdict }, cx);
     }
 

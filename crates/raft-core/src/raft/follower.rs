@@ -16,7 +16,7 @@ use transport::{Context, NodeId, weakness};
 use super::catch_up::CatchUp;
 use super::{Raft, RoleState};
 use crate::message::CATCH_UP;
-use crate::parts::{Entries, Verdict};
+use crate::parts::{AppendResult, Entries};
 use crate::{Batch, Command, Index, Members, Message, Position, Record, Term};
 
 /// The payload of an AppendEntries request.
@@ -101,10 +101,10 @@ impl<T: Command> Raft<T> {
         // entries. If there are new entries, wait for their write. Otherwise report the durable
         // prefix immediately.
         if cx.last_token() > token {
-            self.respond(from, round, Verdict::Matched { index: matched }, cx);
+            self.respond(from, round, AppendResult::Matched { index: matched }, cx);
         } else {
             let index = matched.min(self.durability.index());
-            self.respond_now(from, round, Verdict::Matched { index }, cx);
+            self.respond_now(from, round, AppendResult::Matched { index }, cx);
         }
     }
 
@@ -113,7 +113,7 @@ impl<T: Command> Raft<T> {
     pub(super) fn reject_stale_leader(
         &mut self,
         to: NodeId,
-        verdict: Verdict,
+        verdict: AppendResult,
         cx: &mut Context<'_, Self>,
     ) {
         // The sender may lead the current term too, and rounds restart in each term. If the
@@ -284,8 +284,8 @@ impl<T: Command> Raft<T> {
         Some(index)
     }
 
-    fn conflict(&self, previous: Position) -> Verdict {
-        Verdict::Conflict { previous: previous.index, hint: self.conflict_hint(previous) }
+    fn conflict(&self, previous: Position) -> AppendResult {
+        AppendResult::Conflict { previous: previous.index, hint: self.conflict_hint(previous) }
     }
 
     /// The last position at which this log may match a log that contains `previous`. Backtracking
@@ -301,7 +301,7 @@ impl<T: Command> Raft<T> {
         &mut self,
         to: NodeId,
         round: u64,
-        verdict: Verdict,
+        verdict: AppendResult,
         cx: &mut Context<'_, Self>,
     ) {
         let term = self.term;
@@ -314,7 +314,7 @@ impl<T: Command> Raft<T> {
         &mut self,
         to: NodeId,
         round: u64,
-        verdict: Verdict,
+        verdict: AppendResult,
         cx: &mut Context<'_, Self>,
     ) {
         let term = self.term;

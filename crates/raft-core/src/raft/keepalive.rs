@@ -24,11 +24,11 @@ use transport::{Context, NodeId, Time, Token};
 
 use super::progress::Progress;
 use super::{Raft, RoleState};
-use crate::parts::{Entries, Verdict};
+use crate::parts::{AppendResult, Entries};
 use crate::{Command, Index, Message, Position, Term};
 
 const START: Position = Position { term: Term(0), index: Index(0) };
-const KEEPALIVE_VERDICT: Verdict = Verdict::Conflict { previous: Index(0), hint: START };
+const KEEPALIVE_VERDICT: AppendResult = AppendResult::Conflict { previous: Index(0), hint: START };
 
 /// The periods in which this node waited for busy peers.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | it sees a higher term | another election has started |
 //! | no write quorum responded for an election timeout | it can neither commit nor serve reads |
-//! | its disk stalled for `disk_patience` | writes accumulate, and a healthy node should take over |
+//! | its disk stalled for `disk_timeout` | writes accumulate, and a healthy node should take over |
 //! | its removal from the voters commits | it is not a voter |
 
 use alloc::vec::Vec;
@@ -20,7 +20,7 @@ use super::progress::{Mode, Progress};
 use super::rounds::RoundStarts;
 use super::transfer::Transfer;
 use super::{Raft, RoleState};
-use crate::parts::{Entries, Verdict};
+use crate::parts::{AppendResult, Entries};
 use crate::{Batch, Command, Index, Message, Term};
 
 /// The maximum size of the entries in a probe, an append that searches for the peer's match index
@@ -352,7 +352,7 @@ impl<T: Command> Raft<T> {
         slot: usize,
         term: Term,
         round: u64,
-        verdict: Verdict,
+        verdict: AppendResult,
         cx: &mut Context<'_, Self>,
     ) {
         let last = self.log.last().index;
@@ -371,14 +371,14 @@ impl<T: Command> Raft<T> {
         };
 
         match verdict {
-            Verdict::Matched { index } if index > last => return self.ignore(),
-            Verdict::Matched { index } => {
+            AppendResult::Matched { index } if index > last => return self.ignore(),
+            AppendResult::Matched { index } => {
                 progress.matches(index);
                 if index > self.commit {
                     self.leader_commit(cx);
                 }
             }
-            Verdict::Conflict { previous, hint } => {
+            AppendResult::Conflict { previous, hint } => {
                 // The peer's entries up to the hint have terms of at most `hint.term`. So no entry
                 // with a higher term can match, and all such entries are skipped in one round trip.
                 let limit = hint.index.min(previous.previous());

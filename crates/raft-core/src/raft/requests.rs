@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | proposal, not yet in the log | `buffer` | moves to `proposals` on a wake-up, unless there is backpressure; rejected if leadership is lost |
 //! | proposal in the leader's log | `proposals` | committed; moves to `orphans` if leadership is lost |
-//! | proposal in a deposed leader's log | `orphans` | committed, lost, or unknown after `fate_patience` |
+//! | proposal in a deposed leader's log | `orphans` | committed, lost, or unknown after `outcome_timeout` |
 //! | membership change | `changes` | committed with `C_new`; unknown if leadership is lost |
 
 use alloc::collections::VecDeque;

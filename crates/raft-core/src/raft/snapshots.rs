@@ -35,7 +35,7 @@ use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::compaction::Snapshot;
 use crate::message::CATCH_UP;
-use crate::parts::{Checkpoint, Entries, SnapshotHead, Verdict};
+use crate::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata};
 use crate::record::EXTERNAL;
 use crate::{
     Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
@@ -79,7 +79,7 @@ pub(super) struct Source {
 /// A received snapshot chunk.
 pub(super) struct Chunk<T> {
     pub(super) source: Source,
-    pub(super) head: SnapshotHead,
+    pub(super) head: SnapshotMetadata,
     pub(super) previous: Index,
     pub(super) commands: Entries<T>,
     pub(super) is_last: bool,
@@ -440,7 +440,8 @@ impl<T: Command> Raft<T> {
         let Source { node: from, term, .. } = chunk.source;
         let position = chunk.head.position;
         if term < self.term && round != CATCH_UP {
-            let verdict = Verdict::Conflict { previous: position.index, hint: Position::default() };
+            let verdict =
+                AppendResult::Conflict { previous: position.index, hint: Position::default() };
             return self.reject_stale_leader(from, verdict, cx);
         }
 
@@ -466,7 +467,7 @@ impl<T: Command> Raft<T> {
                 self.commit_to(position.index, cx);
             }
             let index = position.index.min(self.durability.index());
-            return self.respond_now(from, round, Verdict::Matched { index }, cx);
+            return self.respond_now(from, round, AppendResult::Matched { index }, cx);
         }
 
         if self.config.has_external_snapshots() {
@@ -475,7 +476,7 @@ impl<T: Command> Raft<T> {
         match self.receive(chunk, cx) {
             Received::Complete => {
                 let index = position.index;
-                self.respond(from, round, Verdict::Matched { index }, cx);
+                self.respond(from, round, AppendResult::Matched { index }, cx);
             }
             Received::UpTo(held) => {
                 let term = self.term;
@@ -494,7 +495,7 @@ impl<T: Command> Raft<T> {
     /// Stores a chunk, and installs the snapshot if it was the last.
     pub(super) fn receive(&mut self, chunk: Chunk<T>, cx: &mut Context<'_, Self>) -> Received {
         let Chunk { source, head, previous, commands, is_last } = chunk;
-        let SnapshotHead { position, members } = head;
+        let SnapshotMetadata { position, members } = head;
 
         // Two senders may encode one state differently, so their chunks are never combined.
         let mut draft = match self.snapshots.incoming.take() {
@@ -525,7 +526,7 @@ impl<T: Command> Raft<T> {
     }
 
     /// Replaces the log with a snapshot that the application already has.
-    pub(super) fn install_external(&mut self, head: SnapshotHead, cx: &mut Context<'_, Self>) {
+    pub(super) fn install_external(&mut self, head: SnapshotMetadata, cx: &mut Context<'_, Self>) {
         self.install(PartialSnapshot::new(head.position, head.members), cx);
     }
 

@@ -26,14 +26,14 @@ use super::external::{Offset, WINDOW_PARTS};
 use super::snapshots::{Chunk, Source};
 use super::{Raft, RoleState};
 use crate::compaction::SnapshotTask;
-use crate::parts::{SnapshotHead, Verdict};
+use crate::parts::{AppendResult, SnapshotMetadata};
 use crate::{Command, Message, Position};
 
 /// The transfer that fills the staging area.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Incoming {
     source: Source,
-    head: SnapshotHead,
+    head: SnapshotMetadata,
     /// The offset after the last part passed to the application.
     received: Offset,
     /// The number of parts that the application has stored.
@@ -206,7 +206,7 @@ impl<T: Command> Raft<T> {
         &mut self,
         source: Source,
         round: u64,
-        head: SnapshotHead,
+        head: SnapshotMetadata,
         cx: &mut Context<'_, Self>,
     ) {
         let index = head.position.index;
@@ -219,7 +219,7 @@ impl<T: Command> Raft<T> {
 
         // If the installation outlasted the sender's term, no response is needed.
         if !source.is_catch_up && source.term == self.term {
-            self.respond(source.node, round, Verdict::Matched { index }, cx);
+            self.respond(source.node, round, AppendResult::Matched { index }, cx);
         } else if source.is_catch_up && self.accepts_catch_up(source.node, source.term) {
             self.request_more(source.node, source.term, cx);
         }

@@ -32,7 +32,7 @@ use super::{Raft, RoleState};
 use crate::batch::count_within;
 use crate::compaction::{SnapshotTask, ViewId};
 use crate::message::CATCH_UP;
-use crate::parts::{Entries, SnapshotHead};
+use crate::parts::{Entries, SnapshotMetadata};
 use crate::{Batch, Command, Index, Message, Position, Term};
 
 /// A view, and its transfer to one peer.
@@ -43,7 +43,7 @@ pub(super) struct View<T> {
     /// The term of the leader that sends it; `None` in catch-up from a peer.
     term: Option<Term>,
     /// `None` until the application has opened the view.
-    head: Option<SnapshotHead>,
+    head: Option<SnapshotMetadata>,
     /// The log must retain the entries after this index for the transfer.
     retain_after: Index,
     reading: ReadState,
@@ -117,7 +117,7 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether `then` is within `transfer_patience` of `now`.
+    /// Whether `then` is within `snapshot_transfer_timeout` of `now`.
     pub(super) fn is_recent(&self, then: Time, now: Time) -> bool {
         // Catch-up retries after a randomized election timeout.
         let min_ns = self.config.election_timeout_ns.saturating_mul(2);
@@ -286,7 +286,7 @@ impl<T: Command> Raft<T> {
             return self.reject_view(at, &refusal, cx);
         }
 
-        view.head.get_or_insert_with(|| SnapshotHead { position, members: members.clone() });
+        view.head.get_or_insert_with(|| SnapshotMetadata { position, members: members.clone() });
         view.retain_after = index;
         view.advanced_at = cx.now();
         view.reading = if is_last { ReadState::Complete } else { ReadState::Idle };

@@ -43,7 +43,7 @@ impl DerefMut for Net {
 
 fn config(id: NodeId) -> Config {
     let config = Config::new(id, ALL).unwrap().append_entries_max(2).unwrap();
-    config.kept_bytes_max(0).transfer_patience(Duration::from_secs(1))
+    config.kept_bytes_max(0).snapshot_transfer_timeout(Duration::from_secs(1))
 }
 
 /// Delays the elections of nodes 1 and 2, so that only node 3 campaigns.

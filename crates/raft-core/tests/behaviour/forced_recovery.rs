@@ -1,14 +1,14 @@
 //! Forced recovery of a survivor with a persistent state machine.
 
-use raft_core::forced_recovery::Rescue;
+use raft_core::forced_recovery::ForcedRecovery;
 use raft_core::{Index, Position, RecoverError, Term};
 
 use crate::common::{Net, members};
 
 /// Plans the recovery of node 1, whose database has applied the entries up to `applied`.
-fn plan(net: &Net, applied: Index) -> Result<Rescue<u64>, RecoverError> {
+fn plan(net: &Net, applied: Index) -> Result<ForcedRecovery<u64>, RecoverError> {
     let config = net.node(1).config().clone().last_applied(applied);
-    Rescue::plan(&config, net.disk(1).durable().to_vec(), members(&[1], &[]))
+    ForcedRecovery::plan(&config, net.disk(1).durable().to_vec(), members(&[1], &[]))
 }
 
 #[test]
@@ -22,9 +22,9 @@ fn database_ahead_of_log_is_rejected() {
 #[test]
 fn applied_entries_cannot_be_discarded() {
     let net = Net::with_logs(1, &[&[1, 1, 1], &[], &[]]);
-    let rescue = plan(&net, Index(2)).unwrap();
-    assert!(rescue.clone().before(Index(2)).is_none());
-    assert!(rescue.before(Index(3)).is_some());
+    let recovery = plan(&net, Index(2)).unwrap();
+    assert!(recovery.clone().before(Index(2)).is_none());
+    assert!(recovery.before(Index(3)).is_some());
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn survivor_with_lost_entry_is_not_admitted() {
     let chosen = plan(&net, Index(0)).unwrap();
     let other = |applied| {
         let config = net.node(2).config().clone().last_applied(Index(applied));
-        Rescue::plan(&config, net.disk(2).durable().to_vec(), members(&[1], &[])).unwrap()
+        ForcedRecovery::plan(&config, net.disk(2).durable().to_vec(), members(&[1], &[])).unwrap()
     };
 
     assert!(chosen.admits(&other(1)));

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use raft_core::parts::{Entries, SnapshotHead, Verdict};
+use raft_core::parts::{AppendResult, Entries, SnapshotMetadata};
 use raft_core::{
     Batch, Config, Event, Index, Members, Message, Position, Raft, Record, Request, Role, Term,
 };
@@ -75,13 +75,15 @@ fn message(random: &mut Seeded) -> Message<u64> {
             };
             Message::Append { term, previous, entries, commit: index(random), round }
         }
-        7..=8 => {
-            Message::AppendReply { term, round, verdict: Verdict::Matched { index: index(random) } }
-        }
+        7..=8 => Message::AppendReply {
+            term,
+            round,
+            verdict: AppendResult::Matched { index: index(random) },
+        },
         _ => Message::AppendReply {
             term,
             round,
-            verdict: Verdict::Conflict { previous: index(random), hint: position(random) },
+            verdict: AppendResult::Conflict { previous: index(random), hint: position(random) },
         },
     }
 }
@@ -121,7 +123,7 @@ fn extension_message(random: &mut Seeded) -> Message<u64> {
             Message::InstallSnapshot {
                 term: term.max(start.term),
                 round,
-                snapshot: Box::new(SnapshotHead {
+                snapshot: Box::new(SnapshotMetadata {
                     position: Position {
                         term: start.term,
                         // Avoid the maximum index, which no entry can follow.
@@ -162,7 +164,7 @@ fn config(n: u32) -> Config {
         .unwrap()
         .appends_in_flight_max(2)
         .unwrap()
-        .fate_patience(Duration::from_millis(50))
+        .outcome_timeout(Duration::from_millis(50))
 }
 
 impl FuzzTarget {
@@ -180,10 +182,10 @@ impl FuzzTarget {
     }
 
     fn step(&mut self, input: Input<Raft<u64>>, random: &mut Seeded) {
-        let (term, commit) = (self.raft.term(), self.raft.commit());
+        let (term, commit) = (self.raft.term(), self.raft.commit_index());
         let mut cx = Context::new(self.now, self.now, random, &mut self.effects);
         self.raft.step(input, &mut cx);
-        assert!(self.raft.term() >= term && self.raft.commit() >= commit);
+        assert!(self.raft.term() >= term && self.raft.commit_index() >= commit);
         assert!(self.effects.len() < 64, "a step does a bounded amount of work");
 
         for effect in self.effects.drain() {
@@ -252,7 +254,7 @@ impl FuzzTarget {
         let kind = random.choose(8);
         if kind > 1 {
             // Without valid responses, a leader would never find a learner that has caught up.
-            let verdict = Verdict::Matched { index: self.raft.log().last().index };
+            let verdict = AppendResult::Matched { index: self.raft.log().last().index };
             let response = Message::AppendReply { term: self.raft.term(), round: 0, verdict };
             let from = NodeId(random.choose(6) as u32);
             return Input::Message {
@@ -291,7 +293,7 @@ fn forged_snapshots_members_and_transfers_never_panic() {
     let (mut snapshots, mut joint) = (0, 0);
     for run in 0..8_000_u32 {
         let n = run % 5 + 1;
-        let config = config(n).members_change().follower_reads();
+        let config = config(n).allow_membership_changes().follower_reads();
         let config = config.kept_bytes_max(run as usize % 2 * 200);
         let mut target = FuzzTarget::new(match run % 3 {
             0 => config.lease_reads(100).unwrap(),
@@ -385,7 +387,7 @@ fn maximum_timeouts_do_not_overflow() {
         .unwrap()
         .election_timeout(Duration::MAX)
         .unwrap()
-        .fate_patience(Duration::MAX);
+        .outcome_timeout(Duration::MAX);
     let mut raft: Raft<u64> = Raft::recover(&config, Vec::new()).unwrap();
     let (mut effects, mut random) = (Effects::new(), Seeded::new(1));
     let now = Time::from_millis(1);
@@ -432,7 +434,7 @@ fn term_below_snapshot_term_is_rejected() {
     let snapshot = Message::InstallSnapshot {
         term,
         round,
-        snapshot: Box::new(SnapshotHead { position, members: *members(&mut random) }),
+        snapshot: Box::new(SnapshotMetadata { position, members: *members(&mut random) }),
         previous: Index(0),
         commands: Entries::none(),
         is_last: true,
@@ -450,5 +452,5 @@ fn term_below_snapshot_term_is_rejected() {
         target.step(Input::Message { from, message }, &mut random);
     }
     assert_eq!(target.raft.log().last(), position);
-    assert_eq!(target.raft.commit(), Index(1));
+    assert_eq!(target.raft.commit_index(), Index(1));
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use raft_core::parts::{Entries, Verdict};
+use raft_core::parts::{AppendResult, Entries};
 use raft_core::{Batch, Config, Event, Index, Message, Position, Raft, Request, Role, Term};
 use transport::environment::{Keepalives, Scripted, StepMonitor};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, Time};
@@ -71,7 +71,7 @@ impl Node {
     }
 
     fn receive_ack(&mut self, index: u64) {
-        let verdict = Verdict::Matched { index: Index(index) };
+        let verdict = AppendResult::Matched { index: Index(index) };
         self.receive(Message::AppendReply { term: Term(1), round: 0, verdict });
     }
 
@@ -154,7 +154,7 @@ fn isolated_leader_steps_down_before_applying() {
     node.wake_after(Duration::ZERO);
     node.sync();
     node.receive_ack(1_101);
-    assert!(node.raft.applied() < node.raft.commit());
+    assert!(node.raft.applied() < node.raft.commit_index());
     node.stall();
     assert!(!node.wake_after(Duration::ZERO));
     assert_eq!((node.raft.role(), node.keepalive_targets()), (Role::Follower, vec![]));

@@ -188,7 +188,8 @@ fn stop_completes_pending_requests() {
     }
     leader.stop().unwrap();
 
-    let ended = cluster.events.try_iter().filter_map(|(_, event)| transport::Ends::ends(&event));
+    let ended =
+        cluster.events.try_iter().filter_map(|(_, event)| transport::FinalEvent::ends(&event));
     let mut ended: Vec<u64> = ended.map(|id| id.0).collect();
     ended.sort_unstable();
     assert_eq!(ended, (0..100).collect::<Vec<_>>());

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use crate::common::clients::Completion;
 use crate::common::messages::{append, matched, pre_vote_granted, verdict, vote, vote_reply};
 use crate::common::{Net, at, entry, records};
-use raft_core::parts::Verdict;
+use raft_core::parts::AppendResult;
 use raft_core::{Event, Index, Message, Refusal, Role, Term};
 use transport::network::Envelope;
 use transport::{NodeId, Process};
@@ -46,7 +46,7 @@ mod section_5_1_basics {
         let responses = net.inject(1, 2, append(3, at(1, 1), &[entry(3, 2)], 1));
         assert!(matches!(
             responses[..],
-            [Message::AppendReply { term: Term(4), verdict: Verdict::Conflict { .. }, .. }]
+            [Message::AppendReply { term: Term(4), verdict: AppendResult::Conflict { .. }, .. }]
         ));
         assert_eq!(net.inject(1, 2, vote(3, at(9, 9))), [vote_reply(4, false)]);
         assert_eq!((net.log(1), net.commit(1)), (vec![1], 0));
@@ -339,7 +339,7 @@ mod section_5_3_log_replication {
             let response = net.inject(1, 2, append(2, previous, &[next], 0));
             let hint = at(1, 2);
             let previous = previous.index;
-            assert_eq!(verdict(&response), Verdict::Conflict { previous, hint });
+            assert_eq!(verdict(&response), AppendResult::Conflict { previous, hint });
         }
         assert_eq!(net.log(1), [1, 1]);
     }

@@ -24,7 +24,7 @@ fn batch(term: u64, first: u64, count: u64) -> Record<u64> {
 fn empty_log_recovers_new_node() {
     let raft = recover(Vec::new()).unwrap();
     assert_eq!((raft.term(), raft.vote(), raft.role()), (Term(0), None, Role::Follower));
-    assert_eq!((raft.log(), raft.commit()), (&Log::new(), Index(0)));
+    assert_eq!((raft.log(), raft.commit_index()), (&Log::new(), Index(0)));
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn recovery_restores_term_vote_and_log() {
     let raft = recover(records(4, Some(2), &[1, 1, 3])).unwrap();
     assert_eq!((raft.term(), raft.vote()), (Term(4), Some(NodeId(2))));
     assert_eq!(raft.log().term_at(Index(3)), Some(Term(3)));
-    assert_eq!((raft.durable_index(), raft.commit()), (Index(3), Index(0)));
+    assert_eq!((raft.durable_index(), raft.commit_index()), (Index(3), Index(0)));
 }
 
 #[test]
@@ -208,5 +208,8 @@ fn only_streaming_recovery_rejects_late_checkpoint() {
     let streamed = Raft::recover_from(&config, &mut records.clone().into_iter());
     assert_eq!(streamed.unwrap_err(), RecoverError::LateCheckpoint { token: Token(8) });
     let raft = Raft::recover(&config, records).unwrap();
-    assert_eq!((raft.term(), raft.vote(), raft.commit()), (Term(2), Some(NodeId(1)), Index(5)));
+    assert_eq!(
+        (raft.term(), raft.vote(), raft.commit_index()),
+        (Term(2), Some(NodeId(1)), Index(5))
+    );
 }

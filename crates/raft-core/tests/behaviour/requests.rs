@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::common::Net;
 use crate::common::clients::Completion;
-use raft_core::parts::Verdict;
+use raft_core::parts::AppendResult;
 use raft_core::{Config, Event, Index, Message, Outcome, Refusal, Role, Term};
 use transport::environment::{Choose, Seeded};
 use transport::{NodeId, Process, Time};
@@ -153,7 +153,7 @@ mod proposals {
 
     #[test]
     fn outcome_is_unknown_after_timeout() {
-        let mut net = Net::with(3, |config| config.fate_patience(Duration::from_secs(1)));
+        let mut net = Net::with(3, |config| config.outcome_timeout(Duration::from_secs(1)));
         let request = isolate_with_proposal(&mut net);
         net.run_ms(900);
         assert_ne!(net.role(1), Role::Leader);
@@ -194,7 +194,7 @@ mod proposals {
 
     #[test]
     fn requests_complete_without_quorum() {
-        let mut net = Net::with(2, |config| config.fate_patience(Duration::from_secs(1)));
+        let mut net = Net::with(2, |config| config.outcome_timeout(Duration::from_secs(1)));
         net.elect(1);
         net.crash(2, 0);
         let (write, read) = (net.propose(1), net.read(1));
@@ -252,7 +252,7 @@ mod reads {
         net.flush();
         net.wire.clear();
         let verdict =
-            Verdict::Conflict { previous: Index(1), hint: raft_core::Position::default() };
+            AppendResult::Conflict { previous: Index(1), hint: raft_core::Position::default() };
         let (term, round) = (Term(1), 1);
         net.inject(1, 2, Message::AppendReply { term, round, verdict });
         assert_eq!(net.completion(read), Some(Completion::Readable(Index(1))));
@@ -274,8 +274,9 @@ mod reads {
 /// heals.
 #[test]
 fn requests_complete_once_under_leader_churn() {
-    let config =
-        |config: Config| config.requests_max(20).unwrap().fate_patience(Duration::from_millis(800));
+    let config = |config: Config| {
+        config.requests_max(20).unwrap().outcome_timeout(Duration::from_millis(800))
+    };
     let mut kinds = [0_u32; 5];
     for seed in 0..60 {
         let mut net = Net::seeded(3, seed, config, |_| Vec::new());

@@ -3,7 +3,7 @@
 
 use crate::common::Net;
 use quickcheck::{Arbitrary, Gen, quickcheck};
-use raft_core::parts::{Checkpoint, Entries, SnapshotHead, Verdict};
+use raft_core::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata};
 use raft_core::{
     Batch, Event, Index, Members, Message, Outcome, Position, Record, Refusal, Request, Term,
 };
@@ -72,7 +72,7 @@ impl Arbitrary for Any<Message<u64>> {
             4 => {
                 Message::Append { term, previous: last, entries: entries(g), commit: index, round }
             }
-            5 => Message::AppendReply { term, round, verdict: Verdict::Matched { index } },
+            5 => Message::AppendReply { term, round, verdict: AppendResult::Matched { index } },
             6 => Message::AppendMembers {
                 term,
                 previous: last,
@@ -84,7 +84,7 @@ impl Arbitrary for Any<Message<u64>> {
             7 => Message::InstallSnapshot {
                 term,
                 round,
-                snapshot: Box::new(SnapshotHead { position, members: members(g) }),
+                snapshot: Box::new(SnapshotMetadata { position, members: members(g) }),
                 previous,
                 commands: entries(g),
                 is_last: granted,
@@ -94,9 +94,11 @@ impl Arbitrary for Any<Message<u64>> {
             10 => Message::TransferVote { term, last },
             11 => Message::ReadIndex { term, number: round },
             12 => Message::ReadIndexReply { term, number: round, index },
-            _ => {
-                Message::AppendReply { term, round, verdict: Verdict::Conflict { previous, hint } }
-            }
+            _ => Message::AppendReply {
+                term,
+                round,
+                verdict: AppendResult::Conflict { previous, hint },
+            },
         })
     }
 }

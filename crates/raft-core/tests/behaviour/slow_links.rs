@@ -147,7 +147,7 @@ fn lagging_cluster(is_compacted: bool) -> (Nodes, Index) {
 
     nodes.run(Duration::from_secs(1)).unwrap();
     nodes.restart(SLOW).unwrap();
-    let last = nodes.process(LEADER).unwrap().commit();
+    let last = nodes.process(LEADER).unwrap().commit_index();
     (nodes, last)
 }
 
@@ -230,7 +230,7 @@ fn probe_omits_large_payload() {
     let (mut nodes, _) = lagging_cluster(false);
     nodes.wake(LEADER).unwrap();
     let heartbeat = nodes.take(LEADER, SLOW).pop().unwrap();
-    let conflict = nodes.hear(SLOW, LEADER, heartbeat).unwrap().pop().unwrap();
-    let probes = nodes.hear(LEADER, SLOW, conflict).unwrap();
+    let conflict = nodes.inject(SLOW, LEADER, heartbeat).unwrap().pop().unwrap();
+    let probes = nodes.inject(LEADER, SLOW, conflict).unwrap();
     assert_eq!(probes.iter().map(bytes).collect::<Vec<_>>(), [HEADER_BYTES]);
 }

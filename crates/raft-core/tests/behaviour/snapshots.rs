@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::common::clients::Completion;
 use crate::common::messages::matched;
 use crate::common::{Net, at, entry};
-use raft_core::parts::{Entries, SnapshotHead, Verdict};
+use raft_core::parts::{AppendResult, Entries, SnapshotMetadata};
 use raft_core::status::PeerState;
 use raft_core::{Batch, Config, Event, Index, Message, Record, Refusal, Role, Term};
 use transport::NodeId;
@@ -151,7 +151,7 @@ fn stale_or_duplicate_snapshot_is_ignored() {
     let install = |index: u64, previous, is_last| Message::InstallSnapshot {
         term: Term(1),
         round: 0,
-        snapshot: Box::new(SnapshotHead {
+        snapshot: Box::new(SnapshotMetadata {
             position: at(1, index),
             members: crate::common::members(&[1, 2, 3], &[]),
         }),
@@ -368,7 +368,7 @@ fn append_of_compacted_entries_is_acknowledged() {
     net.snapshot(2);
     let old = crate::common::messages::append(1, at(1, 1), &[entry(1, 2)], 2);
     let responses = net.inject(2, 1, old);
-    let verdict = Verdict::Matched { index: Index(2) };
+    let verdict = AppendResult::Matched { index: Index(2) };
     assert_eq!(responses, [crate::common::messages::reply(1, 0, verdict)]);
     assert_eq!(net.node(2).log().last().index, Index(6));
 }
@@ -420,7 +420,7 @@ fn reads_wait_for_restore() {
     while net.node(3).snapshot().is_none() {
         net.deliver(0);
     }
-    assert!(net.node(3).applied() < net.node(3).commit(), "the first page of three");
+    assert!(net.node(3).applied() < net.node(3).commit_index(), "the first page of three");
 
     // A delayed response names an index that was applied, but the state is now being replaced.
     let [Message::ReadIndex { term, number }] = requests[..] else {
@@ -466,7 +466,7 @@ fn local_snapshot_restarts_incoming_transfer() {
         Message::InstallSnapshot {
             term: Term(1),
             round: 0,
-            snapshot: Box::new(SnapshotHead { position: at(1, 50), members }),
+            snapshot: Box::new(SnapshotMetadata { position: at(1, 50), members }),
             previous: Index(previous),
             commands: Entries::new([commands]).unwrap(),
             is_last,
@@ -487,7 +487,7 @@ fn part_of_two(term: u64, round: u64, is_last: bool, commands: [u64; 2]) -> Mess
     let previous = Index(if is_last { 2 } else { 0 });
     let commands = Batch::commands(Term(1), previous.next(), commands).unwrap();
     let members = crate::common::members(&[1, 2, 3], &[]);
-    let snapshot = Box::new(SnapshotHead { position: at(1, 50), members });
+    let snapshot = Box::new(SnapshotMetadata { position: at(1, 50), members });
     let (term, commands) = (Term(term), Entries::new([commands]).unwrap());
     Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last }
 }
@@ -510,7 +510,7 @@ fn chunks_of_different_sources_never_mix() {
         let case = format!("{sender}, term {term}, round {round}, restarts: {restarts}");
         let config = |id| Config::new(id, ids).unwrap();
         let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
-        cluster.hear(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+        cluster.inject(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
         let mut records = cluster.nodes()[&three].disk().durable().to_vec();
         if restarts {
             cluster.crash(three, usize::MAX).unwrap();
@@ -522,13 +522,13 @@ fn chunks_of_different_sources_never_mix() {
         }
 
         let responses =
-            cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+            cluster.inject(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
         let is_empty =
             |it: &Message<u64>| matches!(it, Message::SnapshotReply { held: Index(0), .. });
         assert!(responses.iter().any(is_empty), "{case}: {responses:?}");
 
-        cluster.hear(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
-        cluster.hear(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
+        cluster.inject(three, sender, part_of_two(term, round, false, [4, 3])).unwrap();
+        cluster.inject(three, sender, part_of_two(term, round, true, [2, 1])).unwrap();
 
         // An environment may keep the part of the first sender, although the checkpoint has made it
         // obsolete.
@@ -549,7 +549,7 @@ fn empty_snapshot_discards_earlier_chunks() {
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
     let config = |id| Config::new(id, ids).unwrap();
     let mut cluster = Cluster::<raft_core::Raft<u64>>::new(ids, config).start().unwrap();
-    cluster.hear(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
+    cluster.inject(three, one, part_of_two(1, 0, false, [1, 2])).unwrap();
 
     // An environment may keep records that a checkpoint has made obsolete.
     let mut records = cluster.nodes()[&three].disk().durable().to_vec();
@@ -559,7 +559,7 @@ fn empty_snapshot_discards_earlier_chunks() {
     let (term, previous, commands) = (Term(2), Index(0), Entries::none());
     let empty =
         Message::InstallSnapshot { term, round: 0, snapshot, previous, commands, is_last: true };
-    cluster.hear(three, two, empty).unwrap();
+    cluster.inject(three, two, empty).unwrap();
 
     let newest = records.last().unwrap().token;
     let later = cluster.nodes()[&three].disk().durable().iter().filter(|it| it.token > newest);

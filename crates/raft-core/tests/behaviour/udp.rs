@@ -25,7 +25,7 @@ use transport::environment::EncodingError;
 use transport::network::Envelope;
 use transport::serde::de::DeserializeOwned;
 use transport::serde::{Deserialize, Serialize};
-use transport::{Ends, NodeId, RequestId, Stored, Token, Transport};
+use transport::{FinalEvent, NodeId, RequestId, Stored, Token, Transport};
 
 use log::Log;
 use socket::Socket;
@@ -183,7 +183,7 @@ fn commit_numbers(path: &Path, count: u64) -> Vec<String> {
     };
 
     let config = Config::new(NODE, [NODE]).unwrap().requests_max(2_000).unwrap();
-    let config = config.disk_patience(Duration::from_secs(120));
+    let config = config.disk_timeout(Duration::from_secs(120));
     node::run::<Raft<String>>(&config, path, lone_socket(), &requests, on_event).unwrap();
     lines
 }
@@ -220,7 +220,7 @@ where
         let socket = Socket::new(id, socket, members.clone());
         let waker = socket.waker().unwrap();
         let config = Config::new(id, QuorumSystem::majority(ids).unwrap()).unwrap();
-        let config = config.patience(Duration::from_secs(60));
+        let config = config.request_timeout(Duration::from_secs(60));
         let path = directory.join(id.to_string());
         let (client, requests) = mpsc::channel();
         let sender = sender.clone();

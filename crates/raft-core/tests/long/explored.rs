@@ -39,7 +39,7 @@ fn two_elections_are_safe() {
             view.nodes().filter(leads).count() == 2
         })
         .sometimes("all nodes know of the commit", |view| {
-            view.nodes().all(|(_, raft)| raft.commit() >= Index(2))
+            view.nodes().all(|(_, raft)| raft.commit_index() >= Index(2))
         })
         .run()
         .unwrap();
@@ -53,7 +53,7 @@ fn crash_with_slow_disks_is_safe() {
         .with_crashes(1)
         .with_slow_disks()
         .sometimes("a command is committed", |view| {
-            view.nodes().any(|(_, raft)| raft.commit() >= Index(2))
+            view.nodes().any(|(_, raft)| raft.commit_index() >= Index(2))
         })
         .run()
         .unwrap();

@@ -71,7 +71,7 @@ fn transfer_is_safe_with_crash() {
         })
         .sometimes("a second view is opened", |view| view.process(SENDER).unwrap().opened == 2)
         .sometimes("an entry commits", |view| {
-            view.process(SENDER).unwrap().raft.commit() > COMPACTED.index
+            view.process(SENDER).unwrap().raft.commit_index() > COMPACTED.index
         });
     assert_eq!(states(explorer), 73_807);
 }

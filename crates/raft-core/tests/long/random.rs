@@ -146,7 +146,7 @@ impl Arbitrary for Schedule {
 /// Short timeouts and tight limits. Single-entry appends expose interleavings that batches hide.
 fn tight_config(config: Config, seed: u16) -> Config {
     config
-        .fate_patience(Duration::from_millis(700))
+        .outcome_timeout(Duration::from_millis(700))
         .append_entries_max(1 + usize::from(seed % 3))
         .unwrap()
         .appends_in_flight_max(2)
@@ -262,7 +262,7 @@ fn assert_recovers(net: &mut Net) {
     let state = || format!("{:?}", net.node(leader));
     assert!(net.completion(read).is_some(), "{}", state());
     for id in net.ids() {
-        assert!(net.node(id).commit() >= index, "node {id} lags");
+        assert!(net.node(id).commit_index() >= index, "node {id} lags");
         assert_eq!(net.node(id).leader().map(|node| node.0), Some(leader));
     }
     let leaders = net.ids().filter(|&id| net.role(id) == Role::Leader);
@@ -346,7 +346,7 @@ fn survives_changes(n: u32) -> impl Fn(Schedule) -> TestResult {
         let seed = schedule.seed;
         let config = |config: Config| {
             let kept = usize::from(seed % 2) * 400;
-            let config = tight_config(config, seed).members_change().kept_bytes_max(kept);
+            let config = tight_config(config, seed).allow_membership_changes().kept_bytes_max(kept);
             let config = if seed % 3 == 0 { config.lease_reads(0).unwrap() } else { config };
             if seed % 5 > 1 { config.follower_reads() } else { config }
         };

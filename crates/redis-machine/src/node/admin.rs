@@ -18,7 +18,7 @@ use raft_core::{Raft, Refusal};
 use redis_commands::internal::V5;
 use replica::{ClusterChange, Rejection};
 use transport::environment::Change;
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use super::comparison::COMPARE;
 use crate::{Calls, CallsBuilder, Command, Endpoint, Event, Request};

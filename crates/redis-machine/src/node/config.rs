@@ -56,8 +56,8 @@ impl NodeConfig {
     /// Sets the request timeout, after which a request is rejected or its outcome reported as
     /// unknown.
     #[must_use]
-    pub fn patience(self, patience: Duration) -> Self {
-        Self(self.0.patience(patience), self.1, self.2)
+    pub fn request_timeout(self, timeout: Duration) -> Self {
+        Self(self.0.request_timeout(timeout), self.1, self.2)
     }
 
     /// Sets the number of log entries, and of their bytes, that triggers a snapshot.

@@ -4,7 +4,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use runtime::Runtime;
-use transport::{Ends, RequestId};
+use transport::{FinalEvent, RequestId};
 
 use crate::{Calls, Event, Node, Request};
 

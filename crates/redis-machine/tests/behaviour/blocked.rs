@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use redis_machine::{Calls, Event, Machine, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 

@@ -149,7 +149,7 @@ fn log_len_with_oversized_value(version: u32) -> u64 {
         step(Input::Request(Request { id, calls, is_read: false }));
         (0..10).for_each(|_| step(Input::Wake));
     }
-    node.raft().commit().0 - node.raft().snapshot().map_or(0, |it| it.position().index.0)
+    node.raft().commit_index().0 - node.raft().snapshot().map_or(0, |it| it.position().index.0)
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_core::{Batch, Index, Record};
 use redis_machine::{Calls, Command, Event, Message, Node, NodeConfig, Refusal, Request, Verdict};
 use transport::cluster::Cluster;
-use transport::{Ends, NodeId, Process, Recover, RequestId};
+use transport::{FinalEvent, NodeId, Process, Recover, RequestId};
 
 const ONE: NodeId = NodeId(1);
 const TWO: NodeId = NodeId(2);
@@ -29,7 +29,7 @@ impl Harness {
         let ids: Vec<NodeId> = (1..=nodes).map(NodeId).collect();
         let config = |id| {
             let raft = raft_core::Config::new(id, ids.clone()).unwrap();
-            adjust(NodeConfig::new(raft.members_change().kept_bytes_max(0)))
+            adjust(NodeConfig::new(raft.allow_membership_changes().kept_bytes_max(0)))
         };
         let mut cluster = Cluster::<Node>::new(ids.clone(), config).start().unwrap();
         cluster.wake(ONE).unwrap();
@@ -264,7 +264,9 @@ fn diverged_node_sends_no_snapshot() {
 
     harness.cluster.partition(&[TWO]);
     (0..70).for_each(|_| drop(harness.execute(ONE, &["INCR", "other"])));
-    assert!(harness.node(THREE).raft().log().base().index > harness.node(TWO).raft().commit());
+    assert!(
+        harness.node(THREE).raft().log().base().index > harness.node(TWO).raft().commit_index()
+    );
 
     harness.cluster.crash(ONE, 0).unwrap();
     harness.cluster.heal();
@@ -390,7 +392,8 @@ fn forced_recovery_lifts_the_fence() {
     let config = harness.node(THREE).raft().config().clone();
     let mut records = harness.cluster.nodes()[&THREE].disk().durable().to_vec();
     let alone = raft_core::Members::majority([THREE]).unwrap();
-    let rescue = raft_core::forced_recovery::Rescue::plan(&config, records.clone(), alone).unwrap();
+    let rescue =
+        raft_core::forced_recovery::ForcedRecovery::plan(&config, records.clone(), alone).unwrap();
     records.extend(rescue.accept_loss(records.last().unwrap().token));
 
     harness.cluster.partition(&[THREE]);

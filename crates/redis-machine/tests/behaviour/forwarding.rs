@@ -5,14 +5,14 @@ use std::time::Duration;
 use redis_machine::{Calls, Event, Member, Message, Node, NodeConfig, Refusal, Request};
 use transport::cluster::Cluster;
 use transport::network::Envelope;
-use transport::{Ends, Input, NodeId, RequestId};
+use transport::{FinalEvent, Input, NodeId, RequestId};
 
 const IDS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
 fn cluster() -> Cluster<Node> {
     let config = |id| {
         let raft = raft_core::Config::new(id, IDS).unwrap();
-        NodeConfig::new(raft.fate_patience(Duration::from_secs(1)))
+        NodeConfig::new(raft.outcome_timeout(Duration::from_secs(1)))
     };
     let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
     cluster

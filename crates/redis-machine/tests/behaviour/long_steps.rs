@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use simulator::{Environment, Settings, SlowSteps, Tape, Workload, WorkloadContext};
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 const STEP: Duration = Duration::from_millis(9_900);
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use redis_machine::{Calls, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
 use transport::environment::Change;
-use transport::{Ends, NodeId, Process as _, RequestId};
+use transport::{FinalEvent, NodeId, Process as _, RequestId};
 
 const IDS: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 
@@ -16,7 +16,7 @@ fn cluster() -> Cluster<Node> {
             NodeId(4) => raft_core::Config::joining(id),
             _ => raft_core::Config::new(id, [1, 2, 3].map(NodeId)),
         };
-        NodeConfig::new(raft.unwrap().members_change()).snapshots(50, 1 << 20)
+        NodeConfig::new(raft.unwrap().allow_membership_changes()).snapshots(50, 1 << 20)
     };
     let mut cluster = Cluster::<Node>::new(IDS, config).start().unwrap();
     cluster.wake(IDS[0]).unwrap();
@@ -198,7 +198,7 @@ fn restarted_joiner_reports_post_join_membership() {
         for _ in 0..writes {
             execute(&mut cluster, one, &["INCR", "n"]);
         }
-        let before = cluster.process(one).unwrap().raft().commit();
+        let before = cluster.process(one).unwrap().raft().commit_index();
         execute(&mut cluster, one, &["MEET", "10.0.0.4:6379", "10.0.0.4:7379"]);
         execute(&mut cluster, one, &["LEARN", "4"]);
         execute(&mut cluster, one, &["VOTE", "4"]);
@@ -265,7 +265,10 @@ fn restarted_node_discards_uncommitted_membership() {
     cluster.heal();
     cluster.run(Duration::from_secs(2)).unwrap();
     let node = cluster.process(one).unwrap();
-    assert!(node.raft().commit() < change, "the commit index should be below the discarded change");
+    assert!(
+        node.raft().commit_index() < change,
+        "the commit index should be below the discarded change"
+    );
     let standing = node.standing();
     assert!(standing.members.len() == 3 && standing.reign.is_some(), "{standing:?}");
 }

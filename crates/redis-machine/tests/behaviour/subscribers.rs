@@ -10,7 +10,7 @@ use redis_machine::{
 use simulator::{Fault, FaultPlan, FaultSet, Settings, Tape, Workload, WorkloadContext, run};
 use transport::cluster::Cluster;
 use transport::network::Envelope;
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 const IDS: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 const A: NodeId = IDS[0];
@@ -21,7 +21,7 @@ const C: NodeId = IDS[2];
 type Table = BTreeMap<Bytes, u32>;
 
 fn config(id: NodeId) -> NodeConfig {
-    NodeConfig::new(raft_core::Config::new(id, IDS).unwrap().members_change())
+    NodeConfig::new(raft_core::Config::new(id, IDS).unwrap().allow_membership_changes())
 }
 
 fn cluster() -> Cluster<Node> {

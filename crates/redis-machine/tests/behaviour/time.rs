@@ -130,7 +130,7 @@ fn skewed_leader_uses_majority_clock_and_resigns() {
 fn restart_extends_ttl_by_ten_seconds_at_most() {
     let mut cluster = cluster([0; 3]);
     make_leader(&mut cluster, IDS[0]);
-    let commit = |cluster: &Cluster<Node>| node(cluster, IDS[0]).raft().commit().0;
+    let commit = |cluster: &Cluster<Node>| node(cluster, IDS[0]).raft().commit_index().0;
     let before = commit(&cluster);
     cluster.run(Duration::from_secs(60)).unwrap();
     assert_eq!(commit(&cluster), before, "an idle log should not grow without deadlines");

@@ -17,7 +17,7 @@ use simulator::{
     Cluster, Fault, FaultPlan, FaultSet, Observer, Settings, Tape, Violation, Workload,
     WorkloadContext, run,
 };
-use transport::{Ends, NodeId, RequestId, Time};
+use transport::{FinalEvent, NodeId, RequestId, Time};
 
 const CLIENTS: u64 = 4;
 const LEASE_MS: u64 = 200;

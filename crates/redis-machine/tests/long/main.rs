@@ -16,7 +16,7 @@ use simulator::{
     Cluster, FaultPlan, FaultSet, Observer, Settings, Tape, Violation, Workload, WorkloadContext,
     run,
 };
-use transport::{Ends, NodeId, RequestId, Time};
+use transport::{FinalEvent, NodeId, RequestId, Time};
 
 #[path = "../behaviour/random_scripts.rs"]
 mod random_scripts;
@@ -248,7 +248,7 @@ fn check_seed(seed: u64, snapshots: &mut Snapshots) -> usize {
     let ids: Vec<NodeId> = (0..nodes).map(NodeId).collect();
     let config = |&id| {
         let raft = raft_core::Config::new(id, ids.iter().copied()).unwrap();
-        NodeConfig::new(raft.fate_patience(Duration::from_secs(1))).snapshots(20, 2_000)
+        NodeConfig::new(raft.outcome_timeout(Duration::from_secs(1))).snapshots(20, 2_000)
     };
     let configs: Vec<NodeConfig> = ids.iter().map(config).collect();
 

@@ -16,7 +16,7 @@ use simulator::{
     Cluster, FaultPlan, FaultSet, Observer, Settings, Tape, Violation, Workload, WorkloadContext,
     run,
 };
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 /// The first `PRODUCERS` clients push, and the others pop.
 const PRODUCERS: u64 = 2;
@@ -219,7 +219,7 @@ fn pops_neither_lose_nor_duplicate_elements() {
         let ids = [0, 1, 2].map(NodeId);
         let config = |id| {
             let raft = raft_core::Config::new(id, ids).unwrap().kept_bytes_max(0);
-            NodeConfig::new(raft.fate_patience(Duration::from_secs(1))).snapshots(50, 5_000)
+            NodeConfig::new(raft.outcome_timeout(Duration::from_secs(1))).snapshots(50, 5_000)
         };
 
         let (mut queue, mut remaining) = (Queue::default(), RemainingElements::default());

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use redis_machine::{Member, NodeConfig, Server, ServerConfig};
 use testkit::resp::{Body, Frame};
-use testkit::sockets::{PATIENCE, listen, wait as eventually};
+use testkit::sockets::{WAIT_MAX, listen, wait as eventually};
 use transport::NodeId;
 
 mod cluster;
@@ -56,7 +56,7 @@ fn serve_with_peers(others: &[Member], password: Option<&str>, clients_max: usiz
 /// Sends an HTTP `GET` request, and returns the response.
 fn get(address: std::net::SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    stream.set_read_timeout(Some(WAIT_MAX)).unwrap();
     stream.write_all(format!("GET {path} HTTP/1.1\r\n\r\n").as_bytes()).unwrap();
     let mut response = String::new();
     stream.read_to_string(&mut response).unwrap();
@@ -66,7 +66,7 @@ fn get(address: std::net::SocketAddr, path: &str) -> String {
 impl TestServer {
     fn connect(&self) -> TcpStream {
         let stream = TcpStream::connect(self.server.address()).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(WAIT_MAX)).unwrap();
         stream
     }
 

@@ -114,7 +114,7 @@ impl<D> Comparisons<D> {
         let verdict = |peer: &Peer| self.table.verdict_of(peer.id);
         let can_lead = |peer: &Peer| {
             let responds = now <= peer.heard + raft.config().election_timeout_min();
-            let has_log = peer.matched >= raft.commit();
+            let has_log = peer.matched >= raft.commit_index();
             peer.is_voter && responds && has_log && verdict(peer) != Verdict::Diverged
         };
         let candidates = raft.status().peers.into_iter().filter(can_lead);

@@ -33,7 +33,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     ) {
         // Entries count towards the next snapshot when they are applied.
         if !matches!(event, Event::Committed(_)) {
-            self.snapshots.hear(&event, after);
+            self.snapshots.on_event(&event, after);
         }
         if matches!(event, Event::Restore { is_first: true, .. }) {
             self.skip_waiting_entries();
@@ -188,7 +188,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         cx: &Context<'_, P>,
     ) {
         self.follow_clock(&batch, cx);
-        self.snapshots.hear(&Event::Committed(batch), Token::NONE);
+        self.snapshots.on_event(&Event::Committed(batch), Token::NONE);
     }
 
     /// Serves the reads of a confirmed round.

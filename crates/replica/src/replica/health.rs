@@ -165,7 +165,7 @@ impl<M: Machine, W> Replica<M, W> {
             members.is_some_and(|members| members.is_voter(self.raft.config().id()))
         };
         let has_role = health.is_some_and(|health| health.stays_learner)
-            || votes(self.raft.members()) && votes(self.raft.members_at(self.raft.commit()));
+            || votes(self.raft.members()) && votes(self.raft.members_at(self.raft.commit_index()));
         let is_loading = self.reached < self.snapshot_index();
 
         if !self.is_member() {

@@ -9,7 +9,7 @@
 use alloc::vec::Vec;
 
 use raft_core::{Index, Members, Raft};
-use transport::environment::{Founding, Standing};
+use transport::environment::{BootstrapConfig, ClusterIdentity};
 
 use super::Replica;
 use crate::Machine;
@@ -36,7 +36,7 @@ impl Identity {
         let own = raft.config().id();
         let previous = raft.members_at(Index(raft.members_since().0.saturating_sub(1)));
         let is_addition_uncertain = !stays_learner
-            && raft.members_since() > raft.commit()
+            && raft.members_since() > raft.commit_index()
             && raft.members().is_some_and(|members| members.learners().contains(&own))
             && previous.is_none_or(|members| !includes_self(members, raft));
 
@@ -51,8 +51,8 @@ impl Identity {
         }
     }
 
-    pub(super) fn standing<T>(&self, raft: &Raft<T>) -> Standing {
-        let commit = raft.commit();
+    pub(super) fn standing<T>(&self, raft: &Raft<T>) -> ClusterIdentity {
+        let commit = raft.commit_index();
         // After a restart, the commit index may predate this node's addition. Prefer the recovered
         // membership entry, unless it has since been truncated.
         let recovered_index = self.recovered_change.min(raft.members_since());
@@ -66,7 +66,7 @@ impl Identity {
             if uses_recovered { !self.is_addition_uncertain } else { commit > Index(0) };
         let is_member = is_decided && members.is_some_and(|members| includes_self(members, raft));
 
-        Standing {
+        ClusterIdentity {
             cluster: 0,
             members: members.map_or(Vec::new(), Members::ids),
             is_founded: raft.log().last().index > Index(0) || raft.snapshot().is_some(),
@@ -76,9 +76,9 @@ impl Identity {
         }
     }
 
-    pub(super) fn founding<T>(&self, raft: &Raft<T>) -> Founding {
+    pub(super) fn founding<T>(&self, raft: &Raft<T>) -> BootstrapConfig {
         let initial_members = raft.initial_members().map_or(Vec::new(), Members::ids);
-        Founding::new(
+        BootstrapConfig::new(
             initial_members,
             raft.config().voters().to_vec(),
             self.waits_for_initial_members,

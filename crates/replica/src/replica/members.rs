@@ -64,7 +64,7 @@ impl<M: Machine, W> Replica<M, W> {
     #[must_use]
     pub fn members(&self) -> Peers {
         // A node remains a peer until its removal is committed.
-        let lists = [self.raft.members(), self.raft.members_at(self.raft.commit())];
+        let lists = [self.raft.members(), self.raft.members_at(self.raft.commit_index())];
         let mut ids: Vec<NodeId> = lists.into_iter().flatten().flat_map(Members::ids).collect();
         ids.sort_unstable();
         ids.dedup();
@@ -94,7 +94,7 @@ impl<M: Machine, W> Replica<M, W> {
         let compacted = self.snapshot_index();
         let sizes = log.range(compacted.next(), last).map(|batch| batch.weight_bytes() as u64);
         Progress {
-            commit: self.raft.commit().max(self.reached).0,
+            commit: self.raft.commit_index().max(self.reached).0,
             applied: self.reached.0,
             log_entries: last.0.saturating_sub(compacted.0),
             log_bytes: sizes.sum(),

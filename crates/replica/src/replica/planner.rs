@@ -157,7 +157,7 @@ impl<M: Machine, W> Replica<M, W> {
     }
 
     fn has_unapplied_members(&self) -> bool {
-        (self.reached.next()..=self.raft.commit()).contains(&self.raft.members_since())
+        (self.reached.next()..=self.raft.commit_index()).contains(&self.raft.members_since())
     }
 
     /// The best leadership transfer target: the non-diverged voter with the longest log. Ties go to
@@ -181,7 +181,7 @@ impl<M: Machine, W> Replica<M, W> {
         let probes = &mut self.planner.probes;
         probes.retain(|ticket, probe| probe.term == term && self.open.contains_key(ticket));
         let running = probes.remove(&ticket);
-        let commit = self.raft.commit();
+        let commit = self.raft.commit_index();
         let probe = running.unwrap_or_else(|| Probe { term, commit, timer: self.start_timer(cx) });
 
         let is_over = self.has_expired(probe.timer, self.silence_max(), cx);

@@ -8,7 +8,7 @@
 use alloc::vec::Vec;
 
 use raft_core::Members;
-use raft_core::compaction::Turn;
+use raft_core::compaction::SnapshotAction;
 
 use super::Replica;
 use crate::Machine;
@@ -19,19 +19,19 @@ const SPREAD: usize = 337;
 
 impl<M: Machine, W> Replica<M, W> {
     /// The next snapshot action for an in-memory state machine.
-    pub(super) fn snapshot_turn(&self) -> Turn {
+    pub(super) fn snapshot_action(&self) -> SnapshotAction {
         let keys = self.machine.keys_len().unwrap_or(self.snapshot_len);
         if !M::STAGGERS_SNAPSHOTS {
-            return self.snapshots.turn(keys);
+            return self.snapshots.next_action(keys);
         }
         // Fast path: most steps return here, without allocating the member list.
-        if self.snapshots.early_turn(keys, share(1, 1)) == Turn::Rest {
-            return Turn::Rest;
+        if self.snapshots.next_action_scaled(keys, share(1, 1)) == SnapshotAction::Rest {
+            return SnapshotAction::Rest;
         }
 
         let ids = self.raft.members().map_or(Vec::new(), Members::ids);
         let rank = ids.iter().filter(|id| **id < self.raft.config().id()).count();
-        self.snapshots.early_turn(keys, share(rank, ids.len().max(1)))
+        self.snapshots.next_action_scaled(keys, share(rank, ids.len().max(1)))
     }
 }
 

@@ -19,7 +19,7 @@
 use alloc::vec::Vec;
 use core::mem;
 
-use raft_core::compaction::{SnapshotReport, SnapshotTask, Turn, ViewId};
+use raft_core::compaction::{SnapshotAction, SnapshotReport, SnapshotTask, ViewId};
 use raft_core::{Index, Position};
 use transport::{Context, Input};
 
@@ -175,9 +175,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         let index = storage.applied.index;
         // After a restart, the database can be ahead of the entries that are known to be committed.
         let is_possible = compacted < index && index <= self.raft.applied();
-        if is_possible && self.snapshots.turn(0) == Turn::Begin {
+        if is_possible && self.snapshots.next_action(0) == SnapshotAction::Begin {
             storage.commit(database, true)?;
-            let request = self.snapshots.part(index, Vec::new(), true);
+            let request = self.snapshots.next_chunk(index, Vec::new(), true);
             self.step_raft(Input::Request(request), cx);
         }
         Ok(())

@@ -57,12 +57,12 @@ impl<M: Machine, W> Replica<M, W> {
     /// Whether the committed but unapplied entries exceed the limit.
     #[inline]
     pub(super) fn is_lagging(&self) -> bool {
-        self.reached < self.raft.commit() && self.exceeds_lag_max()
+        self.reached < self.raft.commit_index() && self.exceeds_lag_max()
     }
 
     #[cold]
     fn exceeds_lag_max(&self) -> bool {
-        let (done, commit) = (self.reached.max(self.snapshot_index()), self.raft.commit());
+        let (done, commit) = (self.reached.max(self.snapshot_index()), self.raft.commit_index());
         if commit.0.saturating_sub(done.0) > self.lag_max.entries {
             return true;
         }

@@ -22,7 +22,7 @@ const MISSING_MAX: usize = 4_096;
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 pub(crate) struct Sent {
     /// This node's incarnation: a random number chosen at each start.
-    pub(crate) life: u64,
+    pub(crate) incarnation: u64,
     target: (NodeId, u64),
     number: u64,
 }
@@ -70,7 +70,7 @@ impl Sent {
             self.number = 0;
         }
         self.number += 1;
-        Attempt { term, life: self.life, number: self.number, ticket }
+        Attempt { term, incarnation: self.incarnation, number: self.number, ticket }
     }
 }
 
@@ -86,7 +86,7 @@ impl Received {
             self.incarnations.clear();
         }
 
-        let sender = (from, attempt.life);
+        let sender = (from, attempt.incarnation);
         if !self.numbers.contains_key(&sender) {
             if self.incarnations.len() == INCARNATIONS_MAX
                 && let Some(oldest) = self.incarnations.pop_front()

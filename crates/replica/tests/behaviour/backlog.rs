@@ -14,8 +14,8 @@ use replica::{
 use transport::cluster::Cluster;
 use transport::environment::{Seeded, StepMonitor};
 use transport::{
-    Context, Effect, Effects, Ended, Input, NodeId, Process, Recover, RequestId, Stored, Time,
-    Token,
+    Context, Effect, Effects, Input, NodeId, Process, Recover, RequestId, RequestOutcome, Stored,
+    Time, Token,
 };
 
 use crate::queue::IDS;
@@ -360,8 +360,8 @@ fn snapshot_replaces_backlog_without_stale_reads() {
         assert!(test.node(LAST).machine().loads > 0, "{kind:?}");
         let ended = test.cluster.take_events(LAST).into_iter().find_map(Event::ended);
         match ended.expect("the read has completed") {
-            Ended::Done(sum) => assert!(sum >= acknowledged, "{kind:?}: a stale read"),
-            other => assert_eq!(other, Ended::NotExecuted),
+            RequestOutcome::Done(sum) => assert!(sum >= acknowledged, "{kind:?}: a stale read"),
+            other => assert_eq!(other, RequestOutcome::NotExecuted),
         }
         assert_eq!(test.sums(), [test.writes; 3], "{kind:?}");
     }
@@ -437,7 +437,7 @@ fn join_cannot_overtake_an_unapplied_removal() {
             LEARNER => raft_core::Config::joining(id),
             _ => raft_core::Config::new(id, [LEADER]),
         };
-        (Config::new(raft.unwrap().members_change(), Sum::new(Kind::Memory)), MILLISECOND)
+        (Config::new(raft.unwrap().allow_membership_changes(), Sum::new(Kind::Memory)), MILLISECOND)
     };
     let cluster = Cluster::<Paced>::new([LEADER, LEARNER], config).start().unwrap();
     let mut test = Test { cluster, writes: 0 };

@@ -148,7 +148,7 @@ fn oversized_reply_ends_write_as_unknown() {
 
     // An oversized read still succeeds, because the follower serves it locally.
     let read = follower.call(Op::Read).ended();
-    assert!(read == Some(transport::Ended::Done(vec![7; MESSAGE_BYTES_MAX])));
+    assert!(read == Some(transport::RequestOutcome::Done(vec![7; MESSAGE_BYTES_MAX])));
 }
 
 #[test]

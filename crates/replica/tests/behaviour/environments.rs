@@ -9,11 +9,11 @@ use raft_core::Index;
 use replica::{Event, Machine, Replica, Request, Routed};
 use runtime::Runtime;
 use simulator::{Specification, Trial};
-use testkit::sockets::{PATIENCE, listen, wait};
+use testkit::sockets::{WAIT_MAX, listen, wait};
 use transport::cluster::Cluster;
 use transport::environment::Choose;
 use transport::groups::{self, GroupId, Groups};
-use transport::{Describe, Ends, RequestId};
+use transport::{Describe, FinalEvent, RequestId};
 
 use crate::queue::{Entry, IDS, Op, Queue, config};
 use crate::requests::request;
@@ -159,7 +159,7 @@ fn runtime_cluster_survives_restart() {
         wait("an acknowledged push", || {
             attempts += 1;
             nodes[1].request(request(attempts, Op::Push(7))).unwrap();
-            let mut events = std::iter::repeat_with(|| events.recv_timeout(PATIENCE).unwrap());
+            let mut events = std::iter::repeat_with(|| events.recv_timeout(WAIT_MAX).unwrap());
             let Some(Event::Done { reply, .. }) = events.find(|it| it.ends().is_some()) else {
                 return false;
             };

@@ -10,7 +10,7 @@ use simulator::{
     Campaign, Cluster, Environment, Observer, Settings, SlowSteps, Tape, Trial, Violation,
     Workload, WorkloadContext,
 };
-use transport::{Ends, NodeId, Time};
+use transport::{FinalEvent, NodeId, Time};
 
 use crate::environments::{random_request, specification};
 use crate::queue::{IDS, Op, Queue, config};
@@ -197,7 +197,7 @@ impl Observer<Node> for OneTerm {
             Some(term) if (raft(node).term(), raft(node).leader().is_some()) != (term, true) => {
                 return Err(Violation::new("one term", format!("{node} has lost its leader")));
             }
-            None if cluster.nodes().all(|node| raft(node).commit().0 > 0) => {
+            None if cluster.nodes().all(|node| raft(node).commit_index().0 > 0) => {
                 self.term = Some(raft(node).term());
             }
             _ => {}

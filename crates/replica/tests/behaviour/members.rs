@@ -95,7 +95,7 @@ fn config(id: NodeId, supported: u32) -> Config<Counter> {
         _ => raft_core::Config::new(id, VOTERS),
     };
     let machine = Counter { supported, ..Counter::default() };
-    Config::new(raft.unwrap().members_change(), machine).track_health()
+    Config::new(raft.unwrap().allow_membership_changes(), machine).track_health()
 }
 
 struct Test(Cluster<Routed<Counter>>);
@@ -305,7 +305,7 @@ fn overdue_check_makes_node_not_ready() {
     let mut late = test.run_losing(4 * SECOND, is_confirmation);
     assert_eq!(test.node(TWO).readiness(), Readiness::CatchingUp);
 
-    test.0.hear(TWO, ONE, late.remove(0)).unwrap();
+    test.0.inject(TWO, ONE, late.remove(0)).unwrap();
     assert_eq!(test.node(TWO).readiness(), Readiness::CatchingUp);
     test.run(SECOND / 10);
     assert_eq!(test.node(TWO).readiness(), Readiness::Ready);

@@ -147,6 +147,6 @@ pub(crate) fn config(id: NodeId) -> Config<Queue> {
         NodeId(0..3) => RaftConfig::new(id, IDS),
         _ => RaftConfig::joining(id),
     };
-    let raft = raft.unwrap().members_change().fate_patience(Duration::from_secs(1));
+    let raft = raft.unwrap().allow_membership_changes().outcome_timeout(Duration::from_secs(1));
     Config::new(raft, Queue::default()).snapshots(40, 1 << 20)
 }

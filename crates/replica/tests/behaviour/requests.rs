@@ -5,7 +5,7 @@ use std::time::Duration;
 use raft_core::Members;
 use replica::{Event, Refusal, Replica, Request, Routed};
 use transport::cluster::Cluster;
-use transport::{Ends, Input, NodeId, Process, RequestId};
+use transport::{FinalEvent, Input, NodeId, Process, RequestId};
 
 use crate::queue::{IDS, Op, Queue, config, take_max_plans_per_step};
 
@@ -70,10 +70,10 @@ fn push_unblocks_only_oldest_pop() {
     cluster.settle().unwrap();
     cluster.request(leader, request(1, Op::Pop)).unwrap();
     cluster.settle().unwrap();
-    let commit = cluster.process(leader).unwrap().raft().commit();
+    let commit = cluster.process(leader).unwrap().raft().commit_index();
     cluster.run(Duration::from_secs(1)).unwrap();
     assert_eq!(
-        cluster.process(leader).unwrap().raft().commit(),
+        cluster.process(leader).unwrap().raft().commit_index(),
         commit,
         "blocked pops append nothing"
     );
@@ -108,8 +108,9 @@ fn blocked_pop_sees_push_in_same_batch() {
 fn replanning_blocked_requests_is_bounded() {
     const WAITING: u64 = 1_000;
     let (mut cluster, leader, _) = unrouted();
-    let commit =
-        |cluster: &Cluster<Replica<Queue>>| cluster.process(leader).unwrap().raft().commit().0;
+    let commit = |cluster: &Cluster<Replica<Queue>>| {
+        cluster.process(leader).unwrap().raft().commit_index().0
+    };
     for id in 0..WAITING {
         cluster.request(leader, request(id, Op::Pop)).unwrap();
     }
@@ -210,9 +211,13 @@ fn timer_proposes_command_when_due() {
     cluster.run(Duration::from_millis(300)).unwrap();
     assert_eq!(responses(&mut cluster, leader), [done(2, 7)], "the timer unblocks the pop");
 
-    let commit = cluster.process(leader).unwrap().raft().commit();
+    let commit = cluster.process(leader).unwrap().raft().commit_index();
     cluster.run(Duration::from_secs(5)).unwrap();
-    assert_eq!(cluster.process(leader).unwrap().raft().commit(), commit, "no further entries");
+    assert_eq!(
+        cluster.process(leader).unwrap().raft().commit_index(),
+        commit,
+        "no further entries"
+    );
 }
 
 #[test]

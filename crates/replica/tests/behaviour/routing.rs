@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use replica::{Config, Event, Message, Routed};
 use transport::cluster::Cluster;
-use transport::{Ends, Input, NodeId, RequestId};
+use transport::{FinalEvent, Input, NodeId, RequestId};
 
 use crate::queue::{IDS, Op, Queue, config};
 use crate::requests::request;
@@ -36,7 +36,7 @@ fn read_does_not_join_earlier_round() {
     cluster.request(old, request(1, Op::Len)).unwrap();
     cluster.flush().unwrap();
     let round = cluster.take(old, third).pop().unwrap();
-    let confirmation = cluster.hear(third, old, round).unwrap().pop().unwrap();
+    let confirmation = cluster.inject(third, old, round).unwrap().pop().unwrap();
 
     // The others elect a leader and write, while the old one is paused.
     cluster.partition(&[old]);
@@ -59,7 +59,7 @@ fn read_does_not_join_earlier_round() {
 
 #[test]
 fn appended_write_times_out_as_unknown() {
-    let short_timeout = |id| config(id).patience(Duration::from_millis(50));
+    let short_timeout = |id| config(id).request_timeout(Duration::from_millis(50));
     let mut cluster = start_cluster(short_timeout);
     cluster.sync_at_once(false);
     cluster.request(IDS[0], request(1, Op::Push(7))).unwrap();
@@ -123,7 +123,7 @@ fn deposed_leader_forwards_queued_read() {
     cluster.heal();
     cluster.wake(new).unwrap();
     let append = cluster.take(new, old).pop().unwrap();
-    let sent = cluster.hear(old, new, append).unwrap();
+    let sent = cluster.inject(old, new, append).unwrap();
     assert_eq!(sent.iter().filter(|it| matches!(it, Message::Forward(_))).count(), 2, "{sent:?}");
 }
 

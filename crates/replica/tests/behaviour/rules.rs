@@ -137,9 +137,9 @@ fn version_activates_after_last_upgrade_in_any_order() {
         assert!(cluster_id != 0 && sum > 45, "{order:?}: both versions were used");
 
         // Once the version is active, nodes stop reporting it, and snapshots preserve it.
-        let commit = cluster.process(IDS[0]).unwrap().raft().commit();
+        let commit = cluster.process(IDS[0]).unwrap().raft().commit_index();
         cluster.run(Duration::from_secs(5)).unwrap();
-        assert_eq!(cluster.process(IDS[0]).unwrap().raft().commit(), commit);
+        assert_eq!(cluster.process(IDS[0]).unwrap().raft().commit_index(), commit);
         restart_with_version(&mut cluster, IDS[1], 1, 3);
         assert!(machines(&cluster).iter().all(|it| (it.0, it.1) == (1, cluster_id)));
     }

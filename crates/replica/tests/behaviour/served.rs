@@ -11,7 +11,7 @@ use runtime::{Error, Notice, Runtime};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use testkit::sockets::listen;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 10;
@@ -43,7 +43,7 @@ pub(crate) struct Node<M: Service> {
 /// A Raft configuration whose election timeout tolerates CPU contention from other tests.
 pub(crate) fn raft(id: u32, voters: &[u32]) -> raft_core::Config {
     let config = raft_core::Config::new(NodeId(id), voters.iter().copied().map(NodeId)).unwrap();
-    config.election_timeout(Duration::from_millis(500)).unwrap().members_change()
+    config.election_timeout(Duration::from_millis(500)).unwrap().allow_membership_changes()
 }
 
 impl Harness {

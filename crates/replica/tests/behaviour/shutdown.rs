@@ -4,7 +4,7 @@
 use raft_core::{Index, Raft};
 use replica::{Config, Machine, Plan, Request};
 use runtime::{Error, Refused};
-use transport::{Ended, Ends, RequestId, Time};
+use transport::{FinalEvent, RequestId, RequestOutcome, Time};
 
 use crate::served::{Harness, Node, raft, roles, wait};
 
@@ -34,7 +34,7 @@ impl Machine for Fragile {
 }
 
 fn config(id: u32, voters: &[u32]) -> Config<Fragile> {
-    Config::new(raft(id, voters), Fragile).patience(crate::served::TIMEOUT)
+    Config::new(raft(id, voters), Fragile).request_timeout(crate::served::TIMEOUT)
 }
 
 fn submit(node: &Node<Fragile>, ops: &[u64]) {
@@ -44,7 +44,7 @@ fn submit(node: &Node<Fragile>, ops: &[u64]) {
 }
 
 /// The final events of a node that has exited.
-fn outcomes(node: &Node<Fragile>) -> Vec<(u64, Ended<()>)> {
+fn outcomes(node: &Node<Fragile>) -> Vec<(u64, RequestOutcome<()>)> {
     node.events.iter().filter_map(|event| Some((event.ends()?.0, event.ended()?))).collect()
 }
 
@@ -67,7 +67,7 @@ fn stop_completes_requests_with_correct_outcome() {
         drop(release);
     });
 
-    assert_eq!(outcomes(leader), [(1, Ended::NotExecuted), (2, Ended::Unknown)]);
+    assert_eq!(outcomes(leader), [(1, RequestOutcome::NotExecuted), (2, RequestOutcome::Unknown)]);
     let late = Request { id: RequestId(3), ask: 1 };
     assert_eq!(leader.runtime.request(late.clone()), Err(Refused::Stopped(late)));
 }
@@ -78,7 +78,10 @@ fn stop_rejects_queued_requests() {
     let [node] = harness.start([config(1, &[1, 2]).wait_for_initial_members()], &[]);
     submit(&node, &[1, 2]);
     node.runtime.stop().unwrap();
-    assert_eq!(outcomes(&node), [(1, Ended::NotExecuted), (2, Ended::NotExecuted)]);
+    assert_eq!(
+        outcomes(&node),
+        [(1, RequestOutcome::NotExecuted), (2, RequestOutcome::NotExecuted)]
+    );
 }
 
 #[test]
@@ -87,5 +90,5 @@ fn panic_completes_requests_and_reports_exit() {
     let [node] = harness.start([config(1, &[1])], &[]);
     submit(&node, &[PANICS]);
     assert_eq!(node.exit(), Error::Panicked { reason: "an unlucky number".into() });
-    assert_eq!(outcomes(&node), [(1, Ended::Unknown)]);
+    assert_eq!(outcomes(&node), [(1, RequestOutcome::Unknown)]);
 }

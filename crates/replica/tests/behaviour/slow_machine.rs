@@ -8,7 +8,7 @@ use std::time::Duration;
 use raft_core::{Index, Raft};
 use replica::{Config, Event, Machine, Plan, Request};
 use runtime::{Error, Notice, Unavailable};
-use transport::{Ends, RequestId, Time};
+use transport::{FinalEvent, RequestId, Time};
 
 use crate::served::{Harness, Node, TIMEOUT, raft, roles, wait};
 
@@ -92,7 +92,7 @@ fn warning(node: &Node<Sleeper>, kind: &str) -> String {
 #[test]
 fn slow_command_causes_no_election_or_timeout() {
     let (harness, machine) = (Harness::new(), Sleeper::default());
-    let config = |id| config(id, &[1, 2, 3], &machine).patience(Duration::from_secs(2));
+    let config = |id| config(id, &[1, 2, 3], &machine).request_timeout(Duration::from_secs(2));
     let nodes = harness.start([1, 2, 3].map(config), &[]);
     let [leader, follower] = roles(&nodes, &0);
     let before = term(leader);

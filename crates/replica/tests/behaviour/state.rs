@@ -171,7 +171,7 @@ fn new_node_applies_nothing_before_first_fsync() {
     cluster.settle().unwrap();
 
     let leader = cluster.process(IDS[0]).unwrap().raft();
-    let (term, commit) = (leader.term(), leader.commit());
+    let (term, commit) = (leader.term(), leader.commit_index());
     for batch in leader.log().batches().to_vec() {
         let index = Index(batch.first().0 - 1);
         let previous = Position { term: if index.0 == 0 { Term(0) } else { term }, index };
@@ -181,7 +181,7 @@ fn new_node_applies_nothing_before_first_fsync() {
     }
 
     let node = cluster.process(IDS[2]).unwrap();
-    assert_eq!((node.raft().commit(), node.machine().applied), (commit, Some(Index(0))));
+    assert_eq!((node.raft().commit_index(), node.machine().applied), (commit, Some(Index(0))));
     cluster.run(Duration::from_millis(1)).unwrap();
     assert_eq!(cluster.process(IDS[2]).unwrap().machine().numbers(), [1]);
 }

@@ -23,7 +23,7 @@
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
-use transport::environment::Standing;
+use transport::environment::ClusterIdentity;
 use transport::sorted::SortedMap;
 
 /// The initial state of a cluster. It is the same on all members.
@@ -84,7 +84,7 @@ impl Origin {
 }
 
 impl Leadership {
-    pub(super) fn of(standing: &Standing) -> Option<Self> {
+    pub(super) fn of(standing: &ClusterIdentity) -> Option<Self> {
         standing.reign.map(|(term, leader)| Self { term, leader })
     }
 }
@@ -123,7 +123,7 @@ impl Agreement {
     pub(super) fn update(
         &mut self,
         node: NodeId,
-        standing: &Standing,
+        standing: &ClusterIdentity,
         initial_members: &[NodeId],
         random: impl FnOnce() -> u64,
     ) {
@@ -195,8 +195,12 @@ mod tests {
                     0 | 1 => *view = newest,
                     2 => {
                         let (members, reign) = (members.to_vec(), Some(*view));
-                        let standing =
-                            Standing { members, commit: 1, reign, ..Standing::default() };
+                        let standing = ClusterIdentity {
+                            members,
+                            commit: 1,
+                            reign,
+                            ..ClusterIdentity::default()
+                        };
                         agreement.update(NodeId(index as u32), &standing, &[], || {
                             generated += 1;
                             generated

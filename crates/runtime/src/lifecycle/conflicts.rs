@@ -41,7 +41,7 @@ use std::cmp::Ordering;
 
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
-use transport::environment::Standing;
+use transport::environment::ClusterIdentity;
 
 use super::cluster_id::{Leadership, Origin, Reported, checksum, differ};
 use super::hello::Response;
@@ -287,8 +287,13 @@ impl Conflict {
 }
 
 impl Claim {
-    pub(super) fn new(standing: &Standing, has_begun: bool, origin: u64, peer: NodeId) -> Self {
-        let Standing { members, is_founded, was_member, .. } = standing;
+    pub(super) fn new(
+        standing: &ClusterIdentity,
+        has_begun: bool,
+        origin: u64,
+        peer: NodeId,
+    ) -> Self {
+        let ClusterIdentity { members, is_founded, was_member, .. } = standing;
         let stage = if members.is_empty() || *is_founded && !was_member {
             Stage::Silent
         } else if *is_founded {

@@ -17,7 +17,7 @@ use std::num::NonZeroU64;
 use std::time::Duration;
 
 use transport::codec::FrameError;
-use transport::environment::{Change, Standing};
+use transport::environment::{Change, ClusterIdentity};
 use transport::{NodeId, Time, Warning};
 
 use super::conflicts;
@@ -363,7 +363,7 @@ impl Discovery {
         self.machine.origin = settings.origin;
     }
 
-    pub(super) fn observe_standing(&mut self, standing: &Standing) {
+    pub(super) fn observe_standing(&mut self, standing: &ClusterIdentity) {
         self.has_log = standing.is_founded;
         if standing.is_founded && standing.was_member {
             self.machine.confirm_addition();

@@ -38,7 +38,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use transport::environment::{Choose, Founding, Seeded, Standing};
+use transport::environment::{BootstrapConfig, Choose, ClusterIdentity, Seeded};
 use transport::{NodeId, Time, Token, Warning};
 
 use super::cluster_id::{Agreement, ClusterId, Origin, Reported, differ};
@@ -75,8 +75,8 @@ pub(super) struct Identity {
     /// The random ID of this process.
     run: u64,
     /// The process's view of the cluster, as last observed.
-    standing: Standing,
-    founding: Founding,
+    standing: ClusterIdentity,
+    founding: BootstrapConfig,
     has_begun: bool,
     /// The peers that this node has reached since it started, directly or through another peer.
     reached: BTreeSet<NodeId>,
@@ -139,8 +139,8 @@ impl Identity {
             configured_origin: settings.origin,
             run: random.choose(u64::MAX),
             random,
-            standing: Standing::default(),
-            founding: Founding::default(),
+            standing: ClusterIdentity::default(),
+            founding: BootstrapConfig::default(),
             has_begun: false,
             reached: BTreeSet::new(),
             epoch_requests: BTreeMap::new(),
@@ -191,7 +191,7 @@ impl Identity {
     }
 
     /// Applies the first view with a log. Without a leader, any voter may have sent its snapshot.
-    pub(super) fn begin_log(&mut self, standing: Standing, founding: Founding) {
+    pub(super) fn begin_log(&mut self, standing: ClusterIdentity, founding: BootstrapConfig) {
         self.observe(standing, founding);
         if self.agreement.id.origin == 0 {
             self.set_origin(self.sender_origin);
@@ -203,7 +203,7 @@ impl Identity {
         self.ids.set_cluster(self.agreement.id);
     }
 
-    pub(super) fn observe(&mut self, standing: Standing, founding: Founding) {
+    pub(super) fn observe(&mut self, standing: ClusterIdentity, founding: BootstrapConfig) {
         // A follower adopts a known ID immediately. Otherwise a leader could generate a second ID,
         // and a joining node could connect to another cluster while it has none.
         if let Some((_, leader)) = standing.reign {

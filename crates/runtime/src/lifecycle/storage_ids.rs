@@ -19,7 +19,7 @@ use std::io::ErrorKind;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 use transport::{NodeId, Time, Token};
 
 use super::cluster_id::{ClusterId, Reported};
@@ -43,7 +43,7 @@ pub(super) struct StorageIds {
     pub(super) own: Introduction,
     pub(super) epochs: Epochs,
     /// The cluster versions that this data directory requires.
-    pub(super) rules: Rules,
+    pub(super) rules: ClusterVersions,
     /// The node created a single-node cluster, and was not imported, forked or forcibly recovered.
     pub(super) created_cluster_alone: bool,
     /// The member that notified this node of its removal.
@@ -89,7 +89,7 @@ impl StorageIds {
             node,
             own: Introduction { storage_id: new_storage_id, newest: 0 },
             epochs: Epochs::default(),
-            rules: Rules::default(),
+            rules: ClusterVersions::default(),
             created_cluster_alone: false,
             removed_by: None,
             cluster: ClusterId::default(),
@@ -175,7 +175,11 @@ impl StorageIds {
     }
 
     /// Stores higher cluster versions.
-    pub(super) fn raise(&mut self, rules: Rules, files: &mut dyn Files) -> Result<(), Error> {
+    pub(super) fn raise(
+        &mut self,
+        rules: ClusterVersions,
+        files: &mut dyn Files,
+    ) -> Result<(), Error> {
         let raised = self.rules.max(rules);
         if raised == self.rules {
             return Ok(());

@@ -18,8 +18,8 @@ const THREE: NodeId = NodeId(3);
 struct Host {
     lifecycle: Lifecycle,
     files: MemoryFiles,
-    standing: Standing,
-    founding: Founding,
+    standing: ClusterIdentity,
+    founding: BootstrapConfig,
     peers: Option<Peers>,
     /// The actions that the test network records instead of executing.
     actions: Vec<Action>,
@@ -47,14 +47,14 @@ fn dialling(peers: &[u32]) -> Settings {
 }
 
 /// The view of a member with a log. `leader` has a quorum.
-fn member(members: &[u32], leader: Option<NodeId>) -> Standing {
-    Standing {
+fn member(members: &[u32], leader: Option<NodeId>) -> ClusterIdentity {
+    ClusterIdentity {
         members: members.iter().copied().map(NodeId).collect(),
         is_founded: true,
         was_member: true,
         commit: 1,
         reign: leader.map(|leader| (1, leader)),
-        ..Standing::default()
+        ..ClusterIdentity::default()
     }
 }
 
@@ -70,12 +70,18 @@ impl Network {
         Lifecycle::new(settings, self.starts, self.now)
     }
 
-    fn insert(&mut self, host: u32, lifecycle: Lifecycle, files: MemoryFiles, standing: Standing) {
+    fn insert(
+        &mut self,
+        host: u32,
+        lifecycle: Lifecycle,
+        files: MemoryFiles,
+        standing: ClusterIdentity,
+    ) {
         let new = Host {
             lifecycle,
             files,
             standing,
-            founding: Founding::default(),
+            founding: BootstrapConfig::default(),
             peers: None,
             actions: Vec::new(),
         };
@@ -88,15 +94,21 @@ impl Network {
         (host, node): (u32, NodeId),
         settings: Settings,
         (mut files, newest): (MemoryFiles, u64),
-        standing: Standing,
+        standing: ClusterIdentity,
     ) -> Result<(), Error> {
         let mut lifecycle = self.lifecycle(settings);
-        lifecycle.open(node, Token(newest), standing.clone(), Founding::default(), &mut files)?;
+        lifecycle.open(
+            node,
+            Token(newest),
+            standing.clone(),
+            BootstrapConfig::default(),
+            &mut files,
+        )?;
         self.insert(host, lifecycle, files, standing);
         Ok(())
     }
 
-    fn start_member(&mut self, id: u32, settings: Settings, standing: Standing) {
+    fn start_member(&mut self, id: u32, settings: Settings, standing: ClusterIdentity) {
         self.start((id, NodeId(id)), settings, (MemoryFiles::new(), 0), standing).unwrap();
     }
 
@@ -104,7 +116,7 @@ impl Network {
     fn start_by_name(&mut self, host: u32, settings: Settings, mut files: MemoryFiles) {
         let mut lifecycle = self.lifecycle(settings);
         lifecycle.look_for_cluster(names(host), None, &mut files).unwrap();
-        self.insert(host, lifecycle, files, Standing::default());
+        self.insert(host, lifecycle, files, ClusterIdentity::default());
     }
 
     /// Starts an unlisted leader by name, which is the only member of the cluster `id`.
@@ -116,8 +128,10 @@ impl Network {
         let mut lifecycle = self.lifecycle(Settings::new("test"));
         let standing = member(&[host], Some(node));
         lifecycle.look_for_cluster(names(host), Some(node), &mut files).unwrap();
-        lifecycle.open(node, Token(1), standing.clone(), Founding::default(), &mut files).unwrap();
-        lifecycle.observe(standing.clone(), Founding::default(), None);
+        lifecycle
+            .open(node, Token(1), standing.clone(), BootstrapConfig::default(), &mut files)
+            .unwrap();
+        lifecycle.observe(standing.clone(), BootstrapConfig::default(), None);
         self.insert(host, lifecycle, files, standing);
         self.host(host).peers = logged(&[(host, host)], Some(node));
     }
@@ -328,7 +342,7 @@ fn second_cluster(settings: Settings, change: fn(&mut MemoryFiles)) -> Network {
     let original = network.stop(2);
     network.stop(1);
 
-    let empty = Standing { members: vec![ONE], ..Standing::default() };
+    let empty = ClusterIdentity { members: vec![ONE], ..ClusterIdentity::default() };
     network.start_member(1, settings, empty);
     let mut files = network.stop(1);
     change(&mut files);
@@ -374,7 +388,7 @@ fn configured_id_rejects_new_and_foreign_clusters() {
     fork(&mut foreign, TWO, NonZeroU64::new(6).unwrap(), 0).unwrap();
 
     let mut network = Network::default();
-    let listed = Standing { members: vec![ONE], ..Standing::default() };
+    let listed = ClusterIdentity { members: vec![ONE], ..ClusterIdentity::default() };
     let started = network.start((1, ONE), configured.clone(), (MemoryFiles::new(), 0), listed);
     assert_eq!(started, Err(Error::WouldFound { node: ONE }));
     let started =
@@ -383,7 +397,7 @@ fn configured_id_rejects_new_and_foreign_clusters() {
 
     // A node that is waiting to be added starts, but does not connect to the foreign cluster.
     network.start((2, TWO), dialling(&[1]), (foreign, 1), member(&[1, 2], Some(TWO))).unwrap();
-    network.start_member(1, configured, Standing::default());
+    network.start_member(1, configured, ClusterIdentity::default());
     network.run(2);
     assert!(!network.reaches(1, TWO) && !network.reaches(2, ONE));
 }
@@ -410,12 +424,12 @@ fn joiner_of_fork_rejects_original_cluster() {
         let standing = member(&[1, 2], Some(node));
         network.start((host, node), dialling(peers), (files, 1), standing).unwrap();
     }
-    network.start_member(3, dialling(&[]), Standing::default());
+    network.start_member(3, dialling(&[]), ClusterIdentity::default());
     network.run(2);
     assert!(network.reaches(1, THREE));
 
     // The fork's log still has node 2's address in the original cluster.
-    network.host(3).standing = Standing { was_member: false, ..member(&[1, 2], Some(ONE)) };
+    network.host(3).standing = ClusterIdentity { was_member: false, ..member(&[1, 2], Some(ONE)) };
     network.host(3).peers = logged(&[(1, 1), (2, 2)], Some(ONE));
     network.run(2);
 
@@ -428,7 +442,7 @@ fn joiner_of_fork_rejects_original_cluster() {
 fn joiner_does_not_store_unrelated_peer() {
     let mut network = Network::default();
     network.start_member(1, dialling(&[]), member(&[1], Some(ONE)));
-    network.start_member(3, dialling(&[1]), Standing::default());
+    network.start_member(3, dialling(&[1]), ClusterIdentity::default());
     network.run(2);
     for (host, peer) in [(1, THREE), (3, ONE)] {
         assert!(!network.host(host).lifecycle.identity.as_ref().unwrap().ids.knows(peer));
@@ -442,7 +456,7 @@ fn joiner_does_not_store_unrelated_peer() {
 #[test]
 fn node_dials_members_reported_by_process() {
     let mut network = Network::default();
-    network.start_member(1, dialling(&[2]), Standing::default());
+    network.start_member(1, dialling(&[2]), ClusterIdentity::default());
     let mut dialled = |peers| {
         network.host(1).peers = peers;
         network.run(1);
@@ -599,7 +613,9 @@ fn elected_learner_joins_only_after_commit() {
     let mut lifecycle = network.lifecycle(Settings::new("test"));
     let follower = member(&[1, 4], Some(ONE));
     lifecycle.look_for_cluster(names(4), Some(node), &mut files).unwrap();
-    lifecycle.open(node, Token(1), follower.clone(), Founding::default(), &mut files).unwrap();
+    lifecycle
+        .open(node, Token(1), follower.clone(), BootstrapConfig::default(), &mut files)
+        .unwrap();
     network.insert(4, lifecycle, files, follower);
     network.run(1);
 

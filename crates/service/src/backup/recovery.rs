@@ -93,7 +93,8 @@ pub(crate) fn recover(
         Kind::Memory { .. } => config,
         Kind::Disk(_) => config.external_snapshots(machine.position()),
     };
-    let raft = Raft::recover(&config.members_change(), records).map_err(|it| unusable(&it))?;
+    let raft =
+        Raft::recover(&config.allow_membership_changes(), records).map_err(|it| unusable(&it))?;
 
     let committed = machine.position().index.max(raft.log().base().index);
     let last = replay(&raft, &mut machine)?;

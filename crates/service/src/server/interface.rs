@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use transport::environment::Change;
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use crate::application::Build;
 use crate::backup::Restore;
@@ -162,7 +162,7 @@ impl fmt::Debug for Event {
     }
 }
 
-impl Ends for Event {
+impl FinalEvent for Event {
     fn ends(&self) -> Option<RequestId> {
         if let Self::Ended(id, _) = self { Some(*id) } else { None }
     }

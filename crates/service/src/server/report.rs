@@ -76,7 +76,7 @@ impl Server {
             self.comparisons.rows().iter().filter(|row| row.verdict().0.is_difference());
         Fingerprint {
             leadership: (raft.term(), raft.leader()),
-            members: (raft.members_since(), raft.members_since() <= raft.commit()),
+            members: (raft.members_since(), raft.members_since() <= raft.commit_index()),
             revision: self.machine().revision(),
             newest_address: self.replica.unapplied_addresses().last().map(|(index, _)| index),
             snapshots: self.replica.snapshots(),

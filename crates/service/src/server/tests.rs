@@ -378,7 +378,10 @@ fn rollback_within_term_blocks_upgrade() {
     assert_eq!(test.status(leader).leader, Some(leader.0));
 
     test.restart::<New>(canary);
-    assert_eq!(test.cluster.running(canary).unwrap().rules(), Rules { stated: 1, begun: 1 });
+    assert_eq!(
+        test.cluster.running(canary).unwrap().rules(),
+        ClusterVersions { stated: 1, begun: 1 }
+    );
     test.restart::<Old>(canary);
     test.restart::<New>(last);
     let rejected = Err(Error::NotExecuted(Reason::Version { required: 2, in_force: 1 }));

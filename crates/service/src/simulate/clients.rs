@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde::de::IgnoredAny;
 use transport::environment::Choose;
-use transport::{Bytes, Ended, RequestId};
+use transport::{Bytes, RequestId, RequestOutcome};
 
 use super::variants::Variants;
 use super::view::Candidate;
@@ -87,17 +87,17 @@ impl<'a, S: Simulated> Clients<'a, S> {
     }
 
     /// Returns the outcome that an event reports, as the count of commands.
-    pub(super) fn on_event(&mut self, event: Event) -> Option<Ended<u64>> {
+    pub(super) fn on_event(&mut self, event: Event) -> Option<RequestOutcome<u64>> {
         let Event::Ended(id, result) = event else {
             return None;
         };
         let reply = match result {
             Ok(reply) => reply,
-            Err(Error::NotExecuted(_)) => return Some(Ended::NotExecuted),
-            Err(Error::Unknown(_)) => return Some(Ended::Unknown),
+            Err(Error::NotExecuted(_)) => return Some(RequestOutcome::NotExecuted),
+            Err(Error::Unknown(_)) => return Some(RequestOutcome::Unknown),
         };
         let Ok((count, IgnoredAny)) = codec::decode_lenient(&reply, STATE_DEPTH_MAX) else {
-            return Some(Ended::Unknown);
+            return Some(RequestOutcome::Unknown);
         };
 
         self.report.writes = self.report.writes.max(count);
@@ -107,7 +107,7 @@ impl<'a, S: Simulated> Clients<'a, S> {
         {
             self.remember(command, reply);
         }
-        Some(Ended::Done(count))
+        Some(RequestOutcome::Done(count))
     }
 
     fn remember(&mut self, command: S::Command, reply: S::Reply) {

@@ -41,7 +41,7 @@ pub(super) fn tick(
     cx: &mut Cx<'_>,
 ) -> Result<(), Violation> {
     let servers = || cx.nodes().filter_map(|node| cx.process(node));
-    let commit = servers().map(|server| server.raft().commit().0).max().unwrap_or(0);
+    let commit = servers().map(|server| server.raft().commit_index().0).max().unwrap_or(0);
     let view = |server: &Server| {
         let interval = snapshot_interval(server).filter(|_| !scenario.retains_log());
         NodeProgress::new(server.raft(), interval)

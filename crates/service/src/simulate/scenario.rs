@@ -227,7 +227,7 @@ impl<'a> Scenario<'a> {
         // Retain no entries after a snapshot, so that a lagging follower must receive the snapshot.
         let mut raft = raft.expect("the simulated configuration is valid").kept_bytes_max(0);
         if !self.waits_for_silent_peers {
-            raft = raft.transfer_patience(Duration::ZERO);
+            raft = raft.snapshot_transfer_timeout(Duration::ZERO);
         }
 
         let limits = Limits {

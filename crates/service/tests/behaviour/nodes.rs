@@ -11,7 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use service::{Config, Context, Error, Failure, Node, Reason, Service};
 use tempfile::TempDir;
-use testkit::sockets::{PATIENCE, listen};
+use testkit::sockets::{WAIT_MAX, listen};
 
 pub(crate) use testkit::sockets::wait;
 
@@ -76,7 +76,7 @@ impl Cluster {
         Config::new("test", id, self.address(id), self.data.path().join(id.to_string()))
             .initial_members((0..self.listeners.len() as u32 - 1).map(|id| (id, self.address(id))))
             .listener(self.listeners[id as usize].try_clone().unwrap())
-            .timeout(PATIENCE)
+            .timeout(WAIT_MAX)
             .snapshot_entries(10)
     }
 
@@ -210,7 +210,7 @@ fn hung_node_fails_requests_and_shutdown() {
 
     let (release, released) = mpsc::channel::<()>();
     let mut cx = task::Context::from_waker(Waker::noop());
-    let mut read = pin!(node.read_stale(move |_| released.recv_timeout(PATIENCE)));
+    let mut read = pin!(node.read_stale(move |_| released.recv_timeout(WAIT_MAX)));
     assert!(read.as_mut().poll(&mut cx).is_pending());
     assert_eq!(node.shutdown_blocking(), Err(Failure::Hung));
     assert_eq!(pollster::block_on(read), Err(Error::NotExecuted(Reason::Stopped)));
@@ -468,7 +468,7 @@ fn handles_and_futures_can_move_between_threads() {
     let _ = pin!(node.read_stale(query)).poll(&mut task::Context::from_waker(Waker::noop()));
     wait("the cluster", || node.status().members.len() == 1);
     drop((node, release));
-    assert_eq!(was_dropped.recv_timeout(PATIENCE), Err(mpsc::RecvTimeoutError::Disconnected));
+    assert_eq!(was_dropped.recv_timeout(WAIT_MAX), Err(mpsc::RecvTimeoutError::Disconnected));
 }
 
 #[test]

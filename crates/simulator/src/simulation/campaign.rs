@@ -7,7 +7,7 @@ use consistency_linearizable::Model;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::environment::Choose;
-use transport::{Ended, Ends, NodeId, Process, RequestId};
+use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome};
 
 use super::clients::{Clients, Reopen};
 use super::operator::{Operator, WithOperator};
@@ -27,7 +27,7 @@ use crate::{
 /// # use transport::*;
 /// # #[derive(Clone, Debug, Hash)]
 /// # struct Answer(RequestId, u64);
-/// # impl Ends for Answer { fn ends(&self) -> Option<RequestId> { Some(self.0) } }
+/// # impl FinalEvent for Answer { fn ends(&self) -> Option<RequestId> { Some(self.0) } }
 /// # struct Counter { count: u64 }
 /// # impl Counter { fn snapshot(&self) -> u64 { self.count % 8 } }
 /// # impl Process for Counter {
@@ -49,7 +49,7 @@ use crate::{
 /// # }
 /// # let model = Specification::new(0, |count: &mut u64, (): &()| { *count += 1; *count });
 /// # let generate = |id: RequestId, _: &mut dyn Choose| ((), id);
-/// # let outcome_of = |Answer(_, count)| Some(Ended::Done(count));
+/// # let outcome_of = |Answer(_, count)| Some(RequestOutcome::Done(count));
 /// // The snapshot of this counter has only three bits.
 /// let report = Campaign::<Counter>::new(&[()])
 ///     .compare_replicas(|counter| counter.count)
@@ -233,11 +233,11 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         &self,
         model: &M,
         generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request),
-        outcome_of: impl Fn(P::Event) -> Option<Ended<M::Output>>,
+        outcome_of: impl Fn(P::Event) -> Option<RequestOutcome<M::Output>>,
         seeds: Range<u64>,
     ) -> Result<SimulationReport, SimulatorError>
     where
-        P: Process<Event: Ends>,
+        P: Process<Event: FinalEvent>,
         S: Debug + PartialEq,
     {
         let Trial { clients, operations, chaos, faults } = self.trial;

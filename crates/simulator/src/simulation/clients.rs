@@ -5,7 +5,7 @@ use std::time::Duration;
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
 use transport::environment::Choose;
 use transport::sorted::SortedMap;
-use transport::{Ended, Ends, NodeId, Process, RequestId};
+use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome};
 
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
@@ -142,7 +142,7 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
         cx.set_timer(pause, index as u64);
     }
 
-    fn end(&mut self, index: usize, ended: Ended<O>, cx: &mut WorkloadContext<'_, P>) {
+    fn end(&mut self, index: usize, ended: RequestOutcome<O>, cx: &mut WorkloadContext<'_, P>) {
         let now_ns = cx.now().as_nanos();
         let client = &mut self.clients[index];
         let Some(Pending { operation, .. }) = client.pending.take() else {
@@ -152,27 +152,31 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
         // After a retry, "not executed" refers only to the last attempt, so the outcome of the
         // operation stays unknown.
         let ended = match (ended, client.retry.take()) {
-            (Ended::NotExecuted, Some(Retry { count: 0, .. })) => Ended::NotExecuted,
-            (Ended::NotExecuted | Ended::Unknown, Some(retry)) if retry.count < RETRIES_MAX => {
+            (RequestOutcome::NotExecuted, Some(Retry { count: 0, .. })) => {
+                RequestOutcome::NotExecuted
+            }
+            (RequestOutcome::NotExecuted | RequestOutcome::Unknown, Some(retry))
+                if retry.count < RETRIES_MAX =>
+            {
                 client.retry = Some(Retry { count: retry.count + 1, ..retry });
                 client.node += 1;
                 return self.pause(index, cx);
             }
-            (Ended::NotExecuted, Some(_)) => Ended::Unknown,
+            (RequestOutcome::NotExecuted, Some(_)) => RequestOutcome::Unknown,
             (ended, _) => ended,
         };
 
         let recorded = match ended {
-            Ended::Done(output) => {
+            RequestOutcome::Done(output) => {
                 client.is_done = self.is_healed;
                 let recorded = self.recorder.ok(operation, output, now_ns);
                 recorded.map_err(|rejected| rejected.error)
             }
-            Ended::NotExecuted => {
+            RequestOutcome::NotExecuted => {
                 client.node += 1;
                 self.recorder.fail(operation, now_ns)
             }
-            Ended::Unknown => {
+            RequestOutcome::Unknown => {
                 client.node += 1;
                 self.recorder.info(operation, now_ns)
             }
@@ -189,9 +193,9 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
 
 impl<P, I, O, A, H> Workload<P> for Clients<'_, P, I, O, A, H>
 where
-    P: Simulated + Process<Event: Ends>,
+    P: Simulated + Process<Event: FinalEvent>,
     A: Fn(RequestId, &mut dyn Choose) -> (I, P::Request),
-    H: Fn(P::Event) -> Option<Ended<O>>,
+    H: Fn(P::Event) -> Option<RequestOutcome<O>>,
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
         (0..self.clients.len()).for_each(|index| self.pause(index, cx));
@@ -204,7 +208,7 @@ where
             return self.begin(index, cx);
         }
         if self.clients[index].pending.as_ref().is_some_and(|pending| pending.attempt == attempt) {
-            self.end(index, Ended::Unknown, cx);
+            self.end(index, RequestOutcome::Unknown, cx);
         }
     }
 
@@ -224,14 +228,14 @@ where
         {
             // The choice zero delivers the response.
             let is_lost = self.has_retries && !self.is_healed && cx.choose(RESPONSES_PER_LOSS) == 1;
-            self.end(index, if is_lost { Ended::Unknown } else { ended }, cx);
+            self.end(index, if is_lost { RequestOutcome::Unknown } else { ended }, cx);
         }
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
         for index in 0..self.clients.len() {
             if self.clients[index].pending.as_ref().is_some_and(|pending| pending.node == node) {
-                self.end(index, Ended::Unknown, cx);
+                self.end(index, RequestOutcome::Unknown, cx);
             }
         }
     }

@@ -7,7 +7,9 @@ use std::fmt::Debug;
 
 use simulator::{Campaign, SimulationReport, Specification, Trial};
 use transport::environment::Choose;
-use transport::{Context, Ended, Ends, Input, Process, Recover, RequestId, Stored, Time};
+use transport::{
+    Context, FinalEvent, Input, Process, Recover, RequestId, RequestOutcome, Stored, Time,
+};
 
 /// The behaviour of the single-node counter under test.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -34,7 +36,7 @@ struct Sum {
 #[derive(Clone, Debug, Hash)]
 struct Response(RequestId, Option<u64>);
 
-impl Ends for Response {
+impl FinalEvent for Response {
     fn ends(&self) -> Option<RequestId> {
         Some(self.0)
     }
@@ -93,7 +95,8 @@ fn run_campaign<S: Debug + PartialEq>(campaign: Campaign<'_, Sum, S>) -> Simulat
         *sum
     });
     let generate = |id: RequestId, _: &mut dyn Choose| ((), id);
-    let outcome_of = |Response(_, sum)| Some(sum.map_or(Ended::NotExecuted, Ended::Done));
+    let outcome_of =
+        |Response(_, sum)| Some(sum.map_or(RequestOutcome::NotExecuted, RequestOutcome::Done));
     let trial = Trial { operations: 15, ..Trial::default() };
     campaign.trial(trial).simulate(&model, generate, outcome_of, 0..20).unwrap()
 }

@@ -1,6 +1,6 @@
 //! The frames, records and events of the FIFO wrapper.
 
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 /// A message of the FIFO protocol.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -84,7 +84,7 @@ pub enum FifoEvent<E> {
     },
 }
 
-impl<E: Ends> Ends for FifoEvent<E> {
+impl<E: FinalEvent> FinalEvent for FifoEvent<E> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Process(event) => event.ends(),

@@ -15,7 +15,9 @@ use snapshot::restore::{CheckedConfig, CheckedRestore, RestoreId, Restored, Rest
 use snapshot::trace::{Traced, TracedConfig};
 use snapshot::verify::Journaled;
 use snapshot::{SnapshotConfig, SnapshotId, SnapshotRequest, Snapshotting};
-use transport::environment::{Change, EncodingError, Founding, Peers, Rules, Standing};
+use transport::environment::{
+    BootstrapConfig, Change, ClusterIdentity, ClusterVersions, EncodingError, Peers,
+};
 use transport::groups::{self, GroupId, Groups};
 use transport::{
     Context, Driver, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored,
@@ -72,16 +74,16 @@ impl Process for Probe {
         queued.into_iter().for_each(|node| cx.emit_early(node));
     }
 
-    fn rules(&self) -> Rules {
-        Rules { stated: 7, begun: 6 }
+    fn rules(&self) -> ClusterVersions {
+        ClusterVersions { stated: 7, begun: 6 }
     }
 
-    fn standing(&self) -> Standing {
-        Standing { cluster: 5, ..Standing::default() }
+    fn standing(&self) -> ClusterIdentity {
+        ClusterIdentity { cluster: 5, ..ClusterIdentity::default() }
     }
 
-    fn founding(&self) -> Founding {
-        Founding::new(vec![ID], vec![ID], false)
+    fn founding(&self) -> BootstrapConfig {
+        BootstrapConfig::new(vec![ID], vec![ID], false)
     }
 
     fn peers(&self) -> Option<Peers> {

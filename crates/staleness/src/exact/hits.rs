@@ -14,7 +14,7 @@ use crate::distribution::Breakpoint;
 use crate::measure::Kink;
 use crate::quadrature::{Curve, sort_and_dedup};
 use crate::real::{power, whole_power};
-use crate::{Asks, StalenessError};
+use crate::{ReadFanout, StalenessError};
 
 pub(super) fn curve(
     wars: &Delays<'_>,
@@ -34,7 +34,7 @@ pub(super) fn curve(
         let curve = Curve::build(&edges, 1.0, tolerance, |u| whole_power(late(u), r))?;
         Ok::<_, StalenessError>(curve)
     };
-    if exact.asks == Asks::Quorum {
+    if exact.fanout == ReadFanout::Quorum {
         return quorum(tolerance);
     }
 
@@ -47,7 +47,7 @@ pub(super) fn curve(
         })?);
     }
 
-    // Choose the pieces with the cheaper function of `Asks::Quorum`, which has the same kinks. It
+    // Choose the pieces with the cheaper function of `ReadFanout::Quorum`, which has the same kinks. It
     // is scaled by C(N, R), the number of equally likely read quorums.
     let sketch = quorum(0.25 * tolerance * choose(quorums.replicas(), r))?;
     many::curve(wars, exact, sketch.edges(), resolution)

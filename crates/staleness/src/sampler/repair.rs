@@ -42,8 +42,8 @@ pub struct Repair {
     /// The arrival rate of reads of the key, per millisecond, in 0..=1,000. Only the first 1,000
     /// reads after a write repair it.
     pub reads_per_ms: f64,
-    /// The number of replicas that each of these reads contacts: N for `Asks::All`, R for
-    /// `Asks::Quorum`. Values above N count as N. Values below 2 disable repair.
+    /// The number of replicas that each of these reads contacts: N for `ReadFanout::All`, R for
+    /// `ReadFanout::Quorum`. Values above N count as N. Values below 2 disable repair.
     pub answers: u32,
 }
 

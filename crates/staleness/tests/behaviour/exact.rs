@@ -1,6 +1,6 @@
 //! Tests of the numerical solver: published results, closed forms, and invalid input.
 
-use staleness::{Asks, Distribution, Exact, Fit, StalenessError, Versions, Wars};
+use staleness::{Distribution, Exact, Fit, ReadFanout, StalenessError, Versions, Wars};
 
 use crate::common::{assert_near, exact, quorums};
 
@@ -21,7 +21,7 @@ fn exponential_delays_match_reference_simulation() {
     let exponential = |rate| Distribution::exponential(rate).unwrap();
     let solve = |rate| {
         let wars = Wars { write: exponential(rate), ..Wars::all(exponential(1.0)) };
-        Exact::new(&wars, quorums(3, 1, 1), Asks::All).unwrap()
+        Exact::new(&wars, quorums(3, 1, 1), ReadFanout::All).unwrap()
     };
     let (quick, slow) = (solve(4.0), solve(0.1));
 
@@ -44,7 +44,7 @@ fn yammer_results_need_corrected_exponent() {
         (0.939, Distribution::pareto(3.0, 3.35).unwrap()),
     ]);
     let wars = Wars { write: printed.unwrap(), ..Fit::Ymmr.wars().unwrap() };
-    let printed = Exact::new(&wars, quorums(3, 1, 1), Asks::All).unwrap();
+    let printed = Exact::new(&wars, quorums(3, 1, 1), ReadFanout::All).unwrap();
     assert_near(printed.consistent_at(0.0).unwrap(), 0.887_5, 5e-4, "3.35");
     assert_near(printed.write_latency_ms(0.999).unwrap(), 11.10, 0.02, "3.35");
 
@@ -110,14 +110,14 @@ fn invalid_distributions_are_rejected() {
 fn round_trip_needs_one_continuous_delay() {
     let constant = Distribution::constant(1.0).unwrap();
     let smooth = Distribution::exponential(1.0).unwrap();
-    let result = Exact::new(&Wars::all(constant.clone()), quorums(2, 1, 1), Asks::All);
+    let result = Exact::new(&Wars::all(constant.clone()), quorums(2, 1, 1), ReadFanout::All);
     assert_eq!(result.err(), Some(StalenessError::Atoms { trip: "write" }));
 
     // A and R are zero. The read uses the lagging replica with probability 1/2, and that replica's
     // remaining write delay is exponential.
     let zero = Distribution::constant(0.0).unwrap();
     let wars = Wars { write: smooth.clone(), ack: zero.clone(), read: zero, response: smooth };
-    for asks in [Asks::All, Asks::Quorum] {
+    for asks in [ReadFanout::All, ReadFanout::Quorum] {
         let exact = Exact::new(&wars, quorums(2, 1, 1), asks).unwrap();
         for t in [0.0_f64, 0.3, 2.0] {
             let expected = 0.5 * (-t).exp();
@@ -131,14 +131,14 @@ fn round_trip_needs_one_continuous_delay() {
 #[test]
 fn narrow_peaks_are_rejected_or_resolved() {
     let narrow = Distribution::log_normal(5.0, 0.01).unwrap();
-    let result = Exact::new(&Wars::all(narrow), quorums(3, 1, 1), Asks::All);
+    let result = Exact::new(&Wars::all(narrow), quorums(3, 1, 1), ReadFanout::All);
     assert!(matches!(result, Err(StalenessError::NotConverged { .. })));
 
     // Two distant peaks, which a coarse grid would miss.
     let peak = |median| Distribution::log_normal(median, 0.1).unwrap();
     let two = Distribution::mixture(&[(0.5, peak(5.0)), (0.5, peak(500.0))]).unwrap();
     let wars = Wars { write: two, ..Wars::all(Distribution::exponential(1.0).unwrap()) };
-    let exact = Exact::new(&wars, quorums(3, 1, 1), Asks::Quorum).unwrap();
+    let exact = Exact::new(&wars, quorums(3, 1, 1), ReadFanout::Quorum).unwrap();
     // The expected value lies within the 99.99 % confidence interval of 200,000 trials.
     assert_near(exact.consistent_at(0.0).unwrap(), 0.513_2, 2e-3, "peaks");
 }
@@ -147,7 +147,7 @@ fn narrow_peaks_are_rejected_or_resolved() {
 #[test]
 fn narrow_shifted_delay_converges() {
     let delay = Distribution::uniform(1.0, 1.001).unwrap();
-    let exact = Exact::new(&Wars::all(delay), quorums(3, 1, 1), Asks::All).unwrap();
+    let exact = Exact::new(&Wars::all(delay), quorums(3, 1, 1), ReadFanout::All).unwrap();
     assert!(exact.error_bound() <= 1e-8);
     assert_near(exact.read_trip_within(2.001), 0.5, 1e-9, "CDF at the median round trip");
 }

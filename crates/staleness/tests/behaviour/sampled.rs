@@ -2,7 +2,7 @@
 //! tests for known bugs of Cassandra's PBS predictor (pbs-predictor).
 
 use staleness::{
-    Asks, Distribution, Estimate, Exact, Fit, Home, Network, Plan, Quorums, Sampler,
+    Distribution, Estimate, Exact, Fit, Home, Network, Plan, Quorums, ReadFanout, Sampler,
     StalenessError, Wars,
 };
 
@@ -17,7 +17,7 @@ fn seeded_results_match_pinned_bits() {
     let mut digest = Vec::new();
     for fit in Fit::ALL {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
-        for asks in [Asks::All, Asks::Quorum] {
+        for asks in [ReadFanout::All, ReadFanout::Quorum] {
             let samples = sampler.run(&Plan { asks, ..plan }, &[pair]).unwrap();
             let estimate = samples.write_latency_ms(pair, 0.99).unwrap();
             let visibility = samples.visibility_ms(pair, 0.99).unwrap();
@@ -49,7 +49,7 @@ fn staleness_decreases_with_time_and_quorum_size() {
     let each = (1..=4).flat_map(|r| (1..=4).map(move |w| quorums(4, r, w)));
     let pairs: Vec<Quorums> = each.collect();
 
-    for asks in [Asks::All, Asks::Quorum] {
+    for asks in [ReadFanout::All, ReadFanout::Quorum] {
         let samples = sample(&network, asks, &pairs);
         let fresh = |r, w, t| samples.consistent_at(quorums(4, r, w), t).unwrap().value;
         for r in 1..=3 {
@@ -66,7 +66,7 @@ fn staleness_decreases_with_time_and_quorum_size() {
 #[test]
 fn wan_latency_matches_paper() {
     let pairs = [quorums(3, 2, 1), quorums(3, 1, 3)];
-    let samples = sample(&Fit::Wan.network(3).unwrap(), Asks::All, &pairs);
+    let samples = sample(&Fit::Wan.network(3).unwrap(), ReadFanout::All, &pairs);
     let write = samples.write_latency_ms(pairs[0], 0.999).unwrap();
     assert!(write.low < 56.36 * 1.025 && write.high > 56.36 * 0.975, "{write}");
     let write = samples.write_latency_ms(pairs[1], 0.999).unwrap();
@@ -84,7 +84,7 @@ fn responses_use_response_distribution() {
         response: constant(0.25),
     };
     let pair = quorums(3, 1, 1);
-    let samples = sample(&Network::identical(3, &wars).unwrap(), Asks::All, &[pair]);
+    let samples = sample(&Network::identical(3, &wars).unwrap(), ReadFanout::All, &[pair]);
 
     assert_eq!(samples.read_latency_ms(pair, 0.5).unwrap().value, 1.25);
     assert_eq!(samples.write_latency_ms(pair, 0.5).unwrap().value, 110.0);
@@ -94,7 +94,7 @@ fn responses_use_response_distribution() {
 #[test]
 fn latencies_keep_fractional_milliseconds() {
     let pair = quorums(3, 1, 1);
-    let samples = sample(&Fit::LnkdSsd.network(3).unwrap(), Asks::All, &[pair]);
+    let samples = sample(&Fit::LnkdSsd.network(3).unwrap(), ReadFanout::All, &[pair]);
     let median = samples.read_latency_ms(pair, 0.5).unwrap();
     assert!(median.covers(0.489) && median.high < 0.5, "{median}");
 }
@@ -103,21 +103,21 @@ fn latencies_keep_fractional_milliseconds() {
 #[test]
 fn extreme_quantiles_are_rejected() {
     let pair = quorums(3, 1, 1);
-    let samples = sample(&Fit::LnkdSsd.network(3).unwrap(), Asks::All, &[pair]);
+    let samples = sample(&Fit::LnkdSsd.network(3).unwrap(), ReadFanout::All, &[pair]);
     for probability in [0.0, 1.0, 1.0 - 1e-9] {
         let error = samples.visibility_ms(pair, probability);
         assert!(matches!(error, Err(StalenessError::TooFewTrials { .. })));
     }
-    let exact = Exact::new(&Fit::LnkdSsd.wars().unwrap(), pair, Asks::All).unwrap();
+    let exact = Exact::new(&Fit::LnkdSsd.wars().unwrap(), pair, ReadFanout::All).unwrap();
     assert!(exact.visibility_ms(1.0).is_err() && exact.read_latency_ms(1.0).is_err());
 }
 
-/// pbs-predictor contacts R of N replicas, and the paper's simulator all N. `Asks` selects which.
+/// pbs-predictor contacts R of N replicas, and the paper's simulator all N. `ReadFanout` selects which.
 #[test]
 fn read_fan_out_affects_latency_and_staleness() {
     let (pair, wars) = (quorums(3, 1, 1), Fit::LnkdDisk.wars().unwrap());
     let solve = |asks| Exact::new(&wars, pair, asks).unwrap();
-    let (all, quorum) = (solve(Asks::All), solve(Asks::Quorum));
+    let (all, quorum) = (solve(ReadFanout::All), solve(ReadFanout::Quorum));
     // The first of three responses arrives earlier than a random one, so it is more often stale.
     assert!(all.read_latency_ms(0.999).unwrap() < 0.5 * quorum.read_latency_ms(0.999).unwrap());
     assert!(all.consistent_at(0.0).unwrap() + 0.005 < quorum.consistent_at(0.0).unwrap());
@@ -161,7 +161,7 @@ fn invalid_plans_are_rejected_without_panic() {
     assert!(samples.read_latency_ms(pair, 0.5).unwrap().value.is_finite());
 
     // Either solved within the error bound, or rejected.
-    if let Ok(exact) = Exact::new(&extreme, quorums(3, 1, 1), Asks::All) {
+    if let Ok(exact) = Exact::new(&extreme, quorums(3, 1, 1), ReadFanout::All) {
         assert!(exact.error_bound() <= 1e-8);
     }
 }
@@ -206,7 +206,7 @@ fn solver_matches_hundred_million_trials() {
 
     for fit in [Fit::LnkdSsd, Fit::LnkdDisk, Fit::Ymmr] {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
-        for asks in [Asks::All, Asks::Quorum] {
+        for asks in [ReadFanout::All, ReadFanout::Quorum] {
             let mut fresh = [[0.0; 3]; 6];
             for seed in 0..rounds {
                 let plan = Plan { trials, seed: 1_000 + seed, asks, ..Plan::default() };
@@ -248,7 +248,7 @@ fn zones_with_measured_delays_match_matrix() {
     assert_eq!(Network::matrix(&wars, &there, &back).unwrap(), zones);
 
     let pair = quorums(3, 3, 3);
-    let samples = sample(&zones, Asks::All, &[pair]);
+    let samples = sample(&zones, ReadFanout::All, &[pair]);
     // A round trip to the furthest replica takes 50 ms, plus 2 to 18 ms of measured delay.
     let median = samples.read_latency_ms(pair, 0.5).unwrap();
     assert!(median.low > 52.0 && median.high < 68.0, "{median}");

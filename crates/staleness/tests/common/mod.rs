@@ -1,6 +1,6 @@
 //! Helpers shared by the `behaviour` and `long` test binaries.
 
-use staleness::{Asks, Exact, Fit, Network, Plan, Quorums, Sampler, Samples};
+use staleness::{Exact, Fit, Network, Plan, Quorums, ReadFanout, Sampler, Samples};
 
 pub(crate) const TRIALS: u64 = 50_000;
 
@@ -11,11 +11,11 @@ pub(crate) fn quorums(replicas: u32, read: u32, write: u32) -> Quorums {
 /// Solves a published fit, with reads that contact all replicas.
 pub(crate) fn exact(fit: Fit, replicas: u32, read: u32, write: u32) -> Exact {
     let wars = fit.wars().unwrap();
-    Exact::new(&wars, quorums(replicas, read, write), Asks::All).unwrap()
+    Exact::new(&wars, quorums(replicas, read, write), ReadFanout::All).unwrap()
 }
 
 /// Runs [`TRIALS`] trials, with confidence intervals of ± 4 standard deviations.
-pub(crate) fn sample(network: &Network, asks: Asks, pairs: &[Quorums]) -> Samples {
+pub(crate) fn sample(network: &Network, asks: ReadFanout, pairs: &[Quorums]) -> Samples {
     let plan = Plan { trials: TRIALS, asks, confidence: 0.999_936_66, ..Plan::default() };
     Sampler::new(network).unwrap().run(&plan, pairs).unwrap()
 }

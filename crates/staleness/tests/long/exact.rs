@@ -1,6 +1,6 @@
 //! Compares the numerical solver with reference simulations and with the PBS paper.
 
-use staleness::{Asks, Exact, Fit};
+use staleness::{Exact, Fit, ReadFanout};
 
 use crate::common::{assert_near, exact, quorums};
 
@@ -68,7 +68,7 @@ fn latencies_match_paper() {
     ] {
         // The paper's coordinator contacts all replicas, and uses the first R responses. Latency
         // does not depend on staleness.
-        let exact = Exact::new(&fit.wars().unwrap(), quorums(3, r, w), Asks::All);
+        let exact = Exact::new(&fit.wars().unwrap(), quorums(3, r, w), ReadFanout::All);
         let exact = exact.unwrap_or_else(|_| panic!("{}", fit.name()));
         let write_found = exact.write_latency_ms(0.999).unwrap();
         assert_near(write_found / write, 1.0, 0.025, fit.name());

@@ -1,14 +1,14 @@
 //! The sampler compared with the solver, and properties of read repair.
 
 use staleness::{
-    Asks, Distribution, Exact, Fit, Network, Passage, Plan, Procedure, Quorums, Repair, Sampler,
-    Samples, Wars,
+    Distribution, Exact, Fit, Network, Passage, Plan, Procedure, Quorums, ReadFanout, Repair,
+    Sampler, Samples, Wars,
 };
 
 use crate::common::{TRIALS, quorums, sample};
 
 /// Asserts that the solver and the sampler agree within four standard deviations.
-fn assert_agree(wars: &Wars, pair: Quorums, asks: Asks) {
+fn assert_agree(wars: &Wars, pair: Quorums, asks: ReadFanout) {
     let exact = Exact::new(wars, pair, asks).unwrap();
     let network = Network::identical(pair.replicas(), wars).unwrap();
     let samples = sample(&network, asks, &[pair]);
@@ -36,15 +36,15 @@ fn assert_agree(wars: &Wars, pair: Quorums, asks: Asks) {
 fn sampler_matches_solver_on_published_fits() {
     for fit in [Fit::LnkdSsd, Fit::LnkdDisk, Fit::Ymmr] {
         let wars = fit.wars().unwrap();
-        for asks in [Asks::All, Asks::Quorum] {
+        for asks in [ReadFanout::All, ReadFanout::Quorum] {
             for (r, w) in [(1, 1), (1, 2)] {
                 assert_agree(&wars, quorums(3, r, w), asks);
             }
         }
-        assert_agree(&wars, quorums(3, 2, 1), Asks::Quorum);
+        assert_agree(&wars, quorums(3, 2, 1), ReadFanout::Quorum);
     }
-    assert_agree(&Fit::LnkdDisk.wars().unwrap(), quorums(3, 2, 1), Asks::All);
-    assert_agree(&Fit::LnkdDisk.wars().unwrap(), quorums(10, 1, 1), Asks::All);
+    assert_agree(&Fit::LnkdDisk.wars().unwrap(), quorums(3, 2, 1), ReadFanout::All);
+    assert_agree(&Fit::LnkdDisk.wars().unwrap(), quorums(10, 1, 1), ReadFanout::All);
 }
 
 #[test]
@@ -55,17 +55,17 @@ fn sampler_matches_solver_on_all_distribution_types() {
         read: Distribution::empirical(&[0.1, 0.2, 0.9, 1.0, 4.0]).unwrap(),
         response: Distribution::exponential(2.0).unwrap(),
     };
-    for asks in [Asks::All, Asks::Quorum] {
+    for asks in [ReadFanout::All, ReadFanout::Quorum] {
         assert_agree(&wars, quorums(3, 1, 1), asks);
     }
-    assert_agree(&wars, quorums(4, 2, 1), Asks::All);
+    assert_agree(&wars, quorums(4, 2, 1), ReadFanout::All);
 
     let constant = Wars {
         ack: Distribution::constant(2.0).unwrap(),
         response: Distribution::constant(0.0).unwrap(),
         ..wars
     };
-    assert_agree(&constant, quorums(3, 1, 1), Asks::All);
+    assert_agree(&constant, quorums(3, 1, 1), ReadFanout::All);
 }
 
 #[test]
@@ -73,10 +73,10 @@ fn batching_quorum_pairs_does_not_change_results() {
     let network = Fit::Wan.network(3).unwrap();
     let pairs = [(1, 1), (1, 2), (2, 1), (2, 2), (3, 1), (1, 3)];
     let pairs = pairs.map(|(r, w)| quorums(3, r, w));
-    let together = sample(&network, Asks::All, &pairs);
+    let together = sample(&network, ReadFanout::All, &pairs);
 
     for pair in pairs {
-        let alone = sample(&network, Asks::All, &[pair]);
+        let alone = sample(&network, ReadFanout::All, &[pair]);
         for p in [0.5, 0.999] {
             assert_eq!(alone.visibility_ms(pair, p), together.visibility_ms(pair, p));
             assert_eq!(alone.read_latency_ms(pair, p), together.read_latency_ms(pair, p));
@@ -94,7 +94,7 @@ fn passage_reproduces_biased_published_visibility() {
         (Fit::LnkdDisk, 1, 2, 0.1, 43.3),
         (Fit::LnkdDisk, 2, 1, 0.1, 13.6),
     ] {
-        let exact = Exact::new(&fit.wars().unwrap(), quorums(3, r, w), Asks::All).unwrap();
+        let exact = Exact::new(&fit.wars().unwrap(), quorums(3, r, w), ReadFanout::All).unwrap();
         let procedure = Procedure { step_ms, ..Procedure::default() };
         let passage = Passage::of(&exact, &procedure).unwrap();
 
@@ -148,7 +148,7 @@ fn read_repair_never_increases_staleness() {
     let pairs = [quorums(3, 1, 1), quorums(3, 1, 2), quorums(3, 2, 1)];
     for fit in [Fit::LnkdDisk, Fit::Wan] {
         let sampler = Sampler::new(&fit.network(3).unwrap()).unwrap();
-        for asks in [Asks::All, Asks::Quorum] {
+        for asks in [ReadFanout::All, ReadFanout::Quorum] {
             let run = |repair: Option<Repair>| {
                 let plan = Plan { trials: 20_000, asks, repair, ..Plan::default() };
                 sampler.run(&plan, &pairs).unwrap()

@@ -1,8 +1,8 @@
 //! Summaries: agreement between the solver and the sampler, and invalid input.
 
 use staleness::{
-    Asks, Distribution, Estimate, Exact, Fit, Method, Network, POINTS_MAX, Plan, Questions, Repair,
-    Sampler, StalenessError, Summary, Wars,
+    Distribution, Estimate, Exact, Fit, Method, Network, POINTS_MAX, Plan, Questions, ReadFanout,
+    Repair, Sampler, StalenessError, Summary, Wars,
 };
 
 use crate::common::quorums;
@@ -10,7 +10,7 @@ use crate::common::quorums;
 const PLAN: Plan = Plan {
     trials: 40_000,
     seed: 3,
-    asks: Asks::All,
+    asks: ReadFanout::All,
     repair: None,
     // Four standard deviations to either side.
     confidence: 0.999_936_66,
@@ -25,7 +25,7 @@ fn solver_and_sampler_summaries_agree() {
 
     for (r, w) in [(1, 1), (2, 1), (2, 2)] {
         let pair = quorums(3, r, w);
-        let solved = Exact::new(&wars, pair, Asks::All).unwrap();
+        let solved = Exact::new(&wars, pair, ReadFanout::All).unwrap();
         let solved = solved.summary(&questions).unwrap();
         let samples = sampler.run(&PLAN, &[pair]).unwrap();
         let sampled = samples.summary(pair, &questions).unwrap();
@@ -118,7 +118,7 @@ fn invalid_summary_options_are_rejected() {
     let pair = quorums(3, 1, 1);
     let network = Fit::LnkdSsd.network(3).unwrap();
     let sampled = Sampler::new(&network).unwrap().run(&PLAN, &[pair]).unwrap();
-    let solved = Exact::new(&Fit::LnkdSsd.wars().unwrap(), pair, Asks::All).unwrap();
+    let solved = Exact::new(&Fit::LnkdSsd.wars().unwrap(), pair, ReadFanout::All).unwrap();
     let base = Questions::default();
     let with = |times_ms: Vec<f64>, visibility: f64, points: u32, curve_ms_max: Option<f64>| {
         Questions { times_ms, visibility, points, curve_ms_max }

@@ -313,7 +313,7 @@ impl InvariantChecker {
 
     /// Records that a client sends this request to a node. Call it before the node processes the
     /// request.
-    pub fn asked(&mut self, request: &Request) {
+    pub fn on_request(&mut self, request: &Request) {
         if let Some(context) = clock_of(request) {
             let history = self.keys.entry(request.key().clone()).or_default();
             history.requested(context);
@@ -321,7 +321,7 @@ impl InvariantChecker {
     }
 
     /// Records the result of `request`. Call it when the event is released.
-    pub fn answered(&mut self, request: &Request, event: &Event) {
+    pub fn on_response(&mut self, request: &Request, event: &Event) {
         let history = self.keys.entry(request.key().clone()).or_default();
         let reply = match (event, clock_of(request)) {
             (Event::Done { reply, .. }, _) => reply,

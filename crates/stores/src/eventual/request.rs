@@ -1,7 +1,7 @@
 //! The client interface of the eventual store: requests, responses and rejections.
 
 use clocks::Dot;
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use super::{CausalContext, KeyVersions, Versions};
 
@@ -83,7 +83,7 @@ impl Request {
 ///
 /// ```
 /// use stores::eventual::{Event, KeyVersions, Reply, Versions};
-/// use transport::{Ends, RequestId};
+/// use transport::{FinalEvent, RequestId};
 /// let item = KeyVersions { key: "fruit".into(), versions: Versions::new(3)? };
 /// let reply = Reply::Found { item };
 /// assert_eq!(Event::Done { id: RequestId(7), reply }.ends(), Some(RequestId(7)));
@@ -126,7 +126,7 @@ pub enum Event {
     },
 }
 
-impl Ends for Event {
+impl FinalEvent for Event {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Done { id, .. } => Some(*id),

@@ -9,7 +9,7 @@ use crate::registers::{self, ConfigError, Members};
 
 /// The replicas to which a read is sent. Writes always go to all replicas.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
-pub enum Asks {
+pub enum ReadFanout {
     /// All N replicas. The first R responses count, as in Dynamo.
     #[default]
     All,
@@ -23,10 +23,10 @@ pub enum Asks {
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
-/// | `asks` | all | Reads should cost only R messages, at higher latency. |
+/// | `read_fanout` | all | Reads should cost only R messages, at higher latency. |
 /// | `read_repair` | off | Reads should repair replicas after a partition. |
 /// | `wall_clock` | on | There is no usable wall clock, and each key is written by one node. |
-/// | `patience` | 10 s | Writes should be retransmitted through longer partitions. |
+/// | `request_timeout` | 10 s | Writes should be retransmitted through longer partitions. |
 ///
 /// ```
 /// use stores::partial::{Config, ConfigError};
@@ -45,7 +45,7 @@ pub type Config = registers::Config<OneRound>;
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct OneRound {
     rule: QuorumRule,
-    pub(super) asks: Asks,
+    pub(super) fanout: ReadFanout,
     pub(super) read_repair: bool,
     pub(super) wall_clock: bool,
 }
@@ -61,7 +61,7 @@ enum QuorumRule {
 
 impl OneRound {
     const fn of(rule: QuorumRule) -> Self {
-        Self { rule, asks: Asks::All, read_repair: false, wall_clock: true }
+        Self { rule, fanout: ReadFanout::All, read_repair: false, wall_clock: true }
     }
 }
 
@@ -118,8 +118,8 @@ impl Config {
 
     /// Sets the replicas to which a read is sent.
     #[must_use]
-    pub const fn asks(mut self, asks: Asks) -> Self {
-        self.quorums.asks = asks;
+    pub const fn read_fanout(mut self, fanout: ReadFanout) -> Self {
+        self.quorums.fanout = fanout;
         self
     }
 

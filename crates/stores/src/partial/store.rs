@@ -22,7 +22,7 @@ use transport::{
 
 use super::operation::{Operation, Progress};
 use super::{
-    Answer, Asks, Config, Event, Message, Record, RecoverError, Refusal, Request, Timestamp,
+    Answer, Config, Event, Message, ReadFanout, Record, RecoverError, Refusal, Request, Timestamp,
     Version,
 };
 use crate::registers::{Members, Operations, Replica, StoreOutcome, store_accessors};
@@ -232,7 +232,7 @@ impl Store {
     fn initial_targets(&self, request: &Request, cx: &mut Context<'_, Self>) -> Members {
         let all = Members::first(self.config.members().len());
         let is_write = matches!(request, Request::Write { .. });
-        if is_write || self.config.quorums.asks == Asks::All {
+        if is_write || self.config.quorums.fanout == ReadFanout::All {
             return all;
         }
 

@@ -32,7 +32,7 @@ pub const MEMBERS_MAX: usize = 64;
 /// |---|---|---|
 /// | `resend_after` | 50 ms | A round trip plus an fsync takes longer. |
 /// | `resend_interval_max` | 1 s | To change the cap on the retransmission backoff. |
-/// | `patience` | 10 s | Requests should time out sooner. |
+/// | `request_timeout` | 10 s | Requests should time out sooner. |
 /// | `operations_max` | 1,024 | More clients are active at once. |
 /// | `keys_max` | 65,536 | There are more keys, including tombstones. A replica holds up to members × this. |
 /// | `key_bytes_max` | 1 KiB | Keys are longer. |
@@ -164,8 +164,8 @@ impl<Q> Config<Q> {
     /// # Errors
     ///
     /// The duration is zero.
-    pub fn patience(mut self, patience: Duration) -> Result<Self, ConfigError> {
-        self.timeout_ns = positive_ns(patience, "patience")?;
+    pub fn request_timeout(mut self, timeout: Duration) -> Result<Self, ConfigError> {
+        self.timeout_ns = positive_ns(timeout, "request_timeout")?;
         Ok(self)
     }
 

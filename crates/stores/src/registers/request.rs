@@ -1,6 +1,6 @@
 //! The client interface of the register stores: requests, events and rejections.
 
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use super::{Timestamp, Version};
 
@@ -56,7 +56,7 @@ impl Request {
 ///
 /// ```
 /// use stores::registers::Event;
-/// use transport::{Ends, RequestId};
+/// use transport::{FinalEvent, RequestId};
 /// assert_eq!(Event::Unknown { id: RequestId(7) }.ends(), Some(RequestId(7)));
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -117,7 +117,7 @@ impl Event {
 }
 
 /// After [`Refusal::RepeatedId`], the earlier request with that ID is still pending.
-impl Ends for Event {
+impl FinalEvent for Event {
     fn ends(&self) -> Option<RequestId> {
         Some(match self {
             Self::Read { id, .. } | Self::Written { id, .. } | Self::Unknown { id } => *id,

@@ -13,7 +13,7 @@ use stores::registers::{Event, OperationName, Record, Request, Timestamp, Versio
 use transport::cluster::{Cluster, Monitor, Nodes};
 use transport::environment::{Choose, Seeded};
 use transport::network::Envelope;
-use transport::{Bytes, Ends, Input, NodeId, Recover, RequestId, Stored};
+use transport::{Bytes, FinalEvent, Input, NodeId, Recover, RequestId, Stored};
 
 /// Generators of random test input.
 pub(crate) trait Generate: Choose {

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use core::fmt;
 
-use crate::{Ends, RequestId, Token};
+use crate::{FinalEvent, RequestId, Token};
 
 /// The ID of a group. It is the same on all nodes of the group, and is never reused after the group
 /// is closed.
@@ -120,7 +120,7 @@ pub enum Refusal {
 
 /// Request IDs must be unique across groups. [`Event::Absent`], which returns a request to the
 /// caller, reports no request ID.
-impl<E: Ends, Q> Ends for Event<E, Q> {
+impl<E: FinalEvent, Q> FinalEvent for Event<E, Q> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Told { event, .. } => event.ends(),

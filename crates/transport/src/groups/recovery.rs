@@ -6,7 +6,7 @@ use core::error::Error;
 
 use super::log::{Compactor, Kind, Slot};
 use super::{Config, GroupId, Groups, Member, Record};
-use crate::environment::{Disk, Rules};
+use crate::environment::{ClusterVersions, Disk};
 use crate::wrapper::Verifier;
 use crate::{Effects, Recover, Stored, Token};
 
@@ -127,7 +127,7 @@ where
             effects: Effects::resume(durable_to),
             limits: None,
             message_limits: None,
-            rules: Rules::default(),
+            rules: ClusterVersions::default(),
             ignored: 0,
         };
 

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use cap_model::partition::{Election, PartitionError, Protocol, Word, link_state_counts, rows};
+use cap_model::partition::{
+    AvailabilityLevel, Election, PartitionError, Protocol, link_state_counts, rows,
+};
 use cap_model::{CapError, Operation, link_states};
 use transport::NodeId;
 
@@ -30,18 +32,21 @@ fn tallies_match_brute_force() {
     for nodes in 1..=3 {
         for protocol in sample_protocols(nodes) {
             let counts = link_state_counts(&protocol).unwrap();
-            let mut expected: BTreeMap<(Operation, Word), u64> = BTreeMap::new();
+            let mut expected: BTreeMap<(Operation, AvailabilityLevel), u64> = BTreeMap::new();
             for shape in link_states(nodes).unwrap() {
                 let rows = rows(&protocol, &shape).unwrap();
                 for operation in Operation::BOTH {
                     let matching = rows.iter().filter(|row| row.operation == operation);
-                    let level = matching.map(|row| Word::from(row.availability)).max().unwrap();
+                    let level = matching
+                        .map(|row| AvailabilityLevel::from(row.availability))
+                        .max()
+                        .unwrap();
                     *expected.entry((operation, level)).or_default() += 1;
                 }
             }
 
             let counted = counts.tallies.iter();
-            let counted: BTreeMap<(Operation, Word), u64> =
+            let counted: BTreeMap<(Operation, AvailabilityLevel), u64> =
                 counted.map(|tally| ((tally.operation, tally.word), tally.states)).collect();
             assert_eq!(counted, expected, "{nodes} nodes, {protocol:?}");
         }
@@ -68,7 +73,7 @@ fn unavailable_states_of_five_nodes_match_formula() {
     // Both protocols serve some client in the same link states, because a node with two-way links
     // to a quorum can be elected. Only the number of served clients differs.
     let unavailable = |counts: &cap_model::partition::LinkStateCounts| {
-        counts.tally(Operation::Update, Word::None).map(|tally| tally.states)
+        counts.tally(Operation::Update, AvailabilityLevel::None).map(|tally| tally.states)
     };
     assert_eq!(unavailable(&quorums), unavailable(&with_leader));
 

@@ -2,7 +2,7 @@
 
 use cap_model::measure::Availability;
 use cap_model::partition::{
-    Election, PartitionError, Protocol, Reason, Row, Word, named_shapes, rows,
+    AvailabilityLevel, Election, PartitionError, Protocol, Reason, Row, named_shapes, rows,
 };
 use cap_model::{CapError, Operation, Shape, Side, link_states};
 use consistency_linearizable::Consistency;
@@ -108,13 +108,15 @@ fn links_of(shape: &Shape) -> Vec<(NodeId, NodeId)> {
 fn connected_cluster_is_available() {
     for protocol in sample_protocols(5) {
         for row in rows(&protocol, &Shape::whole(5).unwrap()).unwrap() {
-            let level = Word::from(row.availability);
+            let level = AvailabilityLevel::from(row.availability);
             match protocol.leadership() {
                 Some(leadership) => {
                     assert_eq!(row.availability, Availability::LeaderBound(leadership.leader()))
                 }
-                None if protocol.is_meeting() => assert_eq!(level, Word::Total, "{protocol:?}"),
-                None => assert_eq!(level, Word::Sticky, "{protocol:?}"),
+                None if protocol.quorums_intersect() => {
+                    assert_eq!(level, AvailabilityLevel::Total, "{protocol:?}")
+                }
+                None => assert_eq!(level, AvailabilityLevel::Sticky, "{protocol:?}"),
             }
             assert_eq!(row.attainable, [Consistency::Linearizable]);
             assert!(!row.is_leader_changed && row.lease_ms.is_none());

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cap_model::partition::{Protocol, Row, Word, alike, named_shapes, rows, shape_count};
+use cap_model::partition::{
+    AvailabilityLevel, Protocol, Row, alike, named_shapes, rows, shape_count,
+};
 use cap_model::{Operation, Shape, ShapeKind};
 use consistency_linearizable::Consistency;
 use transport::NodeId;
@@ -84,11 +86,11 @@ fn ring_count_of_six_matches_enumeration() {
 }
 
 /// A row without node IDs: operation, side size, availability, model, and leader change.
-type Summary = (Operation, u32, Word, Option<Consistency>, bool);
+type Summary = (Operation, u32, AvailabilityLevel, Option<Consistency>, bool);
 
 fn summaries(rows: &[Row]) -> Vec<Summary> {
     let summaries = rows.iter().map(|row| {
-        let level = Word::from(row.availability);
+        let level = AvailabilityLevel::from(row.availability);
         let is_changed = row.is_leader_changed;
         (row.operation, row.side.len(), level, row.model, is_changed)
     });

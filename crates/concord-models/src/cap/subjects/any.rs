@@ -4,7 +4,7 @@ use std::any::Any;
 use std::fmt::{self, Debug};
 use std::sync::Arc;
 
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Operation, Side, Subject};
 use transport::{Context, Effects, Input, NodeId, Process, RequestId, Time};
 
@@ -158,22 +158,24 @@ impl<S: Subject<Process: Node, Model: AsAnyObject>> Subject for Wrapped<S> {
         S::Model::input(self.0.input(operation))
     }
 
-    fn request(&self, ask: &Ask<'_, Payload>) -> Payload {
-        Payload::new(self.0.request(&Ask {
-            operation: ask.operation,
-            id: ask.id,
-            node: ask.node,
-            prepared: ask.prepared.and_then(Payload::get),
+    fn request(&self, invocation: &Invocation<'_, Payload>) -> Payload {
+        Payload::new(self.0.request(&Invocation {
+            operation: invocation.operation,
+            id: invocation.id,
+            node: invocation.node,
+            prepared: invocation.prepared.and_then(Payload::get),
         }))
     }
 
-    fn hear(&self, event: &Payload) -> Option<(RequestId, Heard<AnyOutput>)> {
+    fn hear(&self, event: &Payload) -> Option<(RequestId, OperationResult<AnyOutput>)> {
         let (id, response) = self.0.hear(event.get()?)?;
         let response = match response {
-            Heard::Answered(output) => Heard::Answered(S::Model::output(output)),
-            Heard::Prepared => Heard::Prepared,
-            Heard::Refused(reason) => Heard::Refused(reason),
-            Heard::Unknown(reason) => Heard::Unknown(reason),
+            OperationResult::Answered(output) => {
+                OperationResult::Answered(S::Model::output(output))
+            }
+            OperationResult::Prepared => OperationResult::Prepared,
+            OperationResult::Refused(reason) => OperationResult::Refused(reason),
+            OperationResult::Unknown(reason) => OperationResult::Unknown(reason),
         };
         Some((id, response))
     }

@@ -3,7 +3,7 @@
 //!
 //! All nodes take part in a snapshot, so it is guaranteed only without a partition.
 
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Operation, Side, Subject};
 use consistency::Model;
 use snapshot::bank::{Bank, BankEvent, Transfer};
@@ -118,30 +118,32 @@ impl Subject for BankSnapshots {
         }
     }
 
-    fn request(&self, ask: &Ask<'_, Event>) -> SnapshotRequest<Transfer> {
-        let id = ask.id;
-        match ask.operation {
+    fn request(&self, invocation: &Invocation<'_, Event>) -> SnapshotRequest<Transfer> {
+        let id = invocation.id;
+        match invocation.operation {
             Operation::Update => SnapshotRequest::Process(Transfer {
                 id,
-                to: NodeId((ask.node.0 + 1) % self.nodes().max(2)),
+                to: NodeId((invocation.node.0 + 1) % self.nodes().max(2)),
                 amount: 1,
             }),
             Operation::Prepare | Operation::Observe => SnapshotRequest::Take { id },
         }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<BankOutput>)> {
+    fn hear(&self, event: &Event) -> Option<(RequestId, OperationResult<BankOutput>)> {
         Some(match event {
             SnapshotEvent::Process(BankEvent::Sent { id }) => {
-                (*id, Heard::Answered(BankOutput::Sent))
+                (*id, OperationResult::Answered(BankOutput::Sent))
             }
             SnapshotEvent::Process(BankEvent::Refused { id, balance }) => {
-                (*id, Heard::Refused(format!("the account holds {balance}")))
+                (*id, OperationResult::Refused(format!("the account holds {balance}")))
             }
             SnapshotEvent::Taken { id, snapshot } => {
-                (*id, Heard::Answered(self.summarize(snapshot)))
+                (*id, OperationResult::Answered(self.summarize(snapshot)))
             }
-            SnapshotEvent::Aborted { id, reason, .. } => (*id, Heard::Refused(reason.to_string())),
+            SnapshotEvent::Aborted { id, reason, .. } => {
+                (*id, OperationResult::Refused(reason.to_string()))
+            }
         })
     }
 

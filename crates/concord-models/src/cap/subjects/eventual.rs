@@ -1,14 +1,14 @@
 //! Adapter for the eventually consistent store: a write and a read of one key, checked as a
 //! register.
 
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Operation, Side, Subject};
 use consistency::Value;
 use consistency::eventual::{
     CausalContext, Config, Event, EventualStore, Reply, Request, Versions,
 };
 use consistency::model::{Register, RegisterInput, RegisterOutput};
-use transport::{Ends, NodeId, Recover, RequestId};
+use transport::{FinalEvent, NodeId, Recover, RequestId};
 
 use super::common::{KEY, build_nodes, members, register_input};
 use crate::error::TestbedError;
@@ -45,9 +45,9 @@ impl Subject for EventualSubject {
         register_input(operation)
     }
 
-    fn request(&self, ask: &Ask<'_, Event>) -> Request {
-        let (id, key) = (ask.id, KEY.into());
-        match ask.operation {
+    fn request(&self, invocation: &Invocation<'_, Event>) -> Request {
+        let (id, key) = (invocation.id, KEY.into());
+        match invocation.operation {
             Operation::Update => {
                 Request::Put { id, key, value: "1".into(), context: CausalContext::default() }
             }
@@ -55,13 +55,13 @@ impl Subject for EventualSubject {
         }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &Event) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         let response = match event {
             Event::Done { reply: Reply::Found { item }, .. } => {
-                Heard::Answered(RegisterOutput::Value(value_of(&item.versions)))
+                OperationResult::Answered(RegisterOutput::Value(value_of(&item.versions)))
             }
-            Event::Done { .. } => Heard::Answered(RegisterOutput::Done),
-            Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
+            Event::Done { .. } => OperationResult::Answered(RegisterOutput::Done),
+            Event::Refused { refusal, .. } => OperationResult::Refused(refusal.to_string()),
             Event::LimitsDiffer { .. } | Event::DiskLost { .. } => return None,
         };
         Some((event.ends()?, response))

@@ -1,11 +1,11 @@
 //! Adapter for single-decree Paxos: propose and learn, checked as an object that keeps the first
 //! proposal.
 
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Operation, Subject};
 use consistency::Model;
 use paxos_core::{Config, Event, Paxos, Request};
-use transport::{Ends, NodeId, Recover, RequestId};
+use transport::{FinalEvent, NodeId, Recover, RequestId};
 
 use super::common::{QUORUM_TIMEOUT, build_nodes, majority};
 use crate::error::TestbedError;
@@ -16,7 +16,7 @@ impl PaxosSubject {
     pub(crate) fn new(nodes: u32) -> Result<Self, TestbedError> {
         let quorums = majority(nodes)?;
         let node = |id| -> Result<Paxos<u64>, Box<dyn std::error::Error>> {
-            let config = Config::new(id, quorums.clone())?.patience(QUORUM_TIMEOUT);
+            let config = Config::new(id, quorums.clone())?.request_timeout(QUORUM_TIMEOUT);
             Ok(Paxos::recover(&config, Vec::new())?)
         };
         Ok(Self(build_nodes(nodes, node)?))
@@ -83,21 +83,23 @@ impl Subject for PaxosSubject {
         }
     }
 
-    fn request(&self, ask: &Ask<'_, Event<u64>>) -> Request<u64> {
-        let id = ask.id;
-        match ask.operation {
+    fn request(&self, invocation: &Invocation<'_, Event<u64>>) -> Request<u64> {
+        let id = invocation.id;
+        match invocation.operation {
             Operation::Update => Request::Propose { id, value: 1 },
             Operation::Prepare | Operation::Observe => Request::Learn { id },
         }
     }
 
-    fn hear(&self, event: &Event<u64>) -> Option<(RequestId, Heard<Option<u64>>)> {
+    fn hear(&self, event: &Event<u64>) -> Option<(RequestId, OperationResult<Option<u64>>)> {
         let response = match event {
             Event::Learned { .. } | Event::RecordsLost { .. } => return None,
-            Event::Decided { value, .. } => Heard::Answered(Some(*value)),
-            Event::Undecided { .. } => Heard::Answered(None),
-            Event::Unknown { .. } => Heard::Unknown("proposed, with an unknown outcome".to_owned()),
-            Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
+            Event::Decided { value, .. } => OperationResult::Answered(Some(*value)),
+            Event::Undecided { .. } => OperationResult::Answered(None),
+            Event::Unknown { .. } => {
+                OperationResult::Unknown("proposed, with an unknown outcome".to_owned())
+            }
+            Event::Refused { refusal, .. } => OperationResult::Refused(refusal.to_string()),
         };
         Some((event.ends()?, response))
     }

@@ -2,14 +2,14 @@
 //!
 //! Only the leader responds. Clients open a session before the partition.
 
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Operation, Side, Subject};
 use consistency::Value;
 use consistency::model::{Register, RegisterInput, RegisterOutput};
 use kv::{Event, Kv, Reply, Request};
 use quorum::QuorumSystem;
 use raft_core::Role;
-use transport::{Ends, NodeId, Recover, RequestId};
+use transport::{FinalEvent, NodeId, Recover, RequestId};
 
 use super::common::{KEY, build_nodes, has_quorums, majority, members, register_input};
 use crate::error::TestbedError;
@@ -58,13 +58,13 @@ impl Subject for RaftSubject {
         register_input(operation)
     }
 
-    fn request(&self, ask: &Ask<'_, Event>) -> Request {
-        let session = match ask.prepared {
+    fn request(&self, invocation: &Invocation<'_, Event>) -> Request {
+        let session = match invocation.prepared {
             Some(Event::Done { reply: Reply::Opened { session }, .. }) => Some(*session),
             _ => None,
         };
-        let id = ask.id;
-        let ask = match (ask.operation, session) {
+        let id = invocation.id;
+        let ask = match (invocation.operation, session) {
             (Operation::Update, Some(session)) => kv::Ask::Execute {
                 session,
                 // Retries reuse the sequence number, even at another node.
@@ -77,21 +77,25 @@ impl Subject for RaftSubject {
         Request { id, ask }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &Event) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         let response = match event {
             Event::Leader { .. } | Event::Members { .. } => return None,
             Event::Done { reply, .. } => match reply {
-                Reply::Opened { .. } => Heard::Prepared,
+                Reply::Opened { .. } => OperationResult::Prepared,
                 Reply::Value { value } => {
                     let value = value.as_deref().map_or(Value::Nil, Value::from_bytes);
-                    Heard::Answered(RegisterOutput::Value(value))
+                    OperationResult::Answered(RegisterOutput::Value(value))
                 }
-                _ => Heard::Answered(RegisterOutput::Done),
+                _ => OperationResult::Answered(RegisterOutput::Done),
             },
-            Event::Rejected { rejection, .. } => Heard::Refused(rejection.to_string()),
-            Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
-            Event::Lost { .. } => Heard::Refused("overwritten by a newer term".to_owned()),
-            Event::Unknown { .. } => Heard::Unknown("deposed before it was committed".to_owned()),
+            Event::Rejected { rejection, .. } => OperationResult::Refused(rejection.to_string()),
+            Event::Refused { refusal, .. } => OperationResult::Refused(refusal.to_string()),
+            Event::Lost { .. } => {
+                OperationResult::Refused("overwritten by a newer term".to_owned())
+            }
+            Event::Unknown { .. } => {
+                OperationResult::Unknown("deposed before it was committed".to_owned())
+            }
         };
         Some((event.ends()?, response))
     }
@@ -115,7 +119,7 @@ impl Subject for RaftSubject {
         nodes.iter().all(|node| {
             let node = node.raft();
             node.leader() == Some(leader.config().id())
-                && node.commit() == leader.log().last().index
+                && node.commit_index() == leader.log().last().index
         })
     }
 }

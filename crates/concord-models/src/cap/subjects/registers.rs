@@ -2,13 +2,13 @@
 
 use std::fmt::Debug;
 
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{Operation, Side, Subject};
 use consistency::model::{Register, RegisterInput, RegisterOutput};
 use consistency::registers::{ConfigError, Event, Request};
 use consistency::{Value, partial, strong};
 use quorum::QuorumSystem;
-use transport::{Ends, NodeId, Process, Recover, RequestId};
+use transport::{FinalEvent, NodeId, Process, Recover, RequestId};
 
 use super::common::{
     KEY, QUORUM_TIMEOUT, build_nodes, has_quorums, majority, members, register_input,
@@ -37,7 +37,8 @@ impl StrongSubject {
         nodes: u32,
     ) -> Result<Self, TestbedError> {
         let node = |id| -> Result<strong::Store, Box<dyn std::error::Error>> {
-            let config = strong::Config::new(id, quorums.clone())?.patience(QUORUM_TIMEOUT)?;
+            let config =
+                strong::Config::new(id, quorums.clone())?.request_timeout(QUORUM_TIMEOUT)?;
             Ok(strong::Store::recover(&config, Vec::new())?)
         };
         Ok(Self {
@@ -78,7 +79,7 @@ impl PartialSubject {
         serves: impl Fn(Side) -> bool + Send + Sync + 'static,
     ) -> Result<Self, TestbedError> {
         let node = |id| -> Result<partial::Store, Box<dyn std::error::Error>> {
-            let config = config(id)?.patience(QUORUM_TIMEOUT)?;
+            let config = config(id)?.request_timeout(QUORUM_TIMEOUT)?;
             Ok(partial::Store::recover(&config, Vec::new())?)
         };
         Ok(Self {
@@ -112,9 +113,9 @@ where
         register_input(operation)
     }
 
-    fn request(&self, ask: &Ask<'_, Event>) -> Request {
-        let (id, key) = (ask.id, KEY.into());
-        let value = match ask.operation {
+    fn request(&self, invocation: &Invocation<'_, Event>) -> Request {
+        let (id, key) = (invocation.id, KEY.into());
+        let value = match invocation.operation {
             Operation::Prepare => self.initial_value,
             Operation::Update => Some("1"),
             Operation::Observe => None,
@@ -125,16 +126,18 @@ where
         }
     }
 
-    fn hear(&self, event: &Event) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &Event) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         let response = match event {
             Event::Read { version, .. } => {
                 let value = version.value.as_deref();
                 let value = value.map_or(Value::Nil, Value::from_bytes);
-                Heard::Answered(RegisterOutput::Value(value))
+                OperationResult::Answered(RegisterOutput::Value(value))
             }
-            Event::Written { .. } => Heard::Answered(RegisterOutput::Done),
-            Event::Refused { refusal, .. } => Heard::Refused(refusal.to_string()),
-            Event::Unknown { .. } => Heard::Unknown("too few replicas stored it".to_owned()),
+            Event::Written { .. } => OperationResult::Answered(RegisterOutput::Done),
+            Event::Refused { refusal, .. } => OperationResult::Refused(refusal.to_string()),
+            Event::Unknown { .. } => {
+                OperationResult::Unknown("too few replicas stored it".to_owned())
+            }
             Event::DiskLost { .. } => return None,
         };
         Some((event.ends()?, response))

@@ -23,9 +23,9 @@ use consistency::partial::{self, Config, Event, Request, Store};
 use serde::Serialize;
 use simulator::{Delay, Links, Settings, Tape, Violation, Workload, WorkloadContext};
 use staleness::{
-    Asks, Distribution, Home, Network, Plan, Quorums, Sampler, Samples, StalenessError, Wars,
+    Distribution, Home, Network, Plan, Quorums, ReadFanout, Sampler, Samples, StalenessError, Wars,
 };
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use crate::error::TestbedError;
 
@@ -45,7 +45,7 @@ pub(super) struct Experiment {
     pub(super) delay: Delay,
     /// The duration of an fsync.
     pub(super) sync_ns: u64,
-    pub(super) asks: Asks,
+    pub(super) asks: ReadFanout,
     /// The delays between the completion of the write and the start of each read.
     pub(super) ages_ns: Vec<u64>,
     pub(super) trials: u64,
@@ -101,7 +101,7 @@ pub(super) fn experiments(trials: u64, samples: u64) -> Vec<Experiment> {
         name: "",
         delay: Delay::ZERO,
         sync_ns: 0,
-        asks: Asks::All,
+        asks: ReadFanout::All,
         ages_ns: ages(ms(1)).to_vec(),
         trials,
         samples,
@@ -119,7 +119,7 @@ pub(super) fn experiments(trials: u64, samples: u64) -> Vec<Experiment> {
             name: "uniform 0.1 to 2 ms, sync 0.2 ms",
             delay: Delay::Uniform { min_ns: 100_000, max_ns: 2_000_000 },
             sync_ns: 200_000,
-            asks: Asks::Quorum,
+            asks: ReadFanout::Quorum,
             ages_ns: ages(40_000).to_vec(),
             ..base
         },
@@ -263,17 +263,17 @@ fn measure(experiment: &Experiment, quorums: Quorums) -> Result<Measured, Testbe
     let nodes = (0..NODES).map(NodeId);
     let (read, write) = (quorums.read() as usize, quorums.write() as usize);
     let asks = match experiment.asks {
-        Asks::All => partial::Asks::All,
-        Asks::Quorum => partial::Asks::Quorum,
+        ReadFanout::All => partial::ReadFanout::All,
+        ReadFanout::Quorum => partial::ReadFanout::Quorum,
     };
 
     // Disable retransmissions and checkpoints.
     let never = Duration::from_secs(86_400);
     let config = |id| -> Result<Config, partial::ConfigError> {
         let config = Config::new(id, nodes.clone(), read, write)?;
-        let config = config.resend_after(never)?.patience(never)?;
+        let config = config.resend_after(never)?.request_timeout(never)?;
         let keys_max = usize::try_from(experiment.trials).unwrap_or(usize::MAX);
-        let config = config.keys_max(keys_max)?.asks(asks);
+        let config = config.keys_max(keys_max)?.read_fanout(asks);
         Ok(config.checkpoint_bytes_min(u64::MAX))
     };
     let configs: Result<Vec<Config>, _> = nodes.clone().map(config).collect();

@@ -137,7 +137,7 @@ impl Observer<Kv> for Commits {
             return Ok(());
         };
         let term = raft.term();
-        if raft.role() == Role::Leader && raft.log().term_at(raft.commit()) == Some(term) {
+        if raft.role() == Role::Leader && raft.log().term_at(raft.commit_index()) == Some(term) {
             let now_ns = cluster.now().as_nanos();
             self.first_ns.entry(term).or_insert(now_ns);
         }

@@ -9,7 +9,7 @@ use consistency::{partial, strong};
 use kv::{Ask, Kv, Reply, SessionId};
 use quorum::QuorumSystem;
 use simulator::Simulated;
-use transport::{Bytes, Ends, NodeId, Process, Recover, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, Process, Recover, RequestId};
 
 use crate::error::TestbedError;
 
@@ -66,7 +66,7 @@ pub(super) struct Registers<P: Recover>(Vec<P::Config>);
 pub(super) fn strong(
     quorums: &QuorumSystem<NodeId>,
 ) -> Result<Registers<strong::Store>, TestbedError> {
-    let config = |&id| strong::Config::new(id, quorums.clone())?.patience(QUORUM_TIMEOUT);
+    let config = |&id| strong::Config::new(id, quorums.clone())?.request_timeout(QUORUM_TIMEOUT);
     let configs = quorums.members().map(config);
     let configs = configs.collect::<Result<_, strong::ConfigError>>();
     configs.map(Registers).map_err(TestbedError::new)
@@ -95,7 +95,7 @@ fn build_partial(
     members: impl Iterator<Item = NodeId>,
     config: impl Fn(NodeId) -> Result<partial::Config, partial::ConfigError>,
 ) -> Result<Registers<partial::Store>, TestbedError> {
-    let configs = members.map(|id| config(id)?.patience(QUORUM_TIMEOUT));
+    let configs = members.map(|id| config(id)?.request_timeout(QUORUM_TIMEOUT));
     let configs = configs.collect::<Result<_, _>>();
     configs.map(Registers).map_err(TestbedError::new)
 }

@@ -23,7 +23,7 @@ impl Application for Server {
     const PORTS: &str = "6379@7379";
 
     fn config(&self, launch: &Launch<'_>) -> Result<NodeConfig, String> {
-        let raft = launch.raft.clone().fate_patience(Duration::from_secs(1));
+        let raft = launch.raft.clone().outcome_timeout(Duration::from_secs(1));
         Ok(NodeConfig::new(raft).snapshots(self.snapshot_entries, 1 << 20))
     }
 

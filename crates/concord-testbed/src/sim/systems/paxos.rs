@@ -97,11 +97,11 @@ impl System for Paxos {
         let config = Config::new(id, quorums)
             .and_then(|config| config.backoff(millis(backoff_min), millis(backoff_max)))
             .and_then(|config| config.resend_interval(millis(limits.resend_interval_ms)))
-            .and_then(|config| config.ask_interval(millis(limits.ask_interval_ms)))
+            .and_then(|config| config.poll_interval(millis(limits.ask_interval_ms)))
             .and_then(|config| config.requests_max(limits.requests_max))
             .and_then(|config| config.records_max(limits.records_max))
             .map_err(TestbedError::new)?;
-        Ok(config.patience(millis(limits.patience_ms)))
+        Ok(config.request_timeout(millis(limits.patience_ms)))
     }
 
     fn environment(_: &Limits, _: &mut Settings) -> Environment<Node<u64>> {

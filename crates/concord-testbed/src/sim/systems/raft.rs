@@ -165,12 +165,12 @@ impl System for Raft {
             .and_then(|raft| raft.appends_in_flight_max(limits.appends_in_flight_max))
             .and_then(|raft| raft.requests_max(limits.requests_max))
             .map_err(TestbedError::new)?
-            .fate_patience(Duration::from_millis(limits.fate_patience_ms))
+            .outcome_timeout(Duration::from_millis(limits.fate_patience_ms))
             .kept_bytes_max(if limits.snapshot_entries < 10 { 0 } else { 1_000 });
 
         let mut raft = raft;
         if limits.is_operated && !limits.has_fixed_members {
-            raft = raft.members_change();
+            raft = raft.allow_membership_changes();
         }
         if limits.has_follower_reads.unwrap_or(limits.lease_drift_per_mille.is_some()) {
             raft = raft.follower_reads();
@@ -179,7 +179,7 @@ impl System for Raft {
             raft = raft.lease_reads(drift).map_err(TestbedError::new)?;
         }
         if let Some(bytes_max) = limits.transfer_log_bytes_max {
-            raft = raft.transfer_log_bytes_max(bytes_max).transfer_patience(Duration::ZERO);
+            raft = raft.transfer_log_bytes_max(bytes_max).snapshot_transfer_timeout(Duration::ZERO);
         }
 
         let kv = kv::Config::new(raft)

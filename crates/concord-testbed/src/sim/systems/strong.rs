@@ -103,7 +103,7 @@ impl System for Strong {
             .and_then(|config| config.operations_max(limits.operations_max))
             .and_then(|config| config.keys_max(limits.keys_max))
             .and_then(|config| config.value_bytes_max(VALUE_BYTES_MAX))
-            .and_then(|config| config.patience(Duration::from_millis(limits.patience_ms)))
+            .and_then(|config| config.request_timeout(Duration::from_millis(limits.patience_ms)))
             .map_err(TestbedError::new)?;
         let config = config
             .checkpoint_bytes_min(limits.checkpoint_bytes_min)

@@ -3,7 +3,7 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::{Ending, Header, Micro, MicroKind, Transactions};
+use super::{Header, Micro, MicroKind, TransactionOutcome, Transactions};
 use crate::indexed::{IndexedMap, IndexedSet};
 use crate::{Anomaly, Consistency, Value};
 
@@ -196,7 +196,8 @@ impl Transactions {
     /// The steps of committed transactions. Other transactions have no read results.
     fn committed_steps(&self) -> impl Iterator<Item = (&Header, Micro)> {
         let headers = self.headers.iter().enumerate();
-        let committed = headers.filter(|(_, header)| header.ending == Ending::Committed);
+        let committed =
+            headers.filter(|(_, header)| header.ending == TransactionOutcome::Committed);
         committed.flat_map(|(index, header)| {
             self.micros_of(index).iter().map(move |micro| (header, *micro))
         })

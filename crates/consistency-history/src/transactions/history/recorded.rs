@@ -3,7 +3,7 @@
 
 use alloc::vec::Vec;
 
-use super::{Ending, MicroKind, MicroOperation, Transaction, Transactions};
+use super::{MicroKind, MicroOperation, Transaction, TransactionOutcome, Transactions};
 use crate::indexed::IndexedMap;
 use crate::{OperationId, Value};
 
@@ -52,7 +52,7 @@ impl Transactions {
     #[must_use]
     pub fn unrecorded_transactions(&self) -> Vec<OperationId> {
         let is_unrecorded = |index: &usize| {
-            self.ending(*index as u32) == Some(Ending::Committed)
+            self.ending(*index as u32) == Some(TransactionOutcome::Committed)
                 && self.micros_of(*index).iter().any(|micro| micro.kind == MicroKind::ReadUnheard)
         };
         (0..self.len()).filter(is_unrecorded).map(OperationId).collect()

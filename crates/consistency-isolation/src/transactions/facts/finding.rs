@@ -5,7 +5,7 @@ use alloc::{format, string::String, vec, vec::Vec};
 use super::NONE;
 use crate::{
     Anomaly, Edge, OperationId, Reason, Rule, Value,
-    transactions::{Ending, Micro, MicroKind, Transactions, rules},
+    transactions::{Micro, MicroKind, TransactionOutcome, Transactions, rules},
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -168,7 +168,7 @@ impl Finding {
         // Find the transaction that appended the intervening element.
         let is_match = |number: &usize| {
             let mut micros = history.micros_of(*number).iter();
-            history.ending(*number as u32) != Some(Ending::Aborted)
+            history.ending(*number as u32) != Some(TransactionOutcome::Aborted)
                 && micros.any(|micro| {
                     (micro.kind, micro.key, micro.value) == (MicroKind::Append, self.key, between)
                 })

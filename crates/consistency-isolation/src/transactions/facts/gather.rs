@@ -6,7 +6,7 @@ use super::{Entry, ExternalRead, Facts, NONE, Rows, View, per_key::KeyAnalyzer, 
 use crate::{
     NotCheckable,
     transactions::{
-        Ending, MicroKind, Transactions,
+        MicroKind, TransactionOutcome, Transactions,
         budget::{Stop, poll},
     },
 };
@@ -38,7 +38,7 @@ impl<'a> Facts<'a> {
             is_included: history
                 .headers()
                 .iter()
-                .map(|header| header.ending == Ending::Committed)
+                .map(|header| header.ending == TransactionOutcome::Committed)
                 .collect(),
             reads,
             writers: Vec::new(),

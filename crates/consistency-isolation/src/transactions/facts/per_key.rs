@@ -6,7 +6,7 @@ use alloc::{vec, vec::Vec};
 use super::{Entry, ExternalRead, Facts, Finding, FindingKind, NONE, at, put};
 use crate::{
     NotCheckable,
-    transactions::{Ending, Micro, MicroKind, Transactions},
+    transactions::{Micro, MicroKind, TransactionOutcome, Transactions},
 };
 
 /// Marks a list that ends within the appends of one transaction, and so shows no version.
@@ -392,7 +392,7 @@ impl KeyAnalyzer {
 
 fn is_aborted(history: &Transactions, transaction: u32) -> bool {
     let header = history.headers().get(transaction as usize);
-    header.is_none_or(|header| header.ending == Ending::Aborted)
+    header.is_none_or(|header| header.ending == TransactionOutcome::Aborted)
 }
 
 fn include(is_included: &mut [bool], writer: u32) {

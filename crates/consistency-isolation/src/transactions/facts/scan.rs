@@ -10,7 +10,7 @@
 use alloc::{vec, vec::Vec};
 
 use super::{Finding, FindingKind, NONE, View, at};
-use crate::transactions::{Ending, Micro, MicroKind, Transactions};
+use crate::transactions::{Micro, MicroKind, TransactionOutcome, Transactions};
 
 /// The state of one key that a committed transaction saw, without its own writes.
 #[derive(Clone, Copy, Debug)]
@@ -67,7 +67,7 @@ impl<'a> Scan<'a> {
     pub(super) fn transaction(&mut self, number: u32, is_list: &[bool]) {
         let history = self.history;
         let header = history.headers().get(number as usize);
-        if header.is_none_or(|header| header.ending != Ending::Committed) {
+        if header.is_none_or(|header| header.ending != TransactionOutcome::Committed) {
             return;
         }
 

@@ -2,7 +2,7 @@
 
 use alloc::{format, vec::Vec};
 
-use crate::transactions::{Builder, Ending, MicroOperation};
+use crate::transactions::{Builder, MicroOperation, TransactionOutcome};
 use crate::{Consistency, Moment, ProcessId, Value};
 
 /// An anomaly to insert into a generated history. It uses separate keys and sessions.
@@ -50,7 +50,7 @@ pub enum Planted {
 /// One transaction of an anomaly. Each step is `w` or `r`, a key and a value.
 pub(super) struct Draft {
     session: u64,
-    ending: Ending,
+    ending: TransactionOutcome,
     is_list: bool,
     steps: &'static [(char, char, i64)],
 }
@@ -141,8 +141,8 @@ impl Planted {
             .map(|(index, (session, steps))| Draft {
                 session: *session,
                 ending: match (self, index) {
-                    (Self::AbortedRead, 0) => Ending::Aborted,
-                    _ => Ending::Committed,
+                    (Self::AbortedRead, 0) => TransactionOutcome::Aborted,
+                    _ => TransactionOutcome::Committed,
                 },
                 is_list,
                 steps,

@@ -39,7 +39,7 @@ use super::step::{ExtraOrder, Forced, Kind};
 use crate::{
     Consistency,
     transactions::{
-        Ending,
+        TransactionOutcome,
         facts::{Facts, NONE, at, put},
         graph::{Arc, Graph},
     },
@@ -295,7 +295,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
                 let (source, target) = (self.nodes.commit(before), self.nodes.start(number));
                 self.arc(source, target, Kind::Session, 0);
             }
-            if header.ending == Ending::Committed {
+            if header.ending == TransactionOutcome::Committed {
                 put(&mut last, header.session, number);
             }
         }

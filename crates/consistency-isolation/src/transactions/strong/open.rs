@@ -7,7 +7,7 @@ use super::constraints::is_snapshot_isolation;
 use crate::{
     Consistency,
     transactions::{
-        Ending,
+        TransactionOutcome,
         facts::{Facts, NONE, Rows, at, put},
     },
 };
@@ -65,7 +65,7 @@ impl Chains {
                 continue;
             };
 
-            let is_committed = header.ending == Ending::Committed;
+            let is_committed = header.ending == TransactionOutcome::Committed;
             let mut chain = if is_committed { at(&of_session, header.session) } else { NONE };
             if chain == NONE {
                 chain = chains.members.len() as u32;

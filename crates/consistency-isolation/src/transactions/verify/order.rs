@@ -4,7 +4,7 @@ use alloc::{vec, vec::Vec};
 
 use consistency_history::table::Table as _;
 
-use crate::transactions::{Ending, Header, Micro, Transactions};
+use crate::transactions::{Header, Micro, TransactionOutcome, Transactions};
 use crate::{Error, OperationId};
 
 /// The position of the initial state. It also stands for "no transaction".
@@ -23,7 +23,7 @@ pub(super) fn positions(
         let Some(header) = history.headers().get(operation.0) else {
             return Err(Error::WitnessStranger { operation });
         };
-        if header.ending == Ending::Aborted {
+        if header.ending == TransactionOutcome::Aborted {
             return Err(Error::WitnessFailed { operation });
         }
         if core::mem::replace(positions.at_mut(operation.0)?, position) != INITIAL {
@@ -32,7 +32,8 @@ pub(super) fn positions(
     }
 
     for (transaction, header) in history.headers().iter().enumerate() {
-        if header.ending == Ending::Committed && *positions.at(transaction)? == INITIAL {
+        if header.ending == TransactionOutcome::Committed && *positions.at(transaction)? == INITIAL
+        {
             return Err(Error::WitnessMisses { operation: OperationId(transaction) });
         }
     }
@@ -50,7 +51,7 @@ pub(super) struct Commit<'a> {
 
 impl Commit<'_> {
     pub(super) fn is_committed(&self) -> bool {
-        self.header.ending == Ending::Committed
+        self.header.ending == TransactionOutcome::Committed
     }
 
     pub(super) fn written_keys(&self) -> impl Iterator<Item = u32> {

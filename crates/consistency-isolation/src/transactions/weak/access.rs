@@ -3,7 +3,7 @@
 use alloc::{vec, vec::Vec};
 
 use crate::transactions::{
-    Ending, Transactions,
+    TransactionOutcome, Transactions,
     facts::{Facts, NONE, Rows},
 };
 
@@ -132,7 +132,7 @@ fn follows(history: &Transactions, is_included: &[bool]) -> Vec<u32> {
         if *is_included {
             *follows = *last;
         }
-        if header.ending == Ending::Committed {
+        if header.ending == TransactionOutcome::Committed {
             *last = transaction;
         }
     }

@@ -29,7 +29,7 @@ use super::saturate::Forced;
 use crate::order::Arrange;
 use crate::transactions::budget::{Budget, Stop};
 use crate::transactions::facts::count_at;
-use crate::transactions::{Ending, Transactions};
+use crate::transactions::{TransactionOutcome, Transactions};
 
 /// The maximum number of counters in one pass: 64 MiB.
 const COUNTERS_MAX: usize = 1 << 24;
@@ -103,7 +103,7 @@ impl Chains {
         let included = || access.included().filter_map(|it| Some((it, headers.get(it as usize)?)));
         for (transaction, header) in included() {
             let last = last_committed.get_mut(header.session as usize);
-            if let Some(last) = last.filter(|_| header.ending == Ending::Committed) {
+            if let Some(last) = last.filter(|_| header.ending == TransactionOutcome::Committed) {
                 *last = transaction;
             }
         }
@@ -119,7 +119,7 @@ impl Chains {
                 continue;
             };
 
-            let is_committed = header.ending == Ending::Committed;
+            let is_committed = header.ending == TransactionOutcome::Committed;
             if is_committed || (!*is_closed && transaction > count_at(&last_committed, session)) {
                 *is_closed = !is_committed;
                 *length = length.saturating_add(1);

@@ -5,7 +5,7 @@ use alloc::{collections::BTreeSet, vec, vec::Vec};
 use super::access::{AccessSets, INITIAL, Version};
 use super::arcs::{Cause, FORCED, KINDS, READ, SESSION, VERSION, base_arcs, cause_of, versions};
 use crate::transactions::{
-    Ending, Transactions,
+    TransactionOutcome, Transactions,
     budget::{Budget, Stop},
     graph::{Arc, Graph},
     rules,
@@ -269,8 +269,9 @@ impl<'a> Explainer<'a> {
 
         let headers = self.history.headers();
         let (one, other) = (headers.get(seen as usize)?, headers.get(reader as usize)?);
-        let is_before =
-            one.session == other.session && seen < reader && one.ending == Ending::Committed;
+        let is_before = one.session == other.session
+            && seen < reader
+            && one.ending == TransactionOutcome::Committed;
         is_before.then_some(Visibility::Session)
     }
 

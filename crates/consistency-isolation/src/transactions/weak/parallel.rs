@@ -314,7 +314,7 @@ impl VersionOrder {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transactions::{Builder, Ending, MicroOperation, check::decide};
+    use crate::transactions::{Builder, MicroOperation, TransactionOutcome, check::decide};
     use crate::{Consistency, Limits, Moment, ProcessId};
 
     /// The search moves only two blind writes of a session out of the way in each round.
@@ -330,7 +330,7 @@ mod tests {
             let process = if (1..first_updater).contains(&number) { 1 } else { number };
             let id = builder.invoke(ProcessId(process), Moment::at(2 * number));
             let end = Moment::at(2 * number + 1);
-            builder.complete(id, Ending::Committed, Some(end), steps).unwrap();
+            builder.complete(id, TransactionOutcome::Committed, Some(end), steps).unwrap();
         }
 
         let level = Consistency::StrongSessionParallelSnapshotIsolation;

@@ -16,7 +16,7 @@ use consistency_history::table::Table as _;
 use super::records::{Placed, Record, Records};
 use crate::Error;
 use crate::history::OperationId;
-use crate::transactions::Ending;
+use crate::transactions::TransactionOutcome;
 
 /// The order in which one write of a key replaces another.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -129,7 +129,7 @@ struct Replay {
 /// The operations whose clocks this one joins. An indeterminate write cannot take its session's
 /// clock: the order may place later operations of the session before it.
 fn joined(record: &Record) -> impl Iterator<Item = usize> {
-    let previous = record.previous.filter(|_| record.ending == Ending::Indeterminate);
+    let previous = record.previous.filter(|_| record.ending == TransactionOutcome::Indeterminate);
     record.source.into_iter().chain(previous)
 }
 
@@ -146,7 +146,8 @@ impl Replay {
             for other in joined(record) {
                 operations.at_mut(other)?.joins_left += 1;
             }
-            *remaining.at_mut(record.session)? += usize::from(record.ending == Ending::Committed);
+            *remaining.at_mut(record.session)? +=
+                usize::from(record.ending == TransactionOutcome::Committed);
         }
         Ok(Self {
             overwrites,
@@ -159,7 +160,7 @@ impl Replay {
     }
 
     fn step(&mut self, operation: OperationId, record: &Record) -> Result<(), Error> {
-        let is_committed = record.ending == Ending::Committed;
+        let is_committed = record.ending == TransactionOutcome::Committed;
         let mut stamp = Stamp { session: record.session as u32, operation: operation.0 as u32 };
         let mut clock = Rc::default();
         if is_committed {

@@ -6,7 +6,7 @@ use consistency_history::{table::Table as _, transactions::Micro};
 
 use crate::Error;
 use crate::history::OperationId;
-use crate::transactions::{Ending, Header, MicroKind, Transactions};
+use crate::transactions::{Header, MicroKind, TransactionOutcome, Transactions};
 
 /// A value of a key.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -30,7 +30,7 @@ impl Version {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record {
     pub(super) session: usize,
-    pub(super) ending: Ending,
+    pub(super) ending: TransactionOutcome,
     /// `None` also for an operation that need not have happened.
     pub(super) read: Option<Version>,
     pub(super) written: Option<Version>,
@@ -43,12 +43,13 @@ pub(super) struct Record {
 impl Record {
     /// Whether every complete order must contain it.
     pub(super) fn is_required(&self) -> bool {
-        self.ending == Ending::Committed && (self.read.is_some() || self.written.is_some())
+        self.ending == TransactionOutcome::Committed
+            && (self.read.is_some() || self.written.is_some())
     }
 
     /// Whether it is an indeterminate compare-and-set that took effect.
     pub(super) fn is_branch(&self) -> bool {
-        self.ending == Ending::Indeterminate && self.read.is_some()
+        self.ending == TransactionOutcome::Indeterminate && self.read.is_some()
     }
 
     /// # Errors
@@ -58,7 +59,7 @@ impl Record {
         let ending = header.ending;
         let mut record =
             Self { session, ending, read: None, written: None, source: None, previous: None };
-        if ending == Ending::Aborted {
+        if ending == TransactionOutcome::Aborted {
             return Ok(record);
         }
 
@@ -114,7 +115,7 @@ impl Records {
             return Err(Error::WitnessStranger { operation });
         };
         match (record.ending, record.read, record.written) {
-            (Ending::Aborted, ..) => Err(Error::WitnessFailed { operation }),
+            (TransactionOutcome::Aborted, ..) => Err(Error::WitnessFailed { operation }),
             (_, None, None) => Err(Error::WitnessStranger { operation }),
             _ => Ok(record),
         }

@@ -8,7 +8,7 @@ use consistency_history::table::Table as _;
 use super::records::{Placed, Record, Records};
 use crate::Error;
 use crate::history::{OperationId, ProcessId};
-use crate::transactions::{Ending, Transactions};
+use crate::transactions::{TransactionOutcome, Transactions};
 
 /// The relation that a view must respect.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,7 +31,8 @@ struct Owner {
 
 impl Owner {
     fn owns(self, index: usize, record: &Record) -> bool {
-        let is_of_session = record.session == self.session && record.ending == Ending::Committed;
+        let is_of_session =
+            record.session == self.session && record.ending == TransactionOutcome::Committed;
         match self.branch {
             None => is_of_session,
             Some(branch) => index == branch || is_of_session && index < branch,

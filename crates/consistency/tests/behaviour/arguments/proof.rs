@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 use consistency::Value;
 use consistency::history::OperationId;
-use consistency::transactions::{Ending, MicroOperation, Transaction, Transactions};
+use consistency::transactions::{MicroOperation, Transaction, TransactionOutcome, Transactions};
 use consistency::verdict::{Anomaly, Consistency, Edge, Reason};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -433,7 +433,10 @@ impl Verifier {
 
         match (&edge.reason, anomaly.rule.name) {
             (Reason::ReadsAborted { key, value }, "G1a") => {
-                ensure(self.all[one].ending == Ending::Aborted, "the writer did not abort")?;
+                ensure(
+                    self.all[one].ending == TransactionOutcome::Aborted,
+                    "the writer did not abort",
+                )?;
                 ensure(self.written(one, key).contains(value), "no such write")?;
                 let saw = |seen: &Seen| seen.key == *key && seen.values.contains(value);
                 ensure(self.seen(other).iter().any(saw), "no such read")
@@ -494,19 +497,20 @@ impl Verifier {
         self.keeps_sessions
             && one < other
             && self.all[one].process == self.all[other].process
-            && self.all[one].ending == Ending::Committed
+            && self.all[one].ending == TransactionOutcome::Committed
     }
 
     fn is_earlier(&self, one: usize, other: usize) -> bool {
-        let end = self.all[one].end.filter(|_| self.all[one].ending == Ending::Committed);
+        let end =
+            self.all[one].end.filter(|_| self.all[one].ending == TransactionOutcome::Committed);
         self.keeps_time && end.is_some_and(|end| end.position < self.all[other].call.position)
     }
 
     fn took_effect(&self, number: usize) -> bool {
         match self.all[number].ending {
-            Ending::Committed => true,
-            Ending::Aborted => false,
-            Ending::Indeterminate => (0..self.all.len()).any(|reader| {
+            TransactionOutcome::Committed => true,
+            TransactionOutcome::Aborted => false,
+            TransactionOutcome::Indeterminate => (0..self.all.len()).any(|reader| {
                 let seen = self.seen(reader);
                 seen.iter().any(|seen| {
                     let written = self.written(number, &seen.key);
@@ -533,7 +537,7 @@ impl Verifier {
     fn seen(&self, number: usize) -> Vec<Seen> {
         let transaction = &self.all[number];
         let mut seen = Vec::new();
-        if transaction.ending != Ending::Committed {
+        if transaction.ending != TransactionOutcome::Committed {
             return seen;
         }
 
@@ -560,7 +564,7 @@ impl Verifier {
     fn writer(&self, seen: &Seen) -> Option<usize> {
         let value = seen.values.last()?;
         let wrote = |number: &usize| {
-            self.all[*number].ending != Ending::Aborted
+            self.all[*number].ending != TransactionOutcome::Aborted
                 && self.written(*number, &seen.key).last() == Some(value)
         };
         (0..self.all.len()).find(wrote)

@@ -3,7 +3,7 @@
 
 use consistency::causal::{check, verify};
 use consistency::history::{Moment, ProcessId};
-use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome, Transactions};
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{Limits, Value};
 use testkit::Random;
@@ -28,7 +28,9 @@ fn large_history(count: u64, sessions: u64, keys: u64) -> Transactions {
             *stored = value.clone();
             MicroOperation::Write { key, value }
         };
-        builder.complete(id, Ending::Committed, Some(at), [step]).expect("operation is open");
+        builder
+            .complete(id, TransactionOutcome::Committed, Some(at), [step])
+            .expect("operation is open");
     }
     builder.finish()
 }

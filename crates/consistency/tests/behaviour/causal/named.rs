@@ -329,7 +329,7 @@ fn transactions_and_lists_are_not_checkable() {
     let steps = |steps: Vec<MicroOperation>| {
         let mut builder = Builder::new();
         let id = builder.invoke(ProcessId(0), at);
-        let ending = consistency::transactions::Ending::Committed;
+        let ending = consistency::transactions::TransactionOutcome::Committed;
         builder.complete(id, ending, Some(at), steps).expect("operation is open");
         check(&builder.finish(), Causal, &Limits::default(), &mut || true)
     };

@@ -5,7 +5,7 @@ use consistency::causal::{Certificate, check};
 use std::fmt;
 
 use consistency::history::{Moment, OperationId, ProcessId};
-use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome, Transactions};
 use consistency::verdict::{Anomaly, Consistency, Judgement};
 use consistency::{Limits, Value};
 
@@ -25,7 +25,7 @@ pub(crate) const LEVELS: [Consistency; 8] = [
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Op {
     pub(crate) session: u64,
-    pub(crate) ending: Ending,
+    pub(crate) ending: TransactionOutcome,
     pub(crate) key: char,
     pub(crate) read: Option<i64>,
     pub(crate) written: Option<i64>,
@@ -46,23 +46,29 @@ impl fmt::Debug for Op {
 }
 
 pub(crate) const fn r(session: u64, key: char, value: i64) -> Op {
-    Op { session, ending: Ending::Committed, key, read: Some(value), written: None }
+    Op { session, ending: TransactionOutcome::Committed, key, read: Some(value), written: None }
 }
 
 pub(crate) const fn w(session: u64, key: char, value: i64) -> Op {
-    Op { session, ending: Ending::Committed, key, read: None, written: Some(value) }
+    Op { session, ending: TransactionOutcome::Committed, key, read: None, written: Some(value) }
 }
 
 pub(crate) const fn cas(session: u64, key: char, expected: i64, new: i64) -> Op {
-    Op { session, ending: Ending::Committed, key, read: Some(expected), written: Some(new) }
+    Op {
+        session,
+        ending: TransactionOutcome::Committed,
+        key,
+        read: Some(expected),
+        written: Some(new),
+    }
 }
 
 pub(crate) const fn timed_out(op: Op) -> Op {
-    Op { ending: Ending::Indeterminate, ..op }
+    Op { ending: TransactionOutcome::Indeterminate, ..op }
 }
 
 pub(crate) const fn failed(op: Op) -> Op {
-    Op { ending: Ending::Aborted, ..op }
+    Op { ending: TransactionOutcome::Aborted, ..op }
 }
 
 fn value(number: i64) -> Value {
@@ -80,7 +86,7 @@ pub(crate) fn history(ops: &[Op]) -> Transactions {
 
         let key = || Value::from(op.key.to_string().as_str());
         // A compare-and-set names its expected value, whatever its outcome.
-        let is_known = op.ending == Ending::Committed || op.written.is_some();
+        let is_known = op.ending == TransactionOutcome::Committed || op.written.is_some();
         let read = op.read.map(|observed| MicroOperation::Read {
             key: key(),
             value: is_known.then(|| value(observed)),
@@ -110,7 +116,7 @@ pub(crate) fn keep_only(ops: &[Op], kept: &[OperationId]) -> Vec<Op> {
     let is_kept = |index: usize| kept.contains(&OperationId(index));
     let writer = |key: char, value: i64| {
         ops.iter().position(|op| {
-            op.ending != Ending::Aborted && op.key == key && op.written == Some(value)
+            op.ending != TransactionOutcome::Aborted && op.key == key && op.written == Some(value)
         })
     };
 

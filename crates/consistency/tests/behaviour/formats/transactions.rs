@@ -1,7 +1,7 @@
 //! Transactions with separate invocation and completion events.
 
 use consistency::history::{OperationId, parse_recorded, write_transactions};
-use consistency::transactions::{Ending, Transactions};
+use consistency::transactions::{TransactionOutcome, Transactions};
 use consistency::{Error, Format, parse};
 
 use super::transactions;
@@ -49,7 +49,7 @@ fn list_and_register_transactions_round_trip() {
     assert_eq!(lines, [2, 3, 7, 9, 10].map(Some));
     let endings: Vec<_> =
         (0..5).map(|id| history.get(OperationId(id)).expect("entry exists").ending).collect();
-    use Ending::{Aborted, Committed, Indeterminate};
+    use TransactionOutcome::{Aborted, Committed, Indeterminate};
     assert_eq!(endings, [Committed, Aborted, Indeterminate, Committed, Indeterminate]);
 }
 

@@ -2,7 +2,7 @@
 
 use consistency::Format;
 use consistency::history::OperationId;
-use consistency::transactions::{Ending, MicroOperation, Transactions};
+use consistency::transactions::{MicroOperation, TransactionOutcome, Transactions};
 
 use super::transactions;
 
@@ -22,14 +22,14 @@ fn described(history: &Transactions) -> Vec<String> {
         let it = history.get(OperationId(id)).expect("in range");
         assert_eq!(it.call.position, 0, "no times");
         let end = it.end.map(|end| end.position);
-        assert_eq!(end, (it.ending == Ending::Committed).then_some(0));
+        assert_eq!(end, (it.ending == TransactionOutcome::Committed).then_some(0));
 
         let steps: Vec<_> = it.steps.iter().map(step).collect();
         let line = history.line(OperationId(id)).expect("read from a file");
         let ending = match it.ending {
-            Ending::Committed => "",
-            Ending::Aborted => " aborted",
-            Ending::Indeterminate => " unknown",
+            TransactionOutcome::Committed => "",
+            TransactionOutcome::Aborted => " aborted",
+            TransactionOutcome::Indeterminate => " unknown",
         };
         format!("{}:{line}{ending} {}", it.process, steps.join(" "))
     };

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use consistency::Value;
 use consistency::history::{Moment, ProcessId};
-use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome, Transactions};
 use testkit::Random;
 
 /// One transaction before it is given to a builder.
@@ -14,7 +14,7 @@ pub(crate) struct Plan {
     pub(crate) process: u64,
     pub(crate) call: u64,
     pub(crate) end: u64,
-    pub(crate) ending: Ending,
+    pub(crate) ending: TransactionOutcome,
     pub(crate) steps: Vec<MicroOperation>,
 }
 
@@ -23,7 +23,7 @@ pub(crate) fn build(plans: &[Plan]) -> Transactions {
     let mut builder = Builder::new();
     for plan in plans {
         let id = builder.invoke(ProcessId(plan.process), at(plan.call));
-        let end = (plan.ending == Ending::Committed).then(|| at(plan.end));
+        let end = (plan.ending == TransactionOutcome::Committed).then(|| at(plan.end));
         let steps = plan.steps.iter().cloned();
         builder.complete(id, plan.ending, end, steps).expect("operation is open");
     }
@@ -53,9 +53,9 @@ fn plan(number: u64, line: &str) -> Plan {
     }
 
     let ending = match body.chars().next() {
-        Some('!') => Ending::Aborted,
-        Some('?') => Ending::Indeterminate,
-        _ => Ending::Committed,
+        Some('!') => TransactionOutcome::Aborted,
+        Some('?') => TransactionOutcome::Indeterminate,
+        _ => TransactionOutcome::Committed,
     };
     let steps = body.trim_start_matches(['!', '?']).split(" | ").map(step).collect();
     Plan { process, call, end, ending, steps }
@@ -116,9 +116,9 @@ pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
 
         let mut after = states[states.len() - 1].clone();
         let ending = match random.below(10) {
-            0 => Ending::Aborted,
-            1 => Ending::Indeterminate,
-            _ => Ending::Committed,
+            0 => TransactionOutcome::Aborted,
+            1 => TransactionOutcome::Indeterminate,
+            _ => TransactionOutcome::Committed,
         };
 
         let mut steps = Vec::new();
@@ -149,7 +149,9 @@ pub(crate) fn random(random: &mut Random, shape: Shape) -> Vec<Plan> {
             }
         }
 
-        if ending != Ending::Aborted && !(ending == Ending::Indeterminate && random.one_in(2)) {
+        if ending != TransactionOutcome::Aborted
+            && !(ending == TransactionOutcome::Indeterminate && random.one_in(2))
+        {
             states.push(after);
         }
         commit_at += random.below(4);

@@ -2,7 +2,7 @@
 
 use consistency::Limits;
 use consistency::history::OperationId;
-use consistency::transactions::{self, Ending, Transactions};
+use consistency::transactions::{self, TransactionOutcome, Transactions};
 use consistency::verdict::{Consistency, Judgement};
 use testkit::Random;
 
@@ -29,7 +29,7 @@ fn has_order(
 fn keeps_time(history: &Transactions, order: &[OperationId]) -> bool {
     let all: Vec<_> = order.iter().filter_map(|id| history.get(*id)).collect();
     all.iter().enumerate().all(|(index, later)| {
-        let end = later.end.filter(|_| later.ending == Ending::Committed);
+        let end = later.end.filter(|_| later.ending == TransactionOutcome::Committed);
         end.is_none_or(|end| {
             all[..index].iter().all(|earlier| earlier.call.position <= end.position)
         })

@@ -5,7 +5,7 @@ use consistency::classification::{
 };
 use consistency::history::{Completion, Moment, Operation, ProcessId};
 use consistency::model::{CasRegister, Mutex, MutexInput, Register, RegisterInput, RegisterOutput};
-use consistency::transactions::{Builder, Ending, MicroOperation};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome};
 use consistency::verdict::{Consistency, Judgement, UnknownReason};
 use consistency::{Limits, Value, check_all};
 
@@ -213,7 +213,7 @@ fn table_names_write_skew_and_excluded_level() {
         let id = builder.invoke(ProcessId(process), at(process));
         let read = MicroOperation::ReadList { key: seen.into(), values: Some(vec![]) };
         let append = MicroOperation::Append { key: key.into(), value: 1.into() };
-        let done = builder.complete(id, Ending::Committed, Some(at(9)), [read, append]);
+        let done = builder.complete(id, TransactionOutcome::Committed, Some(at(9)), [read, append]);
         done.expect("operation is open");
     }
 

@@ -2,7 +2,7 @@
 
 use consistency::history::{Moment, OperationId, ProcessId};
 use consistency::properties::{Converged, convergence};
-use consistency::transactions::{Builder, Ending, MicroOperation};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome};
 use consistency::verdict::{Judgement, NotCheckable, UnknownReason};
 use consistency::{Limits, Value};
 use quickcheck::Gen;
@@ -20,7 +20,7 @@ fn serial(steps: &[(u64, bool, i64)]) -> Vec<Step> {
         process,
         call: 2 * index as u64,
         end: Some(2 * index as u64 + 1),
-        ending: Ending::Committed,
+        ending: TransactionOutcome::Committed,
         key: "x",
         is_read,
         value,
@@ -87,14 +87,14 @@ fn non_quiescent_history_is_not_checkable() {
 
     // An indeterminate write may still take effect, unless the caller passes a quiet position.
     let mut steps = serial(&[(0, WRITE, 1), (1, WRITE, 2), (2, READ, 1), (3, READ, 2)]);
-    steps[1].ending = Ending::Indeterminate;
+    steps[1].ending = TransactionOutcome::Indeterminate;
     steps[1].end = None;
     assert_eq!(check(&steps, None), never);
     let judgement = check(&steps, Some(4));
     assert_eq!(judgement.anomaly().map(|it| it.rule.name), Some("divergent-reads"));
     assert_eq!(check(&steps, Some(2)), never); // the write is called at position 2
     // A failed write is ignored.
-    steps[1].ending = Ending::Aborted;
+    steps[1].ending = TransactionOutcome::Aborted;
     steps[3].value = 1;
     assert!(check(&steps, None).holds());
 }
@@ -108,7 +108,7 @@ fn siblings_count_when_each_was_written() {
             let id = builder.invoke(ProcessId(index as u64), at(index as u64));
             let (key, value) = ("x".into(), Value::Int(value));
             let step = MicroOperation::Write { key, value };
-            let done = builder.complete(id, Ending::Committed, Some(at(3)), [step]);
+            let done = builder.complete(id, TransactionOutcome::Committed, Some(at(3)), [step]);
             done.expect("operation is open");
         }
 
@@ -116,7 +116,7 @@ fn siblings_count_when_each_was_written() {
         let value = Value::list(siblings.iter().map(|it| Value::Int(*it)));
         let (key, value) = ("x".into(), Some(value));
         let step = MicroOperation::Read { key, value };
-        let done = builder.complete(id, Ending::Committed, Some(at(5)), [step]);
+        let done = builder.complete(id, TransactionOutcome::Committed, Some(at(5)), [step]);
         done.expect("operation is open");
         convergence(&builder.finish(), None, &Limits::default(), &mut || true)
     };
@@ -138,13 +138,13 @@ fn deadline_and_memory_limit_give_unknown() {
 
 /// A direct implementation of the definition.
 fn converges(steps: &[Step]) -> Option<bool> {
-    let may_have_happened = |it: &&Step| it.ending != Ending::Aborted;
+    let may_have_happened = |it: &&Step| it.ending != TransactionOutcome::Aborted;
     let writes = || steps.iter().filter(|it| !it.is_read).filter(may_have_happened);
-    if writes().any(|it| it.ending == Ending::Indeterminate) {
+    if writes().any(|it| it.ending == TransactionOutcome::Indeterminate) {
         return None;
     }
 
-    let is_done = |it: &Step| it.ending == Ending::Committed;
+    let is_done = |it: &Step| it.ending == TransactionOutcome::Committed;
     let is_quiet = |read: &Step| writes().all(|it| it.end.is_some_and(|end| end < read.call));
     let quiet: Vec<&Step> =
         steps.iter().filter(|it| it.is_read && is_done(it) && is_quiet(it)).collect();

@@ -6,7 +6,9 @@ use consistency::history::{Moment, Operation, OperationId, ProcessId, Recorded, 
 use consistency::model::{
     CasRegister, KeyValue, KvInput, KvOutput, Notation, Object, Set, SetCall, SetInput, SetOutput,
 };
-use consistency::transactions::{self, Builder, Ending, MicroOperation, Transaction, Transactions};
+use consistency::transactions::{
+    self, Builder, MicroOperation, Transaction, TransactionOutcome, Transactions,
+};
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{Format, History, Limits, Model, Value, Verdict, parse};
 use quickcheck::Gen;
@@ -247,8 +249,12 @@ fn random_rows(g: &mut Gen, has_list: bool) -> Transactions {
             })
             .collect();
 
-        let ending = if below(g, 4) == 0 { Ending::Aborted } else { Ending::Committed };
-        if ending == Ending::Aborted {
+        let ending = if below(g, 4) == 0 {
+            TransactionOutcome::Aborted
+        } else {
+            TransactionOutcome::Committed
+        };
+        if ending == TransactionOutcome::Aborted {
             // An aborted transaction has no read results.
             steps.retain(|step| {
                 matches!(step, MicroOperation::Write { .. } | MicroOperation::Append { .. })
@@ -335,7 +341,7 @@ fn transactions_campaign(rounds: u32, seed: u64) -> [u32; 3] {
         let history = random_rows(&mut g, has_list);
         let unknown_initial = history.clone().with_initial_unknown();
         let all = (0..history.len()).filter_map(|id| history.get(OperationId(id)));
-        let committed = all.filter(|it| it.ending == Ending::Committed);
+        let committed = all.filter(|it| it.ending == TransactionOutcome::Committed);
         let committed: Vec<Transaction> = committed.collect();
 
         let firsts = || values().chain([Value::Nil]);

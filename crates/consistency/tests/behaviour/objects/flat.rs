@@ -2,7 +2,7 @@
 
 use consistency::Value;
 use consistency::history::{Moment, OperationId, ProcessId};
-use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome, Transactions};
 
 use crate::common::below;
 use quickcheck::Gen;
@@ -14,7 +14,7 @@ pub(crate) struct Step {
     pub(crate) call: u64,
     /// `None` for an indeterminate operation.
     pub(crate) end: Option<u64>,
-    pub(crate) ending: Ending,
+    pub(crate) ending: TransactionOutcome,
     pub(crate) key: &'static str,
     pub(crate) is_read: bool,
     /// 0 is the initial value.
@@ -32,7 +32,7 @@ pub(crate) fn flat(steps: &[Step]) -> Transactions {
         let id = builder.invoke(ProcessId(step.process), at(step.call));
         let (key, value) = (step.key.into(), value(step.value));
         let micro = if step.is_read {
-            let value = (step.ending == Ending::Committed).then_some(value);
+            let value = (step.ending == TransactionOutcome::Committed).then_some(value);
             MicroOperation::Read { key, value }
         } else {
             MicroOperation::Write { key, value }
@@ -59,11 +59,11 @@ pub(crate) fn random(g: &mut Gen, count: u64, width: u64, with_faults: bool) -> 
         call += below(g, 3);
         let is_read = below(g, 2) == 0;
         let ending = match below(g, 8) {
-            0 if with_faults => Ending::Indeterminate,
-            1 if with_faults => Ending::Aborted,
-            _ => Ending::Committed,
+            0 if with_faults => TransactionOutcome::Indeterminate,
+            1 if with_faults => TransactionOutcome::Aborted,
+            _ => TransactionOutcome::Committed,
         };
-        let end = (ending == Ending::Committed).then(|| call + below(g, width));
+        let end = (ending == TransactionOutcome::Committed).then(|| call + below(g, width));
         steps.push(Step {
             process: index,
             call,

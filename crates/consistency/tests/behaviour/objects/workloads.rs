@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use consistency::properties::{Faults, Workload};
+use consistency::properties::{Workload, WorkloadReport};
 use consistency::report::{Finding, Report};
 use consistency::{Error, Format, History, parse};
 
@@ -20,7 +20,7 @@ fn history(text: &str) -> History {
     parse(text.as_bytes(), Format::JepsenEdn).expect("events")
 }
 
-fn found(workload: Workload, text: &str) -> Faults {
+fn found(workload: Workload, text: &str) -> WorkloadReport {
     workload.check(&history(text)).expect("valid notation")
 }
 

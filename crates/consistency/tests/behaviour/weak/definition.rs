@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use consistency::Value;
 use consistency::history::{Moment, ProcessId};
-use consistency::transactions::{Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{Builder, MicroOperation, TransactionOutcome, Transactions};
 use consistency::verdict::Consistency;
 
 pub(crate) const WEAK: [Consistency; 3] = [
@@ -26,7 +26,7 @@ pub(crate) enum Op {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Txn {
     pub(crate) session: u64,
-    pub(crate) ending: Ending,
+    pub(crate) ending: TransactionOutcome,
     pub(crate) ops: Vec<Op>,
 }
 
@@ -40,9 +40,9 @@ pub(crate) fn txns(text: &str) -> Vec<Txn> {
         let mut words = text.split_whitespace();
         let head = words.next().unwrap();
         let ending = match head.as_bytes().get(1) {
-            Some(b'?') => Ending::Indeterminate,
-            Some(b'!') => Ending::Aborted,
-            _ => Ending::Committed,
+            Some(b'?') => TransactionOutcome::Indeterminate,
+            Some(b'!') => TransactionOutcome::Aborted,
+            _ => TransactionOutcome::Committed,
         };
 
         let op = |word: &str| {
@@ -118,14 +118,15 @@ pub(crate) fn holds(txns: &[Txn], level: Consistency) -> bool {
         return holds(&sessionless, session_level);
     }
 
-    let optional: Vec<usize> =
-        (0..txns.len()).filter(|at| txns[*at].ending == Ending::Indeterminate).collect();
+    let optional: Vec<usize> = (0..txns.len())
+        .filter(|at| txns[*at].ending == TransactionOutcome::Indeterminate)
+        .collect();
     (0..1_u32 << optional.len()).any(|chosen| {
         let included: Vec<usize> = (0..txns.len())
             .filter(|at| match txns[*at].ending {
-                Ending::Committed => true,
-                Ending::Aborted => false,
-                Ending::Indeterminate => {
+                TransactionOutcome::Committed => true,
+                TransactionOutcome::Aborted => false,
+                TransactionOutcome::Indeterminate => {
                     let bit = optional.iter().position(|other| other == at).unwrap();
                     chosen >> bit & 1 == 1
                 }
@@ -143,8 +144,9 @@ pub(crate) fn holds(txns: &[Txn], level: Consistency) -> bool {
 /// Whether `order` is a valid commit order at this level.
 pub(crate) fn explains(txns: &[Txn], level: Consistency, order: &[usize]) -> bool {
     let has_ending = |ending| move |at: &usize| txns[*at].ending == ending;
-    let committed = (0..txns.len()).filter(has_ending(Ending::Committed));
-    if order.iter().any(has_ending(Ending::Aborted)) || !{ committed }.all(|at| order.contains(&at))
+    let committed = (0..txns.len()).filter(has_ending(TransactionOutcome::Committed));
+    if order.iter().any(has_ending(TransactionOutcome::Aborted))
+        || !{ committed }.all(|at| order.contains(&at))
     {
         return false;
     }
@@ -163,7 +165,7 @@ pub(crate) fn explains(txns: &[Txn], level: Consistency, order: &[usize]) -> boo
 fn reads(txns: &[Txn], included: &[usize], is_lenient: bool) -> Option<Vec<Seen>> {
     let mut all = Vec::new();
     for &reader in included {
-        if txns[reader].ending != Ending::Committed {
+        if txns[reader].ending != TransactionOutcome::Committed {
             continue;
         }
         let mut own: BTreeMap<u8, Vec<i64>> = BTreeMap::new();
@@ -267,13 +269,13 @@ impl Case<'_> {
     fn is_real_time(&self, one: usize, other: usize) -> bool {
         self.level == Consistency::StrictSerializable
             && one < other
-            && self.txns[one].ending == Ending::Committed
+            && self.txns[one].ending == TransactionOutcome::Committed
     }
 
     fn is_session(&self, one: usize, other: usize) -> bool {
         one < other
             && self.txns[one].session == self.txns[other].session
-            && self.txns[one].ending == Ending::Committed
+            && self.txns[one].ending == TransactionOutcome::Committed
     }
 
     /// Session order or reads-from.

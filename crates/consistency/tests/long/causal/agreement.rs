@@ -1,7 +1,7 @@
 //! Comparison of the causal checkers with brute force, on all tiny and many random histories.
 
 use consistency::causal::verify;
-use consistency::transactions::Ending;
+use consistency::transactions::TransactionOutcome;
 use consistency::verdict::{Consistency, Judgement};
 use quickcheck::Gen;
 
@@ -174,7 +174,7 @@ fn random(g: &mut Gen, count: u64, wrong: u64) -> Vec<Op> {
         let key = ops[index].key;
         let is_written = value == 0 || ops[value as usize - 1].written.is_some();
         let is_same = value == 0 || ops[value as usize - 1].key == key;
-        if ops[index].ending != Ending::Aborted
+        if ops[index].ending != TransactionOutcome::Aborted
             && ops[index].read.is_some()
             && is_written
             && is_same

@@ -1,6 +1,6 @@
 //! Brute-force oracles for the causal models.
 
-use consistency::transactions::Ending;
+use consistency::transactions::TransactionOutcome;
 use consistency::verdict::Consistency;
 
 use super::notation::Op;
@@ -22,13 +22,14 @@ impl Facts {
     pub(crate) fn of(history: &[Op]) -> Self {
         // An indeterminate write happened if an operation that happened read its value.
         let mut happened: Vec<bool> =
-            history.iter().map(|op| op.ending == Ending::Committed).collect();
+            history.iter().map(|op| op.ending == TransactionOutcome::Committed).collect();
         for _ in history {
             for (index, op) in history.iter().enumerate() {
                 let mut readers = history.iter().zip(&happened).filter(|(_, happened)| **happened);
                 let is_read = readers.any(|(it, _)| it.key == op.key && it.read == op.written);
-                happened[index] |=
-                    op.ending == Ending::Indeterminate && op.written.is_some() && is_read;
+                happened[index] |= op.ending == TransactionOutcome::Indeterminate
+                    && op.written.is_some()
+                    && is_read;
             }
         }
         let ops = history.iter().zip(&happened).filter(|(_, happened)| **happened);
@@ -37,7 +38,8 @@ impl Facts {
         let mut sessions = Vec::new();
         for (a, first) in ops.iter().enumerate() {
             for (b, second) in ops.iter().enumerate().skip(a + 1) {
-                if first.session == second.session && first.ending == Ending::Committed {
+                if first.session == second.session && first.ending == TransactionOutcome::Committed
+                {
                     sessions.push((a, b));
                 }
             }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use consistency::Value;
 use consistency::history::OperationId;
-use consistency::transactions::{Builder, Ending, MicroOperation, Transaction, Transactions};
+use consistency::transactions::{
+    Builder, MicroOperation, Transaction, TransactionOutcome, Transactions,
+};
 use consistency::verdict::Consistency;
 
 type State = BTreeMap<Value, Vec<Value>>;
@@ -14,8 +16,9 @@ pub(crate) fn satisfies(history: &Transactions, level: Consistency) -> bool {
     let all: Vec<Transaction> = (0..history.len())
         .map(|number| history.get(OperationId(number)).expect("a transaction"))
         .collect();
-    let indeterminate: Vec<usize> =
-        (0..all.len()).filter(|number| all[*number].ending == Ending::Indeterminate).collect();
+    let indeterminate: Vec<usize> = (0..all.len())
+        .filter(|number| all[*number].ending == TransactionOutcome::Indeterminate)
+        .collect();
 
     (0..1_usize << indeterminate.len()).any(|choice| {
         let chosen: Vec<usize> = (0..all.len())
@@ -23,7 +26,7 @@ pub(crate) fn satisfies(history: &Transactions, level: Consistency) -> bool {
                 let index = indeterminate.iter().position(|other| other == number);
                 match index {
                     Some(index) => choice >> index & 1 == 1,
-                    None => all[*number].ending == Ending::Committed,
+                    None => all[*number].ending == TransactionOutcome::Committed,
                 }
             })
             .collect();
@@ -41,12 +44,13 @@ pub(crate) fn is_witness(
         .map(|number| history.get(OperationId(number)).expect("a transaction"))
         .collect();
     let chosen: Vec<usize> = witness.iter().map(|id| id.0).collect();
-    let committed = (0..all.len()).filter(|number| all[*number].ending == Ending::Committed);
+    let committed =
+        (0..all.len()).filter(|number| all[*number].ending == TransactionOutcome::Committed);
 
     let mut order = Vec::new();
     committed.into_iter().all(|number| chosen.contains(&number))
         && chosen.iter().all(|next| {
-            let fits = all[*next].ending != Ending::Aborted
+            let fits = all[*next].ending != TransactionOutcome::Aborted
                 && !order.contains(next)
                 && may_follow(&all, &chosen, &order, *next, level);
             order.push(*next);
@@ -112,7 +116,7 @@ fn may_follow(
 fn is_session(all: &[Transaction], earlier: usize, later: usize) -> bool {
     earlier < later
         && all[earlier].process == all[later].process
-        && all[earlier].ending == Ending::Committed
+        && all[earlier].ending == TransactionOutcome::Committed
 }
 
 fn is_earlier(all: &[Transaction], earlier: usize, later: usize) -> bool {
@@ -136,7 +140,7 @@ fn explains(all: &[Transaction], snapshot: &[usize], reader: usize) -> bool {
     for writer in snapshot {
         run(&mut state, &all[*writer], false);
     }
-    let is_committed = all[reader].ending == Ending::Committed;
+    let is_committed = all[reader].ending == TransactionOutcome::Committed;
     run(&mut state, &all[reader], is_committed)
 }
 
@@ -178,7 +182,7 @@ pub(crate) fn keep_only(history: &Transactions, core: &[OperationId]) -> Transac
             })
         };
         let rank = |number: &usize| {
-            let is_aborted = all[*number].ending == Ending::Aborted;
+            let is_aborted = all[*number].ending == TransactionOutcome::Aborted;
             (is_aborted, !core.contains(&OperationId(*number)))
         };
         let writer = (0..all.len()).filter(wrote).min_by_key(rank);

@@ -3,7 +3,7 @@
 use std::fs;
 
 use consistency::history::{Moment, ProcessId};
-use consistency::transactions::{self, Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{self, Builder, MicroOperation, TransactionOutcome, Transactions};
 use consistency::verdict::{Consistency, Judgement, UnknownReason};
 use consistency::{Limits, Value};
 use testkit::Random;
@@ -65,7 +65,9 @@ fn appends(count: u64) -> Transactions {
             })
             .collect();
         let id = id.expect("invoked");
-        builder.complete(id, Ending::Committed, Some(at(end)), steps).expect("operation is open");
+        builder
+            .complete(id, TransactionOutcome::Committed, Some(at(end)), steps)
+            .expect("operation is open");
     }
     builder.finish()
 }
@@ -112,7 +114,7 @@ fn ring(count: u64) -> Transactions {
             MicroOperation::ReadList { key: name(number + 1), values: Some(vec![]) },
         ];
         builder
-            .complete(id, Ending::Committed, Some(at(2 * count)), steps)
+            .complete(id, TransactionOutcome::Committed, Some(at(2 * count)), steps)
             .expect("operation is open");
     }
     builder.finish()
@@ -151,13 +153,13 @@ fn real_time_component_yields_short_cycle() {
         let id = builder.invoke(ProcessId(number), at(10 * number));
         let steps = [append(number)];
         builder
-            .complete(id, Ending::Committed, Some(at(10 * number + 5)), steps)
+            .complete(id, TransactionOutcome::Committed, Some(at(10 * number + 5)), steps)
             .expect("operation is open");
     }
     for (number, seen) in [(count, count as i64), (count + 1, 1)] {
         let id = builder.invoke(ProcessId(number), at(10 * number));
         builder
-            .complete(id, Ending::Committed, Some(at(10 * number + 5)), [read(seen)])
+            .complete(id, TransactionOutcome::Committed, Some(at(10 * number + 5)), [read(seen)])
             .expect("operation is open");
     }
     let history = builder.finish();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use consistency::classification::check_all_transactions;
 use consistency::history::{Moment, ProcessId};
-use consistency::transactions::{self, Builder, Ending, MicroOperation, Transactions};
+use consistency::transactions::{self, Builder, MicroOperation, TransactionOutcome, Transactions};
 use consistency::verdict::Consistency;
 use consistency::{Limits, Value};
 use quickcheck::Gen;
@@ -72,13 +72,13 @@ fn random(g: &mut Gen, is_list: bool) -> Transactions {
         }
 
         let ending = match below(g, 16) {
-            0 => Ending::Aborted,
-            1 => Ending::Indeterminate,
-            _ => Ending::Committed,
+            0 => TransactionOutcome::Aborted,
+            1 => TransactionOutcome::Indeterminate,
+            _ => TransactionOutcome::Committed,
         };
         let done = builder.complete(id, ending, Some(at(end)), steps);
         done.expect("operation is open");
-        if ending != Ending::Aborted || below(g, 4) == 0 {
+        if ending != TransactionOutcome::Aborted || below(g, 4) == 0 {
             snapshots.push(written);
         }
         position += below(g, 3);

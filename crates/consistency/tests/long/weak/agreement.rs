@@ -2,7 +2,7 @@
 //! histories.
 
 use consistency::Limits;
-use consistency::transactions::{Ending, check, verify};
+use consistency::transactions::{TransactionOutcome, check, verify};
 use consistency::verdict::{Consistency, Judgement, UnknownReason};
 
 use super::definition::{Op, Txn, WEAK, history, holds};
@@ -52,11 +52,11 @@ pub(crate) fn random(random: &mut Random, is_list: bool) -> Vec<Txn> {
         }
 
         let ending = match random.below(14) {
-            0 => Ending::Aborted,
-            1 | 2 => Ending::Indeterminate,
-            _ => Ending::Committed,
+            0 => TransactionOutcome::Aborted,
+            1 | 2 => TransactionOutcome::Indeterminate,
+            _ => TransactionOutcome::Committed,
         };
-        if ending != Ending::Aborted || random.below(6) == 0 {
+        if ending != TransactionOutcome::Aborted || random.below(6) == 0 {
             stores.push(latest);
         }
         txns.push(Txn { session: random.below(sessions), ending, ops });
@@ -213,7 +213,7 @@ fn every_tiny_history(count: usize, stride: usize, is_list: bool) -> (usize, [u3
                         1 => txn.saturating_sub(1) as u64,
                         _ => 0,
                     },
-                    ending: Ending::Committed,
+                    ending: TransactionOutcome::Committed,
                     ops: shape
                         .iter()
                         .map(|kind| {

@@ -2,7 +2,9 @@
 //! algorithm would take minutes on them.
 
 use consistency::history::{Moment, ProcessId};
-use consistency::transactions::{Builder, Ending, MicroOperation, Transactions, check, verify};
+use consistency::transactions::{
+    Builder, MicroOperation, TransactionOutcome, Transactions, check, verify,
+};
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{Limits, Value};
 
@@ -24,7 +26,7 @@ fn history(transactions: Vec<Vec<MicroOperation>>) -> Transactions {
     for (session, steps) in (0..).zip(transactions) {
         let at = Moment { position: session, time_ns: None };
         let id = builder.invoke(ProcessId(session), at);
-        builder.complete(id, Ending::Committed, Some(at), steps).unwrap();
+        builder.complete(id, TransactionOutcome::Committed, Some(at), steps).unwrap();
     }
     builder.finish()
 }

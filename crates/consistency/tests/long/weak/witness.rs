@@ -1,7 +1,7 @@
 //! Comparison of the commit order verifier with the definitions of seven isolation levels.
 
 use consistency::history::OperationId;
-use consistency::transactions::{Ending, check, verify};
+use consistency::transactions::{TransactionOutcome, check, verify};
 use consistency::verdict::{Consistency, Judgement};
 use consistency::{Error, Limits};
 
@@ -31,9 +31,9 @@ fn verifier_matches_definition() {
         // Start from the history's order, and sometimes drop, add or swap transactions.
         let mut order: Vec<usize> = (0..txns.len())
             .filter(|at| match txns[*at].ending {
-                Ending::Committed => source.below(50) > 0,
-                Ending::Aborted => source.below(50) == 0,
-                Ending::Indeterminate => source.below(3) > 0,
+                TransactionOutcome::Committed => source.below(50) > 0,
+                TransactionOutcome::Aborted => source.below(50) == 0,
+                TransactionOutcome::Indeterminate => source.below(3) > 0,
             })
             .collect();
         for _ in 0..source.below(3) {

@@ -198,7 +198,7 @@ impl Net {
         from: u32,
         message: Message<u64>,
     ) -> Vec<Message<u64>> {
-        self.0.hear(NodeId(to), NodeId(from), message).unwrap()
+        self.0.inject(NodeId(to), NodeId(from), message).unwrap()
     }
 
     /// Cuts one direction of a link, so that its messages are dropped.

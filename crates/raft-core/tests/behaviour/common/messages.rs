@@ -1,6 +1,6 @@
 //! Message constructors, for tests that impersonate a peer.
 
-use raft_core::parts::{Entries, Verdict};
+use raft_core::parts::{AppendResult, Entries};
 use raft_core::{Batch, Index, Message, Position, Term};
 
 pub(crate) fn append(
@@ -32,19 +32,19 @@ pub(crate) fn log_response(term: u64, previous: Position, entries: &[Batch<u64>]
     }
 }
 
-pub(crate) fn reply(term: u64, round: u64, verdict: Verdict) -> Message<u64> {
+pub(crate) fn reply(term: u64, round: u64, verdict: AppendResult) -> Message<u64> {
     let term = Term(term);
     Message::AppendReply { term, round, verdict }
 }
 
-pub(crate) fn matched(index: u64) -> Verdict {
+pub(crate) fn matched(index: u64) -> AppendResult {
     let index = Index(index);
-    Verdict::Matched { index }
+    AppendResult::Matched { index }
 }
 
-pub(crate) fn conflict(previous: u64, hint: Position) -> Verdict {
+pub(crate) fn conflict(previous: u64, hint: Position) -> AppendResult {
     let previous = Index(previous);
-    Verdict::Conflict { previous, hint }
+    AppendResult::Conflict { previous, hint }
 }
 
 pub(crate) fn pre_vote(term: u64, last: Position) -> Message<u64> {
@@ -76,7 +76,7 @@ pub(crate) fn granted(responses: &[Message<u64>]) -> bool {
 }
 
 /// The verdict of the single `AppendReply`.
-pub(crate) fn verdict(responses: &[Message<u64>]) -> Verdict {
+pub(crate) fn verdict(responses: &[Message<u64>]) -> AppendResult {
     match responses {
         [Message::AppendReply { verdict, .. }] => *verdict,
         other => panic!("expected one AppendReply, got {other:?}"),

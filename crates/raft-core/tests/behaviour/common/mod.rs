@@ -86,7 +86,7 @@ impl Net {
             } else {
                 Config::joining(id).unwrap()
             };
-            change(config.members_change())
+            change(config.allow_membership_changes())
         };
         Self::seeded(n, 1, config, |_| Vec::new())
     }
@@ -155,7 +155,7 @@ impl Net {
     }
 
     pub(crate) fn commit(&self, id: u32) -> u64 {
-        self.node(id).commit().0
+        self.node(id).commit_index().0
     }
 
     /// The terms of a node's uncompacted entries.
@@ -282,7 +282,7 @@ impl Net {
         from: u32,
         message: Message<u64>,
     ) -> Vec<Message<u64>> {
-        self.0.hear(NodeId(to), NodeId(from), message).unwrap()
+        self.0.inject(NodeId(to), NodeId(from), message).unwrap()
     }
 
     /// Cuts one direction of a link. Its messages are dropped on delivery.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use raft_core::invariants::{InvariantChecker, election_safety};
-use raft_core::parts::Verdict;
+use raft_core::parts::AppendResult;
 use raft_core::{Event, Index, Members, Message, Position, Record, Term};
 use transport::cluster::{Monitor, Node, Nodes};
 use transport::network::Envelope;
@@ -113,7 +113,7 @@ impl Monitor<Raft> for SafetyMonitor {
         election_safety(nodes.values().filter_map(Node::process)).unwrap();
 
         let last = self.checker.committed().last();
-        if raft.commit() == last.index && last.index > Index(0) {
+        if raft.commit_index() == last.index && last.index > Index(0) {
             let holds = |id: &NodeId| self.durable.get(id).is_some_and(|it| it.holds(last));
             let systems = [raft.members_at(last.index), raft.members()];
             let is_held = |members: &Members| members.voters().is_write_quorum(holds);
@@ -147,7 +147,7 @@ impl Monitor<Raft> for SafetyMonitor {
             Message::VoteReply { granted: true, .. } => {
                 assert!(voted(*target), "{envelope:?} before the vote is durable");
             }
-            Message::AppendReply { verdict: Verdict::Matched { index }, .. } => {
+            Message::AppendReply { verdict: AppendResult::Matched { index }, .. } => {
                 let stored = durable.term > term || durable.last() >= index.0;
                 assert!(stored, "{envelope:?} before the entries are durable");
             }

@@ -1,7 +1,7 @@
 //! Installation of external snapshots: atomicity, and the receiver's behaviour while it installs.
 
 use raft_core::compaction::{SnapshotReport, SnapshotTask};
-use raft_core::parts::{Entries, SnapshotHead};
+use raft_core::parts::{Entries, SnapshotMetadata};
 use raft_core::{Batch, Index, Members, Position, Term};
 
 use super::*;
@@ -21,7 +21,7 @@ fn append(net: &mut Net, last: u64, commit: u64) {
     let rows = Batch::commands(Term(1), Index(2), 1..=last).unwrap();
     let entries = Entries::new([Batch::blank(Term(1), Index(1)), rows]).unwrap();
     let (term, previous, commit) = (Term(9), Position::default(), Index(commit));
-    net.hear(THREE, TWO, Message::Append { term, previous, entries, commit, round: 0 }).unwrap();
+    net.inject(THREE, TWO, Message::Append { term, previous, entries, commit, round: 0 }).unwrap();
 }
 
 #[test]
@@ -121,7 +121,8 @@ fn stale_leader_gets_no_ack() {
 /// A message with the only part of a snapshot, or with one of its later parts.
 fn part(term: u64, index: u64, offset: u64, round: u64) -> Message<u64> {
     let position = Position { term: Term(1), index: Index(index) };
-    let snapshot = Box::new(SnapshotHead { position, members: Members::majority(ALL).unwrap() });
+    let snapshot =
+        Box::new(SnapshotMetadata { position, members: Members::majority(ALL).unwrap() });
     let commands = Entries::new([Batch::commands(Term(1), Index(1), [index]).unwrap()]).unwrap();
     let (term, previous) = (Term(term), Index(offset));
     Message::InstallSnapshot { term, round, snapshot, previous, commands, is_last: false }
@@ -136,7 +137,7 @@ fn delayed_first_part_keeps_staging_area() {
     net.begin_transfer();
     net.work(THREE, 1);
     net.submit(THREE, Action::Work);
-    net.hear(THREE, ONE, part(1, 5, FIRST, 0)).unwrap();
+    net.inject(THREE, ONE, part(1, 5, FIRST, 0)).unwrap();
     net.converge();
     assert_eq!(net.node(ONE).opened, 1);
 }
@@ -144,10 +145,10 @@ fn delayed_first_part_keeps_staging_area() {
 #[test]
 fn catch_up_switches_source_only_after_timeout() {
     let mut net = Net::lagging();
-    net.hear(THREE, ONE, part(1, 5, FIRST, u64::MAX)).unwrap();
+    net.inject(THREE, ONE, part(1, 5, FIRST, u64::MAX)).unwrap();
     for (pause_ms, staged) in [(400, 5), (800, 6)] {
         net.run_ms(pause_ms);
-        net.hear(THREE, TWO, part(1, 6, FIRST, u64::MAX)).unwrap();
+        net.inject(THREE, TWO, part(1, 6, FIRST, u64::MAX)).unwrap();
         assert_eq!(net.node(THREE).staged, [staged]);
     }
 }
@@ -155,11 +156,11 @@ fn catch_up_switches_source_only_after_timeout() {
 #[test]
 fn snapshot_kind_mismatch_is_rejected() {
     let mut net = Net::lagging();
-    net.hear(THREE, ONE, part(1, 5, 0, 0)).unwrap();
+    net.inject(THREE, ONE, part(1, 5, 0, 0)).unwrap();
     assert_eq!(net.node(THREE).warnings, ["snapshot-kind-mismatch"]);
 
     let mut ordinary = Cluster::<crate::common::Raft>::new(ALL, config).start().unwrap();
-    assert_eq!(ordinary.hear(THREE, ONE, part(1, 5, FIRST, 0)).unwrap(), []);
+    assert_eq!(ordinary.inject(THREE, ONE, part(1, 5, FIRST, 0)).unwrap(), []);
     assert_eq!(ordinary.process(THREE).unwrap().ignored(), 1);
 }
 
@@ -169,13 +170,16 @@ fn unexpected_reports_and_offsets_are_ignored() {
     net.submit(THREE, Action::Report(SnapshotReport::Stored));
     net.begin_transfer();
     net.submit(THREE, Action::Report(SnapshotReport::Installed));
-    assert_eq!((net.node(THREE).raft.ignored(), net.node(THREE).raft.commit()), (2, Index(0)));
+    assert_eq!(
+        (net.node(THREE).raft.ignored(), net.node(THREE).raft.commit_index()),
+        (2, Index(0))
+    );
 
     net.submit(THREE, Action::Work);
     let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
     let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
     *held = held.plus(1 << 30);
-    assert_eq!(net.hear(ONE, THREE, reply).unwrap(), []);
-    net.hear(THREE, ONE, part(1, ROWS + 1, u64::MAX, 0)).unwrap();
+    assert_eq!(net.inject(ONE, THREE, reply).unwrap(), []);
+    net.inject(THREE, ONE, part(1, ROWS + 1, u64::MAX, 0)).unwrap();
     net.converge();
 }

@@ -1,7 +1,7 @@
 //! External snapshots: validation of compaction requests, and startup with a mismatched database,
 //! an ordinary snapshot or an imported database.
 
-use raft_core::forced_recovery::Rescue;
+use raft_core::forced_recovery::ForcedRecovery;
 use raft_core::{Event, Index, Members, Position, Record, RecoverError, Refusal, Term};
 use transport::{Recover, Stored};
 
@@ -50,8 +50,8 @@ fn recovered_commit_index_requires_matching_term() {
     let mut net = Net::lagging();
     net.write(1);
     let recover = |state| Raft::recover(&config(ONE).external_snapshots(state), records(&net, ONE));
-    assert_eq!(recover(at(1, ROWS + 2)).unwrap().commit(), Index(ROWS + 2));
-    assert_eq!(recover(at(2, ROWS + 2)).unwrap().commit(), Index(ROWS + 1));
+    assert_eq!(recover(at(1, ROWS + 2)).unwrap().commit_index(), Index(ROWS + 2));
+    assert_eq!(recover(at(2, ROWS + 2)).unwrap().commit_index(), Index(ROWS + 1));
 }
 
 #[test]
@@ -60,14 +60,14 @@ fn forced_recovery_checks_database_position() {
     net.write(2);
     let plan = |state| {
         let alone = Members::majority([ONE]).unwrap();
-        Rescue::plan(&config(ONE).external_snapshots(state), records(&net, ONE), alone)
+        ForcedRecovery::plan(&config(ONE).external_snapshots(state), records(&net, ONE), alone)
     };
     for state in [at(2, ROWS + 2), at(1, ROWS + 4)] {
         assert_eq!(plan(state).unwrap_err(), RecoverError::StateNotInLog { state });
     }
-    let rescue = plan(at(1, ROWS + 2)).unwrap();
-    assert!(rescue.clone().before(Index(ROWS + 2)).is_none());
-    assert!(rescue.before(Index(ROWS + 3)).is_some());
+    let recovery = plan(at(1, ROWS + 2)).unwrap();
+    assert!(recovery.clone().before(Index(ROWS + 2)).is_none());
+    assert!(recovery.before(Index(ROWS + 3)).is_some());
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn earlier_ordinary_snapshot_is_restored() {
 #[test]
 fn imported_database_reaches_new_members() {
     let config = |id| match id {
-        ONE => Config::new(ONE, [ONE]).unwrap().members_change().import_state(),
+        ONE => Config::new(ONE, [ONE]).unwrap().allow_membership_changes().import_state(),
         _ => Config::joining(id).unwrap(),
     };
     let mut cluster = Cluster::<Node>::new(ALL, config);

@@ -36,7 +36,7 @@ fn slow_receiver_throttles_sender() {
 
     net.submit(THREE, Action::Work);
     let [reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
-    let parts = net.hear(ONE, THREE, reply).unwrap();
+    let parts = net.inject(ONE, THREE, reply).unwrap();
     assert_eq!((parts.len(), unread(&net)), (1, 10), "each acknowledgement releases one part");
     let peer = net.node(ONE).raft.status().peers[1].state;
     assert!(matches!(peer, PeerState::Installing { held: Index(2), .. }), "{peer:?}");
@@ -68,7 +68,7 @@ fn lost_and_duplicate_parts_reuse_view() {
     let parts = net.take_parts();
     assert_eq!(parts.len(), 4);
     for index in [0, 0, 2, 3] {
-        net.hear(THREE, ONE, parts[index].clone()).unwrap();
+        net.inject(THREE, ONE, parts[index].clone()).unwrap();
     }
     assert_eq!(net.node(THREE).staged, (1..=10).collect::<Vec<_>>());
     net.converge();
@@ -81,10 +81,10 @@ fn delayed_response_does_not_restart_transfer() {
     net.begin_transfer();
     net.submit(THREE, Action::Work);
     let [mut reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
-    net.hear(ONE, THREE, reply.clone()).unwrap();
+    net.inject(ONE, THREE, reply.clone()).unwrap();
     let Message::SnapshotReply { held, .. } = &mut reply else { panic!() };
     *held = held.previous();
-    net.hear(ONE, THREE, reply).unwrap();
+    net.inject(ONE, THREE, reply).unwrap();
     net.converge();
     assert_eq!(net.node(ONE).opened, 1);
 }
@@ -95,14 +95,14 @@ fn parts_of_different_views_never_mix() {
     net.begin_transfer();
     net.submit(THREE, Action::Work);
     let [reply] = <[_; 1]>::try_from(net.take(THREE, ONE)).unwrap();
-    let [fifth] = <[_; 1]>::try_from(net.hear(ONE, THREE, reply).unwrap()).unwrap();
+    let [fifth] = <[_; 1]>::try_from(net.inject(ONE, THREE, reply).unwrap()).unwrap();
 
     net.crash(THREE, 0).unwrap();
     net.restart(THREE).unwrap();
     net.begin_transfer();
     assert_eq!(net.node(ONE).opened, 2, "a restart of the receiver needs a new view");
     net.submit(THREE, Action::Work);
-    net.hear(THREE, ONE, fifth).unwrap();
+    net.inject(THREE, ONE, fifth).unwrap();
     net.converge();
 }
 
@@ -125,7 +125,7 @@ fn catch_up_restarts_despite_delayed_part() {
     net.crash(TWO, 0).unwrap();
     net.crash(ONE, 0).unwrap();
     // The view never expires, so only the response of the receiver can replace it.
-    net.configure(ONE, delayed_config(ONE).transfer_patience(Duration::MAX)).unwrap();
+    net.configure(ONE, delayed_config(ONE).snapshot_transfer_timeout(Duration::MAX)).unwrap();
     net.restart(ONE).unwrap();
     let [first] = <[_; 1]>::try_from(intercept_first_parts(&mut net, 1)).unwrap();
     net.work(THREE, 4);
@@ -134,7 +134,7 @@ fn catch_up_restarts_despite_delayed_part() {
     // part.
     restart_receiver(&mut net, &[]);
     wait_for_parts(&mut net, 1);
-    net.hear(THREE, ONE, first).unwrap();
+    net.inject(THREE, ONE, first).unwrap();
     assert_eq!(net.node(THREE).staged, [1, 2]);
 
     net.until(|net| net.node(THREE).raft.role() == Role::Leader);
@@ -165,7 +165,7 @@ fn restart_receiver(net: &mut Net, delayed: &[Message<u64>]) {
     net.restart(THREE).unwrap();
     net.submit(THREE, Action::Pause(false));
     for part in delayed {
-        net.hear(THREE, ONE, part.clone()).unwrap();
+        net.inject(THREE, ONE, part.clone()).unwrap();
     }
     assert_eq!(net.node(THREE).staged.len(), 2 * delayed.len());
 }
@@ -180,7 +180,7 @@ fn response_for_old_view_is_ignored() {
     net.crash(THREE, 0).unwrap();
     net.restart(THREE).unwrap();
     net.begin_transfer();
-    assert_eq!(net.hear(ONE, THREE, late).unwrap(), []);
+    assert_eq!(net.inject(ONE, THREE, late).unwrap(), []);
     net.converge();
 }
 
@@ -222,7 +222,7 @@ fn compaction_retains_entries_for_receiver() {
     net.work(THREE, 10);
     net.submit(THREE, Action::Work);
     for reply in net.take(THREE, ONE) {
-        net.hear(ONE, THREE, reply).unwrap();
+        net.inject(ONE, THREE, reply).unwrap();
     }
     net.partition(&[THREE]);
     net.write(1);
@@ -266,7 +266,7 @@ fn database_ahead_of_checkpoint_serves_catch_up() {
     net.restart(TWO).unwrap();
     let two = net.node(TWO);
     assert!(two.raft.log().base() < two.state.position);
-    assert_eq!(two.raft.commit(), two.state.position.index);
+    assert_eq!(two.raft.commit_index(), two.state.position.index);
 
     net.heal();
     net.until(|net| net.node(THREE).raft.role() == Role::Leader);
@@ -280,7 +280,7 @@ fn catch_up_survives_crash_during_installation() {
         let mut net = Net::lagging_with(ROWS, delayed_config);
         net.crash(ONE, 0).unwrap();
         net.crash(TWO, 0).unwrap();
-        net.configure(TWO, delayed_config(TWO).transfer_patience(Duration::MAX)).unwrap();
+        net.configure(TWO, delayed_config(TWO).snapshot_transfer_timeout(Duration::MAX)).unwrap();
         net.restart(TWO).unwrap();
 
         net.submit(THREE, Action::Pause(true));

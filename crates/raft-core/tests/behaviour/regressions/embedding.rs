@@ -23,7 +23,7 @@ fn each_step_delivers_one_page() {
         net.deliver(0);
         assert!(events(&net) - before <= 1_024 + 1);
     }
-    assert_eq!(net.node(1).commit(), Index(5_001));
+    assert_eq!(net.node(1).commit_index(), Index(5_001));
     assert!(net.node(1).applied() < Index(5_001));
 
     let read = net.read(1);
@@ -99,7 +99,7 @@ fn disk_stall_preserves_leader_and_reads() {
 #[test]
 fn hung_leader_bounds_writes_then_steps_down() {
     let timeout = Duration::from_secs(1);
-    let mut net = Net::with(3, |config| config.disk_patience(timeout));
+    let mut net = Net::with(3, |config| config.disk_timeout(timeout));
     net.elect(1);
     net.sync_at_once(false);
     let sync_followers = |net: &mut Net| {

@@ -406,7 +406,7 @@ fn edited_voter_list_causes_no_split_brain() {
     for (is_open, has_snapshot) in [(true, false), (true, true), (false, false), (false, true)] {
         let config = move |id: NodeId, voters: u32| {
             let config = Config::new(id, (1..=voters).map(NodeId)).unwrap().kept_bytes_max(0);
-            if is_open { config.members_change() } else { config }
+            if is_open { config.allow_membership_changes() } else { config }
         };
         let mut net = Net::with(5, |it| config(it.id(), if it.id().0 > 3 { 5 } else { 3 }));
         net.crash(4, 0);
@@ -488,7 +488,7 @@ fn configuration_entries_are_sent_in_order() {
 #[test]
 fn forced_recovery_restores_quorum() {
     use raft_core::Term;
-    use raft_core::forced_recovery::Rescue;
+    use raft_core::forced_recovery::ForcedRecovery;
     let mut net = Net::with_joiners(5, 5, |config| config);
     net.elect(1);
     for _ in 0..3 {
@@ -507,13 +507,14 @@ fn forced_recovery_restores_quorum() {
     let records = net.disk(4).durable().to_vec();
     let newest = records.last().unwrap().token;
     let config = net.nodes()[&NodeId(4)].config().clone();
-    let rescue = Rescue::<u64>::plan(&config, records.clone(), members(&[4, 5], &[])).unwrap();
-    let loss = rescue.loss().clone();
+    let recovery =
+        ForcedRecovery::<u64>::plan(&config, records.clone(), members(&[4, 5], &[])).unwrap();
+    let loss = recovery.loss().clone();
     assert_eq!(loss.lost_voters, [1, 2, 3].map(NodeId));
     assert_eq!((loss.last.term, loss.last.index), (Term(1), Index(4)));
 
     let mut rescued = records;
-    rescued.extend(rescue.accept_loss(newest));
+    rescued.extend(recovery.accept_loss(newest));
     net.replace_disk(4, rescued.into_iter().map(|stored| stored.record).collect());
     net.restart(4);
     net.run_ms(2_000);
@@ -545,7 +546,7 @@ fn crashed_learner_is_not_promoted() {
 
 #[test]
 fn removed_leader_completes_every_proposal() {
-    let mut net = Net::with(3, Config::members_change);
+    let mut net = Net::with(3, Config::allow_membership_changes);
     net.elect(1);
     net.change(1, &[2, 3], &[]);
 

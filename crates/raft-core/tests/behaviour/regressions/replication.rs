@@ -394,7 +394,7 @@ fn reordering_does_not_amplify_traffic() {
 // A match index beyond the leader's log must not count for entries that are appended later.
 #[test]
 fn ack_beyond_log_is_ignored() {
-    use raft_core::parts::Verdict;
+    use raft_core::parts::AppendResult;
     use raft_core::{Config, Index, Message, Raft, Request, Term};
     use transport::environment::Scripted;
     use transport::{Context, Effects, Input, NodeId, Process, Recover, RequestId, Time, Token};
@@ -420,7 +420,7 @@ fn ack_beyond_log_is_ignored() {
     let message = Message::VoteReply { term, granted };
     step(&mut raft, later, Input::Message { from, message });
 
-    let verdict = Verdict::Matched { index: Index(9) };
+    let verdict = AppendResult::Matched { index: Index(9) };
     let message = Message::AppendReply { term, round: 0, verdict };
     step(&mut raft, later, Input::Message { from, message });
 
@@ -428,5 +428,5 @@ fn ack_beyond_log_is_ignored() {
     step(&mut raft, later, Input::Request(Request::Propose { id, command }));
     step(&mut raft, later, Input::Wake);
     assert_eq!(raft.log().last().index, Index(2), "the leader has appended the proposal");
-    assert_eq!(raft.commit(), Index(0), "no follower has stored the entry");
+    assert_eq!(raft.commit_index(), Index(0), "no follower has stored the entry");
 }

@@ -48,7 +48,7 @@ fn successor_catches_up_before_transfer() {
 // Once node 2 is removed, node 4 has the successor's former position among the members.
 #[test]
 fn transfer_keeps_target_across_membership_change() {
-    let mut net = Net::with(4, Config::members_change);
+    let mut net = Net::with(4, Config::allow_membership_changes);
     net.elect(1);
     net.partition(&[3]);
     net.propose(1);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use redis_commands::internal::unsigned;
-use transport::{Bytes, Context, Effect, Effects, Ends, Input, RequestId, Time};
+use transport::{Bytes, Context, Effect, Effects, FinalEvent, Input, RequestId, Time};
 
 use super::{OWN_IDS, State};
 use crate::{Calls, CallsBuilder, Event, Node, Refusal, Request};

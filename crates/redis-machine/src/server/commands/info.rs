@@ -69,7 +69,7 @@ fn node_status(node: &crate::Node) -> NodeStatus {
     NodeStatus {
         role: format!("{:?}", raft.role()).to_lowercase(),
         term: raft.term().0,
-        commit: raft.commit().0,
+        commit: raft.commit_index().0,
         applied: machine.applied().0,
         keys: machine.keys_len(),
         expiring: machine.expiring_len(),

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use redis_commands::internal::{NOT_BEGUN, first_len};
-use transport::{Ends, NodeId};
+use transport::{FinalEvent, NodeId};
 
 use super::long_replies::Response;
 use super::{EventLoop, LEADERLESS_MAX};

@@ -44,8 +44,8 @@ fn peer_is_accepted_once_id_is_durable() {
 fn indirectly_reached_members_are_not_awaited() {
     let mut identity = open(2, &mut MemoryFiles::new()).unwrap();
     let members = [1, 2, 3].map(NodeId).to_vec();
-    let standing = Standing { members, ..Standing::default() };
-    identity.observe(standing.clone(), Founding::default());
+    let standing = ClusterIdentity { members, ..ClusterIdentity::default() };
+    identity.observe(standing.clone(), BootstrapConfig::default());
     let claim = |has_begun| Claim::new(&standing, has_begun, 0, NodeId(2));
 
     // After this greeting, node 3 connects to node 1 only.
@@ -63,13 +63,13 @@ fn indirectly_reached_members_are_not_awaited() {
 #[test]
 fn joiner_adopts_id_from_earlier_heartbeat() {
     let mut joiner = with_known_peer(&mut MemoryFiles::new());
-    let standing = Standing {
+    let standing = ClusterIdentity {
         members: vec![NodeId(1), PEER],
         is_founded: true,
         was_member: true,
         commit: 1,
         reign: Some((1, PEER)),
-        ..Standing::default()
+        ..ClusterIdentity::default()
     };
 
     // The leader has stored the ID after the handshake, and before its first append arrives.
@@ -78,7 +78,7 @@ fn joiner_adopts_id_from_earlier_heartbeat() {
     assert!(joiner.handle_heartbeat(PEER, &claim));
     assert_eq!(joiner.ids.cluster().random, 0);
 
-    joiner.observe(standing, Founding::default());
+    joiner.observe(standing, BootstrapConfig::default());
     assert_eq!(joiner.ids.cluster().random, 9);
 }
 
@@ -100,9 +100,14 @@ fn delayed_reply_is_not_a_rollback() {
 fn second_legacy_greeting_confirms_rollback() {
     let mut identity = with_known_peer(&mut MemoryFiles::new());
     let members = [1, 2, 3].map(NodeId).to_vec();
-    let idle = Standing { members, is_founded: true, was_member: true, ..Standing::default() };
-    let leading = Standing { reign: Some((1, PEER)), ..idle.clone() };
-    identity.observe(idle, Founding::default());
+    let idle = ClusterIdentity {
+        members,
+        is_founded: true,
+        was_member: true,
+        ..ClusterIdentity::default()
+    };
+    let leading = ClusterIdentity { reign: Some((1, PEER)), ..idle.clone() };
+    identity.observe(idle, BootstrapConfig::default());
 
     let old =
         Credentials { claim: Some(Claim::new(&leading, true, 0, NodeId(1))), ..credentials(7, 4) };
@@ -121,7 +126,7 @@ fn recovered_and_removed_fixtures_still_decode() {
     let serving = open(1, include_bytes!("../../../tests/data/identity-went-on.bin")).unwrap();
     for Identity { ids, .. } in [&recovered, &serving] {
         assert!(others.iter().all(|&peer| ids.is_excluded(peer)));
-        assert_eq!(ids.rules, transport::environment::Rules { stated: 3, begun: 3 });
+        assert_eq!(ids.rules, transport::environment::ClusterVersions { stated: 3, begun: 3 });
     }
     assert!(recovered.ids.newly_excluded().eq(others), "excluded peers must be awaited");
     assert!(serving.ids.newly_excluded().eq([]));
@@ -173,13 +178,13 @@ fn original_cluster_cannot_stop_fork() {
     assert_eq!(reject(&mut copy), Response::Foreign);
 }
 
-fn standing(members: &[u32], is_founded: bool) -> Standing {
+fn standing(members: &[u32], is_founded: bool) -> ClusterIdentity {
     let members = members.iter().copied().map(NodeId).collect();
-    Standing { members, is_founded, was_member: true, ..Standing::default() }
+    ClusterIdentity { members, is_founded, was_member: true, ..ClusterIdentity::default() }
 }
 
 /// The greeting of a peer that has never connected to node 1.
-fn first_greeting(standing: &Standing) -> Credentials {
+fn first_greeting(standing: &ClusterIdentity) -> Credentials {
     Credentials {
         claim: Some(Claim::new(standing, true, 0, NodeId(1))),
         proof: Some(Proof { known_storage_id: 0, nonce: 0 }),
@@ -192,7 +197,7 @@ fn unknown_empty_voter_is_rejected() {
     let mut files = MemoryFiles::new();
     fork(&mut files, NodeId(1), NonZeroU64::MAX, 2).unwrap();
     let mut member = open(1, &mut files).unwrap();
-    member.observe(standing(&[1, 2, 3], true), Founding::default());
+    member.observe(standing(&[1, 2, 3], true), BootstrapConfig::default());
     let empty = first_greeting(&standing(&[1, 2], false));
     assert_eq!(greet(&mut member.clone(), &empty), Response::Later, "a learner may be empty");
 
@@ -204,7 +209,7 @@ fn unknown_empty_voter_is_rejected() {
 #[test]
 fn member_does_not_store_caller_that_expects_other_storage() {
     let mut single = open(1, &mut MemoryFiles::new()).unwrap();
-    single.observe(standing(&[1], true), Founding::default());
+    single.observe(standing(&[1], true), BootstrapConfig::default());
     let proof = Some(Proof { known_storage_id: 99, nonce: 0 });
     greet(&mut single, &Credentials { proof, ..first_greeting(&standing(&[1, 2, 3], true)) });
     assert!(!single.ids.knows(PEER));
@@ -213,7 +218,7 @@ fn member_does_not_store_caller_that_expects_other_storage() {
 #[test]
 fn caller_with_different_members_is_not_stored() {
     let mut new = open(1, &mut MemoryFiles::new()).unwrap();
-    new.observe(standing(&[1, 2], false), Founding::default());
+    new.observe(standing(&[1, 2], false), BootstrapConfig::default());
     assert_eq!(greet(&mut new, &first_greeting(&standing(&[1, 2, 3], true))), Response::Welcome);
     assert!(!new.ids.knows(PEER));
 }
@@ -221,6 +226,6 @@ fn caller_with_different_members_is_not_stored() {
 #[test]
 fn stored_peer_is_still_awaited() {
     let mut new = with_known_peer(&mut MemoryFiles::new());
-    new.observe(standing(&[1, 2], false), Founding::default());
+    new.observe(standing(&[1, 2], false), BootstrapConfig::default());
     assert_eq!(new.unreached(), [PEER]);
 }

@@ -4,7 +4,7 @@
 //! | format | content |
 //! |---|---|
 //! | 0 | the storage ID of this data directory, and for each peer its node ID, storage ID and its newest known token |
-//! | 1 | as 0, plus the two cluster versions of `Rules`: `stated` and `begun` |
+//! | 1 | as 0, plus the two cluster versions of `ClusterVersions`: `stated` and `begun` |
 //! | 2 | as 1, with the epoch after each peer's token; then the random cluster ID and the origin; then the ID and the starting token of each local epoch |
 //! | 3 | as 2, for a node that created a single-node cluster, and was not imported, forked or forcibly recovered |
 //!
@@ -19,7 +19,7 @@
 use serde::{Deserialize, Serialize};
 use transport::NodeId;
 use transport::codec::{Bincode, Framing};
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 
 use super::{ClusterId, Epochs, Exclusion, File, Mark, Peer, StorageIds};
 use crate::Error;
@@ -32,7 +32,7 @@ const EXCLUDED: u64 = u64::MAX;
 #[derive(Deserialize, Serialize)]
 enum Stored {
     First { own: u64, peers: Vec<(NodeId, u64, u64)> },
-    WithRules { own: u64, peers: Vec<(NodeId, u64, u64)>, rules: Rules },
+    WithRules { own: u64, peers: Vec<(NodeId, u64, u64)>, rules: ClusterVersions },
     WithEpochs(Content),
     FoundedAlone(Content),
 }
@@ -41,7 +41,7 @@ enum Stored {
 struct Content {
     own: u64,
     peers: Vec<(NodeId, u64, Mark)>,
-    rules: Rules,
+    rules: ClusterVersions,
     cluster: ClusterId,
     epochs: Epochs,
 }
@@ -55,7 +55,9 @@ impl StorageIds {
         })?;
         self.created_cluster_alone = matches!(stored, Stored::FoundedAlone(_));
         let content = match stored {
-            Stored::First { own, peers } => Content::without_epochs(own, peers, Rules::default()),
+            Stored::First { own, peers } => {
+                Content::without_epochs(own, peers, ClusterVersions::default())
+            }
             Stored::WithRules { own, peers, rules } => Content::without_epochs(own, peers, rules),
             Stored::WithEpochs(content) | Stored::FoundedAlone(content) => content,
         };
@@ -98,7 +100,7 @@ impl StorageIds {
 }
 
 impl Content {
-    fn without_epochs(own: u64, peers: Vec<(NodeId, u64, u64)>, rules: Rules) -> Self {
+    fn without_epochs(own: u64, peers: Vec<(NodeId, u64, u64)>, rules: ClusterVersions) -> Self {
         let with_mark = |(id, storage_id, token)| (id, storage_id, Mark { token, epoch: 0 });
         Self { own, peers: peers.into_iter().map(with_mark).collect(), rules, ..Self::default() }
     }

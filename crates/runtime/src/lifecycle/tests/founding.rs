@@ -11,7 +11,7 @@ impl Network {
     fn start_new(&mut self, id: u32, backup: u64) {
         let is_running = self.hosts.contains_key(&address(id));
         let mut files = if is_running { self.stop(id) } else { MemoryFiles::new() };
-        let mut founding = Founding::default();
+        let mut founding = BootstrapConfig::default();
         founding.backup = backup;
 
         let mut lifecycle = self.lifecycle(dialling(&[1, 2, 3]));
@@ -26,7 +26,7 @@ impl Network {
         let mut files = MemoryFiles::new();
         let mut lifecycle = self.lifecycle(settings);
         lifecycle.look_for_cluster(names, None, &mut files).unwrap();
-        self.insert(host, lifecycle, files, Standing::default());
+        self.insert(host, lifecycle, files, ClusterIdentity::default());
     }
 
     /// Runs until a node rejects another for its storage ID, and returns the undelivered message.
@@ -55,8 +55,8 @@ impl Network {
     }
 }
 
-fn new() -> Standing {
-    Standing { members: vec![ONE, TWO, THREE], ..Standing::default() }
+fn new() -> ClusterIdentity {
+    ClusterIdentity { members: vec![ONE, TWO, THREE], ..ClusterIdentity::default() }
 }
 
 /// All three nodes have started, but only node 3 has a log. It has restarted, and dials the others.
@@ -153,7 +153,7 @@ fn lost_disk(origin: u64, backup: u64, may_lose_disks: bool) -> Network {
     network.stop(2);
 
     let settings = Settings { may_lose_disks, ..dialling(&[]) };
-    let standing = Standing { members: vec![ONE, TWO], ..new() };
+    let standing = ClusterIdentity { members: vec![ONE, TWO], ..new() };
     network.start((1, ONE), settings, (MemoryFiles::new(), 0), standing).unwrap();
     network.host(1).founding.backup = backup;
     network
@@ -208,7 +208,7 @@ fn empty_follower_adopts_origin_immediately() {
     network.run(2);
 
     let lifecycle = &mut network.host(1).lifecycle;
-    lifecycle.observe(member(&[1, 2, 3], Some(THREE)), Founding::default(), None);
+    lifecycle.observe(member(&[1, 2, 3], Some(THREE)), BootstrapConfig::default(), None);
     assert_eq!(lifecycle.origin(), BACKUP_A);
 }
 

@@ -66,7 +66,9 @@ fn wrong_guess_leaves_unrelated_node_unchanged() {
     let mut network = cluster();
     network.stop(2);
     network.stop(3);
-    network.start((3, TWO), dialling(&[]), (MemoryFiles::new(), 0), Standing::default()).unwrap();
+    network
+        .start((3, TWO), dialling(&[]), (MemoryFiles::new(), 0), ClusterIdentity::default())
+        .unwrap();
     let before = network.host(3).files.clone();
     network.sent.clear();
     network.run(6);
@@ -103,7 +105,7 @@ fn guess_triggers_warning_on_second_cluster() {
     move_node(&mut network, ONE, 1, 6);
     network.stop(6);
 
-    let empty = Standing { members: vec![ONE], ..Standing::default() };
+    let empty = ClusterIdentity { members: vec![ONE], ..ClusterIdentity::default() };
     network.start((6, ONE), dialling(&[]), (MemoryFiles::new(), 0), empty).unwrap();
     network.host(6).standing = member(&[1], Some(ONE));
     network.run(4);

@@ -1,7 +1,7 @@
 //! The client interface of the CRDT store: requests, events and rejections.
 
 use serde::{Deserialize, Serialize};
-use transport::{Bytes, Ends, NodeId, RequestId};
+use transport::{Bytes, FinalEvent, NodeId, RequestId};
 
 use super::Session;
 use crate::eventual;
@@ -101,7 +101,7 @@ pub enum Event<T, U> {
     Warning(eventual::Event),
 }
 
-impl<T, U> Ends for Event<T, U> {
+impl<T, U> FinalEvent for Event<T, U> {
     fn ends(&self) -> Option<RequestId> {
         match self {
             Self::Done { id, .. } => Some(*id),

@@ -31,7 +31,7 @@ use core::time::Duration;
 use clocks::Dot;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 use transport::{Bytes, Context, Effects, Input, NodeId, Process, Recover, Stored, Time};
 
 use super::outcome::Outcome;
@@ -498,8 +498,8 @@ impl<T: Crdt + DeserializeOwned + Serialize> Process for CrdtStore<T> {
         times.into_iter().flatten().min()
     }
 
-    fn rules(&self) -> Rules {
-        Rules { stated: VERSION, begun: if self.is_upgraded() { VERSION } else { 0 } }
+    fn rules(&self) -> ClusterVersions {
+        ClusterVersions { stated: VERSION, begun: if self.is_upgraded() { VERSION } else { 0 } }
     }
 }
 

@@ -18,7 +18,7 @@ use stores::eventual::{
 use testkit::network::Network;
 use transport::cluster::{Cluster, Monitor, Node, Nodes};
 use transport::network::Envelope;
-use transport::{Ends, Input, NodeId, Recover, RequestId};
+use transport::{FinalEvent, Input, NodeId, Recover, RequestId};
 
 /// Tracks client requests, checks the invariants, and counts messages.
 #[derive(Default)]
@@ -82,7 +82,7 @@ impl Monitor<EventualStore> for Observer {
         };
         let (holder, original) = self.open.remove(&request).expect("a request completes only once");
         assert_eq!(holder, node, "a request completes on the node that received it");
-        self.checker.answered(&original, event);
+        self.checker.on_response(&original, event);
         self.responses.insert(request, event.clone());
     }
 
@@ -201,7 +201,7 @@ impl TestCluster {
         self.requests += 1;
         let id = RequestId(self.requests);
         let request = make(id);
-        self.monitor.checker.asked(&request);
+        self.monitor.checker.on_request(&request);
         self.monitor.open.insert(id, (node, request.clone()));
         self.act(|cluster| cluster.request(node, request));
         id

@@ -130,7 +130,7 @@ fn random_input_loses_no_request() {
             for effect in effects.drain() {
                 match effect {
                     Effect::Emit { event, .. } => {
-                        completed += u64::from(transport::Ends::ends(&event).is_some());
+                        completed += u64::from(transport::FinalEvent::ends(&event).is_some());
                     }
                     Effect::Persist { token, record } => disk.push(Stored { token, record }),
                     Effect::Checkpoint { token, record, keep_from } => {

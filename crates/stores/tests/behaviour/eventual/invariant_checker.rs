@@ -27,11 +27,11 @@ fn acknowledged() -> (InvariantChecker, EventualStore) {
     let mut checker = InvariantChecker::new();
     let id = RequestId(1);
     let sent = put("fruit", "pear", &empty())(id);
-    checker.asked(&sent);
+    checker.on_request(&sent);
     checker.observe(&store(&with)).unwrap();
     let item = item(&with);
     let reply = Reply::Written { dot, item };
-    checker.answered(&sent, &Event::Done { id, reply });
+    checker.on_response(&sent, &Event::Done { id, reply });
     (checker, store(&without))
 }
 
@@ -44,7 +44,7 @@ fn reject(checker: &mut InvariantChecker, request: &Request) {
     let request = request.clone();
     let event = Event::Refused { request, refusal };
     if let Event::Refused { request, .. } = &event {
-        checker.answered(request, &event);
+        checker.on_response(request, &event);
     }
 }
 
@@ -52,7 +52,7 @@ fn reject(checker: &mut InvariantChecker, request: &Request) {
 fn rejected_delete_does_not_explain_loss() {
     let (mut checker, without) = acknowledged();
     let sent = delete(2, context_for("fruit", &context(&[0, 1])));
-    checker.asked(&sent);
+    checker.on_request(&sent);
     reject(&mut checker, &sent);
     let dropped = checker.observe(&without);
     assert!(matches!(dropped, Err(InvariantViolation::Dropped { .. })), "{dropped:?}");
@@ -63,7 +63,7 @@ fn pending_delete_with_same_context_explains_loss() {
     let (mut checker, without) = acknowledged();
     let context = context_for("fruit", &context(&[0, 1]));
     let sent = [2, 3].map(|id| delete(id, context.clone()));
-    sent.iter().for_each(|request| checker.asked(request));
+    sent.iter().for_each(|request| checker.on_request(request));
     reject(&mut checker, &sent[0]);
     checker.observe(&without).unwrap();
 
@@ -75,7 +75,7 @@ fn pending_delete_with_same_context_explains_loss() {
 #[test]
 fn foreign_context_does_not_explain_loss() {
     let (mut checker, without) = acknowledged();
-    checker.asked(&delete(2, context_for("herbs", &context(&[0, 1]))));
+    checker.on_request(&delete(2, context_for("herbs", &context(&[0, 1]))));
     let dropped = checker.observe(&without);
     assert!(matches!(dropped, Err(InvariantViolation::Dropped { .. })), "{dropped:?}");
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorum::{Expression, QuorumSystem};
-use stores::partial::{Asks, Config, Event};
+use stores::partial::{Config, Event, ReadFanout};
 use transport::environment::Seeded;
 use transport::{Bytes, NodeId, RequestId};
 
@@ -35,13 +35,13 @@ fn intersecting_quorums_give_regular_reads() {
     let mut checked = 0;
     for seed in 0..600 {
         let (read, write) = [(2, 2), (1, 3), (3, 1), (3, 2)][seed as usize % 4];
-        let asks = [Asks::All, Asks::Quorum][(seed / 4) as usize % 2];
+        let asks = [ReadFanout::All, ReadFanout::Quorum][(seed / 4) as usize % 2];
         let mut cluster = TestCluster::with(3, read, write, seed, |config| {
             let config = match seed / 8 % 4 {
                 3 => Config::on(config.id(), uneven()).unwrap(),
                 _ => config,
             };
-            config.asks(asks).read_repair(seed % 3 == 0)
+            config.read_fanout(asks).read_repair(seed % 3 == 0)
         });
         cluster.sync_at_once(seed % 5 == 0);
 

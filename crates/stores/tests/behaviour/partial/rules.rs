@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use stores::partial::{Answer, Asks, Config, ConfigError, Event, Message, Refusal, Request, Store};
+use stores::partial::{
+    Answer, Config, ConfigError, Event, Message, ReadFanout, Refusal, Request, Store,
+};
 use transport::{Input, NodeId, Recover};
 
 use super::harness::{TestCluster, is_write, value};
@@ -200,7 +202,8 @@ fn read_repair_proceeds_without_silent_replica() {
 fn read_tries_uniform_quorum_then_all() {
     let mut contacted = [0; 3];
     for seed in 0..3_000 {
-        let mut cluster = TestCluster::with(3, 2, 1, seed, |config| config.asks(Asks::Quorum));
+        let mut cluster =
+            TestCluster::with(3, 2, 1, seed, |config| config.read_fanout(ReadFanout::Quorum));
         let read = cluster.read(0, "x");
         let others: Vec<u32> = cluster.wire.iter().map(|packet| packet.target.0).collect();
         assert!((1..=2).contains(&others.len()));
@@ -390,7 +393,7 @@ fn invalid_configurations_are_rejected() {
 
     let config = || Config::new(NodeId(0), nodes(), 1, 3).unwrap();
     let zero = |field| Err(ConfigError::ZeroLimit { field });
-    assert_eq!(config().patience(Duration::ZERO), zero("patience"));
+    assert_eq!(config().request_timeout(Duration::ZERO), zero("request_timeout"));
     assert_eq!(config().resend_after(Duration::ZERO), zero("resend_after"));
     assert_eq!(config().operations_max(0), zero("operations_max"));
     assert!(config().is_regular() && !Config::new(NodeId(0), nodes(), 1, 2).unwrap().is_regular());

@@ -223,7 +223,7 @@ fn replica_at_hard_limit_responds_full() {
             key: key.into(),
             version: Version { timestamp, value: value("1") },
         };
-        let replies = cluster.hear(NodeId(0), node, message).unwrap();
+        let replies = (*cluster).inject(NodeId(0), node, message).unwrap();
         responses.extend(replies.into_iter().filter_map(|reply| match reply {
             Message::Reply { answer, .. } => Some(answer),
             _ => None,
@@ -248,7 +248,7 @@ fn invalid_configurations_are_rejected() {
     let zero = |field| Err(ConfigError::ZeroLimit { field });
     assert_eq!(config().resend_after(Duration::ZERO), zero("resend_after"));
     assert_eq!(config().resend_interval_max(Duration::ZERO), zero("resend_interval_max"));
-    assert_eq!(config().patience(Duration::ZERO), zero("patience"));
+    assert_eq!(config().request_timeout(Duration::ZERO), zero("request_timeout"));
     assert_eq!(config().operations_max(0), zero("operations_max"));
     assert_eq!(config().key_bytes_max(0), zero("key_bytes_max"));
     assert_eq!(config().value_bytes_max(0), zero("value_bytes_max"));
@@ -270,7 +270,7 @@ fn cluster_of_64_members_works() {
 /// The deadline saturates instead of overflowing.
 #[test]
 fn maximum_timeout_never_expires() {
-    let change = |config: Config| config.patience(Duration::MAX).unwrap();
+    let change = |config: Config| config.request_timeout(Duration::MAX).unwrap();
     let mut cluster = TestCluster::with(&majority(3), 0, change);
     let write = cluster.write(0, "x", "a");
     cluster.wire.clear();

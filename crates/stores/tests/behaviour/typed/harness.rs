@@ -9,7 +9,7 @@ use stores::crdt::Crdt;
 use stores::eventual;
 use stores::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
 use transport::cluster::Cluster;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 pub(super) const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 pub(super) const ID: RequestId = RequestId(1);

@@ -8,7 +8,7 @@ use stores::crdt::{Counter, MapUpdate, OrMap, OrSet, SetUpdate};
 use stores::eventual::typed::{Config, CrdtStore, Event, Refusal, Request, Session};
 use stores::eventual::{self, Refusal::ValueTooLong};
 use transport::cluster::Cluster;
-use transport::{Ends, NodeId};
+use transport::{FinalEvent, NodeId};
 
 use super::harness::{ID, Storable, TestCluster};
 use crate::event_loop::{self, NODES, Network};

@@ -27,7 +27,7 @@ const KEYS: [&str; 2] = ["x", "y"];
 
 fn randomize_config(random: &mut Seeded, config: Config) -> Config {
     config
-        .patience(Duration::from_millis(400))
+        .request_timeout(Duration::from_millis(400))
         .unwrap()
         .operations_max(4)
         .unwrap()

@@ -16,7 +16,7 @@ fn disk_losses_preserve_linearizability() {
         let mut random = Seeded::new(seed);
         let members = [3, 3, 5][random.below(3)];
         let mut cluster = TestCluster::with_old_disks(&majority(members), seed, |config| {
-            let config = config.patience(Duration::from_millis(400)).unwrap();
+            let config = config.request_timeout(Duration::from_millis(400)).unwrap();
             match seed % 2 {
                 0 => config,
                 _ => config.purge_interval(Duration::from_millis(10)).unwrap(),

@@ -191,7 +191,7 @@ impl Recover for Member {
                 Some(bytes) => Timestamps::from_bytes(&bytes)?,
                 None => Timestamps::new(config.slot, config.slots)?,
             },
-            hybrid: Hlc::first_life(config.limits.policy()),
+            hybrid: Hlc::first_incarnation(config.limits.policy()),
             reserved,
             broadcaster: Broadcaster::recover(*config, items, &transfers)?,
         })

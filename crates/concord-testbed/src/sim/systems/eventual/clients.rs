@@ -255,7 +255,7 @@ impl Dialogue for StoreClients {
 
     fn asked(&mut self, node: NodeId, pending: &mut Pending, now: Time) {
         (pending.node, pending.sent_at) = (node, now);
-        self.checker.borrow_mut().asked(&pending.request);
+        self.checker.borrow_mut().on_request(&pending.request);
         pending.index = self.history.invoke(pending.key, node, &pending.request, now.as_nanos());
     }
 
@@ -267,7 +267,7 @@ impl Dialogue for StoreClients {
         now: Time,
     ) -> Result<Answer, Violation> {
         self.record(pending, Some((now.since(pending.sent_at), event.clone())));
-        self.checker.borrow_mut().answered(&pending.request, &event);
+        self.checker.borrow_mut().on_response(&pending.request, &event);
         let reply = match event {
             Event::Done { reply, .. } => reply,
             Event::Refused { refusal, .. } => {

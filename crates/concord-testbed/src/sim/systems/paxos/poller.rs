@@ -13,7 +13,7 @@ use concord_harness::clients::{Clients, SETTLED, any_node};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Request};
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 use super::clients::Proposals;
 

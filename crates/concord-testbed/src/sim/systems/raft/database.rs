@@ -197,7 +197,7 @@ impl Database {
             raft_core::Event::Members { index, members } => {
                 return Some(Event::Members { index, members });
             }
-            _ => transport::Ends::ends(&event)?,
+            _ => transport::FinalEvent::ends(&event)?,
         };
 
         let request = self.pending.swap_remove(self.pending.iter().position(|it| it.id == id)?);

@@ -243,7 +243,7 @@ pub(crate) mod planted {
     }
 
     pub(super) fn check(kv: &KvNode) -> Result<(), Violation> {
-        let commit = kv.raft().commit().0;
+        let commit = kv.raft().commit_index().0;
         if commit > COMMIT_MAX.get() {
             return Err(Violation::new("planted", format!("commit index {commit}")));
         }

@@ -23,7 +23,7 @@ use concord_harness::situations::Situations;
 use kv::{Ask, Command, Event, Operation, Reply, Request, SessionId};
 use raft_core::{Index, Raft};
 use simulator::Violation;
-use transport::{Ends, NodeId, RequestId, Time};
+use transport::{FinalEvent, NodeId, RequestId, Time};
 
 use super::workload::{Cx, newest_leader};
 use super::{KvNode, Limits};

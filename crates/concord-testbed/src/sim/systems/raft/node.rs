@@ -8,7 +8,7 @@ use std::rc::Rc;
 use concord_harness::nested;
 use kv::{Command, Event, Kv, Machine, Request};
 use raft_core::{Message, Raft, Record, RecoverError};
-use transport::environment::Rules;
+use transport::environment::ClusterVersions;
 use transport::{
     Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Stored, Summary, Time,
 };
@@ -90,10 +90,10 @@ impl Process for KvNode {
         }
     }
 
-    fn rules(&self) -> Rules {
+    fn rules(&self) -> ClusterVersions {
         match self {
             Self::InMemory(kv, _) => kv.rules(),
-            Self::OnDisk(_) => Rules::default(),
+            Self::OnDisk(_) => ClusterVersions::default(),
         }
     }
 }

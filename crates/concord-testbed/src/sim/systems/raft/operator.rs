@@ -20,7 +20,7 @@ use kv::{Ask, Event, Reply, Request};
 use raft_core::{Index, Members, Removals};
 use simulator::{OperatorPlan, Violation};
 use transport::sorted::SortedMap;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 use super::workload::{Cx, any_leader, newest_leader};
 
@@ -337,7 +337,7 @@ mod tests {
     fn repair_waits_for_an_uncommitted_removal() {
         let everyone = Members::majority(NODES).unwrap();
         let configs = NODES.map(|id| {
-            let raft = raft_core::Config::new(id, NODES).unwrap().members_change();
+            let raft = raft_core::Config::new(id, NODES).unwrap().allow_membership_changes();
             KvConfig::in_memory(kv::Config::new(raft))
         });
         let mut script =

@@ -20,7 +20,7 @@ use concord_harness::disks::recover;
 use concord_harness::raft_checks::{broken, halves};
 use concord_harness::situations::Situations;
 use kv::Command;
-use raft_core::forced_recovery::Rescue;
+use raft_core::forced_recovery::ForcedRecovery;
 use raft_core::invariants::agreement;
 use raft_core::{Index, Log, Members, Raft, Record};
 use simulator::{Cluster, Violation};
@@ -68,8 +68,8 @@ impl StoppedNode {
     }
 
     /// Plans a forced recovery of this node. `None` if its database is ahead of its log.
-    fn plan(&self, members: &Members) -> Option<Rescue<Command>> {
-        Rescue::plan(self.raft.config(), self.records.clone(), members.clone()).ok()
+    fn plan(&self, members: &Members) -> Option<ForcedRecovery<Command>> {
+        ForcedRecovery::plan(self.raft.config(), self.records.clone(), members.clone()).ok()
     }
 
     /// Whether the survivors can commit in any membership that this node's log has.
@@ -150,7 +150,7 @@ impl QuorumLoss {
     fn rewrite_history(
         &mut self,
         survivor: &StoppedNode,
-        rescue: &Rescue<Command>,
+        rescue: &ForcedRecovery<Command>,
         kept: Index,
     ) -> Result<(), Violation> {
         let log = survivor.raft.log();
@@ -191,12 +191,12 @@ impl QuorumLoss {
     pub(super) fn after_step(&mut self, raft: &Raft<Command>) -> Result<(), Violation> {
         let node = raft.config().id();
         let log = raft.log();
-        for batch in log.range(self.history.last().index.next(), raft.commit()) {
+        for batch in log.range(self.history.last().index.next(), raft.commit_index()) {
             self.history.append(batch);
         }
 
-        let compared = self.compared.insert(node, raft.commit()).unwrap_or_default();
-        for index in (compared.max(log.base().index).next().0..=raft.commit().0).map(Index) {
+        let compared = self.compared.insert(node, raft.commit_index()).unwrap_or_default();
+        for index in (compared.max(log.base().index).next().0..=raft.commit_index().0).map(Index) {
             if log.term_at(index) != self.history.term_at(index)
                 || log.command(index) != self.history.command(index)
             {

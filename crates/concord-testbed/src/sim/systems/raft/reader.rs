@@ -19,7 +19,7 @@ use std::time::Duration;
 use kv::{Ask, Command, Event, Request};
 use raft_core::{Index, Members, Raft, Role, Term};
 use simulator::Violation;
-use transport::{Ends, NodeId, RequestId, Time};
+use transport::{FinalEvent, NodeId, RequestId, Time};
 
 use super::KvNode;
 use super::contacts::{Contacts, lease_before};
@@ -152,7 +152,7 @@ impl Reader {
         }
         let mut newest = Term(0);
         for raft in cx.nodes().filter_map(|node| cx.process(node)).map(KvNode::raft) {
-            self.committed = self.committed.max(raft.commit());
+            self.committed = self.committed.max(raft.commit_index());
             newest = newest.max(raft.leader().map_or(Term(0), |_| raft.term()));
         }
 

@@ -21,7 +21,7 @@ use redis_machine::{Event, Node, NodeConfig, Request};
 use simulator::{Violation, Workload, WorkloadContext};
 use simulator_lifecycle::{LOAD_TICK, ProgressCheck};
 use transport::sorted::SortedMap;
-use transport::{Ends, NodeId, RequestId, Time};
+use transport::{FinalEvent, NodeId, RequestId, Time};
 
 use super::commands::{Call, Generator, LOCKS, SCRIPT_STEPS, any, call, calls};
 use super::connections::Connections;

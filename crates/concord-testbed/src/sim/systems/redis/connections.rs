@@ -12,7 +12,7 @@ use std::time::Duration;
 use redis_machine::{CallsBuilder, Event, MemoryClient, MemoryServer, Node, Refusal, Request};
 use simulator::{Violation, WorkloadContext};
 use transport::sorted::SortedMap;
-use transport::{Ends, NodeId, RequestId};
+use transport::{FinalEvent, NodeId, RequestId};
 
 use super::model::{Kind, Model, tag};
 use super::session::{Input, Session};

@@ -179,7 +179,10 @@ impl Features {
             true => raft_core::Config::new(id, (0..members).map(NodeId))?,
             false => raft_core::Config::joining(id)?,
         };
-        raft = raft.members_change().fate_patience(Duration::from_secs(2)).kept_bytes_max(0);
+        raft = raft
+            .allow_membership_changes()
+            .outcome_timeout(Duration::from_secs(2))
+            .kept_bytes_max(0);
         if let Some(bytes) = self.part_bytes {
             raft = raft.append_bytes_max(bytes)?.appends_in_flight_max(2)?;
         }

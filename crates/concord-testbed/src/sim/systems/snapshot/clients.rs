@@ -23,7 +23,7 @@ use snapshot::bank::{BankEvent, Transfer, total};
 use snapshot::fifo::{FifoEvent, SessionEnd};
 use snapshot::verify::verify_cut;
 use snapshot::{GlobalSnapshot, SnapshotEvent, SnapshotRequest};
-use transport::{Ends, NodeId, Process, RequestId, Time};
+use transport::{FinalEvent, NodeId, Process, RequestId, Time};
 
 use super::node::{BALANCE, Cut, Node, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, describe};
 

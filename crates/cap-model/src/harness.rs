@@ -28,7 +28,7 @@ use alloc::vec::Vec;
 use transport::{Input, NodeId, Process, RequestId, Time, Token};
 
 use crate::shape::index;
-use crate::subject::{Ask, EventOf, Heard, Operation, OutputOf, RequestOf};
+use crate::subject::{EventOf, Invocation, Operation, OperationResult, OutputOf, RequestOf};
 use crate::{CapError, Settings, Shape, Side, Subject};
 use node::{Node, Release};
 pub(crate) use trace::Step;
@@ -37,19 +37,19 @@ pub(crate) use trace::Step;
 /// independent copy that behaves identically.
 ///
 /// ```
-/// use cap_model::{Laboratory, Operation, Settings, Shape, Side, sample::SampleStore};
+/// use cap_model::{Harness, Operation, Settings, Shape, Side, sample::SampleStore};
 /// use transport::NodeId;
 ///
 /// // Writes wait for one of the two peers.
 /// let subject = SampleStore::majority(3)?;
-/// let mut laboratory = Laboratory::steady(&subject, &Settings::default())?;
-/// let id = laboratory.ask(Operation::Update, NodeId(0))?;
-/// while laboratory.step(laboratory.now().plus_nanos(10_000_000))? {}
-/// let answer = &laboratory.answers()[0];
+/// let mut harness = Harness::steady(&subject, &Settings::default())?;
+/// let id = harness.request(Operation::Update, NodeId(0))?;
+/// while harness.step(harness.now().plus_nanos(10_000_000))? {}
+/// let answer = &harness.answers()[0];
 /// assert_eq!((answer.id, answer.node), (id, NodeId(0)));
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
-pub struct Laboratory<'s, S: Subject> {
+pub struct Harness<'s, S: Subject> {
     subject: &'s S,
     settings: Settings,
     nodes: Vec<Node<S::Process>>,
@@ -71,10 +71,10 @@ pub struct Laboratory<'s, S: Subject> {
 /// A final response to a client.
 ///
 /// ```
-/// use cap_model::subject::Heard;
+/// use cap_model::subject::OperationResult;
 /// use cap_model::Answer;
 /// use transport::{NodeId, RequestId, Time};
-/// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: Heard::Answered(7) };
+/// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: OperationResult::Answered(7) };
 /// assert_eq!(answer.heard.output(), Some(&7));
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -86,7 +86,7 @@ pub struct Answer<O> {
     /// The time of the response.
     pub at: Time,
     /// The response.
-    pub heard: Heard<O>,
+    pub heard: OperationResult<O>,
 }
 
 /// A scheduled event.
@@ -108,7 +108,7 @@ const fn first_id(operation: Operation) -> u64 {
     (operation as u64) << 32
 }
 
-impl<'s, S: Subject> Laboratory<'s, S> {
+impl<'s, S: Subject> Harness<'s, S> {
     /// Starts a fully connected cluster at time zero.
     ///
     /// # Errors
@@ -119,7 +119,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         let nodes = (0..subject.nodes())
             .map(|id| Node::new(subject.node(NodeId(id)), NodeId(id), settings.seed))
             .collect();
-        let mut laboratory = Self {
+        let mut harness = Self {
             subject,
             settings: *settings,
             nodes,
@@ -136,9 +136,9 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         };
 
         for id in 0..subject.nodes() {
-            laboratory.input(NodeId(id), Input::Start)?;
+            harness.input(NodeId(id), Input::Start)?;
         }
-        Ok(laboratory)
+        Ok(harness)
     }
 
     /// Starts a connected cluster, waits until the subject reports it as steady, prepares the
@@ -148,17 +148,17 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     ///
     /// The cluster is not steady and prepared within `warm_up_max_ns`, or exceeds a limit.
     pub fn steady(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
-        let mut laboratory = Self::new(subject, settings)?;
-        laboratory.wait_until_steady()?;
+        let mut harness = Self::new(subject, settings)?;
+        harness.wait_until_steady()?;
         if subject.needs_preparation() {
-            crate::client::prepare(&mut laboratory)?;
+            crate::client::prepare(&mut harness)?;
         }
 
-        let settled = laboratory.now.plus_nanos(settings.settle_ns);
-        laboratory.run_until(settled)?;
-        laboratory.wait_until_steady()?;
-        laboratory.events = 0;
-        Ok(laboratory)
+        let settled = harness.now.plus_nanos(settings.settle_ns);
+        harness.run_until(settled)?;
+        harness.wait_until_steady()?;
+        harness.events = 0;
+        Ok(harness)
     }
 
     fn wait_until_steady(&mut self) -> Result<(), CapError> {
@@ -229,14 +229,14 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     /// Reducing a delay may reorder messages.
     ///
     /// ```
-    /// use cap_model::{Laboratory, Settings, sample::SampleStore};
+    /// use cap_model::{Harness, Settings, sample::SampleStore};
     /// use transport::NodeId;
     /// let subject = SampleStore::majority(3)?;
-    /// let mut laboratory = Laboratory::steady(&subject, &Settings::default())?;
+    /// let mut harness = Harness::steady(&subject, &Settings::default())?;
     /// // Node 2 is far away from the others.
-    /// laboratory.delay_links(|from, to| if from.0 == 2 || to.0 == 2 { 40_000_000 } else { 0 });
-    /// assert_eq!(laboratory.delay_ns(NodeId(0), NodeId(1)), 1_000_003);
-    /// assert_eq!(laboratory.delay_ns(NodeId(0), NodeId(2)), 41_000_003);
+    /// harness.delay_links(|from, to| if from.0 == 2 || to.0 == 2 { 40_000_000 } else { 0 });
+    /// assert_eq!(harness.delay_ns(NodeId(0), NodeId(1)), 1_000_003);
+    /// assert_eq!(harness.delay_ns(NodeId(0), NodeId(2)), 41_000_003);
     /// # Ok::<(), cap_model::CapError>(())
     /// ```
     pub fn delay_links(&mut self, extra_ns: impl Fn(NodeId, NodeId) -> u64) {
@@ -269,7 +269,7 @@ impl<'s, S: Subject> Laboratory<'s, S> {
     /// # Errors
     ///
     /// The node is unknown, a limit is exceeded, or the process violates the contract.
-    pub fn ask(&mut self, operation: Operation, node: NodeId) -> Result<RequestId, CapError> {
+    pub fn request(&mut self, operation: Operation, node: NodeId) -> Result<RequestId, CapError> {
         if node.0 >= self.shape.nodes() {
             let nodes = self.shape.nodes();
             return Err(CapError::UnknownNode { node, nodes });
@@ -282,8 +282,12 @@ impl<'s, S: Subject> Laboratory<'s, S> {
         let request = Request { node, operation, is_answered: false };
         self.requests.insert(id, request);
 
-        let request: RequestOf<S> =
-            self.subject.request(&Ask { operation, id, node, prepared: self.prepared.as_ref() });
+        let request: RequestOf<S> = self.subject.request(&Invocation {
+            operation,
+            id,
+            node,
+            prepared: self.prepared.as_ref(),
+        });
         self.input(node, Input::Request(request))?;
         Ok(id)
     }
@@ -463,10 +467,12 @@ impl<'s, S: Subject> Laboratory<'s, S> {
 
         // An ordinary successful response also completes a preparation.
         let heard = match heard {
-            Heard::Answered(_) if state.operation == Operation::Prepare => Heard::Prepared,
+            OperationResult::Answered(_) if state.operation == Operation::Prepare => {
+                OperationResult::Prepared
+            }
             heard => heard,
         };
-        if matches!(heard, Heard::Prepared) {
+        if matches!(heard, OperationResult::Prepared) {
             self.prepared = Some(event);
         }
 
@@ -490,7 +496,7 @@ where
     }
 }
 
-impl<S: Subject> Clone for Laboratory<'_, S> {
+impl<S: Subject> Clone for Harness<'_, S> {
     fn clone(&self) -> Self {
         Self {
             subject: self.subject,
@@ -510,9 +516,9 @@ impl<S: Subject> Clone for Laboratory<'_, S> {
     }
 }
 
-impl<S: Subject> core::fmt::Debug for Laboratory<'_, S> {
+impl<S: Subject> core::fmt::Debug for Harness<'_, S> {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
-        f.debug_struct("Laboratory")
+        f.debug_struct("Harness")
             .field("now", &self.now)
             .field("shape", &self.shape)
             .field("scheduled", &self.queue.len())

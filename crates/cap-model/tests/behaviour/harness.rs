@@ -4,9 +4,9 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use cap_model::evidence::{Finding, Outcome};
-use cap_model::subject::{Ask, Heard};
+use cap_model::subject::{Invocation, OperationResult};
 use cap_model::{
-    Adversary, CapError, Laboratory, Operation, Settings, Shape, Side, Subject, Witness, refute,
+    Adversary, CapError, Harness, Operation, Settings, Shape, Side, Subject, Witness, refute,
 };
 use consistency_linearizable::{Register, RegisterInput, RegisterOutput, Value};
 use transport::{Context, Input, NodeId, Process, RequestId, Time, Token};
@@ -205,31 +205,31 @@ impl Subject for Mock {
         }
     }
 
-    fn request(&self, ask: &Ask<'_, MockEvent>) -> MockRequest {
+    fn request(&self, invocation: &Invocation<'_, MockEvent>) -> MockRequest {
         let is_session = matches!(self.1, Behaviour::Sessions);
         assert_eq!(
-            ask.prepared.is_some(),
-            is_session && ask.operation != Operation::Prepare,
+            invocation.prepared.is_some(),
+            is_session && invocation.operation != Operation::Prepare,
             "`prepared` must be set exactly for requests within a session"
         );
 
-        match ask.operation {
-            Operation::Prepare => MockRequest::Open(ask.id),
-            Operation::Update => MockRequest::Write(ask.id),
-            Operation::Observe => MockRequest::Read(ask.id),
+        match invocation.operation {
+            Operation::Prepare => MockRequest::Open(invocation.id),
+            Operation::Update => MockRequest::Write(invocation.id),
+            Operation::Observe => MockRequest::Read(invocation.id),
         }
     }
 
-    fn hear(&self, event: &MockEvent) -> Option<(RequestId, Heard<RegisterOutput>)> {
+    fn hear(&self, event: &MockEvent) -> Option<(RequestId, OperationResult<RegisterOutput>)> {
         Some(match event {
-            MockEvent::Ok(id) => (*id, Heard::Answered(RegisterOutput::Done)),
+            MockEvent::Ok(id) => (*id, OperationResult::Answered(RegisterOutput::Done)),
             MockEvent::Value(id, value) => {
                 let output = RegisterOutput::Value(Value::Int(*value));
-                (*id, Heard::Answered(output))
+                (*id, OperationResult::Answered(output))
             }
-            MockEvent::Rejected(id) => (*id, Heard::Refused("no".to_string())),
-            MockEvent::Indeterminate(id) => (*id, Heard::Unknown("perhaps".to_string())),
-            MockEvent::Opened(id) => (*id, Heard::Prepared),
+            MockEvent::Rejected(id) => (*id, OperationResult::Refused("no".to_string())),
+            MockEvent::Indeterminate(id) => (*id, OperationResult::Unknown("perhaps".to_string())),
+            MockEvent::Opened(id) => (*id, OperationResult::Prepared),
             MockEvent::Note => return None,
         })
     }
@@ -405,14 +405,14 @@ fn response_waits_for_durable_record() {
 #[test]
 fn message_to_self_is_instant_despite_partition() {
     let subject = Mock(3, Behaviour::SendsToSelf(Vec::new()));
-    let mut laboratory = Laboratory::steady(&subject, &short_settings()).unwrap();
-    laboratory.cut(&Shape::from_links(3, []).unwrap()).unwrap();
+    let mut harness = Harness::steady(&subject, &short_settings()).unwrap();
+    harness.cut(&Shape::from_links(3, []).unwrap()).unwrap();
 
-    let sent_at = laboratory.now();
-    let id = laboratory.ask(Operation::Update, NodeId(1)).unwrap();
-    assert!(laboratory.answers().is_empty());
-    assert!(laboratory.step(Time::MAX).unwrap());
-    let response = &laboratory.answers()[0];
+    let sent_at = harness.now();
+    let id = harness.request(Operation::Update, NodeId(1)).unwrap();
+    assert!(harness.answers().is_empty());
+    assert!(harness.step(Time::MAX).unwrap());
+    let response = &harness.answers()[0];
     assert_eq!((response.id, response.at), (id, sent_at));
 }
 
@@ -421,7 +421,7 @@ fn warm_up_times_out_if_not_ready() {
     let ready_after = |seconds: u64| {
         let time = Time::from_millis(1_000 * seconds);
         let subject = Mock(3, Behaviour::NotReadyBefore(time));
-        Laboratory::steady(&subject, &short_settings()).map(|laboratory| laboratory.now() >= time)
+        Harness::steady(&subject, &short_settings()).map(|harness| harness.now() >= time)
     };
     assert_eq!(ready_after(3), Ok(true));
     assert!(matches!(ready_after(60), Err(CapError::NotSteady { .. })));
@@ -456,13 +456,13 @@ fn randomness_depends_on_seed_and_node() {
 #[test]
 fn partition_drops_messages_in_flight() {
     let subject = cap_model::sample::SampleStore::write_all(2).unwrap();
-    let mut laboratory = Laboratory::steady(&subject, &Settings::default()).unwrap();
-    laboratory.ask(Operation::Update, NodeId(0)).unwrap();
-    assert!(!laboratory.is_quiescent());
-    laboratory.cut(&Shape::split(2, isolated()).unwrap()).unwrap();
-    assert!(laboratory.is_quiescent());
+    let mut harness = Harness::steady(&subject, &Settings::default()).unwrap();
+    harness.request(Operation::Update, NodeId(0)).unwrap();
+    assert!(!harness.is_quiescent());
+    harness.cut(&Shape::split(2, isolated()).unwrap()).unwrap();
+    assert!(harness.is_quiescent());
 
     let other_size = Shape::whole(3).unwrap();
-    assert!(laboratory.cut(&other_size).is_err());
-    assert!(laboratory.ask(Operation::Update, NodeId(2)).is_err());
+    assert!(harness.cut(&other_size).is_err());
+    assert!(harness.request(Operation::Update, NodeId(2)).is_err());
 }
