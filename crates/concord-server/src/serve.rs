@@ -389,12 +389,8 @@ impl Serve {
         };
 
         let timeout = self.election_timeout;
-        // Each setter validates the heartbeat interval against the election timeout, so the
-        // heartbeat is set twice.
         let raft = raft
-            .and_then(|raft| raft.heartbeat_interval(Duration::from_millis(1)))
-            .and_then(|raft| raft.election_timeout(timeout))
-            .and_then(|raft| raft.heartbeat_interval(timeout / 10))
+            .and_then(|raft| raft.timeouts(timeout / 10, timeout))
             .map_err(|error| BadInput::at("--member", error))?
             .allow_membership_changes()
             .outcome_timeout(Duration::from_secs(1).max(2 * timeout));

@@ -40,7 +40,8 @@ pub(crate) const OVERHEAD_BYTES: usize =
 
 /// The validated configuration of one node.
 ///
-/// [`Config::new`] sets the defaults below. Each setting has a builder method of the same name.
+/// [`Config::new`] sets the defaults below. Each setting has a builder method of the same name,
+/// and [`timeouts`](Self::timeouts) sets `heartbeat_interval` and `election_timeout` together.
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
@@ -277,8 +278,39 @@ impl Config {
         Ok(self)
     }
 
+    /// Sets the [heartbeat interval](Self::heartbeat_interval) and the minimum
+    /// [election timeout](Self::election_timeout) together.
+    ///
+    /// The separate setters validate one value against the current value of the other, so either
+    /// order can reject a valid pair.
+    ///
+    /// # Errors
+    ///
+    /// The interval is zero or not shorter than the timeout, or the timeout is shorter than
+    /// [`lease_duration`](Self::lease_duration).
+    ///
+    /// ```
+    /// use core::time::Duration;
+    /// use raft_core::Config;
+    /// use transport::NodeId;
+    /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId))?
+    ///     .timeouts(Duration::from_millis(300), Duration::from_secs(1))?;
+    /// assert_eq!(config.election_timeout_min(), Duration::from_secs(1));
+    /// # Ok::<(), raft_core::ConfigError>(())
+    /// ```
+    #[doc(alias("heartbeat_tick", "election_tick"))]
+    pub fn timeouts(
+        mut self,
+        heartbeat_interval: Duration,
+        election_timeout: Duration,
+    ) -> Result<Self, ConfigError> {
+        self.heartbeat_interval_ns = nanos(heartbeat_interval);
+        self.election_timeout_ns = nanos(election_timeout);
+        self.checked_timing()
+    }
+
     /// Sets the minimum election timeout. Each timeout is randomized between this value and twice
-    /// it (§5.2).
+    /// it (§5.2). To change the heartbeat interval too, use [`timeouts`](Self::timeouts).
     ///
     /// With [`lease_reads`](Self::lease_reads), change it only in the
     /// [safe order](crate::docs::reads#changing-the-settings).
@@ -292,7 +324,8 @@ impl Config {
         self.checked_timing()
     }
 
-    /// Sets the interval between the leader's heartbeats.
+    /// Sets the interval between the leader's heartbeats. To change the election timeout too, use
+    /// [`timeouts`](Self::timeouts).
     ///
     /// # Errors
     ///

@@ -34,8 +34,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     // Processes that share a machine and its disk may be paused for a while.
     let raft = raft_core::Config::new(own.id, members.iter().map(|member| member.id))?
-        .election_timeout(Duration::from_millis(500))?
-        .heartbeat_interval(Duration::from_millis(50))?
+        .timeouts(Duration::from_millis(50), Duration::from_millis(500))?
         .outcome_timeout(Duration::from_secs(1));
     let server = Server::start(ServerConfig {
         runtime: runtime::Config::new(

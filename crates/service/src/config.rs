@@ -390,10 +390,7 @@ impl Config {
             raft_core::Config::joining(id)?
         };
         let raft = raft.transfer_log_bytes_max(self.transfer_log_bytes_max);
-        // Each call checks the two intervals against each other, so lower the heartbeat first.
-        raft.heartbeat_interval(Duration::from_nanos(1))?
-            .election_timeout(self.election_timeout)?
-            .heartbeat_interval(self.election_timeout / 5)
+        raft.timeouts(self.election_timeout / 5, self.election_timeout)
     }
 }
 

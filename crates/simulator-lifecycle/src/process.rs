@@ -658,7 +658,6 @@ fn raft_config(
         raft_core::Config::joining(id)?
     };
     // Retain no entries behind a snapshot, so that a lagging follower must receive the snapshot.
-    let config =
-        config.allow_membership_changes().kept_bytes_max(0).election_timeout(election_timeout)?;
-    config.heartbeat_interval(election_timeout / 5)
+    let config = config.allow_membership_changes().kept_bytes_max(0);
+    config.timeouts(election_timeout / 5, election_timeout)
 }

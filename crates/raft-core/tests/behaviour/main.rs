@@ -21,5 +21,6 @@ mod serde;
 mod slow_links;
 mod snapshots;
 mod stored;
+mod timeouts;
 mod transcripts;
 mod udp;
