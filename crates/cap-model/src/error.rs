@@ -2,6 +2,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use objects::UnknownReason;
 use transport::{NodeId, RequestId};
@@ -78,7 +79,10 @@ pub enum CapError {
         in_flight_max: usize,
     },
     /// The connected cluster did not reach a steady state in time.
-    #[error("the connected cluster reached no steady state within {waited_ns} ns: {detail}")]
+    #[error(
+        "the connected cluster reached no steady state within {:?}: {detail}",
+        Duration::from_nanos(*waited_ns)
+    )]
     NotSteady {
         /// The time waited, in nanoseconds.
         waited_ns: u64,
@@ -122,11 +126,12 @@ pub enum CapError {
     /// The injected delays are invalid. Measuring latency against delay needs at least two delays,
     /// in ascending order.
     #[error(
-        "{steps:?} ns are invalid delays to inject; expected 2 to 16, ascending, each at most a minute, and the greatest \
-         at most a quarter of the horizon"
+        "{:?} are invalid delays to inject; expected 2 to 16, ascending, each at most a minute, \
+         and the greatest at most a quarter of the horizon",
+        steps.iter().copied().map(Duration::from_nanos).collect::<Vec<_>>()
     )]
     NoSlope {
-        /// The given delays.
+        /// The given delays, in nanoseconds.
         steps: Vec<u64>,
     },
     /// The checker gave no verdict on the history.

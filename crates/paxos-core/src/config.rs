@@ -79,7 +79,11 @@ pub enum ConfigError {
         field: &'static str,
     },
     /// The minimum backoff exceeds the maximum.
-    #[error("the minimum backoff ({min_ns} ns) exceeds the maximum ({max_ns} ns)")]
+    #[error(
+        "the minimum backoff ({:?}) exceeds the maximum ({:?})",
+        Duration::from_nanos(*min_ns),
+        Duration::from_nanos(*max_ns)
+    )]
     Backoff {
         /// The minimum.
         min_ns: u64,

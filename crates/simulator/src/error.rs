@@ -1,5 +1,7 @@
 //! The errors of the simulator.
 
+use std::time::Duration;
+
 use transport::NodeId;
 
 /// An error in the setup of a simulation, or a failed determinism check.
@@ -18,7 +20,10 @@ pub enum SimulatorError {
         nodes: u32,
     },
     /// The chaos phase is longer than [`Settings::CHAOS_MAX_NS`](crate::Settings::CHAOS_MAX_NS).
-    #[error("a chaos phase of {chaos_ns} ns is too long")]
+    #[error(
+        "a chaos phase of {:?} is too long",
+        Duration::from_nanos(*chaos_ns)
+    )]
     ChaosTooLong {
         /// The requested value, in nanoseconds.
         chaos_ns: u64,

@@ -1,6 +1,7 @@
 //! Configuration errors.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use transport::NodeId;
 
@@ -64,7 +65,9 @@ pub enum ConfigError {
     },
     /// The heartbeat interval is zero, or not shorter than the election timeout.
     #[error(
-        "the heartbeat interval ({heartbeat_ns} ns) must be positive and shorter than the election timeout ({election_ns} ns)"
+        "the heartbeat interval ({:?}) must be positive and shorter than the election timeout ({:?})",
+        Duration::from_nanos(*heartbeat_ns),
+        Duration::from_nanos(*election_ns)
     )]
     Timing {
         /// The heartbeat interval.
@@ -91,7 +94,11 @@ pub enum ConfigError {
         per_mille: u32,
     },
     /// The lease would outlast the time for which voters withhold their votes.
-    #[error("the lease duration ({lease_ns} ns) exceeds the election timeout ({election_ns} ns)")]
+    #[error(
+        "the lease duration ({:?}) exceeds the election timeout ({:?})",
+        Duration::from_nanos(*lease_ns),
+        Duration::from_nanos(*election_ns)
+    )]
     LeaseTooLong {
         /// The lease duration.
         lease_ns: u64,

@@ -33,3 +33,15 @@ fn shorter_timeouts_shorten_or_reject_the_lease() {
     let explicit = config().lease_duration(ms(100)).unwrap().timeouts(ms(2), ms(20));
     assert!(matches!(explicit, Err(ConfigError::LeaseTooLong { .. })));
 }
+
+#[test]
+fn errors_print_readable_durations() {
+    let config = || Config::new(NodeId(1), [NodeId(1)]).unwrap();
+
+    let error = config().timeouts(Duration::from_millis(1_500), Duration::from_micros(250));
+    let text = error.unwrap_err().to_string();
+    assert!(text.contains("interval (1.5s)") && text.contains("timeout (250µs)"), "{text}");
+
+    let text = config().lease_duration(Duration::from_secs(2)).unwrap_err().to_string();
+    assert_eq!(text, "the lease duration (2s) exceeds the election timeout (150ms)");
+}
