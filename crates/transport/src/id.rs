@@ -1,6 +1,7 @@
 //! Identifiers: node IDs, request IDs and log sequence numbers.
 
 use core::fmt;
+use core::str::FromStr;
 
 /// The ID of a node.
 ///
@@ -9,6 +10,8 @@ use core::fmt;
 /// ```
 /// use transport::NodeId;
 /// assert_eq!(NodeId(3).to_string(), "n3");
+/// assert_eq!("n3".parse(), Ok(NodeId(3)));
+/// assert_eq!("3".parse(), Ok(NodeId(3)));
 /// assert!(NodeId(1) < NodeId(2));
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
@@ -20,6 +23,31 @@ impl fmt::Display for NodeId {
         write!(f, "n{}", self.0)
     }
 }
+
+/// Parses the printed form, such as `n3`, or a bare decimal number.
+impl FromStr for NodeId {
+    type Err = ParseNodeIdError;
+
+    fn from_str(text: &str) -> Result<Self, ParseNodeIdError> {
+        let digits = text.strip_prefix('n').unwrap_or(text);
+        // The parser of `u32` accepts a sign, and so would accept `n+3`.
+        if digits.starts_with('+') {
+            return Err(ParseNodeIdError);
+        }
+        digits.parse().map(Self).map_err(|_| ParseNodeIdError)
+    }
+}
+
+/// A string is not a valid [`NodeId`].
+///
+/// ```
+/// let error = "node3".parse::<transport::NodeId>().unwrap_err();
+/// assert_eq!(error.to_string(), "expected a node ID such as `3` or `n3`, at most 4294967295");
+/// ```
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("expected a node ID such as `3` or `n3`, at most {}", u32::MAX)]
+#[non_exhaustive]
+pub struct ParseNodeIdError;
 
 /// The ID of a client request, echoed in every event that responds to it.
 ///
@@ -66,5 +94,27 @@ impl Token {
 impl fmt::Display for Token {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "t{}", self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::string::ToString;
+
+    use super::*;
+
+    #[test]
+    fn node_id_parses_printed_and_bare_forms() {
+        for number in [0, 3, u32::MAX] {
+            assert_eq!(NodeId(number).to_string().parse(), Ok(NodeId(number)));
+            assert_eq!(number.to_string().parse(), Ok(NodeId(number)));
+        }
+    }
+
+    #[test]
+    fn malformed_node_id_is_rejected() {
+        for text in ["", "n", "nn3", "N3", "r3", "n+3", "-3", " 3", "3n", "n4294967296", "٣"] {
+            assert_eq!(text.parse::<NodeId>(), Err(ParseNodeIdError), "{text:?}");
+        }
     }
 }

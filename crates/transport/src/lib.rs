@@ -76,7 +76,7 @@ mod gate;
 pub mod groups;
 
 mod id;
-pub use id::{NodeId, RequestId, Token};
+pub use id::{NodeId, ParseNodeIdError, RequestId, Token};
 
 mod io_error;
 

@@ -1,7 +1,7 @@
 //! Time: nanoseconds on one node's clock, passed to each step as an argument.
 
 use core::fmt;
-use core::ops::Add;
+use core::ops::{Add, Sub};
 use core::time::Duration;
 
 /// A point on one node's clock, in nanoseconds from an arbitrary, node-local origin.
@@ -63,6 +63,22 @@ impl Add<Duration> for Time {
 
     fn add(self, duration: Duration) -> Self {
         self.plus_nanos(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
+    }
+}
+
+/// The time elapsed between two points, like [`Time::since`]. It saturates at zero.
+///
+/// ```
+/// use core::time::Duration;
+/// use transport::Time;
+/// assert_eq!(Time::from_millis(5) - Time::from_millis(2), Duration::from_millis(3));
+/// assert_eq!(Time::ZERO - Time::MAX, Duration::ZERO);
+/// ```
+impl Sub for Time {
+    type Output = Duration;
+
+    fn sub(self, earlier: Self) -> Duration {
+        self.since(earlier)
     }
 }
 
