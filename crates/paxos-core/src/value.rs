@@ -13,6 +13,7 @@ use core::mem::size_of_val;
 /// impl Value for Leader {}
 /// assert_eq!(Leader(7).weight_bytes(), 4);
 /// assert_eq!((String::from("tea").weight_bytes(), 7_i64.weight_bytes()), (3, 8));
+/// assert_eq!((transport::NodeId(7).weight_bytes(), 7_usize.weight_bytes()), (4, 8));
 /// ```
 pub trait Value: Clone + Eq {
     /// The approximate encoded size of the value in bytes.
@@ -27,10 +28,30 @@ pub trait Value: Clone + Eq {
 impl Value for () {}
 impl Value for bool {}
 impl Value for u8 {}
+impl Value for u16 {}
 impl Value for u32 {}
 impl Value for u64 {}
+impl Value for u128 {}
+impl Value for i8 {}
+impl Value for i16 {}
 impl Value for i32 {}
 impl Value for i64 {}
+impl Value for i128 {}
+impl Value for transport::NodeId {}
+
+/// Weighs 8 bytes on every platform.
+impl Value for usize {
+    fn weight_bytes(&self) -> usize {
+        size_of::<u64>()
+    }
+}
+
+/// Weighs 8 bytes on every platform.
+impl Value for isize {
+    fn weight_bytes(&self) -> usize {
+        size_of::<i64>()
+    }
+}
 
 impl Value for String {
     fn weight_bytes(&self) -> usize {

@@ -4,14 +4,12 @@
 //! commands, so replication copies none; slicing a batch narrows the view.
 
 use alloc::boxed::Box;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::hash::{Hash, Hasher};
-use core::mem::size_of_val;
 
-use crate::{Index, Position, Term};
+use crate::{Command, Index, Position, Term};
 
 /// Upper bound on a message's overhead: its tag and variable-length integers.
 pub(crate) const MESSAGE_BYTES: usize = 64;
@@ -45,96 +43,6 @@ fn prefix<T: Command>(
     };
     let commands = commands.iter().take(entries_max);
     commands.take_while(fits).count().max(1)
-}
-
-/// A state machine command: the payload of a log entry.
-///
-/// Raft needs only a command's *weight*, an estimate of its encoded size, to bound messages and
-/// records. The default is `size_of_val`, so override it for a type that contains strings, bytes or
-/// lists. An environment that can measure records, such as the `runtime` crate, corrects an
-/// underestimate at the cost of smaller batches, unless a wrapper changes the record type.
-///
-/// ```
-/// use raft_core::Command;
-/// struct Deposit(u64);
-/// impl Command for Deposit {}
-/// assert_eq!(Deposit(7).weight_bytes(), 8);
-/// assert_eq!((String::from("x = 1").weight_bytes(), 7_i64.weight_bytes()), (5, 8));
-/// ```
-pub trait Command: Sized {
-    /// Whether to check that each command survives encoding and decoding before it enters the log
-    /// or a snapshot. A command that fails is rejected with
-    /// [`Refusal::Undecodable`](crate::Refusal::Undecodable), because in the log it would make
-    /// every restart fail.
-    ///
-    /// Set it to `false` only if every value of the type is known to decode. The check runs only in
-    /// an environment that encodes records, such as the `runtime` crate.
-    const VERIFY_ENCODING: bool = true;
-
-    /// An upper bound on the encoded size of the fields, in bytes. Raft adds room for one length
-    /// prefix.
-    ///
-    /// The default is the size in memory, which depends on the target's pointer width and
-    /// alignment. Weights decide batching, compaction and `TooLarge`, so override it if a node must
-    /// have the same effects on every platform, as in the replay of a simulation.
-    fn weight_bytes(&self) -> usize {
-        size_of_val(self)
-    }
-
-    /// Whether applying the command can take a long time. The node pauses delivery of committed
-    /// entries after a slow command, so that it processes messages before the next command is
-    /// applied.
-    fn is_slow(&self) -> bool {
-        false
-    }
-}
-
-impl Command for () {
-    const VERIFY_ENCODING: bool = false;
-}
-
-impl Command for u8 {
-    const VERIFY_ENCODING: bool = false;
-}
-
-impl Command for u32 {
-    const VERIFY_ENCODING: bool = false;
-}
-
-impl Command for u64 {
-    const VERIFY_ENCODING: bool = false;
-}
-
-impl Command for i32 {
-    const VERIFY_ENCODING: bool = false;
-}
-
-impl Command for i64 {
-    const VERIFY_ENCODING: bool = false;
-}
-
-impl Command for String {
-    const VERIFY_ENCODING: bool = false;
-
-    fn weight_bytes(&self) -> usize {
-        self.len()
-    }
-}
-
-impl Command for transport::Bytes {
-    const VERIFY_ENCODING: bool = false;
-
-    fn weight_bytes(&self) -> usize {
-        self.len()
-    }
-}
-
-impl Command for Vec<u8> {
-    const VERIFY_ENCODING: bool = false;
-
-    fn weight_bytes(&self) -> usize {
-        self.len()
-    }
 }
 
 /// Consecutive log entries of one term: commands, or a single no-op entry (§8).

@@ -21,7 +21,10 @@ extern crate alloc;
 extern crate std;
 
 mod batch;
-pub use batch::{Batch, Command};
+pub use batch::Batch;
+
+mod command;
+pub use command::Command;
 
 pub mod compaction;
 

@@ -204,6 +204,7 @@ impl Votes {
 /// assert_eq!((raft.role(), raft.leader()), (Role::Follower, None));
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum Role {
     /// Replicates a leader's log, or waits for a leader.
     Follower,

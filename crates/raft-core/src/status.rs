@@ -7,7 +7,10 @@ use transport::{NodeId, Time};
 use crate::{Index, Position, Role, Term};
 
 /// The state of a node, as returned by [`Raft::status`](crate::Raft::status).
+///
+/// With the `serde` feature it is `Serialize`, for example for a status endpoint.
 #[derive(Clone, Debug, Eq, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Status {
     /// The node's role.
@@ -34,6 +37,7 @@ pub struct Status {
 
 /// The leader's view of another member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub struct Peer {
     /// The peer's ID.
@@ -54,6 +58,7 @@ pub struct Peer {
 
 /// The mode in which the leader replicates to a peer.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum PeerState {
     /// The leader is searching for the last matching entry, one request at a time.

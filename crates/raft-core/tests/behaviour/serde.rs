@@ -201,3 +201,19 @@ fn decoding_random_bytes_never_panics() {
         .rng(Gen::from_size_and_seed(40, 1))
         .quickcheck(property as fn(Vec<u8>) -> bool);
 }
+
+#[test]
+fn status_serializes_with_peer_progress() {
+    let voters = [1, 2].map(NodeId);
+    let config = |id| raft_core::Config::new(id, voters).unwrap();
+    let cluster = transport::cluster::Cluster::<raft_core::Raft<u64>>::new(voters, config);
+    let mut cluster = cluster.start().unwrap();
+    cluster.wake(NodeId(1)).unwrap();
+    cluster.settle().unwrap();
+
+    let json = serde_json::to_value(cluster.running(NodeId(1)).unwrap().status()).unwrap();
+    assert_eq!(json["role"], "Leader");
+    assert_eq!(json["commit"], 1);
+    assert_eq!(json["peers"][0]["id"], 2);
+    assert_eq!(json["peers"][0]["state"], "Streaming");
+}
