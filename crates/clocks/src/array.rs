@@ -23,11 +23,14 @@ use crate::{Causality, ClockError, Dot, VectorClock, kernel};
 /// ```
 /// use clocks::ArrayClock;
 ///
+/// const ALICE: usize = 0;
+/// const BOB: usize = 1;
+///
 /// let (mut alice, mut bob) = (ArrayClock::<2>::new(), ArrayClock::<2>::new());
-/// let message = alice.send(0)?;
-/// bob.tick(1)?;
+/// let message = alice.send(ALICE)?;
+/// bob.tick(BOB)?;
 /// assert!(bob.is_concurrent(&message));
-/// bob.receive(1, &message)?;
+/// bob.receive(BOB, &message)?;
 /// assert!(message.happened_before(&bob));
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
@@ -58,11 +61,11 @@ impl<const N: usize> ArrayClock<N> {
         Self { counters }
     }
 
-    /// Increments the counter in `slot` for a local event, and returns the event's dot. O(1).
+    /// Increments the counter in `own_slot` for a local event, and returns the event's dot. O(1).
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if `slot >= N`, or [`ClockError::CounterExhausted`] at
+    /// [`ClockError::UnknownSlot`] if `own_slot >= N`, or [`ClockError::CounterExhausted`] at
     /// [`u64::MAX`]. The clock is then unchanged.
     ///
     /// ```
@@ -75,15 +78,15 @@ impl<const N: usize> ArrayClock<N> {
     #[doc(alias = "increment")]
     #[doc(alias = "inc")]
     #[inline]
-    pub fn tick(&mut self, slot: usize) -> Result<Dot<usize>, ClockError> {
-        let unknown = ClockError::UnknownSlot { slot, slots: N };
-        let counter = self.counters.get_mut(slot).ok_or(unknown)?;
-        let dot = kernel::next(slot, *counter)?;
+    pub fn tick(&mut self, own_slot: usize) -> Result<Dot<usize>, ClockError> {
+        let unknown = ClockError::UnknownSlot { slot: own_slot, slots: N };
+        let counter = self.counters.get_mut(own_slot).ok_or(unknown)?;
+        let dot = kernel::next(own_slot, *counter)?;
         *counter = dot.number();
         Ok(dot)
     }
 
-    /// Records a send event in `slot`, and returns a copy of the clock to attach to the message.
+    /// Records a send event in `own_slot`, and returns a copy of the clock to attach to the message.
     /// O(`N`).
     ///
     /// # Errors
@@ -96,18 +99,21 @@ impl<const N: usize> ArrayClock<N> {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[inline]
-    pub fn send(&mut self, slot: usize) -> Result<Self, ClockError> {
-        self.tick(slot)?;
+    pub fn send(&mut self, own_slot: usize) -> Result<Self, ClockError> {
+        self.tick(own_slot)?;
         Ok(*self)
     }
 
-    /// Merges `remote`, the clock of a received message, then records the receive event in `slot`
-    /// and returns its dot.
+    /// Merges `remote`, the clock of a received message, then records the receive event and returns
+    /// its dot.
+    ///
+    /// **`own_slot` is the receiver's slot, not the sender's.** The clock does not know its owner,
+    /// so it cannot detect that mistake, after which concurrent events can compare as equal.
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if `slot >= N`; [`ClockError::CounterExhausted`] if either clock
-    /// has [`u64::MAX`] in `slot`. The clock is then unchanged.
+    /// [`ClockError::UnknownSlot`] if `own_slot >= N`; [`ClockError::CounterExhausted`] if either clock
+    /// has [`u64::MAX`] in `own_slot`. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::ArrayClock;
@@ -118,10 +124,10 @@ impl<const N: usize> ArrayClock<N> {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[inline]
-    pub fn receive(&mut self, slot: usize, remote: &Self) -> Result<Dot<usize>, ClockError> {
+    pub fn receive(&mut self, own_slot: usize, remote: &Self) -> Result<Dot<usize>, ClockError> {
         let mut joined = *self;
         joined.merge(remote);
-        let dot = joined.tick(slot)?;
+        let dot = joined.tick(own_slot)?;
         *self = joined;
         Ok(dot)
     }

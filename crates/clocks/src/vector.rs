@@ -54,11 +54,14 @@ use crate::{Causality, ClockError, Dot, kernel};
 /// ```
 /// use clocks::VectorClock;
 ///
+/// const ALICE: usize = 0;
+/// const BOB: usize = 1;
+///
 /// let (mut alice, mut bob) = (VectorClock::new(2)?, VectorClock::new(2)?);
-/// let message = alice.send(0)?.clone();
-/// bob.tick(1)?;
+/// let message = alice.send(ALICE)?.clone();
+/// bob.tick(BOB)?;
 /// assert!(bob.is_concurrent(&message)?);
-/// bob.receive(1, &message)?;
+/// bob.receive(BOB, &message)?;
 /// assert!(message.happened_before(&bob)?);
 /// # Ok::<(), clocks::ClockError>(())
 /// ```
@@ -127,7 +130,7 @@ impl VectorClock {
         Self { epoch, ..self }
     }
 
-    /// Increments the counter in `slot` for a local event, and returns the event's dot.
+    /// Increments the counter in `own_slot` for a local event, and returns the event's dot.
     ///
     /// O(1).
     ///
@@ -146,15 +149,16 @@ impl VectorClock {
     #[doc(alias = "increment")]
     #[doc(alias = "inc")]
     #[inline]
-    pub fn tick(&mut self, slot: usize) -> Result<Dot<usize>, ClockError> {
+    pub fn tick(&mut self, own_slot: usize) -> Result<Dot<usize>, ClockError> {
         let slots = self.slots();
-        let counter = self.counters.get(slot).ok_or(ClockError::UnknownSlot { slot, slots })?;
-        let dot = kernel::next(slot, *counter)?;
-        self.counters.set(slot, dot.number());
+        let counter =
+            self.counters.get(own_slot).ok_or(ClockError::UnknownSlot { slot: own_slot, slots })?;
+        let dot = kernel::next(own_slot, *counter)?;
+        self.counters.set(own_slot, dot.number());
         Ok(dot)
     }
 
-    /// Records a send event in `slot`, and returns the clock to attach to the message.
+    /// Records a send event in `own_slot`, and returns the clock to attach to the message.
     ///
     /// O(1), because the result is borrowed. Clone it, or use `clone_from` on a reused message.
     ///
@@ -168,21 +172,24 @@ impl VectorClock {
     /// assert_eq!(stamp.as_slice(), [1, 0]);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
-    pub fn send(&mut self, slot: usize) -> Result<&Self, ClockError> {
-        self.tick(slot)?;
+    pub fn send(&mut self, own_slot: usize) -> Result<&Self, ClockError> {
+        self.tick(own_slot)?;
         Ok(self)
     }
 
-    /// Merges `remote`, the clock of a received message, then records the receive event in `slot`
-    /// and returns its dot.
+    /// Merges `remote`, the clock of a received message, then records the receive event and returns
+    /// its dot.
+    ///
+    /// **`own_slot` is the receiver's slot, not the sender's.** The clock does not know its owner,
+    /// so it cannot detect that mistake, after which concurrent events can compare as equal.
     ///
     /// O(slots), no allocation.
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if `slot` or an event of `remote`
+    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if `own_slot` or an event of `remote`
     /// lies beyond the width; [`ClockError::CounterExhausted`] if either clock has [`u64::MAX`] in
-    /// `slot`. The clock is then unchanged: nothing of `remote` was merged.
+    /// `own_slot`. The clock is then unchanged: nothing of `remote` was merged.
     ///
     /// ```
     /// use clocks::VectorClock;
@@ -194,13 +201,14 @@ impl VectorClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[inline]
-    pub fn receive(&mut self, slot: usize, remote: &Self) -> Result<Dot<usize>, ClockError> {
+    pub fn receive(&mut self, own_slot: usize, remote: &Self) -> Result<Dot<usize>, ClockError> {
         let slots = self.slots();
         self.check_fits(remote)?;
-        let own = self.counters.get(slot).ok_or(ClockError::UnknownSlot { slot, slots })?;
-        let dot = kernel::next(slot, (*own).max(remote.get(slot)))?;
+        let own =
+            self.counters.get(own_slot).ok_or(ClockError::UnknownSlot { slot: own_slot, slots })?;
+        let dot = kernel::next(own_slot, (*own).max(remote.get(own_slot)))?;
         self.counters.join_between_ticks(&remote.counters);
-        self.counters.set(slot, dot.number());
+        self.counters.set(own_slot, dot.number());
         Ok(dot)
     }
 

@@ -158,7 +158,7 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(Self::from_sorted(dots.into_iter()))
     }
 
-    /// Increments the counter of `actor` for a local event, and returns the event's dot. The actor
+    /// Increments the counter of `own_actor` for a local event, and returns the event's dot. The actor
     /// may be given in a borrowed form: `"alice"` for a `String`.
     ///
     /// O(log entries); the first event of an actor is inserted in O(entries).
@@ -175,17 +175,17 @@ impl<A: Ord + Clone> VersionVector<A> {
     /// ```
     #[doc(alias = "increment")]
     #[doc(alias = "inc")]
-    pub fn tick<Q>(&mut self, actor: &Q) -> Result<Dot<A>, ClockError>
+    pub fn tick<Q>(&mut self, own_actor: &Q) -> Result<Dot<A>, ClockError>
     where
         A: Borrow<Q>,
         Q: Ord + ToOwned<Owned = A> + ?Sized,
     {
-        let dot = kernel::next(actor.to_owned(), self.get(actor))?;
+        let dot = kernel::next(own_actor.to_owned(), self.get(own_actor))?;
         self.witness(dot.clone());
         Ok(dot)
     }
 
-    /// Records a send event of `actor`, and returns the vector to attach to the message.
+    /// Records a send event of `own_actor`, and returns the vector to attach to the message.
     ///
     /// The cost is that of [`tick`](Self::tick), because the result is borrowed. Clone it, or use
     /// `clone_from` on a reused message.
@@ -200,23 +200,26 @@ impl<A: Ord + Clone> VersionVector<A> {
     /// assert_eq!(stamp.get(&"a"), 1);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
-    pub fn send<Q>(&mut self, actor: &Q) -> Result<&Self, ClockError>
+    pub fn send<Q>(&mut self, own_actor: &Q) -> Result<&Self, ClockError>
     where
         A: Borrow<Q>,
         Q: Ord + ToOwned<Owned = A> + ?Sized,
     {
-        self.tick(actor)?;
+        self.tick(own_actor)?;
         Ok(self)
     }
 
-    /// Merges `remote`, the vector of a received message, then records the receive event of `actor`
-    /// and returns its dot.
+    /// Merges `remote`, the vector of a received message, then records the receive event and returns
+    /// its dot.
+    ///
+    /// **`own_actor` is the receiver's ID, not the sender's.** The vector does not know its owner,
+    /// so it cannot detect that mistake, after which concurrent events can compare as equal.
     ///
     /// O(entries of both).
     ///
     /// # Errors
     ///
-    /// [`ClockError::CounterExhausted`] if either vector has [`u64::MAX`] for `actor`. The vector
+    /// [`ClockError::CounterExhausted`] if either vector has [`u64::MAX`] for `own_actor`. The vector
     /// is then unchanged: nothing of `remote` was merged.
     ///
     /// ```
@@ -228,13 +231,13 @@ impl<A: Ord + Clone> VersionVector<A> {
     /// assert_eq!(vector.to_string(), "{a:4, b:5}");
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
-    pub fn receive<Q>(&mut self, actor: &Q, remote: &Self) -> Result<Dot<A>, ClockError>
+    pub fn receive<Q>(&mut self, own_actor: &Q, remote: &Self) -> Result<Dot<A>, ClockError>
     where
         A: Borrow<Q>,
         Q: Ord + ToOwned<Owned = A> + ?Sized,
     {
-        let known = self.get(actor).max(remote.get(actor));
-        let dot = kernel::next(actor.to_owned(), known)?;
+        let known = self.get(own_actor).max(remote.get(own_actor));
+        let dot = kernel::next(own_actor.to_owned(), known)?;
         self.merge(remote);
         self.witness(dot.clone());
         Ok(dot)
