@@ -99,6 +99,7 @@ pub fn check_linearizable_in_full<M: Model>(
 /// let checked = check_linearizable_by_search(&model, &[], &Limits::default(), &mut || true);
 /// assert!(checked.verdict.holds());
 /// ```
+#[doc(hidden)]
 pub fn check_linearizable_by_search<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],

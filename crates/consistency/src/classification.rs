@@ -4,6 +4,10 @@
 //! A [`ModelMap`] has one [`MapRow`] for each consistency model.
 
 pub use crate::map::{
-    MapRow, ModelMap, PROBE_QUESTIONS, Proof, Source, Timeout, check_all_beside,
-    check_all_of_object, check_all_transactions, check_all_transactions_within, check_all_within,
+    MapRow, ModelMap, Proof, Source, Timeout, check_all_of_object, check_all_transactions,
+    check_all_transactions_within, check_all_within,
 };
+
+// Internals that earlier releases documented.
+#[doc(hidden)]
+pub use crate::map::{PROBE_QUESTIONS, check_all_beside};

@@ -5,10 +5,10 @@
 
 #[doc(inline)]
 pub use consistency_linearizable::{
-    Checked, Keys, Method, Online, OnlineVerdict, check_linearizable_by_search,
-    check_linearizable_in_full, replay, replay_sequential, split_by_key,
+    Checked, Keys, Method, Online, OnlineVerdict, check_linearizable_in_full, replay,
+    replay_sequential, split_by_key,
 };
 
 // Names and paths of earlier releases.
 #[doc(hidden)]
-pub use self::OnlineVerdict as Standing;
+pub use consistency_linearizable::{OnlineVerdict as Standing, check_linearizable_by_search};

@@ -37,6 +37,7 @@ use crate::{Limits, Model, Verdict, check_linearizable, check_sequential, conver
 
 /// The number of calls of `keep_going` that each check may make in the first round of
 /// [`check_all`].
+#[doc(hidden)]
 pub const PROBE_QUESTIONS: u64 = 20_000;
 
 /// In the first round, a check gets an equal share of the time divided by this number.
@@ -259,6 +260,7 @@ const CHECK_ORDER: [Consistency; 10] = [
 ];
 
 /// As [`check_all`], with the result of [`causal::of_operations`] supplied by the caller.
+#[doc(hidden)]
 pub fn check_all_beside<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -269,7 +271,8 @@ pub fn check_all_beside<M: Model>(
     check_all_within(model, history, flat, limits, &mut Undivided::new(keep_going))
 }
 
-/// [`check_all_beside`] with a share of the timeout for each model. [`Timeout`] has an example.
+/// As [`check_all`], with a share of the timeout for each model. `flat` is the result of
+/// [`causal::of_operations`]. [`Timeout`] has an example.
 pub fn check_all_within<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],

@@ -11,9 +11,7 @@ pub use crate::convergence::{
     Converged, ConvergedKey, FinalAnswer, convergence, convergence_of_last_reads, final_answers,
 };
 
-pub use crate::staleness::{
-    STALENESS_STEPS_MAX, StaleEvidence, Staleness, staleness, verify_staleness,
-};
+pub use crate::staleness::{StaleEvidence, Staleness, staleness, verify_staleness};
 
 pub use crate::visibility::{
     Element, ElementFate, Visibility, visibility, visibility_in_history,
@@ -24,4 +22,7 @@ pub use crate::workload::{Workload, WorkloadReport, WorkloadViolation};
 
 // Names and paths of earlier releases.
 #[doc(hidden)]
-pub use self::{WorkloadReport as Faults, WorkloadViolation as Fault};
+pub use {
+    self::{WorkloadReport as Faults, WorkloadViolation as Fault},
+    crate::staleness::STALENESS_STEPS_MAX,
+};

@@ -28,8 +28,12 @@ use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
 #[doc(inline)]
-pub use ::diagram::{Finding, page, space_time};
+pub use ::diagram::Finding;
 pub use object::describe;
+
+// Internals that earlier releases documented.
+#[doc(hidden)]
+pub use ::diagram::{page, space_time};
 
 use crate::history::{Annotations, OperationId};
 use crate::verdict::{Anomaly, Consistency};

@@ -75,7 +75,7 @@ pub struct Staleness {
 /// Exact for k = 1 (Gibbons and Korach 1997) and k = 2 (Golab, Hurwitz and Li 2013), in O(n log n)
 /// with O(n) memory. For k >= 3 no fast algorithm is known (the weighted problem is NP-complete).
 /// In that case `lower` is derived from the writes that must lie between a read and its write, and
-/// `upper` is the best of a few orders. A search of at most [`STALENESS_STEPS_MAX`] steps tries to
+/// `upper` is the best of a few orders. A search of at most ten million steps tries to
 /// make the two equal. If operations of a process are ordered only by program order, because their
 /// timestamps are equal, a bounded search is used for every k.
 ///
@@ -149,6 +149,7 @@ pub fn staleness(
 }
 
 /// The step limit of the search for k >= 3 in one history. A step takes a few instructions.
+#[doc(hidden)]
 pub const STALENESS_STEPS_MAX: usize = 10_000_000;
 
 /// An upper bound on the size of the tables for each operation: rows, clusters, ranks and orders.

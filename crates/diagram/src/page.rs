@@ -16,8 +16,7 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 
 /// The parts of an HTML report. The output is deterministic.
 ///
 /// ```
-/// # mod consistency { pub use diagram as report; }
-/// use consistency::report::page::{Page, escaped};
+/// use diagram::page::{Page, escaped};
 /// let name = "a < b";
 /// let page = Page {
 ///     title: name,

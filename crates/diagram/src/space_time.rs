@@ -30,9 +30,8 @@ const MOMENTS_MAX: usize = 20_000;
 /// The space-time diagram of one run. Nodes are identified by their index, from 0.
 ///
 /// ```
-/// # mod consistency { pub use diagram as report; }
-/// use consistency::report::Finding;
-/// use consistency::report::space_time::{Condition, NodeState, SpaceTime};
+/// use diagram::Finding;
+/// use diagram::space_time::{Condition, NodeState, SpaceTime};
 ///
 /// let mut run = SpaceTime::new("a ping", ["alice", "bob"]);
 /// run.requested(0, 0, "ping bob");
@@ -272,8 +271,7 @@ impl SpaceTime {
     /// Sets the state of a node before the first event.
     ///
     /// ```
-    /// # mod consistency { pub use diagram as report; }
-    /// use consistency::report::space_time::{NodeState, SpaceTime};
+    /// use diagram::space_time::{NodeState, SpaceTime};
     /// let mut run = SpaceTime::new("a start", ["n0"]);
     /// run.begin(0, NodeState { role: "a follower".into(), ..NodeState::default() });
     /// assert_eq!(run.last_states().collect::<Vec<_>>(), ["n0 a follower"]);
@@ -346,8 +344,7 @@ impl SpaceTime {
     /// as in `wakes`.
     ///
     /// ```
-    /// # mod consistency { pub use diagram as report; }
-    /// use consistency::report::space_time::SpaceTime;
+    /// use diagram::space_time::SpaceTime;
     /// let mut run = SpaceTime::new("a timeout", ["n0"]).untimed();
     /// run.acts(1, 0, "wakes");
     /// assert_eq!(run.text(), "  1.  n0         wakes\n");
@@ -438,8 +435,7 @@ impl SpaceTime {
     /// client lane to their node's lane. The [`outline`](Self::outline) then omits them.
     ///
     /// ```
-    /// # mod consistency { pub use diagram as report; }
-    /// let mut run = consistency::report::space_time::SpaceTime::new("a write", ["n0"]);
+    /// let mut run = diagram::space_time::SpaceTime::new("a write", ["n0"]);
     /// run.told(1_000, 0, "commits 3");
     /// run.told(2_000, 0, "answers 7");
     /// run.separate_responses(|text| text.starts_with("answers"));

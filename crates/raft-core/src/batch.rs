@@ -174,6 +174,7 @@ impl<T: Command> Batch<T> {
 
     /// Returns the longest prefix within both limits. It always includes the first entry, because
     /// an oversized entry must still be replicated.
+    #[doc(hidden)]
     #[must_use]
     pub fn beginning(&self, entries_max: usize, bytes_max: usize) -> Self {
         self.clone().cut(entries_max, bytes_max, 0)

@@ -164,11 +164,16 @@ fn note_leader<T>(
 ///
 /// ```
 /// use raft_core::invariants::{InvariantViolation, log_matching};
-/// use raft_core::{Batch, Index, Log, Term};
+/// use raft_core::{Batch, Config, Index, Raft, Record, Term};
+/// use transport::{NodeId, Recover, Stored, Token};
+/// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let log = |command: u64| {
-///     let mut log = Log::new();
-///     log.append(Batch::commands(Term(1), Index(1), [command]).unwrap());
-///     log
+///     let batch = Batch::commands(Term(1), Index(1), [command]).unwrap();
+///     let records = vec![
+///         Stored { token: Token(1), record: Record::Ballot { term: Term(1), vote: None } },
+///         Stored { token: Token(2), record: Record::Append(batch) },
+///     ];
+///     Raft::recover(&config, records).unwrap().log().clone()
 /// };
 /// assert_eq!(log_matching(&log(7), &log(7)), Ok(()));
 /// let (agreed, differs) = (Index(1), Index(1));

@@ -16,15 +16,24 @@ const BATCH_MEMORY_BYTES: usize = 48;
 /// The replicated log in memory. A lookup by index costs O(log batches); the last position costs
 /// O(1).
 ///
+/// [`Raft::log`](crate::Raft::log) returns it for inspection. Its entries may be uncommitted, so an
+/// application applies those of [`Event::Committed`](crate::Event::Committed) instead.
+///
 /// ```
-/// use raft_core::{Batch, Index, Log, Term};
-/// let mut log = Log::new();
-/// log.append(Batch::commands(Term(1), Index(1), ["a", "b"].map(|s| s.as_bytes().to_vec())).unwrap());
-/// log.append(Batch::blank(Term(2), Index(3)));
-/// assert_eq!(log.last().index, Index(3));
-/// assert_eq!(log.term_at(Index(2)), Some(Term(1)));
-/// log.truncate(Index(2));
+/// use raft_core::{Config, Index, Raft, Term};
+/// use transport::NodeId;
+/// use transport::cluster::Cluster;
+/// let id = NodeId(1);
+/// let config = Config::new(id, [id])?;
+/// let mut cluster = Cluster::<Raft<u64>>::new([id], |_| config.clone()).start()?;
+/// cluster.wake(id)?;
+/// cluster.settle()?;
+///
+/// // The leader begins its term with one entry.
+/// let log = cluster.running(id)?.log();
 /// assert_eq!(log.last().index, Index(1));
+/// assert_eq!(log.term_at(Index(1)), Some(Term(1)));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Debug, Eq, Hash, PartialEq)]
 pub struct Log<T> {
@@ -107,6 +116,7 @@ impl<T> Log<T> {
     /// assert_eq!(log.last_index_at_most(Term(3), Index(9)), Index(2));
     /// assert_eq!(log.last_index_at_most(Term(4), Index(1)), Index(1));
     /// ```
+    #[doc(hidden)]
     #[must_use]
     pub fn last_index_at_most(&self, term: Term, limit: Index) -> Index {
         let low_terms = self.batches.partition_point(|batch| batch.term() <= term);
@@ -170,6 +180,7 @@ impl<T: Command> Log<T> {
     /// Appends a batch. Returns `false` and changes nothing if the batch does not start right after
     /// the last entry, or has a lower term.
     #[inline]
+    #[doc(hidden)]
     pub fn append(&mut self, batch: Batch<T>) -> bool {
         let last = self.last;
         let follows = batch.first() == last.index.next() && batch.term() >= last.term;
@@ -182,6 +193,7 @@ impl<T: Command> Log<T> {
     }
 
     /// Deletes the entry at `from` and all that follow it.
+    #[doc(hidden)]
     pub fn truncate(&mut self, from: Index) {
         // `from` may lie inside a batch, whose earlier entries must survive.
         let keep = self.batches.partition_point(|batch| batch.last() < from);
@@ -208,6 +220,7 @@ impl<T: Command> Log<T> {
     /// assert_eq!((log.term_at(Index(1)), log.term_at(Index(2))), (None, Some(Term(1))));
     /// assert_eq!(log.command(Index(3)), Some(Some(&9)));
     /// ```
+    #[doc(hidden)]
     pub fn compact(&mut self, to: Index) {
         let Some(term) = self.term_at(to).filter(|_| to > self.base.index) else {
             return;
@@ -269,6 +282,7 @@ impl<T: Command> Log<T> {
     /// assert_eq!(log.chain_from(Index(2), 100, 8).len(), 1, "at least one");
     /// assert!(log.chain_from(Index(5), 100, 100).is_empty());
     /// ```
+    #[doc(hidden)]
     #[must_use]
     pub fn chain_from(&self, from: Index, entries_max: usize, bytes_max: usize) -> Entries<T> {
         self.chain_between(from, self.last().index, entries_max, bytes_max, |slice| slice)

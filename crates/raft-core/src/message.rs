@@ -239,6 +239,7 @@ impl<T> Message<T> {
     /// let request = Message::<u64>::AppendReply { term: Term(3), round: u64::MAX, verdict };
     /// assert!(request.is_loan());
     /// ```
+    #[doc(hidden)]
     #[must_use]
     pub const fn is_loan(&self) -> bool {
         matches!(

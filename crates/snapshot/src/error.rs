@@ -76,7 +76,7 @@ pub enum SnapshotError<E = Infallible> {
     Process(E),
 }
 
-/// An error in [restoring](crate::GlobalSnapshot::restore) a snapshot, or in
+/// An error in [restoring](crate::GlobalSnapshot::restore_checked) a snapshot, or in
 /// [renaming](crate::GlobalSnapshot::rename) one of its nodes.
 #[derive(Clone, Debug, Eq, Error, PartialEq)]
 #[non_exhaustive]

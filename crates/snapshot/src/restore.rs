@@ -7,4 +7,8 @@ mod checked;
 pub use checked::{CheckedConfig, CheckedError, CheckedRecord, CheckedRestore, RestoreId};
 
 pub use crate::error::RestoreError;
-pub use crate::restored::{Restored, RestoredConfig, RestoredRecord};
+pub use crate::restored::{RestoredConfig, RestoredRecord};
+
+// The unchecked restore, which reads the logs that it wrote in earlier releases.
+#[doc(hidden)]
+pub use crate::restored::Restored;

@@ -63,6 +63,7 @@ use crate::recovery::Order;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
+#[doc(hidden)]
 pub struct Restored<P: Process> {
     process: P,
     effects: Effects<P>,
@@ -126,7 +127,7 @@ impl<C, R, M: Clone> RestoredConfig<C, R, M> {
     /// The configuration of `node`, with the messages that were in transit to it.
     ///
     /// This cannot check the membership: the state of an omitted node is lost, and an unknown node
-    /// gets no messages. Prefer [`GlobalSnapshot::restore`](crate::GlobalSnapshot::restore), which
+    /// gets no messages. Prefer [`restore_checked`](crate::GlobalSnapshot::restore_checked), which
     /// rejects both.
     pub fn new<S>(
         node: NodeId,

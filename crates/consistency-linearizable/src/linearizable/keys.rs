@@ -58,7 +58,7 @@ impl fmt::Display for Method {
 /// ```
 /// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::history::{ProcessId, Recorder};
-/// use consistency::linearizable::{Checked, Method, check_linearizable_by_search};
+/// use consistency::linearizable::check_linearizable_in_full;
 /// use consistency::model::{Register, RegisterInput, RegisterOutput};
 /// use consistency::{Limits, Value};
 ///
@@ -67,9 +67,9 @@ impl fmt::Display for Method {
 /// recorder.ok(write, RegisterOutput::Done, 1)?;
 /// let model = Register::new(Value::Nil);
 /// let history = recorder.finish();
-/// let checked = check_linearizable_by_search(&model, &history, &Limits::default(), &mut || true);
+/// let checked = check_linearizable_in_full(&model, &history, &Limits::default(), &mut || true);
 /// assert!(checked.verdict.holds());
-/// assert_eq!(checked.methods, [(None, Method::Search)]);
+/// assert_eq!(checked.methods.len(), 1); // A register has a single key.
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]

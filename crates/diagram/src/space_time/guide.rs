@@ -106,8 +106,7 @@ impl SpaceTime {
     /// is later than that event. O(events).
     ///
     /// ```
-    /// # mod consistency { pub use diagram as report; }
-    /// use consistency::report::space_time::SpaceTime;
+    /// use diagram::space_time::SpaceTime;
     ///
     /// let mut run = SpaceTime::new("a request", ["n0"]);
     /// run.requested(1_000, 0, "get x");

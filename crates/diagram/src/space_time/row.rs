@@ -5,8 +5,7 @@ use alloc::{string::String, vec::Vec};
 /// A row of boxes that shows a part of a node's state.
 ///
 /// ```
-/// # mod consistency { pub use diagram as report; }
-/// use consistency::report::space_time::{Cell, NodeState, Row, SpaceTime};
+/// use diagram::space_time::{Cell, NodeState, Row, SpaceTime};
 ///
 /// let entries = [Cell::new("1").round("term 1"), Cell::new("2").round("term 2").pending(true)];
 /// let log = Row::new("log", entries.into()).indexed_from(1).note("commit index 1");

@@ -56,8 +56,7 @@ impl SpaceTime {
     /// does not have.
     ///
     /// ```
-    /// # mod consistency { pub use diagram as report; }
-    /// use consistency::report::space_time::{Excerpt, SpaceTime};
+    /// use diagram::space_time::{Excerpt, SpaceTime};
     ///
     /// let mut run = SpaceTime::new("a ping", ["n0", "n1"]);
     /// run.received(9, (0, 1), run.point(1), "ping");

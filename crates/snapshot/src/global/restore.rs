@@ -14,7 +14,10 @@ use crate::restore::{CheckedConfig, RestoreError, RestoreId, RestoredConfig};
 
 impl<S, M> GlobalSnapshot<S, M> {
     /// Returns the configuration of a [`CheckedRestore`](crate::restore::CheckedRestore) process
-    /// for each of `members`. The other arguments are the same as for [`restore`](Self::restore).
+    /// for each of `members`.
+    ///
+    /// `convert` turns the recorded state of a node into the configuration and records from which
+    /// its process recovers.
     ///
     /// Give each restore of a cluster a new `generation`, such as a count or the date, and use the
     /// same one on all nodes and at every restart. The snapshot's ID alone cannot tell restores
@@ -23,7 +26,30 @@ impl<S, M> GlobalSnapshot<S, M> {
     ///
     /// # Errors
     ///
-    /// The same errors as [`restore`](Self::restore).
+    /// The restore would lose state: [`RestoreError::Members`] if `members` are not exactly the
+    /// nodes of the snapshot, and [`RestoreError::Channel`] if a message is in transit from or to a
+    /// node without a state.
+    ///
+    /// ```
+    /// use snapshot::{GlobalSnapshot, SnapshotId};
+    /// use transport::NodeId;
+    ///
+    /// let [a, b, c] = [0, 1, 2].map(NodeId);
+    /// let id = SnapshotId { initiator: a, incarnation: 1, number: 1 };
+    /// let channels = [((a, b), vec![10])].into();
+    /// let mut snapshot = GlobalSnapshot { id, states: [(a, 70), (b, 20)].into(), channels };
+    /// let convert = |_, &balance: &u64| (balance, Vec::<()>::new());
+    ///
+    /// let error = snapshot.restore_checked(1, [a, c], convert).unwrap_err();
+    /// let text = "the members differ from the snapshot: missing [n1], unknown [n2]";
+    /// assert_eq!(error.to_string(), text);
+    ///
+    /// snapshot.rename(b, c)?;
+    /// let configs = snapshot.restore_checked(1, [a, c], convert)?;
+    /// let part = &configs[&c].part;
+    /// assert_eq!((part.process, &part.messages[..]), (20, &[(a, 10)][..]));
+    /// # Ok::<(), snapshot::restore::RestoreError>(())
+    /// ```
     pub fn restore_checked<C, R>(
         &self,
         generation: u64,
@@ -42,34 +68,10 @@ impl<S, M> GlobalSnapshot<S, M> {
     /// `members`. Prefer [`restore_checked`](Self::restore_checked), whose nodes reject a used
     /// disk.
     ///
-    /// `convert` turns the recorded state of a node into the configuration and records from which
-    /// its process recovers.
-    ///
     /// # Errors
     ///
-    /// The restore would lose state: [`RestoreError::Members`] if `members` are not exactly the
-    /// nodes of the snapshot, and [`RestoreError::Channel`] if a message is in transit from or to a
-    /// node without a state.
-    ///
-    /// ```
-    /// use snapshot::{GlobalSnapshot, SnapshotId};
-    /// use transport::NodeId;
-    ///
-    /// let [a, b, c] = [0, 1, 2].map(NodeId);
-    /// let id = SnapshotId { initiator: a, incarnation: 1, number: 1 };
-    /// let channels = [((a, b), vec![10])].into();
-    /// let mut snapshot = GlobalSnapshot { id, states: [(a, 70), (b, 20)].into(), channels };
-    /// let convert = |_, &balance: &u64| (balance, Vec::<()>::new());
-    ///
-    /// let error = snapshot.restore([a, c], convert).unwrap_err();
-    /// let text = "the members differ from the snapshot: missing [n1], unknown [n2]";
-    /// assert_eq!(error.to_string(), text);
-    ///
-    /// snapshot.rename(b, c)?;
-    /// let configs = snapshot.restore([a, c], convert)?;
-    /// assert_eq!((configs[&c].process, &configs[&c].messages[..]), (20, &[(a, 10)][..]));
-    /// # Ok::<(), snapshot::restore::RestoreError>(())
-    /// ```
+    /// The same as for `restore_checked`.
+    #[doc(hidden)]
     pub fn restore<C, R>(
         &self,
         members: impl IntoIterator<Item = NodeId>,
@@ -104,8 +106,8 @@ impl<S, M> GlobalSnapshot<S, M> {
         Ok(configs.collect())
     }
 
-    /// Reassigns the state and channels of `old` to `new`, for a [`restore`](Self::restore) with
-    /// different node IDs.
+    /// Reassigns the state and channels of `old` to `new`, for a [restore](Self::restore_checked)
+    /// with different node IDs.
     ///
     /// The snapshot keeps its [`id`](Self::id). Node IDs *inside* states and messages do not
     /// change: the caller translates them. To swap two IDs, go through an unused one.
