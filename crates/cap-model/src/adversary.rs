@@ -47,8 +47,8 @@ use crate::{CapError, Harness, Operation, Settings, Shape, Side, Subject, Witnes
 /// its limits. An error within one case is reported as that case's finding.
 ///
 /// ```
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Settings, Side, refute, sample::SampleStore};
-/// use transport::NodeId;
 /// let one_against_two = Side::of([NodeId(0)])?;
 /// let refutation = refute(&SampleStore::majority(3)?, one_against_two, &Settings::default())?;
 /// assert!(refutation.is_refuted());
@@ -84,7 +84,7 @@ pub struct Adversary<'s, S: Subject> {
 ///
 /// ```
 /// # use cap_model::{Settings, Side, refute, sample::SampleStore};
-/// # use transport::NodeId;
+/// # use cap_model::transport::NodeId;
 /// let refutation =
 ///     refute(&SampleStore::local(2)?, Side::of([NodeId(0)])?, &Settings::default())?;
 /// assert_eq!(refutation.witnesses(), 2);
@@ -102,7 +102,7 @@ pub struct Refutation<M: Model> {
 ///
 /// ```
 /// # use cap_model::{Settings, Side, refute, sample::SampleStore};
-/// # use transport::NodeId;
+/// # use cap_model::transport::NodeId;
 /// # let subject = SampleStore::local(2)?;
 /// let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
 /// let case = &refutation.cases[1]; // the reverse placement

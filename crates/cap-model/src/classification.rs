@@ -17,9 +17,9 @@ use crate::{Settings, Shape, Side};
 /// deadline.
 ///
 /// ```
-/// use cap_model::measure::Availability;
 /// use cap_model::Side;
-/// use transport::NodeId;
+/// use cap_model::measure::Availability;
+/// use cap_model::transport::NodeId;
 /// let only = Availability::LeaderBound(NodeId(2));
 /// assert_eq!(only.to_string(), "leader-bound n2");
 /// assert!(Availability::Total > only && only > Availability::None);

@@ -13,9 +13,9 @@ use crate::Shape;
 /// The quorums that a node can reach.
 ///
 /// ```
+/// use cap_model::quorum::QuorumSystem;
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Forecast, Shape, Side, forecast};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// // Write to any two of three, read from any two; n0 is alone.
 /// let system = QuorumSystem::majority([0, 1, 2].map(NodeId)).unwrap();
 /// let shape = Shape::split(3, Side::of([NodeId(0)])?)?;

@@ -37,8 +37,8 @@ pub(crate) use trace::Step;
 /// independent copy that behaves identically.
 ///
 /// ```
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Harness, Operation, Settings, Shape, Side, sample::SampleStore};
-/// use transport::NodeId;
 ///
 /// // Writes wait for one of the two peers.
 /// let subject = SampleStore::majority(3)?;
@@ -71,9 +71,9 @@ pub struct Harness<'s, S: Subject> {
 /// A final response to a client.
 ///
 /// ```
-/// use cap_model::subject::OperationResult;
 /// use cap_model::Answer;
-/// use transport::{NodeId, RequestId, Time};
+/// use cap_model::subject::OperationResult;
+/// use cap_model::transport::{NodeId, RequestId, Time};
 /// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: OperationResult::Answered(7) };
 /// assert_eq!(answer.heard.output(), Some(&7));
 /// ```
@@ -229,8 +229,8 @@ impl<'s, S: Subject> Harness<'s, S> {
     /// Reducing a delay may reorder messages.
     ///
     /// ```
+    /// use cap_model::transport::NodeId;
     /// use cap_model::{Harness, Settings, sample::SampleStore};
-    /// use transport::NodeId;
     /// let subject = SampleStore::majority(3)?;
     /// let mut harness = Harness::steady(&subject, &Settings::default())?;
     /// // Node 2 is far away from the others.

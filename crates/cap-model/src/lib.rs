@@ -63,6 +63,9 @@ pub use side::{NODES_MAX, Side};
 pub use objects;
 
 #[doc(no_inline)]
+pub use quorum::{self, QuorumSystem};
+
+#[doc(no_inline)]
 pub use staleness;
 
 #[cfg(feature = "strategy")]

@@ -37,8 +37,8 @@ const LATE_DELAYS: u64 = 10;
 ///
 /// ```
 /// use cap_model::measure::Availability;
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Adversary, Operation, Settings, Shape, Side, sample::SampleStore};
-/// use transport::NodeId;
 /// let subject = SampleStore::majority(3)?;
 /// let adversary = Adversary::new(&subject, &Settings::default())?;
 /// let isolated = Side::of([NodeId(0)])?;

@@ -161,8 +161,8 @@ impl Subject for SampleStore {
 /// One node of a [`SampleStore`]. See the [module documentation](self).
 ///
 /// ```
+/// use cap_model::transport::{NodeId, Process};
 /// use cap_model::{Subject, sample::SampleStore};
-/// use transport::{NodeId, Process};
 /// assert_eq!(SampleStore::local(3)?.node(NodeId(0)).deadline(), None);
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
@@ -195,7 +195,7 @@ struct Pending {
 ///
 /// ```
 /// use cap_model::sample::SampleRequest;
-/// use transport::RequestId;
+/// use cap_model::transport::RequestId;
 /// assert_eq!(SampleRequest::Read { id: RequestId(4) }.id(), RequestId(4));
 /// ```
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]

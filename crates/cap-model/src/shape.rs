@@ -31,8 +31,8 @@ use crate::{CapError, Side};
 /// ones.
 ///
 /// ```
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Shape, Side};
-/// use transport::NodeId;
 /// let split = Shape::split(3, Side::of([NodeId(1)])?)?;
 /// assert!(!split.works(NodeId(0), NodeId(1)) && split.works(NodeId(0), NodeId(2)));
 /// assert_eq!(split.sides(), [Side::of([NodeId(0), NodeId(2)])?, Side::of([NodeId(1)])?]);
@@ -52,8 +52,8 @@ pub struct Shape {
 /// The kind of a shape.
 ///
 /// ```
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Shape, ShapeKind};
-/// use transport::NodeId;
 /// let kind = Shape::star(5, NodeId(0))?.kind();
 /// assert_eq!((kind, kind.name()), (ShapeKind::Star, "star"));
 /// # Ok::<(), cap_model::CapError>(())
@@ -165,8 +165,8 @@ impl Shape {
     /// proper subset of the other nodes.
     ///
     /// ```
+    /// use cap_model::transport::NodeId;
     /// use cap_model::{Shape, Side};
-    /// use transport::NodeId;
     /// let bridge = Shape::bridge_between(5, NodeId(0), Side::of([NodeId(1), NodeId(3)])?)?;
     /// assert_eq!(bridge.to_string(), "bridge over n0: {n1 n3} | {n2 n4}");
     /// assert!(bridge.works(NodeId(1), NodeId(3)) && !bridge.works(NodeId(1), NodeId(2)));
@@ -236,7 +236,7 @@ impl Shape {
     ///
     /// ```
     /// use cap_model::Shape;
-    /// use transport::NodeId;
+    /// use cap_model::transport::NodeId;
     /// let shape = Shape::lagging_star(5, NodeId(1), NodeId(0))?;
     /// assert_eq!(shape.lagging(), Some(NodeId(1)));
     /// assert!(shape.has_links_of(&Shape::constrained_election(5, NodeId(1), NodeId(0))?));
@@ -267,7 +267,7 @@ impl Shape {
     ///
     /// ```
     /// use cap_model::Shape;
-    /// use transport::NodeId;
+    /// use cap_model::transport::NodeId;
     /// let ring = Shape::ring(5)?;
     /// assert_eq!(ring.to_string(), "ring of 3");
     /// assert!(ring.works(NodeId(0), NodeId(4)) && !ring.works(NodeId(0), NodeId(2)));
@@ -389,7 +389,7 @@ impl Shape {
     ///
     /// ```
     /// use cap_model::Shape;
-    /// use transport::NodeId;
+    /// use cap_model::transport::NodeId;
     /// // A bridge is a single side. A node that receives no messages is a side of its own.
     /// assert_eq!(Shape::bridge(5, NodeId(2))?.sides().len(), 1);
     /// let deaf = cap_model::Side::of([NodeId(0)])?;

@@ -15,7 +15,7 @@ pub const NODES_MAX: u32 = 64;
 ///
 /// ```
 /// use cap_model::Side;
-/// use transport::NodeId;
+/// use cap_model::transport::NodeId;
 /// let side = Side::of([NodeId(0), NodeId(2)])?;
 /// assert_eq!(side.to_string(), "{n0 n2}");
 /// assert!(side.is_majority_of(3));

@@ -108,10 +108,10 @@ pub trait Subject {
 /// the adversary.
 ///
 /// ```
-/// use cap_model::sample::{SampleNode, SampleStore};
-/// use cap_model::{Settings, Side, Subject, refute};
 /// use cap_model::objects::Register;
-/// use transport::NodeId;
+/// use cap_model::sample::{SampleNode, SampleStore};
+/// use cap_model::transport::NodeId;
+/// use cap_model::{Settings, Side, Subject, refute};
 /// type AnyStore = Box<dyn Subject<Process = SampleNode, Model = Register>>;
 /// let stores: [AnyStore; 2] =
 ///     [Box::new(SampleStore::local(3)?), Box::new(SampleStore::majority(3)?)];
@@ -204,8 +204,8 @@ impl fmt::Display for Operation {
 /// ```
 /// use cap_model::sample::{SampleRequest, SampleStore};
 /// use cap_model::subject::Invocation;
+/// use cap_model::transport::{NodeId, RequestId};
 /// use cap_model::{Operation, Subject};
-/// use transport::{NodeId, RequestId};
 /// let (id, node) = (RequestId(1), NodeId(0));
 /// let invocation = Invocation { operation: Operation::Observe, id, node, prepared: None };
 /// assert_eq!(SampleStore::local(3)?.request(&invocation), SampleRequest::Read { id });

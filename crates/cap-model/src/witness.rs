@@ -13,8 +13,8 @@ use crate::{Operation, Side};
 /// Evidence that a system was either unavailable or not linearizable.
 ///
 /// ```
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Settings, Side, Witness, refute, sample::SampleStore};
-/// use transport::NodeId;
 /// let subject = SampleStore::majority(3)?;
 /// let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
 /// let Some(Witness::Unavailable(unanswered)) = refutation.cases[0].finding.witness() else { panic!() };
@@ -33,7 +33,7 @@ pub enum Witness<M: Model> {
 ///
 /// ```
 /// # use cap_model::{Settings, Side, Witness, refute, sample::SampleStore};
-/// # use transport::NodeId;
+/// # use cap_model::transport::NodeId;
 /// # let subject = SampleStore::majority(3)?;
 /// # let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
 /// # let Some(Witness::Unavailable(unanswered)) = refutation.cases[0].finding.witness() else { panic!() };
@@ -71,7 +71,7 @@ pub struct Unanswered {
 ///
 /// ```
 /// use cap_model::evidence::{NodeAttempts, Outcome};
-/// use transport::NodeId;
+/// use cap_model::transport::NodeId;
 /// let attempts = NodeAttempts { node: NodeId(1), times: 3, outcome: Outcome::Refused("not the leader".into()) };
 /// assert_eq!(attempts.to_string(), "n1 (asked 3 times) rejected it: not the leader");
 /// ```
@@ -106,7 +106,7 @@ pub enum Outcome {
 /// # use cap_model::evidence::Finding;
 /// # use cap_model::sample::SampleStore;
 /// # use cap_model::{Settings, Side, Witness, refute};
-/// # use transport::NodeId;
+/// # use cap_model::transport::NodeId;
 /// # let subject = SampleStore::local(2)?;
 /// # let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
 /// # let Some(Witness::NotLinearizable(splice)) = refutation.cases[0].finding.witness() else { panic!() };
@@ -145,9 +145,9 @@ impl<O> Answered<O> {
 /// It can be rechecked, here or with the `consistency` crate:
 ///
 /// ```
-/// use cap_model::{Settings, Side, Subject, Witness, refute, sample::SampleStore};
 /// use cap_model::objects::{Verdict, check_every_order};
-/// use transport::NodeId;
+/// use cap_model::transport::NodeId;
+/// use cap_model::{Settings, Side, Subject, Witness, refute, sample::SampleStore};
 /// let subject = SampleStore::local(3)?;
 /// let refutation = refute(&subject, Side::of([NodeId(0)])?, &Settings::default())?;
 /// let Some(Witness::NotLinearizable(splice)) = refutation.cases[0].finding.witness() else { panic!() };

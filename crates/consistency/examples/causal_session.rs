@@ -4,8 +4,8 @@ use std::error::Error;
 
 use consistency::crdt::LwwRegister;
 use consistency::eventual::typed::{Config, CrdtStore, Event, Request, Session};
-use transport::cluster::Cluster;
-use transport::{FinalEvent, NodeId, RequestId};
+use consistency::transport::cluster::Cluster;
+use consistency::transport::{FinalEvent, NodeId, RequestId};
 
 type Store = CrdtStore<LwwRegister<String>>;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use consistency::crdt::Counter;
 use consistency::eventual::typed::{Config, CrdtStore, Request};
-use transport::cluster::Cluster;
-use transport::{NodeId, RequestId};
+use consistency::transport::cluster::Cluster;
+use consistency::transport::{NodeId, RequestId};
 
 const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
 

@@ -5,8 +5,8 @@ use std::error::Error;
 use std::time::Duration;
 
 use consistency::eventual::{CausalContext, Config, Event, EventualStore, Request};
-use transport::cluster::Cluster;
-use transport::{NodeId, RequestId};
+use consistency::transport::cluster::Cluster;
+use consistency::transport::{NodeId, RequestId};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use consistency::QuorumSystem;
 use consistency::strong::{Config, Event, Request, Store};
-use transport::cluster::Cluster;
-use transport::{NodeId, RequestId};
+use consistency::transport::cluster::Cluster;
+use consistency::transport::{NodeId, RequestId};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let nodes @ [a, b, c] = [0, 1, 2].map(NodeId);

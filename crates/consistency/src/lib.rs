@@ -33,7 +33,7 @@ pub use stores::{crdt, eventual, partial, registers, strong};
 
 #[cfg(feature = "stores")]
 #[doc(no_inline)]
-pub use stores::{QuorumSystem, clocks, transport};
+pub use stores::{QuorumSystem, clocks, quorum, transport};
 
 pub mod causal;
 

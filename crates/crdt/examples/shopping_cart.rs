@@ -1,6 +1,8 @@
 //! A shopping cart that a phone and a laptop edit offline, and sync with JSON messages.
 //!
 //! `cargo run -p crdt --features serde --example shopping_cart`
+//!
+//! Also needs the crate `serde_json`.
 
 use std::error::Error;
 

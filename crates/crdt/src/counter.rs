@@ -21,7 +21,7 @@ use crate::{ActorReused, Diff, Merge, TryMerge};
 /// there.add(&'b', -5)?;
 /// here.merge(&there);
 /// assert_eq!(here.value(), -2);
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), crdt::clocks::ClockError>(())
 /// ```
 #[doc(alias = "PNCounter")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -12,8 +12,8 @@ use clocks::VersionVector;
 /// CRDTs, [`record!`](crate::record!) writes the implementation.
 ///
 /// ```
-/// use std::collections::BTreeMap;
 /// use crdt::{Counter, Merge, OrSet};
+/// use std::collections::BTreeMap;
 ///
 /// // For each page: the number of views, and its tags.
 /// type Pages = BTreeMap<&'static str, (Counter<u8>, OrSet<&'static str, u8>)>;
@@ -24,7 +24,7 @@ use clocks::VersionVector;
 /// assert!(Merge::merge(&mut here, &there));
 /// let (views, tags) = &here["home"];
 /// assert!(views.value() == 10 && tags.contains("new"));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), crdt::clocks::ClockError>(())
 /// ```
 pub trait Merge {
     /// Merges `other` into `self`. Returns whether `self` changed.

@@ -36,7 +36,7 @@ impl<P: Process> Clients<P> for () {
 ///
 /// ```
 /// use explorer::Requests;
-/// use transport::NodeId;
+/// use explorer::transport::NodeId;
 /// let requests = Requests::new([(NodeId(1), "write"), (NodeId(2), "read")]);
 /// assert_eq!(requests.open().len(), 2);
 /// ```

@@ -71,7 +71,7 @@ impl<P: Explorable, C: Clients<P>> Explorer<P, C> {
     /// ```
     /// # use core::convert::Infallible;
     /// # use explorer::Explorer;
-    /// # use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+    /// # use explorer::transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
     /// # #[derive(Clone, Debug, Eq, Hash, PartialEq)]
     /// # struct Log { length: usize }
     /// # impl Process for Log {

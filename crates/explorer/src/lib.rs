@@ -9,11 +9,11 @@ mod choices;
 mod clients;
 pub use clients::{Clients, Requests};
 
-#[cfg(feature = "checker")]
-mod diagram;
-
 #[cfg(any(doc, doctest))]
 pub mod docs;
+
+#[cfg(feature = "checker")]
+mod drawing;
 
 mod error;
 pub use error::ExploreError;
@@ -54,6 +54,12 @@ mod visited;
 
 mod weaken;
 pub use weaken::{Weakened, weaken};
+
+#[cfg(feature = "checker")]
+#[doc(no_inline)]
+pub use diagram;
+#[doc(no_inline)]
+pub use transport;
 
 // Names and paths of earlier releases.
 #[doc(hidden)]

@@ -30,8 +30,8 @@ pub struct Weakened<P: Explorable> {
 ///
 /// ```
 /// # use core::convert::Infallible;
+/// use explorer::transport::{Context, Input, NodeId, Process, Recover, Stored, Time, weakness};
 /// use explorer::{Explorer, Requests, weaken};
-/// use transport::{Context, Input, NodeId, Process, Recover, Stored, Time, weakness};
 ///
 /// /// Sells one seat.
 /// #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -26,8 +26,8 @@ use crate::{Ballot, Proposal};
 /// The state of a Paxos acceptor. The caller persists its changes.
 ///
 /// ```
+/// use paxos_core::transport::NodeId;
 /// use paxos_core::{Acceptor, Ballot, Change, Preempted, Proposal};
-/// use transport::NodeId;
 /// let ballot = |round| Ballot { round, node: NodeId(1) };
 /// let mut acceptor = Acceptor::new();
 /// assert_eq!(acceptor.prepare(ballot(2)), Ok(Change::New));
@@ -62,8 +62,8 @@ pub struct Preempted {
 /// The reason why a proposal was not accepted.
 ///
 /// ```
-/// use paxos_core::{Acceptor, Ballot, AcceptError, Proposal};
-/// use transport::NodeId;
+/// use paxos_core::transport::NodeId;
+/// use paxos_core::{AcceptError, Acceptor, Ballot, Proposal};
 /// let ballot = Ballot { round: 1, node: NodeId(1) };
 /// let mut acceptor = Acceptor::new();
 /// acceptor.accept(Proposal { ballot, value: "left" }).unwrap();

@@ -12,7 +12,7 @@ use transport::NodeId;
 ///
 /// ```
 /// use paxos_core::Ballot;
-/// use transport::NodeId;
+/// use paxos_core::transport::NodeId;
 /// let first = Ballot::above(None, NodeId(2)).unwrap();
 /// assert_eq!(first, Ballot::new(1, NodeId(2)));
 /// // A node with a higher ID gets a higher ballot in the same round.

@@ -28,8 +28,8 @@ const VALUE_BYTES_MAX: usize = (1 << 20) - OVERHEAD_BYTES;
 /// ```
 /// use core::time::Duration;
 /// use paxos_core::Config;
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::NodeId;
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let config = Config::new(NodeId(1), quorums.clone())
 ///     .unwrap()
@@ -56,9 +56,9 @@ pub struct Config {
 /// An invalid [`Config`].
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::NodeId;
 /// use paxos_core::{Config, ConfigError};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let error = Config::new(NodeId(4), quorums).unwrap_err();
 /// assert_eq!(error, ConfigError::NotAMember { id: NodeId(4) });
@@ -193,8 +193,8 @@ impl Config {
     ///
     /// ```
     /// use paxos_core::Config;
-    /// use quorum::QuorumSystem;
-    /// use transport::NodeId;
+    /// use paxos_core::quorum::QuorumSystem;
+    /// use paxos_core::transport::NodeId;
     /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
     /// assert_eq!(config.frame_bytes_max(), 1 << 20);
     /// ```
@@ -228,10 +228,10 @@ impl Config {
     /// each other forever.
     ///
     /// ```
+    /// use paxos_core::quorum::QuorumSystem;
+    /// use paxos_core::transport::cluster::Cluster;
+    /// use paxos_core::transport::{NodeId, RequestId};
     /// use paxos_core::{Config, Event, Paxos, Phase, Refusal, Request};
-    /// use quorum::QuorumSystem;
-    /// use transport::cluster::Cluster;
-    /// use transport::{NodeId, RequestId};
     /// let [one, two, three] = [1, 2, 3].map(NodeId);
     /// let quorums = QuorumSystem::majority([one, two, three]).unwrap();
     /// // Node 3 has a new disk.
@@ -244,7 +244,7 @@ impl Config {
     /// assert_eq!(cluster.events(three), [Event::Refused { request, refusal }]);
     /// cluster.settle()?;
     /// assert_eq!(cluster.process(three).map(Paxos::phase), Some(Phase::Quiet));
-    /// # Ok::<(), transport::cluster::ClusterError>(())
+    /// # Ok::<(), paxos_core::transport::cluster::ClusterError>(())
     /// ```
     #[must_use]
     pub const fn replaces_lost_disk(mut self, is_lost: bool) -> Self {

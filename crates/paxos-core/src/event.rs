@@ -13,7 +13,7 @@ use crate::Ballot;
 ///
 /// ```
 /// use paxos_core::Request;
-/// use transport::RequestId;
+/// use paxos_core::transport::RequestId;
 /// let propose = Request::Propose { id: RequestId(1), value: 42_u64 };
 /// let learn = Request::<u64>::Learn { id: RequestId(2) };
 /// assert_eq!((propose.id(), learn.id()), (RequestId(1), RequestId(2)));
@@ -58,7 +58,7 @@ impl<V> Request<V> {
 ///
 /// ```
 /// use paxos_core::Event;
-/// use transport::{FinalEvent, RequestId};
+/// use paxos_core::transport::{FinalEvent, RequestId};
 /// let event = Event::Decided { id: RequestId(1), value: 42_u64, is_own: true };
 /// assert_eq!(event.ends(), Some(RequestId(1)));
 /// assert_eq!(Event::Learned { value: 42_u64 }.ends(), None);

@@ -18,9 +18,9 @@
 //!
 //! ```
 //! use paxos_core::invariants::{InvariantChecker, agreement};
+//! use paxos_core::quorum::QuorumSystem;
+//! use paxos_core::transport::{NodeId, Recover};
 //! use paxos_core::{Config, Paxos};
-//! use quorum::QuorumSystem;
-//! use transport::{NodeId, Recover};
 //!
 //! let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 //! let paxos: Paxos<u64> = Paxos::recover(&config, vec![]).unwrap();
@@ -107,7 +107,7 @@ impl InvariantViolation {
     ///
     /// ```
     /// use paxos_core::invariants::InvariantViolation;
-    /// use transport::NodeId;
+    /// use paxos_core::transport::NodeId;
     /// let violation = InvariantViolation::Agreement { first: NodeId(1), second: NodeId(2) };
     /// assert_eq!(violation.rule(), "agreement");
     /// ```
@@ -186,9 +186,9 @@ pub fn one_value_a_ballot<'a, V: Value + 'a>(
 ///
 /// ```
 /// use paxos_core::invariants::{InvariantViolation, decided_is_durable};
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::{NodeId, Recover};
 /// use paxos_core::{Config, Paxos};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let forgetful = Paxos::recover(&config, vec![]).unwrap();
 /// let violation = decided_is_durable(&7_u64, [&forgetful]).unwrap_err();
@@ -272,9 +272,9 @@ fn is_settled_from<'a, V: Value>(
 ///
 /// ```
 /// use paxos_core::invariants::{InvariantViolation, nothing_forgotten};
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::{NodeId, Recover, Stored, Token};
 /// use paxos_core::{Ballot, Config, Paxos, Record};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let node = NodeId(1);
 /// let config = Config::new(node, QuorumSystem::majority([node]).unwrap()).unwrap();
 /// let record = Record::<u64>::Promised(Ballot { round: 1, node });
@@ -331,10 +331,10 @@ pub fn nothing_forgotten<V: Value>(
 /// O(log ballots + log nodes) and one comparison of values.
 ///
 /// ```
-/// use paxos_core::invariants::{InvariantViolation, InvariantChecker};
+/// use paxos_core::invariants::{InvariantChecker, InvariantViolation};
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::{NodeId, Recover, Stored, Token};
 /// use paxos_core::{Ballot, Config, Paxos, Proposal, Record};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let holding = |node, record: Record<u64>| {
 ///     let config = Config::new(NodeId(node), quorums.clone()).unwrap();

@@ -20,9 +20,9 @@ use crate::{Ballot, Change};
 /// The state of a Paxos learner.
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::NodeId;
 /// use paxos_core::{Ballot, Learner};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let ballot = |round| Ballot { round, node: NodeId(1) };
 /// let mut learner = Learner::new();

@@ -60,7 +60,7 @@ mod value;
 pub use value::Value;
 
 #[doc(no_inline)]
-pub use {quorum::QuorumSystem, transport};
+pub use {quorum, quorum::QuorumSystem, transport};
 
 // Names and paths of earlier releases.
 #[doc(hidden)]

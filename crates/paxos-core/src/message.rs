@@ -16,8 +16,8 @@ use crate::{Ballot, Proposal};
 /// A message between two nodes.
 ///
 /// ```
+/// use paxos_core::transport::NodeId;
 /// use paxos_core::{Ballot, Message, Proposal};
-/// use transport::NodeId;
 /// let ballot = Ballot { round: 2, node: NodeId(1) };
 /// assert_eq!(Message::<u64>::Accepted { ballot }.ballot(), Some(ballot));
 /// assert_eq!(Message::Accept(Proposal { ballot, value: 7_u64 }).ballot(), Some(ballot));

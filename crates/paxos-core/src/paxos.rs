@@ -65,10 +65,10 @@ use sizing::Sizer;
 /// One node of a single-decree Paxos cluster: a sans-IO state machine that implements [`Process`].
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::cluster::Cluster;
+/// use paxos_core::transport::{NodeId, RequestId};
 /// use paxos_core::{Config, Paxos, Phase, Request};
-/// use quorum::QuorumSystem;
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
 ///
 /// let members = [1, 2, 3].map(NodeId);
 /// let quorums = QuorumSystem::majority(members).unwrap();
@@ -81,7 +81,7 @@ use sizing::Sizer;
 /// assert_eq!(cluster.wire.len(), 0);
 /// cluster.sync(NodeId(1))?;
 /// assert_eq!(cluster.wire.len(), 2);
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), paxos_core::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Paxos<V> {
@@ -152,9 +152,9 @@ struct Offer<V> {
 /// The protocol phase of a node.
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::{NodeId, Recover};
 /// use paxos_core::{Config, Paxos, Phase};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let paxos: Paxos<u64> = Paxos::recover(&config, vec![]).unwrap();
 /// assert_eq!(paxos.phase(), Phase::Quiet);
@@ -222,17 +222,17 @@ impl<V> Paxos<V> {
     /// Two nodes that wait for each other have both lost their storage, and neither can rejoin.
     ///
     /// ```
+    /// use paxos_core::quorum::QuorumSystem;
+    /// use paxos_core::transport::NodeId;
+    /// use paxos_core::transport::cluster::Cluster;
     /// use paxos_core::{Config, Paxos};
-    /// use quorum::QuorumSystem;
-    /// use transport::cluster::Cluster;
-    /// use transport::NodeId;
     /// let [one, two, three] = [1, 2, 3].map(NodeId);
     /// let quorums = QuorumSystem::majority([one, two, three]).unwrap();
     /// let config = |id| Config::new(id, quorums.clone()).unwrap().replaces_lost_disk(id != one);
     /// let mut cluster = Cluster::<Paxos<u64>>::new([one, two, three], config).start()?;
     /// cluster.settle()?;
     /// assert!(cluster.process(two).unwrap().awaited().eq([three]));
-    /// # Ok::<(), transport::cluster::ClusterError>(())
+    /// # Ok::<(), paxos_core::transport::cluster::ClusterError>(())
     /// ```
     pub fn awaited(&self) -> impl Iterator<Item = NodeId> {
         let rejoin = match &self.activity {

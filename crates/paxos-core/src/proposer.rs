@@ -23,9 +23,9 @@ use crate::{Ballot, Proposal};
 /// The state of a Paxos proposer for one ballot. Create a new one for each attempt.
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::NodeId;
 /// use paxos_core::{Ballot, Mandate, Proposal, Proposer};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let ballot = |round| Ballot { round, node: NodeId(1) };
 /// let old = Proposal { ballot: ballot(1), value: "left" };

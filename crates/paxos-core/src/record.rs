@@ -22,9 +22,9 @@ use crate::{AcceptError, Acceptor, Ballot, Change, Config, Learner, Preempted, P
 /// A record of a node's write-ahead log.
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::{NodeId, Recover, Stored, Token};
 /// use paxos_core::{Ballot, Config, Paxos, Proposal, Record};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let config = Config::new(NodeId(1), quorums).unwrap();
 /// let ballot = Ballot { round: 4, node: NodeId(2) };
@@ -56,9 +56,9 @@ pub enum Record<V> {
 /// Recovery does not attempt repairs. Inspect the storage, or the code that wrote the records.
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::{NodeId, Recover, Stored, Token};
 /// use paxos_core::{Ballot, Config, Paxos, Record, RecoverError};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let ballot = Ballot { round: 1, node: NodeId(1) };
 /// let twice = [1, 2].map(|token| Stored { token: Token(token), record: Record::Promised(ballot) });

@@ -52,9 +52,9 @@ use crate::{Acceptor, Ballot, Proposal};
 /// argument.
 ///
 /// ```
+/// use paxos_core::quorum::QuorumSystem;
+/// use paxos_core::transport::NodeId;
 /// use paxos_core::{Ballot, Proposal, Rejoin};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId)).unwrap();
 /// let ballot = |round| Ballot { round, node: NodeId(1) };
 /// let old = Proposal { ballot: ballot(4), value: "left" };

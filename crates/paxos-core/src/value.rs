@@ -13,7 +13,7 @@ use core::mem::size_of_val;
 /// impl Value for Leader {}
 /// assert_eq!(Leader(7).weight_bytes(), 4);
 /// assert_eq!((String::from("tea").weight_bytes(), 7_i64.weight_bytes()), (3, 8));
-/// assert_eq!((transport::NodeId(7).weight_bytes(), 7_usize.weight_bytes()), (4, 8));
+/// assert_eq!((paxos_core::transport::NodeId(7).weight_bytes(), 7_usize.weight_bytes()), (4, 8));
 /// ```
 pub trait Value: Clone + Eq {
     /// The approximate encoded size of the value in bytes.

@@ -71,7 +71,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// ```
 /// use core::time::Duration;
 /// use raft_core::Config;
-/// use transport::NodeId;
+/// use raft_core::transport::NodeId;
 /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId))
 ///     .unwrap()
 ///     .election_timeout(Duration::from_millis(300))
@@ -187,10 +187,10 @@ impl Config {
     /// [`Refusal::StateAheadOfLog`](crate::Refusal::StateAheadOfLog).
     ///
     /// ```
-    /// use std::time::Duration;
+    /// use raft_core::transport::cluster::Cluster;
+    /// use raft_core::transport::{NodeId, RequestId};
     /// use raft_core::{Config, Event, Index, Raft, Request};
-    /// use transport::cluster::Cluster;
-    /// use transport::{NodeId, RequestId};
+    /// use std::time::Duration;
     /// let one = NodeId(1);
     /// let config = Config::new(one, [one]).unwrap();
     /// let start = config.clone();
@@ -207,7 +207,7 @@ impl Config {
     /// let is_command =
     ///     |event: &Event<u64>| matches!(event, Event::Committed(batch) if !batch.is_blank());
     /// assert!(!cluster.events(one).iter().any(is_command));
-    /// # Ok::<(), transport::cluster::ClusterError>(())
+    /// # Ok::<(), raft_core::transport::cluster::ClusterError>(())
     /// ```
     #[must_use]
     pub const fn last_applied(mut self, index: Index) -> Self {
@@ -223,8 +223,8 @@ impl Config {
     /// Add it as a learner first: see [`Request::Change`](crate::Request::Change).
     ///
     /// ```
+    /// use raft_core::transport::{NodeId, Recover};
     /// use raft_core::{Config, Raft};
-    /// use transport::{NodeId, Recover};
     /// let raft: Raft<u64> = Raft::recover(&Config::joining(NodeId(4)).unwrap(), vec![]).unwrap();
     /// assert_eq!(raft.members(), None);
     /// ```
@@ -247,9 +247,9 @@ impl Config {
     /// two candidates could win the same term.
     ///
     /// ```
-    /// use quorum::QuorumSystem;
+    /// use raft_core::quorum::QuorumSystem;
+    /// use raft_core::transport::NodeId;
     /// use raft_core::{Config, ConfigError};
-    /// use transport::NodeId;
     /// let voters = [1, 2, 3, 4, 5].map(NodeId);
     /// let config = Config::new(NodeId(1), voters)?;
     /// // Two replicas commit, so an election needs four of the five votes.
@@ -292,7 +292,7 @@ impl Config {
     /// ```
     /// use core::time::Duration;
     /// use raft_core::Config;
-    /// use transport::NodeId;
+    /// use raft_core::transport::NodeId;
     /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId))?
     ///     .timeouts(Duration::from_millis(300), Duration::from_secs(1))?;
     /// assert_eq!(config.election_timeout_min(), Duration::from_secs(1));
@@ -493,7 +493,7 @@ impl Config {
     /// ```
     /// use core::time::Duration;
     /// use raft_core::Config;
-    /// use transport::NodeId;
+    /// use raft_core::transport::NodeId;
     /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId))?
     ///     .election_timeout(Duration::from_secs(1))?
     ///     .lease_reads(10)?
@@ -531,7 +531,7 @@ impl Config {
     ///
     /// ```
     /// use raft_core::Config;
-    /// use transport::NodeId;
+    /// use raft_core::transport::NodeId;
     /// let config = Config::new(NodeId(1), [NodeId(1)])?.command_bytes_max(1 << 20)?;
     /// assert!(config.frame_bytes_max() < (1 << 20) + 4_096);
     /// # Ok::<(), raft_core::ConfigError>(())
@@ -602,9 +602,9 @@ impl Config {
     /// The quorum system of the initial voters. Read quorums elect, and write quorums commit.
     ///
     /// ```
-    /// use quorum::Side;
     /// use raft_core::Config;
-    /// use transport::NodeId;
+    /// use raft_core::quorum::Side;
+    /// use raft_core::transport::NodeId;
     /// let config = |n| Config::new(NodeId(1), (1..=n).map(NodeId)).unwrap();
     /// let size = |n| config(n).quorum_system().size_min(Side::Write);
     /// assert_eq!([1, 2, 3, 4, 5].map(size), [1, 2, 2, 3, 3]);

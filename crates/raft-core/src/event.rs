@@ -17,7 +17,7 @@ use crate::{Batch, Index, Members, Position, Term};
 ///
 /// ```
 /// use raft_core::Request;
-/// use transport::RequestId;
+/// use raft_core::transport::RequestId;
 /// let write = Request::Propose { id: RequestId(1), command: 42_u64 };
 /// let read = Request::<u64>::Read { id: RequestId(2) };
 /// assert!(write.id() < read.id());
@@ -110,8 +110,8 @@ impl<T> Request<T> {
 /// the other events:
 ///
 /// ```
+/// use raft_core::transport::RequestId;
 /// use raft_core::{Batch, Event, Index, Outcome, Term};
-/// use transport::RequestId;
 /// let (index, term) = (Index(2), Term(1));
 /// let mut sum = 0;
 /// for event in [

@@ -32,9 +32,9 @@ pub use self::ForcedRecovery as Rescue;
 ///
 /// ```
 /// use raft_core::forced_recovery::ForcedRecovery;
+/// use raft_core::transport::cluster::Cluster;
+/// use raft_core::transport::{NodeId, Recover};
 /// use raft_core::{Config, Members, Raft, Role};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, Recover};
 ///
 /// let voters = [1, 2, 3].map(NodeId);
 /// let config = |id| Config::new(id, voters).unwrap().allow_membership_changes();
@@ -51,7 +51,7 @@ pub use self::ForcedRecovery as Rescue;
 /// disk.extend(recovery.accept_loss(newest));
 /// let raft = Raft::recover(&config(voters[0]), disk).unwrap();
 /// assert!(raft.members().unwrap().is_voter(voters[0]));
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), raft_core::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Debug)]
 #[must_use = "nothing is changed before the loss is accepted"]

@@ -5,9 +5,9 @@
 //! leaders and commits.
 //!
 //! ```
-//! use raft_core::invariants::{election_safety, InvariantChecker};
+//! use raft_core::invariants::{InvariantChecker, election_safety};
+//! use raft_core::transport::{NodeId, Recover};
 //! use raft_core::{Config, Raft};
-//! use transport::{NodeId, Recover};
 //!
 //! let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 //! let raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();
@@ -109,7 +109,7 @@ impl InvariantViolation {
     ///
     /// ```
     /// use raft_core::invariants::InvariantViolation;
-    /// use transport::NodeId;
+    /// use raft_core::transport::NodeId;
     /// let broken = InvariantViolation::WentBack { node: NodeId(1), what: "term" };
     /// assert_eq!(broken.rule(), "monotone-state");
     /// ```
@@ -164,8 +164,8 @@ fn note_leader<T>(
 ///
 /// ```
 /// use raft_core::invariants::{InvariantViolation, log_matching};
+/// use raft_core::transport::{NodeId, Recover, Stored, Token};
 /// use raft_core::{Batch, Config, Index, Raft, Record, Term};
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let log = |command: u64| {
 ///     let batch = Batch::commands(Term(1), Index(1), [command]).unwrap();
@@ -216,8 +216,8 @@ pub fn log_matching<T: Command + PartialEq>(
 ///
 /// ```
 /// use raft_core::invariants::agreement;
+/// use raft_core::transport::{NodeId, Recover};
 /// use raft_core::{Config, Raft};
-/// use transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
 /// let raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();
 /// assert_eq!(agreement([&raft, &raft]), Ok(()));
@@ -324,9 +324,9 @@ fn first_difference<T: Command + PartialEq>(
 /// Observing a node whose state has not changed costs O(log nodes).
 ///
 /// ```
-/// use raft_core::invariants::{InvariantViolation, InvariantChecker};
+/// use raft_core::invariants::{InvariantChecker, InvariantViolation};
+/// use raft_core::transport::{NodeId, Recover, Stored, Token};
 /// use raft_core::{Config, Raft, Record, Term};
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let in_term = |term| -> Raft<u64> {
 ///     let record = Record::Ballot { term: Term(term), vote: None };

@@ -83,7 +83,7 @@ mod snapshot;
 pub mod status;
 
 #[doc(no_inline)]
-pub use {quorum::QuorumSystem, transport};
+pub use {quorum, quorum::QuorumSystem, transport};
 
 // Names and paths of earlier releases.
 #[doc(hidden)]

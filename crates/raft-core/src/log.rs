@@ -20,9 +20,9 @@ const BATCH_MEMORY_BYTES: usize = 48;
 /// application applies those of [`Event::Committed`](crate::Event::Committed) instead.
 ///
 /// ```
+/// use raft_core::transport::NodeId;
+/// use raft_core::transport::cluster::Cluster;
 /// use raft_core::{Config, Index, Raft, Term};
-/// use transport::NodeId;
-/// use transport::cluster::Cluster;
 /// let id = NodeId(1);
 /// let config = Config::new(id, [id])?;
 /// let mut cluster = Cluster::<Raft<u64>>::new([id], |_| config.clone()).start()?;

@@ -27,7 +27,7 @@ pub(crate) const MEMBERS_BYTES: usize = 2_048;
 ///
 /// ```
 /// use raft_core::Members;
-/// use transport::NodeId;
+/// use raft_core::transport::NodeId;
 /// let members = Members::majority([1, 2, 3].map(NodeId))?.with_learners([NodeId(4)])?;
 /// assert!(members.is_voter(NodeId(3)) && !members.is_voter(NodeId(4)));
 /// assert!(!members.is_joint());
@@ -148,7 +148,7 @@ impl Members {
     ///
     /// ```
     /// use raft_core::Members;
-    /// use transport::NodeId;
+    /// use raft_core::transport::NodeId;
     /// let members = Members::majority([3, 1].map(NodeId))?.with_learners([NodeId(2)])?;
     /// assert_eq!(members.ids(), [1, 2, 3].map(NodeId));
     /// # Ok::<(), raft_core::ConfigError>(())

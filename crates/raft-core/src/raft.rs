@@ -98,9 +98,9 @@ use snapshots::{Chunk, Snapshots, Source};
 /// `T` is the application's command type. The [crate documentation](crate) shows a whole cluster.
 ///
 /// ```
+/// use raft_core::transport::environment::Scripted;
+/// use raft_core::transport::{Context, Effects, Input, NodeId, Process, Recover, Time};
 /// use raft_core::{Config, Raft, Role, Term};
-/// use transport::environment::Scripted;
-/// use transport::{Context, Effects, Input, NodeId, Process, Recover, Time};
 ///
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let mut raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();
@@ -197,8 +197,8 @@ impl Votes {
 /// The role of a node (§5.1), including the pre-candidate role of Pre-Vote.
 ///
 /// ```
+/// use raft_core::transport::{NodeId, Recover};
 /// use raft_core::{Config, Raft, Role};
-/// use transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
 /// let raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();
 /// assert_eq!((raft.role(), raft.leader()), (Role::Follower, None));
@@ -280,8 +280,8 @@ impl<T> Raft<T> {
     /// or it was compacted.
     ///
     /// ```
+    /// use raft_core::transport::{NodeId, Recover};
     /// use raft_core::{Config, Index, Raft};
-    /// use transport::{NodeId, Recover};
     /// let config = Config::new(NodeId(1), [NodeId(1)])?;
     /// let raft = Raft::<u64>::recover(&config, vec![])?;
     /// assert_eq!(raft.members_since(), Index(0));
@@ -296,8 +296,8 @@ impl<T> Raft<T> {
     /// configuration entry.
     ///
     /// ```
+    /// use raft_core::transport::{NodeId, Recover};
     /// use raft_core::{Config, Raft};
-    /// use transport::{NodeId, Recover};
     /// let raft = Raft::<u64>::recover(&Config::new(NodeId(1), [NodeId(1)])?, vec![])?;
     /// assert_eq!(raft.initial_members(), None, "no leader has written them yet");
     /// # Ok::<(), Box<dyn std::error::Error>>(())

@@ -13,8 +13,8 @@ use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Term};
 /// written.
 ///
 /// ```
+/// use raft_core::transport::{NodeId, Recover, Stored, Token};
 /// use raft_core::{Batch, Config, Index, Raft, Record, Term};
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId)).unwrap();
 /// let ballot = Record::Ballot { term: Term(4), vote: Some(NodeId(2)) };
 /// let batch = Record::Append(Batch::commands(Term(4), Index(1), [7_u64, 8]).unwrap());
@@ -123,8 +123,8 @@ pub struct Checkpoint {
 /// Recovery does not attempt repairs. Inspect the storage, or the code that wrote the records.
 ///
 /// ```
+/// use raft_core::transport::{NodeId, Recover, Stored, Token};
 /// use raft_core::{Batch, Config, Index, Raft, Record, RecoverError, Term};
-/// use transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
 /// let record = Record::Append(Batch::<u64>::blank(Term(1), Index(1)));
 /// let error = Raft::recover(&config, vec![Stored { token: Token(1), record }]).unwrap_err();

@@ -15,8 +15,8 @@ use crate::Members;
 /// that predate it.
 ///
 /// ```
+/// use raft_core::transport::NodeId;
 /// use raft_core::{Members, Removals};
-/// use transport::NodeId;
 /// let [one, two, three] = [1, 2, 3].map(NodeId);
 /// let mut removals = Removals::default();
 /// assert_eq!(removals.observe(&Members::majority([one, two, three])?), []);

@@ -25,9 +25,9 @@ use crate::{Batch, Command, Event, Index, Request};
 /// call [`durable`](Self::durable).
 ///
 /// ```
-/// use raft_core::compaction::{SnapshotSchedule, SnapshotAction};
+/// use raft_core::compaction::{SnapshotAction, SnapshotSchedule};
+/// use raft_core::transport::Token;
 /// use raft_core::{Batch, Event, Index, Term};
-/// use transport::Token;
 /// let mut schedule = SnapshotSchedule::new(2, 1_000);
 /// let batch = Batch::commands(Term(1), Index(1), [7_u64, 8]).unwrap();
 /// assert_eq!(schedule.next_action(1), SnapshotAction::Rest);

@@ -11,14 +11,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 ///
 /// ```
 /// use std::time::Duration;
-/// let mut poll = mio::Poll::new()?;
-/// let alarm = runtime::Alarm::new(&poll, mio::Token(0))?;
+/// let mut poll = runtime::mio::Poll::new()?;
+/// let alarm = runtime::Alarm::new(&poll, runtime::mio::Token(0))?;
 /// alarm.arm();
 /// alarm.ring()?;
-/// let mut events = mio::Events::with_capacity(8);
+/// let mut events = runtime::mio::Events::with_capacity(8);
 /// poll.poll(&mut events, Some(Duration::from_secs(9)))?;
 /// alarm.disarm();
-/// assert_eq!(events.iter().next().unwrap().token(), mio::Token(0));
+/// assert_eq!(events.iter().next().unwrap().token(), runtime::mio::Token(0));
 /// # Ok::<(), std::io::Error>(())
 /// ```
 #[derive(Debug)]

@@ -16,6 +16,7 @@ use crate::files::{Output, Readers};
 /// are followed. A pipe or a device is written directly.
 ///
 /// ```
+/// // Also needs the crate `tempfile`.
 /// use std::io::Write;
 ///
 /// # let directory = tempfile::tempdir()?;

@@ -17,6 +17,7 @@
 //! `src/bootstrap/machine.rs` specifies the rules.
 //!
 //! ```
+//! // Also needs the crate `tempfile`.
 //! use std::net::TcpListener;
 //! use runtime::bootstrap::Bootstrap;
 //! let (data, listener) = (tempfile::tempdir()?, TcpListener::bind("127.0.0.1:0")?);

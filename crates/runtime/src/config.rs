@@ -33,8 +33,8 @@ use crate::{Error, Notice, Tls};
 /// | `tls` | plain text | the nodes communicate over a network |
 ///
 /// ```
+/// use runtime::transport::NodeId;
 /// use std::net::TcpListener;
-/// use transport::NodeId;
 /// let listener = TcpListener::bind("127.0.0.1:0")?;
 /// let config = runtime::Config::new("shop", NodeId(1), "data", listener)
 ///     .peer(NodeId(2), "127.0.0.1:7102".parse().unwrap())
@@ -243,7 +243,7 @@ impl Config {
     /// use runtime::{Config, Notice};
     /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
     /// let (exit, exited) = std::sync::mpsc::channel();
-    /// let config = Config::new("shop", transport::NodeId(1), "data", listener).on_notice(move |notice| match notice {
+    /// let config = Config::new("shop", runtime::transport::NodeId(1), "data", listener).on_notice(move |notice| match notice {
     ///     Notice::Exited(result) => drop(exit.send(result)), // `main` waits in `exited.recv()`
     ///     other => eprintln!("warning: {other}"),
     /// });

@@ -70,3 +70,6 @@ mod tls;
 pub use tls::{Stream, Tls, TlsClient};
 
 mod watchdog;
+
+#[doc(no_inline)]
+pub use {mio, transport};

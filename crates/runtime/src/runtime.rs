@@ -105,8 +105,8 @@ where
     /// buffers.
     ///
     /// ```
+    /// use runtime::transport::Recover;
     /// use runtime::{Config, Error, Runtime};
-    /// use transport::Recover;
     /// fn start<P>(config: Config, protocol: &P::Config) -> Result<Runtime<P>, Error>
     /// where
     ///     P: Recover<Message = Vec<u8>, Record = Vec<u8>, Request = Vec<u8>, Event = Vec<u8>> + Send + 'static,

@@ -23,6 +23,7 @@ const SEGMENT_BYTES: u32 = 16 << 20;
 /// Back up the directory before you append to it.
 ///
 /// ```
+/// // Also needs the crate `tempfile`.
 /// use runtime::{Error, StoppedLog};
 /// let directory = tempfile::tempdir()?;
 /// let error = StoppedLog::open::<u64>(directory.path()).unwrap_err();

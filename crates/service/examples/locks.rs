@@ -1,6 +1,8 @@
 //! A lock service with leases and fencing tokens, on three nodes in one process.
 //!
 //! `cargo run -p service --example locks`
+//!
+//! Also needs the crate `tempfile`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;

@@ -54,3 +54,6 @@ pub use simulate::{Inspect, Random, Report, Simulated, Simulation, Violation, si
 mod status;
 pub use replica::comparison::Verdict;
 pub use status::{Member, Status, Warning};
+
+#[doc(no_inline)]
+pub use runtime;

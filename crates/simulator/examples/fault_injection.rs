@@ -6,13 +6,15 @@
 //! of a test.
 //!
 //! Run it with `cargo run -p simulator --example fault_injection`.
+//!
+//! Also needs the crate `paxos-core` of this repository.
 
 use std::error::Error;
 
 use paxos_core::{Config, Event, Paxos, QuorumSystem, Request};
+use simulator::transport::environment::Choose;
+use simulator::transport::{NodeId, RequestId, RequestOutcome};
 use simulator::{SimulationReport, SimulatorError, Specification};
-use transport::environment::Choose;
-use transport::{NodeId, RequestId, RequestOutcome};
 
 fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
     // The specification: the first proposal wins, and every proposal returns the winner.

@@ -7,11 +7,11 @@ use std::convert::Infallible;
 use std::fs;
 use std::time::Duration;
 
+use simulator::transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 use simulator::{
     Delay, Episodes, FaultPlan, Links, Outcome, Settings, Simulated, SimulatorError, Tape,
     Workload, WorkloadContext, run,
 };
-use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 
 /// Node 0 echoes pings. Every other node keeps one ping in flight per slot, and resends it after a
 /// timeout.

@@ -9,7 +9,7 @@ use crate::{Outcome, SimulatorError};
 ///
 /// ```
 /// use simulator::{Settings, Tape, check_determinism, run};
-/// # use transport::*;
+/// # use simulator::transport::*;
 /// # struct Idle;
 /// # impl Process for Idle {
 /// #     type Message = (); type Request = (); type Event = (); type Record = ();

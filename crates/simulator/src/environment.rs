@@ -26,7 +26,7 @@ pub(crate) const BACKLOG_MAX_NS: u64 = 2_000_000_000;
 ///
 /// ```
 /// use simulator::{Environment, Settings, Tape};
-/// # use transport::*;
+/// # use simulator::transport::*;
 /// # struct Idle;
 /// # impl Process for Idle {
 /// #     type Message = (); type Request = (); type Event = (); type Record = ();

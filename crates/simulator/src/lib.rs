@@ -112,6 +112,12 @@ pub use triggers::TriggeredFaults;
 mod workload;
 pub use workload::{Workload, WorkloadContext};
 
+#[doc(no_inline)]
+pub use transport;
+#[cfg(feature = "checker")]
+#[doc(no_inline)]
+pub use {diagram, objects};
+
 // Names and paths of earlier releases.
 #[cfg(feature = "checker")]
 #[doc(hidden)]

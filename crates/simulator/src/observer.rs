@@ -13,8 +13,8 @@ use crate::{Simulated, Violation};
 /// `()` checks nothing, and a pair of observers runs both.
 ///
 /// ```
+/// use simulator::transport::NodeId;
 /// use simulator::{Cluster, Observer, Simulated, Violation};
-/// use transport::NodeId;
 ///
 /// /// Bounds the length of every log, so the process must write checkpoints.
 /// struct LogsStayShort(usize);

@@ -22,10 +22,10 @@ use crate::{
 /// self-contained HTML report.
 ///
 /// ```
-/// use consistency::report::space_time::SpaceTime;
+/// use simulator::diagram::space_time::SpaceTime;
+/// use simulator::transport::Describe;
 /// use simulator::{Settings, Tape, record};
-/// use transport::Describe;
-/// # use transport::*;
+/// # use simulator::transport::*;
 /// # struct Greeter;
 /// # impl Process for Greeter {
 /// #     type Message = u8; type Request = (); type Event = (); type Record = ();

@@ -32,7 +32,7 @@ use crate::{
 ///
 /// ```
 /// use simulator::{Settings, Tape, run};
-/// # use transport::*;
+/// # use simulator::transport::*;
 /// # struct Idle;
 /// # impl Process for Idle {
 /// #     type Message = (); type Request = (); type Event = (); type Record = ();

@@ -40,16 +40,16 @@ pub struct Shrunk {
 /// # use simulator::*;
 /// # let settings = Settings::new(1);
 /// # struct Idle;
-/// # impl transport::Process for Idle {
+/// # impl simulator::transport::Process for Idle {
 /// #     type Message = (); type Request = (); type Event = (); type Record = ();
-/// #     fn step(&mut self, _: transport::Input<Self>, cx: &mut transport::Context<'_, Self>) {
+/// #     fn step(&mut self, _: simulator::transport::Input<Self>, cx: &mut simulator::transport::Context<'_, Self>) {
 /// #         if (0..100).map(|_| cx.choose(50)).filter(|&drawn| drawn == 7).count() > 0 { panic!("seven") }
 /// #     }
-/// #     fn deadline(&self) -> Option<transport::Time> { None }
+/// #     fn deadline(&self) -> Option<simulator::transport::Time> { None }
 /// # }
-/// # impl transport::Recover for Idle {
+/// # impl simulator::transport::Recover for Idle {
 /// #     type Config = (); type Error = std::convert::Infallible;
-/// #     fn recover(_: &(), _: Vec<transport::Stored<()>>) -> Result<Self, Self::Error> { Ok(Idle) }
+/// #     fn recover(_: &(), _: Vec<simulator::transport::Stored<()>>) -> Result<Self, Self::Error> { Ok(Idle) }
 /// # }
 /// # let again = |tape| run::<Idle, _, _>(&settings, &[()], &mut (), &mut (), tape);
 /// # let failed = (0..100).map(|seed| again(Tape::seeded(seed)).unwrap()).find(|o| !o.holds()).unwrap();

@@ -244,8 +244,8 @@ impl fmt::Display for SimulationReport {
 /// correct output. All operations share one state.
 ///
 /// ```
-/// use consistency::Model;
 /// use simulator::Specification;
+/// use simulator::objects::Model;
 /// let counter = Specification::new(0, |count: &mut u64, by: &u64| { *count += by; *count });
 /// assert_eq!(counter.step(&1, &2, Some(&3)), Some(3));
 /// assert_eq!(counter.step(&1, &2, Some(&4)), None);
@@ -267,8 +267,8 @@ impl<S, I, O> Specification<S, I, O> {
     /// concurrent reads, which matters with many clients.
     ///
     /// ```
-    /// use consistency::Model;
     /// use simulator::Specification;
+    /// use simulator::objects::Model;
     /// let counter = Specification::new(0, |count: &mut u64, by: &u64| { *count += by; *count });
     /// let counter = counter.reads(|by| *by == 0);
     /// assert!(counter.is_pure(&0, None) && !counter.is_pure(&2, None));

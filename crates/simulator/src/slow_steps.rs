@@ -24,9 +24,9 @@ use crate::{Delay, Simulated, SimulatorError, Tape, WorkloadContext};
 /// The settings for slow steps. By default there are none, and no keepalives are repeated.
 ///
 /// ```
-/// use std::time::Duration;
 /// use simulator::{Environment, Settings, SlowSteps, Tape};
-/// # use transport::*;
+/// use std::time::Duration;
+/// # use simulator::transport::*;
 /// # struct Idle;
 /// # impl Process for Idle {
 /// #     type Message = (); type Request = (); type Event = (); type Record = ();

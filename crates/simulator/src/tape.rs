@@ -16,7 +16,7 @@ use crate::rng::Rng;
 ///
 /// ```
 /// use simulator::Tape;
-/// use transport::environment::Choose;
+/// use simulator::transport::environment::Choose;
 ///
 /// let mut seeded = Tape::seeded(7);
 /// let drawn: Vec<u64> = (0..5).map(|_| seeded.choose(10)).collect();
@@ -138,7 +138,7 @@ impl Tape {
     ///
     /// ```
     /// # use simulator::*;
-    /// # use transport::*;
+    /// # use simulator::transport::*;
     /// # struct Echo;
     /// # impl Process for Echo {
     /// #     type Message = (); type Request = u8; type Event = u8; type Record = ();

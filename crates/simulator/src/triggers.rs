@@ -114,7 +114,7 @@ impl<P: Process> Environment<P> {
     ///
     /// ```
     /// use simulator::Environment;
-    /// # use transport::*;
+    /// # use simulator::transport::*;
     /// # struct Node { is_leader: bool }
     /// # impl Process for Node {
     /// #     type Message = (); type Request = (); type Event = (); type Record = ();

@@ -14,9 +14,9 @@ use crate::{Cluster, Simulated, Violation};
 /// `()` sends nothing and is finished at once.
 ///
 /// ```
-/// use std::time::Duration;
+/// use simulator::transport::{NodeId, Process};
 /// use simulator::{Simulated, Workload, WorkloadContext};
-/// use transport::{NodeId, Process};
+/// use std::time::Duration;
 ///
 /// /// Polls random nodes until it has received 100 responses.
 /// #[derive(Default)]
@@ -70,8 +70,8 @@ pub trait Workload<P: Simulated> {
     /// before a second node loses its disk.
     ///
     /// ```
+    /// use simulator::transport::{NodeId, Recover};
     /// use simulator::*;
-    /// use transport::{NodeId, Recover};
     ///
     /// /// Replaces the disk of the last node only.
     /// struct Operator;
@@ -232,7 +232,7 @@ impl<P: Simulated> WorkloadContext<'_, P> {
     ///
     /// ```
     /// # use simulator::*;
-    /// # use transport::*;
+    /// # use simulator::transport::*;
     /// # struct Idle;
     /// # impl Process for Idle {
     /// #     type Message = (); type Request = (); type Event = (); type Record = ();

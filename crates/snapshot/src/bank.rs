@@ -15,8 +15,8 @@ use crate::trace::{Stamped, Timed};
 ///
 /// ```
 /// use snapshot::bank::{Bank, BankEvent, Transfer};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{NodeId, RequestId};
 ///
 /// let accounts = [NodeId(1), NodeId(2)];
 /// let mut cluster = Cluster::<Bank>::new(accounts, |_| 100).start()?;
@@ -24,7 +24,7 @@ use crate::trace::{Stamped, Timed};
 /// assert_eq!(cluster.events(NodeId(1)), [BankEvent::Sent { id: RequestId(1) }]);
 /// cluster.settle()?;
 /// assert_eq!(accounts.map(|node| cluster.process(node).unwrap().balance()), [70, 130]);
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), snapshot::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -170,8 +170,8 @@ impl<M: Money> Money for Stamped<M> {
 ///
 /// ```
 /// use snapshot::bank::{Bank, total};
+/// use snapshot::transport::NodeId;
 /// use snapshot::{GlobalSnapshot, SnapshotId};
-/// use transport::NodeId;
 /// let snapshot = GlobalSnapshot {
 ///     id: SnapshotId { initiator: NodeId(0), incarnation: 1, number: 1 },
 ///     states: [(NodeId(0), Bank::new(70)), (NodeId(1), Bank::new(20))].into(),

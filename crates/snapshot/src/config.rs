@@ -10,7 +10,7 @@ use crate::SnapshotError;
 ///
 /// ```
 /// use snapshot::SnapshotConfig;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 ///
 /// // Every member has a channel to every other one.
 /// let mesh = SnapshotConfig::new(NodeId(1), (0..3).map(NodeId), ());

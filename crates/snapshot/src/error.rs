@@ -13,7 +13,7 @@ use transport::{NodeId, Token};
 ///
 /// ```
 /// use snapshot::trace::TraceError;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let error: TraceError = TraceError::NotAMember { node: NodeId(7) };
 /// assert_eq!(error.to_string(), "n7 is not among the members");
 /// ```
@@ -46,7 +46,7 @@ pub enum TraceError<E = Infallible> {
 ///
 /// ```
 /// use snapshot::SnapshotError;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let error: SnapshotError = SnapshotError::Stranger { node: NodeId(7) };
 /// assert_eq!(error.to_string(), "n7 is not among the members");
 /// ```

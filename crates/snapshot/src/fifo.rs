@@ -66,8 +66,8 @@ use crate::recovery::Order;
 /// use core::time::Duration;
 /// use snapshot::bank::{Bank, Transfer};
 /// use snapshot::fifo::{Fifo, FifoConfig};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{NodeId, RequestId};
 ///
 /// let members = [NodeId(0), NodeId(1)];
 /// let config = |node| FifoConfig::new(node, members, 100);
@@ -77,7 +77,7 @@ use crate::recovery::Order;
 /// cluster.wire.clear(); // the network loses the message
 /// cluster.run(Duration::from_secs(1))?;
 /// assert_eq!(cluster.process(NodeId(1)).map(|node| node.process().balance()), Some(130));
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), snapshot::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct Fifo<P: Process, W = Shallow> {

@@ -14,7 +14,7 @@ mod restore;
 ///
 /// ```
 /// use snapshot::SnapshotId;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let id = SnapshotId { initiator: NodeId(2), incarnation: 1, number: 7 };
 /// assert_eq!(id.to_string(), "n2/1#7");
 /// ```
@@ -44,8 +44,8 @@ impl fmt::Display for SnapshotId {
 /// is reachable from it (Chandy and Lamport 1985, section 4.1).
 ///
 /// ```
+/// use snapshot::transport::NodeId;
 /// use snapshot::{GlobalSnapshot, SnapshotId};
-/// use transport::NodeId;
 /// let id = SnapshotId { initiator: NodeId(0), incarnation: 1, number: 1 };
 /// let snapshot = GlobalSnapshot {
 ///     id,

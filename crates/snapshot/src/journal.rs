@@ -17,15 +17,15 @@ use crate::Recorder;
 ///
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{NodeId, RequestId};
 /// use snapshot::verify::{Direction, Journaled};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
 ///
 /// let mut cluster = Cluster::<Journaled<Bank>>::new([NodeId(1)], |_| 100).start()?;
 /// cluster.request(NodeId(1), Transfer { id: RequestId(1), to: NodeId(2), amount: 30 })?;
 /// let entry = &cluster.process(NodeId(1)).unwrap().journal()[0];
 /// assert_eq!((entry.direction, entry.peer, entry.message), (Direction::Sent, NodeId(2), 30));
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), snapshot::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct Journaled<P: Process> {

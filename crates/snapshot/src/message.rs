@@ -130,7 +130,7 @@ impl<E: FinalEvent, S, M> FinalEvent for SnapshotEvent<E, S, M> {
 ///
 /// ```
 /// use snapshot::AbortReason;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let reason = AbortReason::ChannelFull { from: NodeId(1), to: NodeId(2) };
 /// assert_eq!(reason.to_string(), "n2 would record too many messages from n1");
 /// ```

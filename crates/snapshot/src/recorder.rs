@@ -15,7 +15,7 @@ use crate::trace::Traced;
 ///
 /// ```
 /// use snapshot::Recorder;
-/// use transport::{Context, Input, Process, Time};
+/// use snapshot::transport::{Context, Input, Process, Time};
 ///
 /// struct Archive {
 ///     pages: Vec<Vec<u8>>,
@@ -69,8 +69,8 @@ impl<P: Process + Clone> Recorder<P> for Cloned {
 ///
 /// ```
 /// use snapshot::trace::{Clocked, Traced, TracedConfig};
+/// use snapshot::transport::NodeId;
 /// use snapshot::{Cloned, Recorder, bank::Bank};
-/// use transport::NodeId;
 /// let config = TracedConfig::new(NodeId(0), [NodeId(0), NodeId(1)], ());
 /// let traced = Traced::new(Bank::new(100), &config)?;
 /// let recorded = Clocked::<Cloned>::record(&traced);

@@ -38,9 +38,9 @@ use crate::recovery::Order;
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
 /// use snapshot::restore::Restored;
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{NodeId, RequestId};
 /// use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
 ///
 /// let members = [0, 1].map(NodeId);
 /// let config = |node| SnapshotConfig::new(node, members, 100);
@@ -104,8 +104,8 @@ struct Start<R, M> {
 ///
 /// ```
 /// use snapshot::restore::RestoredConfig;
+/// use snapshot::transport::NodeId;
 /// use snapshot::{GlobalSnapshot, SnapshotId};
-/// use transport::NodeId;
 /// let id = SnapshotId { initiator: NodeId(0), incarnation: 1, number: 1 };
 /// let channels = [((NodeId(0), NodeId(1)), vec![30])].into();
 /// let snapshot = GlobalSnapshot { id, states: [(NodeId(1), 70)].into(), channels };

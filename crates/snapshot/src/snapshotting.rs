@@ -67,9 +67,9 @@ const RETRY_DELAY_DIVISOR: u64 = 16;
 ///
 /// ```
 /// use snapshot::bank::Bank;
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{NodeId, RequestId};
 /// use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
 ///
 /// // With a single node, the snapshot completes immediately.
 /// let node = NodeId(0);
@@ -80,7 +80,7 @@ const RETRY_DELAY_DIVISOR: u64 = 16;
 ///     panic!("one snapshot")
 /// };
 /// assert_eq!(snapshot.states[&node].balance(), 100);
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), snapshot::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct Snapshotting<P: Process, R: Recorder<P> = Cloned> {

@@ -20,13 +20,13 @@ pub use crate::traced::{Traced, TracedConfig};
 /// happened before `b`.
 ///
 /// ```
-/// use clocks::VectorClock;
+/// use snapshot::clocks::VectorClock;
 /// use snapshot::trace::{TraceEvent, TraceKind};
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let clock = VectorClock::from_counters(&[1, 0])?;
 /// let event = TraceEvent { node: NodeId(1), clock, kind: TraceKind::Start };
 /// assert_eq!(event.to_string(), "n1 [1, 0] start");
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), snapshot::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -43,7 +43,7 @@ pub struct TraceEvent {
 ///
 /// ```
 /// use snapshot::trace::TraceKind;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let kind = TraceKind::Receive { from: NodeId(2), number: 7 };
 /// assert_eq!(kind.to_string(), "receive n2#7");
 /// ```

@@ -29,8 +29,8 @@ use crate::tracer::Tracer;
 /// ```
 /// use snapshot::bank::{Bank, Transfer};
 /// use snapshot::trace::{Traced, TracedConfig};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{NodeId, RequestId};
 ///
 /// let members = [NodeId(1), NodeId(2)];
 /// let config = |node| TracedConfig::new(node, members, 100);
@@ -38,7 +38,7 @@ use crate::tracer::Tracer;
 /// cluster.request(NodeId(1), Transfer { id: RequestId(1), to: NodeId(2), amount: 30 })?;
 /// // The third step of n1: its start and the acknowledgement of its first record came before.
 /// assert_eq!(cluster.wire[0].message.clock.to_string(), "[3, 0]");
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), snapshot::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Eq, Hash, PartialEq)]
 pub struct Traced<P: Process> {

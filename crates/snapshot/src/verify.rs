@@ -27,8 +27,8 @@ pub use crate::journal::{Direction, JournalEntry, Journaled, Page, Paged};
 /// A violation of snapshot consistency, or missing evidence for it.
 ///
 /// ```
+/// use snapshot::transport::NodeId;
 /// use snapshot::verify::InvariantViolation;
-/// use transport::NodeId;
 /// let violation =
 ///     InvariantViolation::Orphan { from: NodeId(0), to: NodeId(1), known: 5, recorded: 4 };
 /// assert_eq!(violation.rule(), "no-orphan");
@@ -147,9 +147,9 @@ impl InvariantViolation {
 /// them may look consistent.
 ///
 /// ```
-/// use clocks::VectorClock;
+/// use snapshot::clocks::VectorClock;
+/// use snapshot::transport::NodeId;
 /// use snapshot::verify::{InvariantViolation, verify_cut};
-/// use transport::NodeId;
 ///
 /// let members = [NodeId(0), NodeId(1)];
 /// let clock = |counters: &[u64]| VectorClock::from_counters(counters);
@@ -164,7 +164,7 @@ impl InvariantViolation {
 ///
 /// let violation = InvariantViolation::MemberMissing { node: NodeId(0) };
 /// assert_eq!(verify_cut(&members, &[].into()), Err(violation));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), snapshot::clocks::ClockError>(())
 /// ```
 ///
 /// # Errors
@@ -234,8 +234,8 @@ impl<M> NodeCut<'_, M> {
 /// on a channel.
 ///
 /// ```
-/// use snapshot::verify::{InvariantViolation, Direction, JournalEntry, NodeCut, verify_channels};
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
+/// use snapshot::verify::{Direction, InvariantViolation, JournalEntry, NodeCut, verify_channels};
 ///
 /// let (n0, n1) = (NodeId(0), NodeId(1));
 /// let entry = |direction, peer, message| JournalEntry { direction, peer, message };

@@ -1,6 +1,8 @@
 //! Conflict-free replicated data types (CRDTs): values that replicas update independently and merge
 //! without coordination.
 //!
+//! If you depend on `consistency`, write `consistency::` for `stores::` in the examples.
+//!
 //! The types come from the [`crdt`] crate, which documents them and can be used without a store.
 //! Here their actor type defaults to [`ActorId`], and the [`Crdt`] trait represents their updates
 //! as data that a client can send. To store and replicate them, use `eventual::typed::CrdtStore`.
@@ -25,7 +27,7 @@
 //! paris.merge(&tokyo);
 //! paris.merge(&tokyo); // A duplicate changes nothing.
 //! assert_eq!(paris.value(), 7);
-//! # Ok::<(), clocks::ClockError>(())
+//! # Ok::<(), stores::clocks::ClockError>(())
 //! ```
 
 #[doc(no_inline)]

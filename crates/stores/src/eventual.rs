@@ -1,5 +1,7 @@
 //! An always-available, eventually consistent key-value store with dotted version vectors.
 //!
+//! If you depend on `consistency`, write `consistency::` for `stores::` in the examples.
+//!
 //! Every node is a full replica, and responds as soon as the result is durable on its own disk. It
 //! never waits for another node, so it stays available in any partition. Concurrent writes are kept
 //! as *siblings* until a client that has seen them writes again. The design follows Dynamo
@@ -21,8 +23,8 @@
 //!
 //! ```
 //! use stores::eventual::{Config, Event, EventualStore, Reply, Request};
-//! use transport::cluster::Cluster;
-//! use transport::{NodeId, RequestId};
+//! use stores::transport::cluster::Cluster;
+//! use stores::transport::{NodeId, RequestId};
 //!
 //! let nodes = [0, 1].map(NodeId);
 //! let config = |id| Config::new(id, nodes).unwrap();

@@ -9,7 +9,7 @@ extern crate alloc;
 #[cfg(any(feature = "std", test))]
 extern crate std;
 
-pub use {clocks, transport};
+pub use {clocks, quorum, transport};
 
 #[doc(no_inline)]
 pub use quorum::QuorumSystem;

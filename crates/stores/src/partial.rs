@@ -1,5 +1,7 @@
 //! A Dynamo-style store with partial quorums: reads are fast, and may be stale.
 //!
+//! If you depend on `consistency`, write `consistency::` for `stores::` in the examples.
+//!
 //! All N nodes replicate every key. The node that receives a request is its *coordinator*. It sends
 //! a write to all replicas and responds after W have stored it. It sends a read to all replicas, or
 //! to R, and returns the newest version among the first R responses (DeCandia et al., SOSP 2007,
@@ -53,7 +55,7 @@
 //!
 //! ```
 //! use stores::partial::{Config, Store};
-//! use transport::{NodeId, Recover};
+//! use stores::transport::{NodeId, Recover};
 //! // Three replicas, with R = W = 1.
 //! let nodes = [1, 2, 3].map(NodeId);
 //! let config = Config::new(NodeId(1), nodes, 1, 1)?.read_repair(true);

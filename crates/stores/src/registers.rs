@@ -1,5 +1,7 @@
 //! Quorum-replicated registers: the parts shared by the strong and the partial store.
 //!
+//! If you depend on `consistency`, write `consistency::` for `stores::` in the examples.
+//!
 //! [`strong`](crate::strong) and [`partial`](crate::partial) have the same requests, events,
 //! timestamps, log records, limits and timeouts. Each adds its own messages and quorum conditions.
 //!
@@ -27,10 +29,10 @@
 //! Each store can read the log of the other:
 //!
 //! ```
+//! use stores::quorum::QuorumSystem;
 //! use stores::registers::{Record, Timestamp, Version};
+//! use stores::transport::{NodeId, Recover, Stored, Token};
 //! use stores::{partial, strong};
-//! use quorum::QuorumSystem;
-//! use transport::{NodeId, Recover, Stored, Token};
 //!
 //! let id = NodeId(1);
 //! let timestamp = Timestamp { counter: 1, node: id };

@@ -1,5 +1,7 @@
 //! A linearizable key-value store without consensus: multi-writer ABD registers on quorums.
 //!
+//! If you depend on `consistency`, write `consistency::` for `stores::` in the examples.
+//!
 //! The ABD algorithm (Attiya, Bar-Noy and Dolev 1995) implements an atomic register over message
 //! passing, as long as a majority responds. Lynch and Shvartsman (1997) extend it to multiple
 //! writers and to any intersecting read and write quorums. [`Store`] runs one such register per

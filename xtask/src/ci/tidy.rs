@@ -9,8 +9,10 @@
 //! | every text | no machine path, registry host, banner or to-do marker; standard terms in Markdown and comments |
 //! | a Markdown page | its links work on a git host and in rustdoc |
 //! | the README of a crate | names only test files that exist; its first example is a complete program |
+//! | an example of a library | uses only the crates that the README installs, or names the others |
 //! | the top README | shows the [`COMMANDS`] that `.ci/run` runs |
 
+mod examples;
 mod links;
 mod terms;
 
@@ -83,6 +85,9 @@ fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
     }
 
     violations.extend(links::check(&texts));
+    for package in &workspace.packages {
+        violations.extend(examples::check(package, &texts));
+    }
     violations.extend(top_readme(&read(&workspace.root.join("README.md")).unwrap_or_default()));
     Ok((files.len(), violations))
 }

@@ -31,9 +31,9 @@ const NODES_MAX: u32 = 7;
 ///
 /// ```
 /// use cap_model::partition::{Leadership, Protocol, alike};
+/// use cap_model::quorum::QuorumSystem;
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Shape, splits};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// let shapes: Vec<Shape> = splits(3)?.map(|side| Shape::split(3, side).unwrap()).collect();
 /// let names: Vec<String> = shapes.iter().map(Shape::to_string).collect();
 /// assert_eq!(names, ["split {n0} | {n1 n2}", "split {n0 n1} | {n2}", "split {n0 n2} | {n1}"]);

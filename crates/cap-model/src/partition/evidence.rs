@@ -16,8 +16,8 @@ use crate::{Operation, Side};
 ///
 /// ```
 /// use cap_model::partition::{Protocol, Reason, rows};
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Shape, Side};
-/// use transport::NodeId;
 /// let isolated = Side::of([NodeId(0)])?;
 /// let rows = rows(&Protocol::partial(3, 2, 2)?, &Shape::split(3, isolated)?)?;
 /// let because = &rows[0].because;
@@ -39,8 +39,8 @@ pub struct Explanation {
 ///
 /// ```
 /// use cap_model::partition::{Protocol, Reason, rows};
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Shape, Side};
-/// use transport::NodeId;
 /// let rows = rows(&Protocol::partial(3, 2, 2)?, &Shape::whole(3)?)?;
 /// let quorum = Side::of([NodeId(0), NodeId(1)])?;
 /// assert_eq!(rows[0].because.reasons, [Reason::Gathers { node: NodeId(0), quorum }]);

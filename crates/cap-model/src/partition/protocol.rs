@@ -14,8 +14,8 @@ use crate::Side;
 ///
 /// ```
 /// use cap_model::partition::{Leadership, Protocol};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
+/// use cap_model::quorum::QuorumSystem;
+/// use cap_model::transport::NodeId;
 /// let quorums = QuorumSystem::majority([0, 1, 2].map(NodeId))?;
 /// let raft = Protocol::Leader(Leadership::new(quorums, NodeId(0))?);
 /// assert_eq!((raft.name(), raft.replicas().len()), ("leader", 3));
@@ -82,8 +82,8 @@ pub enum Protocol {
 ///
 /// ```
 /// use cap_model::partition::{Election, Leadership, PartitionError};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
+/// use cap_model::quorum::QuorumSystem;
+/// use cap_model::transport::NodeId;
 /// let nodes = [0, 1, 2, 3].map(NodeId);
 /// let raft = Leadership::new(QuorumSystem::majority(nodes)?, NodeId(3))?;
 /// assert_eq!(raft.election(), Election::CheckQuorum);

@@ -19,11 +19,11 @@ use crate::{Operation, Shape, ShapeKind, Side};
 /// The availability and consistency of one operation, for the clients on one side of a shape.
 ///
 /// ```
-/// use cap_model::partition::{Leadership, Protocol, rows};
 /// use cap_model::measure::Availability;
+/// use cap_model::partition::{Leadership, Protocol, rows};
+/// use cap_model::quorum::QuorumSystem;
+/// use cap_model::transport::NodeId;
 /// use cap_model::{Operation, Shape, Side};
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
 /// let quorums = QuorumSystem::majority((0..5).map(NodeId))?;
 /// let raft = Protocol::Leader(Leadership::new(quorums, NodeId(0))?);
 /// // The leader and one follower are isolated, so the majority elects a new leader.

@@ -86,7 +86,7 @@ pub fn shape_count(kind: ShapeKind, nodes: u32) -> f64 {
 /// ```
 /// use cap_model::Side;
 /// use cap_model::partition::named_shapes;
-/// use transport::NodeId;
+/// use cap_model::transport::NodeId;
 /// let zones = [[0, 1], [2, 3], [4, 5]].map(|zone| Side::of(zone.map(NodeId)).unwrap());
 /// let names: Vec<String> = named_shapes(6, &zones)?.iter().map(|shape| shape.to_string()).collect();
 /// assert_eq!(names[..2], ["whole", "split {n0 n1} | {n2 n3 n4 n5}"]);

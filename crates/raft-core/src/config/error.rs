@@ -13,8 +13,8 @@ pub(crate) const VOTERS_MAX: usize = 64;
 /// An invalid [`Config`](crate::Config) or [`Members`](crate::Members).
 ///
 /// ```
+/// use raft_core::transport::NodeId;
 /// use raft_core::{Config, ConfigError};
-/// use transport::NodeId;
 /// let error = Config::new(NodeId(4), [1, 2, 3].map(NodeId)).unwrap_err();
 /// assert_eq!(error, ConfigError::NotAVoter { id: NodeId(4) });
 /// ```

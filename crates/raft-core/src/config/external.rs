@@ -13,8 +13,8 @@ impl Config {
     /// empty one. It replaces [`last_applied`](Self::last_applied).
     ///
     /// ```
+    /// use raft_core::transport::NodeId;
     /// use raft_core::{Config, Position};
-    /// use transport::NodeId;
     /// let config = Config::new(NodeId(1), [NodeId(1)])?.external_snapshots(Position::default());
     /// assert!(config.has_external_snapshots());
     /// # Ok::<(), raft_core::ConfigError>(())
@@ -34,8 +34,8 @@ impl Config {
     /// first start, or a node that loses its log starts a second cluster.
     ///
     /// ```
+    /// use raft_core::transport::{NodeId, Recover};
     /// use raft_core::{Config, Index, Position, Raft, Term};
-    /// use transport::{NodeId, Recover};
     /// let state = Position { term: Term(1), index: Index(1) };
     /// let config = Config::new(NodeId(1), [NodeId(1)])?.allow_membership_changes();
     /// let raft = Raft::<u64>::recover(&config.external_snapshots(state).import_state(), vec![])?;

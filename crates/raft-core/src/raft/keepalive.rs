@@ -45,8 +45,8 @@ impl<T> Raft<T> {
     /// leader, but still expires on time if the leader is down.
     ///
     /// ```
+    /// use raft_core::transport::{NodeId, Recover};
     /// use raft_core::{Config, Raft};
-    /// use transport::{NodeId, Recover};
     /// let raft = Raft::<u64>::recover(&Config::new(NodeId(1), [NodeId(1)])?, vec![])?;
     /// assert!(raft.peer_busy_time().is_zero());
     /// # Ok::<(), Box<dyn std::error::Error>>(())

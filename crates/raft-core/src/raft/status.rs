@@ -10,9 +10,9 @@ impl<T> Raft<T> {
     /// Returns the node's state and its peers' replication progress, for monitoring. O(members).
     ///
     /// ```
+    /// use raft_core::transport::NodeId;
+    /// use raft_core::transport::cluster::Cluster;
     /// use raft_core::{Config, Raft, Role};
-    /// use transport::cluster::Cluster;
-    /// use transport::NodeId;
     /// let voters = [1, 2, 3].map(NodeId);
     /// let config = |id| Config::new(id, voters).unwrap();
     /// let mut cluster = Cluster::<Raft<u64>>::new(voters, config).start()?;
@@ -23,7 +23,7 @@ impl<T> Raft<T> {
     /// assert!(status.peers.iter().all(|peer| peer.matched == status.last.index));
     /// assert_eq!(status.peers[0].next, status.last.index.next());
     /// assert_eq!(status.role.to_string(), "leader");
-    /// # Ok::<(), transport::cluster::ClusterError>(())
+    /// # Ok::<(), raft_core::transport::cluster::ClusterError>(())
     /// ```
     #[must_use]
     pub fn status(&self) -> Status {

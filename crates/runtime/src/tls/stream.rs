@@ -158,9 +158,10 @@ impl Stream {
     /// with a full buffer counts as silent too.
     ///
     /// ```
+    /// // Also needs the crate `socket2`.
     /// use std::time::Duration;
     /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
-    /// let socket = mio::net::TcpStream::connect(listener.local_addr()?)?;
+    /// let socket = runtime::mio::net::TcpStream::connect(listener.local_addr()?)?;
     /// let stream = runtime::Stream::connect(socket, None, "localhost")?;
     /// stream.notice_silence(Duration::from_secs(5))?;
     /// assert!(socket2::SockRef::from(stream.socket()).keepalive()?);
@@ -180,9 +181,10 @@ impl Stream {
     /// instead: 15 to 30 minutes with the defaults of Linux.
     ///
     /// ```
+    /// // Also needs the crate `socket2`.
     /// use std::time::Duration;
     /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
-    /// let socket = mio::net::TcpStream::connect(listener.local_addr()?)?;
+    /// let socket = runtime::mio::net::TcpStream::connect(listener.local_addr()?)?;
     /// let stream = runtime::Stream::connect(socket, None, "localhost")?;
     /// stream.keep_alive(Duration::from_secs(20))?;
     /// assert!(socket2::SockRef::from(stream.socket()).keepalive()?);
@@ -206,9 +208,9 @@ impl Stream {
     /// loop.
     ///
     /// ```
-    /// use std::io::{ErrorKind, Write};
-    /// use mio::{Events, Interest, Poll, Token};
     /// use runtime::Stream;
+    /// use runtime::mio::{Events, Interest, Poll, Token};
+    /// use std::io::{ErrorKind, Write};
     /// let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(8));
     /// let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
     /// let mut client = std::net::TcpStream::connect(listener.local_addr()?)?;
@@ -217,7 +219,7 @@ impl Stream {
     ///
     /// let socket = listener.accept()?.0;
     /// socket.set_nonblocking(true)?;
-    /// let mut socket = mio::net::TcpStream::from_std(socket);
+    /// let mut socket = runtime::mio::net::TcpStream::from_std(socket);
     /// poll.registry().register(&mut socket, Token(0), Interest::READABLE)?;
     /// let mut stream = Stream::accept(socket, None)?;
     /// let (mut scratch, mut input) = ([0; 4_096], Vec::new());

@@ -1,5 +1,7 @@
 //! Simulation campaigns for an in-memory lease service and an on-disk service that keeps sums. Half
 //! of the seeds include an upgrade.
+//!
+//! Also needs the crate `simulator-lifecycle` of this repository.
 
 #[path = "../../tests/behaviour/journal.rs"]
 mod journal;

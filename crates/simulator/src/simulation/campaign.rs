@@ -24,7 +24,7 @@ use crate::{
 ///
 /// ```
 /// use simulator::{Campaign, Specification};
-/// # use transport::*;
+/// # use simulator::transport::*;
 /// # #[derive(Clone, Debug, Hash)]
 /// # struct Answer(RequestId, u64);
 /// # impl FinalEvent for Answer { fn ends(&self) -> Option<RequestId> { Some(self.0) } }

@@ -10,7 +10,7 @@ use crate::SnapshotError;
 ///
 /// ```
 /// use snapshot::fifo::{FRAME_BYTES, FifoConfig};
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let config = FifoConfig::new(NodeId(0), [0, 1].map(NodeId), ());
 /// assert_eq!(config.message_bytes_max + FRAME_BYTES, 1 << 20);
 /// ```
@@ -20,7 +20,7 @@ pub const FRAME_BYTES: usize = 64;
 ///
 /// ```
 /// use snapshot::fifo::FifoConfig;
-/// use transport::NodeId;
+/// use snapshot::transport::NodeId;
 /// let config = FifoConfig { window: 8, ..FifoConfig::new(NodeId(1), (0..3).map(NodeId), ()) };
 /// assert_eq!(config.peers, [NodeId(0), NodeId(2)]);
 /// ```

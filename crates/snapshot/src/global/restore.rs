@@ -31,8 +31,8 @@ impl<S, M> GlobalSnapshot<S, M> {
     /// node without a state.
     ///
     /// ```
+    /// use snapshot::transport::NodeId;
     /// use snapshot::{GlobalSnapshot, SnapshotId};
-    /// use transport::NodeId;
     ///
     /// let [a, b, c] = [0, 1, 2].map(NodeId);
     /// let id = SnapshotId { initiator: a, incarnation: 1, number: 1 };

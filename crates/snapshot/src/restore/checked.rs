@@ -37,9 +37,9 @@ use crate::recovery::Order;
 /// use std::convert::Infallible;
 ///
 /// use snapshot::restore::CheckedRestore;
+/// use snapshot::transport::cluster::Cluster;
+/// use snapshot::transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 /// use snapshot::{GlobalSnapshot, SnapshotId};
-/// use transport::cluster::Cluster;
-/// use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
 ///
 /// /// A balance, with a record for each deposit.
 /// struct Account(u64);

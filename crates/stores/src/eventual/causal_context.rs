@@ -22,7 +22,7 @@ use super::versions::fits;
 /// let context = fruit.context();
 /// assert!(context.is_of(b"fruit") && !context.is_of(b"herbs"));
 /// assert!(CausalContext::default().is_of(b"herbs"));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

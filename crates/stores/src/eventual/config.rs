@@ -38,7 +38,7 @@ pub(super) const OVERHEAD_BYTES: usize = 64;
 /// ```
 /// use core::time::Duration;
 /// use stores::eventual::Config;
-/// use transport::NodeId;
+/// use stores::transport::NodeId;
 /// let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId))
 ///     .unwrap()
 ///     .exchange_interval(Duration::from_millis(100))
@@ -251,7 +251,7 @@ impl Config {
     /// ```
     /// use core::time::Duration;
     /// use stores::eventual::Config;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId)).unwrap();
     /// assert!(config.purge_interval(Duration::from_secs(1)).is_ok());
     /// ```
@@ -279,7 +279,7 @@ impl Config {
     ///
     /// ```
     /// use stores::eventual::Config;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId)).unwrap();
     /// let config = config.value_bytes_max(1 << 10).unwrap().page_bytes_max(4 << 10).unwrap();
     /// assert!(config.frame_bytes_max() < 16 << 10);
@@ -308,7 +308,7 @@ impl Config {
     ///
     /// ```
     /// use stores::eventual::Config;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
     /// assert!(config.record_bytes_max() >= config.frame_bytes_max());
     /// ```
@@ -334,7 +334,7 @@ impl Config {
     ///
     /// ```
     /// # use stores::eventual::Config;
-    /// # use transport::NodeId;
+    /// # use stores::transport::NodeId;
     /// assert_eq!(Config::new(NodeId(7), [9, 7, 3].map(NodeId)).unwrap().slot(), 1);
     /// ```
     #[must_use]

@@ -6,7 +6,7 @@
 //! ```
 //! use stores::eventual::invariants::{InvariantChecker, converged};
 //! use stores::eventual::{Config, EventualStore};
-//! use transport::{NodeId, Recover};
+//! use stores::transport::{NodeId, Recover};
 //!
 //! let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
 //! let store = EventualStore::recover(&config, vec![]).unwrap();
@@ -117,7 +117,7 @@ impl InvariantViolation {
     ///
     /// ```
     /// use stores::eventual::invariants::InvariantViolation;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let violation = InvariantViolation::ClockWentBack { node: NodeId(1), key: "fruit".into() };
     /// assert_eq!(violation.rule(), "monotone-clock");
     /// ```
@@ -185,9 +185,9 @@ pub fn converged<'a>(
 /// Observing a replica costs O(keys), and more only for keys that changed.
 ///
 /// ```
-/// use stores::eventual::invariants::{InvariantViolation, InvariantChecker};
+/// use stores::eventual::invariants::{InvariantChecker, InvariantViolation};
 /// use stores::eventual::{Config, EventualStore, KeyVersions, Record, Versions};
-/// use transport::{NodeId, Recover, Stored, Token};
+/// use stores::transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
 /// let mut versions = Versions::new(1)?;
 /// versions.put(0, &Default::default(), "apple".into())?;
@@ -199,7 +199,7 @@ pub fn converged<'a>(
 /// let empty = EventualStore::recover(&config, vec![]).unwrap();
 /// let (node, key) = (NodeId(0), "fruit".into());
 /// assert_eq!(checker.observe(&empty), Err(InvariantViolation::ClockWentBack { node, key }));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct InvariantChecker {

@@ -16,14 +16,14 @@ use crate::pages::{self, Role};
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore, KeyVersions, Record, Versions};
-/// use transport::{NodeId, Recover, Stored, Token};
+/// use stores::transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(0), [0, 1].map(NodeId)).unwrap();
 /// let mut versions = Versions::new(2)?;
 /// versions.put(0, &Default::default(), "apple".into())?;
 /// let record = Record::Changed(vec![KeyVersions { key: "fruit".into(), versions }]);
 /// let store = EventualStore::recover(&config, vec![Stored { token: Token(1), record }]).unwrap();
 /// assert_eq!(store.versions(b"fruit").unwrap().siblings().len(), 1);
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -87,7 +87,7 @@ impl Record {
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore, Record, RecoverError};
-/// use transport::{NodeId, Recover, Stored, Token};
+/// use stores::transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(0), [NodeId(0)]).unwrap();
 /// let members = vec![NodeId(0), NodeId(1)];
 /// let record = Record::Checkpoint { members: members.clone(), written: vec![], learned: vec![] };

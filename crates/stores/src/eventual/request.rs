@@ -12,7 +12,7 @@ use super::{CausalContext, KeyVersions, Versions};
 ///
 /// ```
 /// use stores::eventual::Request;
-/// use transport::RequestId;
+/// use stores::transport::RequestId;
 /// let request = Request::Get { id: RequestId(7), key: "fruit".into() };
 /// assert_eq!(request.id(), RequestId(7));
 /// ```
@@ -83,11 +83,11 @@ impl Request {
 ///
 /// ```
 /// use stores::eventual::{Event, KeyVersions, Reply, Versions};
-/// use transport::{FinalEvent, RequestId};
+/// use stores::transport::{FinalEvent, RequestId};
 /// let item = KeyVersions { key: "fruit".into(), versions: Versions::new(3)? };
 /// let reply = Reply::Found { item };
 /// assert_eq!(Event::Done { id: RequestId(7), reply }.ends(), Some(RequestId(7)));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -146,7 +146,7 @@ impl FinalEvent for Event {
 /// let reply = Reply::Written { dot, item: KeyVersions { key: "fruit".into(), versions } };
 /// assert_eq!(reply.versions().siblings()[0].dot, dot);
 /// assert!(reply.context().is_of(b"fruit"));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

@@ -29,7 +29,7 @@ use crate::purge::Purge;
 ///
 /// ```
 /// use stores::eventual::{Config, EventualStore};
-/// use transport::{NodeId, Recover};
+/// use stores::transport::{NodeId, Recover};
 /// let config = Config::new(NodeId(0), [0, 1, 2].map(NodeId)).unwrap();
 /// let store = EventualStore::recover(&config, vec![]).unwrap();
 /// assert_eq!(store.keys_len(), 0);

@@ -14,8 +14,8 @@
 //! ```
 //! use stores::crdt::Counter;
 //! use stores::eventual::typed::{Config, CrdtStore, Event, Request, Session};
-//! use transport::cluster::Cluster;
-//! use transport::{NodeId, RequestId};
+//! use stores::transport::cluster::Cluster;
+//! use stores::transport::{NodeId, RequestId};
 //!
 //! let nodes @ [paris, tokyo] = [0, 1].map(NodeId);
 //! let config = |id| Config::new(id, nodes).unwrap();
@@ -35,7 +35,7 @@
 //!     panic!("the read was rejected");
 //! };
 //! assert_eq!(likes.value(), 3);
-//! # Ok::<(), transport::cluster::ClusterError>(())
+//! # Ok::<(), stores::transport::cluster::ClusterError>(())
 //! ```
 //!
 //! # Updates

@@ -46,7 +46,7 @@ pub(super) const CLAIM_MAX: u64 = 1 << 62;
 /// let dot = versions.put(0, &Default::default(), "apple".into())?;
 /// let sibling = &versions.siblings()[0];
 /// assert_eq!((sibling.dot, &*sibling.value), (dot, &b"apple"[..]));
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -81,7 +81,7 @@ pub struct Sibling {
 /// here.merge(&there)?;
 /// let values: Vec<_> = here.values().map(|value| &**value).collect();
 /// assert_eq!(values, [&b"apple and pear"[..], b"plum"]);
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
@@ -133,7 +133,7 @@ impl Versions {
     /// versions.put(0, &Default::default(), "apple".into())?;
     /// versions.delete(&versions.context().clone())?;
     /// assert!(versions.is_tombstone());
-    /// # Ok::<(), clocks::ClockError>(())
+    /// # Ok::<(), stores::clocks::ClockError>(())
     /// ```
     #[must_use]
     pub fn is_tombstone(&self) -> bool {
@@ -295,7 +295,7 @@ pub(super) fn fits(clock: &VectorClock, slots: usize) -> bool {
 /// use stores::eventual::{KeyVersions, Versions};
 /// let unwritten = KeyVersions { key: "fruit".into(), versions: Versions::new(3)? };
 /// assert!(unwritten.versions.is_unwritten());
-/// # Ok::<(), clocks::ClockError>(())
+/// # Ok::<(), stores::clocks::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

@@ -30,7 +30,7 @@ pub enum ReadFanout {
 ///
 /// ```
 /// use stores::partial::{Config, ConfigError};
-/// use transport::NodeId;
+/// use stores::transport::NodeId;
 /// let nodes = [1, 2, 3].map(NodeId);
 /// let config = Config::new(NodeId(1), nodes, 2, 2)?;
 /// assert!(config.is_regular());
@@ -103,8 +103,8 @@ impl Config {
     ///
     /// ```
     /// use stores::partial::Config;
-    /// use quorum::QuorumSystem;
-    /// use transport::NodeId;
+    /// use stores::quorum::QuorumSystem;
+    /// use stores::transport::NodeId;
     /// // Reads take a row, writes one node of each.
     /// let quorums = QuorumSystem::grid([[NodeId(1), NodeId(2)], [NodeId(3), NodeId(4)]])?;
     /// let config = Config::on(NodeId(1), quorums)?;

@@ -38,8 +38,8 @@ const TICK_NS: u64 = 25_000;
 ///
 /// ```
 /// use stores::partial::{Config, Event, Request, Store};
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
+/// use stores::transport::cluster::Cluster;
+/// use stores::transport::{NodeId, RequestId};
 ///
 /// // With R = W = 1, the coordinator's own replica is enough.
 /// let ids = [1, 2, 3].map(NodeId);
@@ -49,7 +49,7 @@ const TICK_NS: u64 = 25_000;
 /// cluster.request(ids[0], Request::Write { id, key, value: Some("a".into()) })?;
 /// let events = cluster.events(ids[0]);
 /// assert!(matches!(events, [Event::Written { timestamp, .. }] if timestamp.counter == 1));
-/// # Ok::<(), transport::cluster::ClusterError>(())
+/// # Ok::<(), stores::transport::cluster::ClusterError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Store {

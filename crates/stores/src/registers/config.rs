@@ -41,7 +41,7 @@ pub const MEMBERS_MAX: usize = 64;
 ///
 /// ```
 /// use stores::partial::{Config, ConfigError};
-/// use transport::NodeId;
+/// use stores::transport::NodeId;
 /// let nodes = [1, 2, 3].map(NodeId);
 /// let config = Config::new(NodeId(1), nodes, 1, 1).unwrap().keys_max(100).unwrap();
 /// assert_eq!(config.members(), nodes);
@@ -216,7 +216,7 @@ impl<Q> Config<Q> {
     ///
     /// ```
     /// use stores::partial::Config;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId), 2, 2).unwrap();
     /// assert_eq!(config.frame_bytes_max(), 1 << 20);
     /// ```
@@ -232,7 +232,7 @@ impl<Q> Config<Q> {
     ///
     /// ```
     /// use stores::partial::Config;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let config = Config::new(NodeId(1), [1, 2, 3].map(NodeId), 2, 2).unwrap();
     /// assert!(config.record_bytes_max() <= 2 << 20);
     /// ```

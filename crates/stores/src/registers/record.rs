@@ -13,9 +13,9 @@ use crate::pages::{self, Role};
 /// first.
 ///
 /// ```
+/// use stores::quorum::QuorumSystem;
 /// use stores::strong::{Config, Record, Store, Timestamp, Version};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, Stored, Token};
+/// use stores::transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let timestamp = Timestamp::ZERO.above(NodeId(1)).unwrap();
 /// let version = Version { timestamp, value: Some("a".into()) };
@@ -117,9 +117,9 @@ pub enum Standing {
 /// wrote the records.
 ///
 /// ```
+/// use stores::quorum::QuorumSystem;
 /// use stores::strong::{Config, Record, RecoverError, Store};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, Stored, Token};
+/// use stores::transport::{NodeId, Recover, Stored, Token};
 /// let config = Config::new(NodeId(1), QuorumSystem::majority([NodeId(1)]).unwrap()).unwrap();
 /// let record = Record::Incarnation { number: 7 };
 /// let again = Stored { token: Token(1), record };

@@ -8,7 +8,7 @@ use super::{Timestamp, Version};
 ///
 /// ```
 /// use stores::registers::Request;
-/// use transport::RequestId;
+/// use stores::transport::RequestId;
 /// let delete = Request::Write { id: RequestId(1), key: "x".into(), value: None };
 /// assert_eq!(delete.id(), RequestId(1));
 /// assert_eq!(&**delete.key(), b"x");
@@ -56,7 +56,7 @@ impl Request {
 ///
 /// ```
 /// use stores::registers::Event;
-/// use transport::{FinalEvent, RequestId};
+/// use stores::transport::{FinalEvent, RequestId};
 /// assert_eq!(Event::Unknown { id: RequestId(7) }.ends(), Some(RequestId(7)));
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

@@ -9,7 +9,7 @@ use transport::{Bytes, NodeId};
 ///
 /// ```
 /// use stores::registers::Timestamp;
-/// use transport::NodeId;
+/// use stores::transport::NodeId;
 /// let one = Timestamp { counter: 3, node: NodeId(1) };
 /// let other = Timestamp { counter: 3, node: NodeId(2) };
 /// assert!(Timestamp::ZERO < one && one < other);
@@ -37,7 +37,7 @@ impl Timestamp {
     ///
     /// ```
     /// use stores::registers::Timestamp;
-    /// use transport::NodeId;
+    /// use stores::transport::NodeId;
     /// let first = Timestamp::ZERO.above(NodeId(2)).unwrap();
     /// assert_eq!(first.to_string(), "1@n2");
     /// let last = Timestamp { counter: Timestamp::COUNTER_MAX, node: NodeId(2) };

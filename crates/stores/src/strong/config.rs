@@ -17,9 +17,9 @@ use crate::registers::{self, ConfigError, Members, positive_ns};
 /// | `purge_interval` | never | Keys are short-lived. Set it on all nodes or on none. |
 ///
 /// ```
+/// use stores::quorum::QuorumSystem;
 /// use stores::strong::Config;
-/// use quorum::QuorumSystem;
-/// use transport::NodeId;
+/// use stores::transport::NodeId;
 /// let quorums = QuorumSystem::majority([1, 2, 3].map(NodeId))?;
 /// let config = Config::new(NodeId(1), quorums)?.keys_max(100)?.always_write_back(true);
 /// assert_eq!(config.members().len(), 3);
@@ -82,10 +82,10 @@ impl Config {
     /// where the nodes would wait for each other forever.
     ///
     /// ```
+    /// use stores::quorum::QuorumSystem;
     /// use stores::strong::{Config, Event, Request, Store};
-    /// use quorum::QuorumSystem;
-    /// use transport::cluster::Cluster;
-    /// use transport::{NodeId, RequestId};
+    /// use stores::transport::cluster::Cluster;
+    /// use stores::transport::{NodeId, RequestId};
     /// let nodes = [1, 2, 3].map(NodeId);
     /// let quorums = QuorumSystem::majority(nodes)?;
     /// // Node 3 has a new disk.

@@ -5,10 +5,10 @@
 //! survive a crash of all nodes.
 //!
 //! ```
+//! use stores::quorum::QuorumSystem;
 //! use stores::strong::invariants::{InvariantChecker, one_value_per_timestamp};
 //! use stores::strong::{Config, Store};
-//! use quorum::QuorumSystem;
-//! use transport::{NodeId, Recover};
+//! use stores::transport::{NodeId, Recover};
 //!
 //! let quorums = QuorumSystem::majority([NodeId(1)])?;
 //! let store = Store::recover(&Config::new(NodeId(1), quorums)?, vec![])?;
@@ -136,10 +136,10 @@ pub fn one_value_per_timestamp<'a>(
 /// Observing a node whose replica did not change costs O(log nodes); otherwise O(keys).
 ///
 /// ```
-/// use stores::strong::invariants::{InvariantViolation, InvariantChecker};
+/// use stores::quorum::QuorumSystem;
+/// use stores::strong::invariants::{InvariantChecker, InvariantViolation};
 /// use stores::strong::{Config, Event, Store, Timestamp};
-/// use quorum::QuorumSystem;
-/// use transport::{NodeId, Recover, RequestId};
+/// use stores::transport::{NodeId, Recover, RequestId};
 /// let quorums = QuorumSystem::majority([NodeId(1)])?;
 /// let store = Store::recover(&Config::new(NodeId(1), quorums)?, vec![])?;
 /// let timestamp = Timestamp { counter: 1, node: NodeId(1) };

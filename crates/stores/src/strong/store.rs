@@ -38,10 +38,10 @@ use crate::registers::{
 /// [module](super) describes the algorithm.
 ///
 /// ```
+/// use stores::quorum::QuorumSystem;
 /// use stores::strong::{Config, Event, Request, Store};
-/// use quorum::QuorumSystem;
-/// use transport::cluster::Cluster;
-/// use transport::{NodeId, RequestId};
+/// use stores::transport::cluster::Cluster;
+/// use stores::transport::{NodeId, RequestId};
 ///
 /// // A store of one node.
 /// let node = NodeId(1);

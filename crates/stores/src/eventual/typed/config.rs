@@ -27,7 +27,7 @@ const BATCH_WRITES: usize = 16;
 /// ```
 /// use core::time::Duration;
 /// use stores::eventual::{self, typed};
-/// use transport::NodeId;
+/// use stores::transport::NodeId;
 ///
 /// let store = eventual::Config::new(NodeId(0), [0, 1, 2].map(NodeId))?;
 /// let store = store.purge_interval(Duration::from_secs(60))?;

@@ -11,7 +11,7 @@ use crate::eventual;
 ///
 /// ```
 /// use stores::eventual::typed::{Action, Request, Session};
-/// use transport::RequestId;
+/// use stores::transport::RequestId;
 ///
 /// let request = Request::update(RequestId(7), "likes", 1).in_session(Session::new());
 /// assert_eq!(request.action, Action::Update(1));

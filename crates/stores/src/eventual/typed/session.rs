@@ -40,6 +40,7 @@ const EVICTIONS: u8 = 2;
 /// Once that request succeeds, discard the tokens that were merged for it.
 ///
 /// ```
+/// // Also needs the crate `serde_json`.
 /// use stores::crdt::Merge;
 /// use stores::eventual::typed::Session;
 ///

@@ -23,10 +23,10 @@ where
     /// implementation shows the fields.
     ///
     /// ```
+    /// use explorer::transport::Describe;
     /// use explorer::{Explorer, Requests};
-    /// use transport::Describe;
     /// # use core::convert::Infallible;
-    /// # use transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
+    /// # use explorer::transport::{Context, Input, NodeId, Process, Recover, Stored, Time};
     ///
     /// /// A ticket office that has one seat, but never rejects a sale.
     /// #[derive(Clone, Debug, Eq, Hash, PartialEq)]

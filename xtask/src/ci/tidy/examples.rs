@@ -1,0 +1,220 @@
+//! Examples that compile when copied.
+//!
+//! Doctests and example programs see every dependency of their crate, but a user has only the
+//! crates that its README installs. An example therefore reaches other crates through re-exports,
+//! or names them in a comment that begins with [`DECLARATION`].
+
+use std::collections::BTreeSet;
+
+use super::links::Texts;
+use crate::workspace::Package;
+
+/// The libraries that users depend on directly.
+const LIBRARIES: &[&str] = &[
+    "cap-model",
+    "clocks",
+    "consistency",
+    "crdt",
+    "explorer",
+    "paxos-core",
+    "raft-core",
+    "runtime",
+    "service",
+    "simulator",
+    "snapshot",
+    "stores",
+    "transport",
+];
+
+/// The crates follow on the same line, in backticks.
+const DECLARATION: &str = "Also needs";
+
+/// The attributes with which rustdoc still compiles a code block.
+const RUST_ATTRIBUTES: &[&str] = &["", "compile_fail", "no_run", "rust", "should_panic"];
+
+/// A Rust code block, or a file of an example program.
+struct Example<'a> {
+    /// One-based.
+    first_line: usize,
+    lines: Vec<&'a str>,
+}
+
+pub(super) fn check(package: &Package, texts: &Texts) -> Vec<String> {
+    if !LIBRARIES.contains(&package.name.as_str()) {
+        return Vec::new();
+    }
+
+    let dir = format!("crates/{}/", package.name);
+    let readme = texts.get(&format!("{dir}README.md")).map_or("", String::as_str);
+    let dependencies = package.dependencies.iter().map(|dependency| dependency.name.as_str());
+    let uninstalled = dependencies.filter(|name| !installs(readme, name)).collect();
+
+    let mut failures = Vec::new();
+    for (name, text) in texts {
+        if let Some(path) = name.strip_prefix(&dir) {
+            let found = violations(path, text, &uninstalled);
+            failures.extend(found.into_iter().map(|violation| format!("{name}: {violation}")));
+        }
+    }
+    failures
+}
+
+/// Whether a `cargo add` command of the README names this crate, before any features.
+fn installs(readme: &str, name: &str) -> bool {
+    let mut commands = readme.lines().filter_map(|line| line.strip_prefix("$ cargo add "));
+    commands.any(|command| {
+        let words = command.split_whitespace();
+        words.take_while(|word| !matches!(*word, "--features" | "#")).any(|word| word == name)
+    })
+}
+
+/// Checks the file at `path` within its crate.
+fn violations(path: &str, text: &str, uninstalled: &BTreeSet<&str>) -> Vec<String> {
+    let mut violations = Vec::new();
+    for example in examples(path, text) {
+        let line = example.first_line;
+        let roots = example.path_roots();
+        for name in uninstalled {
+            if roots.contains(name.replace('-', "_").as_str()) && !example.declares(name) {
+                violations.push(format!(
+                    "line {line}: the README does not install `{name}`; use a re-export, or add \
+                     the comment \"{DECLARATION} the crate `{name}`.\""
+                ));
+            }
+        }
+
+        // A git host shows these lines with their `#`.
+        if path.ends_with(".md") && example.has_hidden_lines() {
+            violations.push(format!("line {line}: the example has lines that only rustdoc hides"));
+        }
+    }
+    violations
+}
+
+fn examples<'a>(path: &str, text: &'a str) -> Vec<Example<'a>> {
+    if path.ends_with(".md") {
+        code_blocks(text.lines())
+    } else if !path.ends_with(".rs") {
+        Vec::new()
+    } else if path.starts_with("examples/") {
+        vec![Example { first_line: 1, lines: text.lines().collect() }]
+    } else {
+        code_blocks(text.lines().map(doc_comment))
+    }
+}
+
+/// The text of a documentation comment. Other lines become empty, to keep the line numbers.
+fn doc_comment(line: &str) -> &str {
+    let line = line.trim_start();
+    line.strip_prefix("///").or_else(|| line.strip_prefix("//!")).unwrap_or_default()
+}
+
+fn code_blocks<'a>(markdown: impl Iterator<Item = &'a str>) -> Vec<Example<'a>> {
+    let mut blocks = Vec::new();
+    let mut rest = markdown.map(str::trim_start).enumerate();
+    while let Some((index, line)) = rest.next() {
+        let Some(attributes) = line.strip_prefix("```") else {
+            continue;
+        };
+
+        let body = rest.by_ref().map(|(_, line)| line);
+        let lines = body.take_while(|line| !line.starts_with("```")).collect();
+        if attributes.split(',').any(|attribute| RUST_ATTRIBUTES.contains(&attribute)) {
+            blocks.push(Example { first_line: index + 1, lines });
+        }
+    }
+    blocks
+}
+
+impl<'a> Example<'a> {
+    /// The first segments of all paths, which are the only places for a crate's name.
+    fn path_roots(&self) -> BTreeSet<&'a str> {
+        let is_separator = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';
+        let code = self.lines.iter().filter_map(|line| line.split("//").next());
+
+        let mut roots = BTreeSet::new();
+        // In `use a::{b::C};`, the paths up to the semicolon continue `a`.
+        let mut is_in_group = false;
+        let mut previous = "";
+        for token in code.flat_map(|line| line.split_inclusive(is_separator)) {
+            let path = token.trim_end_matches(is_separator).trim_start_matches("::");
+            if !is_in_group && (path.contains("::") || previous == "use ") {
+                roots.extend(path.split("::").next());
+            }
+
+            is_in_group = token.ends_with("::{") || is_in_group && !token.ends_with(';');
+            previous = token;
+        }
+        roots
+    }
+
+    fn declares(&self, name: &str) -> bool {
+        let mut declarations = self.lines.iter().filter_map(|line| line.split_once(DECLARATION));
+        declarations.any(|(_, crates)| crates.contains(&format!("`{name}`")))
+    }
+
+    fn has_hidden_lines(&self) -> bool {
+        self.lines.iter().any(|line| line.starts_with("# ") || *line == "#")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(path: &str, text: &str) -> Vec<String> {
+        violations(path, text, &["paxos-core", "transport"].into())
+    }
+
+    #[test]
+    fn uninstalled_crate_is_rejected_in_every_position() {
+        let programs = [
+            "use transport::NodeId;",
+            "use transport as contract;",
+            "use ::transport::NodeId;",
+            "use {std::fmt, transport::NodeId};",
+            "use std::{fmt, io};\nuse paxos_core::{Config, Paxos};",
+            "Ok::<(), transport::LimitError>(())",
+            "// Also needs the crate `serde`.\nlet id = transport::NodeId(1);",
+        ];
+        for program in programs {
+            assert_eq!(found("examples/a.rs", program).len(), 1, "{program}");
+        }
+    }
+
+    #[test]
+    fn re_exported_or_declared_crate_is_accepted() {
+        let programs = [
+            "use raft_core::transport::NodeId;",
+            "use raft_core::{\n    parts::{Entries},\n    transport::NodeId,\n};",
+            "let transport: u8 = 1; // Unlike `transport::NodeId`.",
+            "// Also needs the crates `serde` and `paxos-core`.\nuse paxos_core::Paxos;",
+        ];
+        for program in programs {
+            assert_eq!(found("examples/a.rs", program), [""; 0], "{program}");
+        }
+    }
+
+    #[test]
+    fn only_rust_blocks_of_pages_and_comments_are_checked() {
+        let page = "```text\ntransport::A\n```\ntransport::B\n```rust,no_run\ntransport::C\n```";
+        let source = "use transport::A;\n\n\n\n  /// ```\n  /// # use transport::B;\n  /// ```";
+        for violations in [found("docs/a.md", page), found("src/a.rs", source)] {
+            assert_eq!(violations.len(), 1, "{violations:?}");
+            assert!(violations[0].starts_with("line 5: the README"), "{violations:?}");
+        }
+    }
+
+    #[test]
+    fn hidden_line_in_page_is_rejected() {
+        assert_eq!(found("docs/a.md", "```rust\n# let x = 1;\n```").len(), 1);
+        assert_eq!(found("docs/a.md", "# Title\n```rust\n#[test]\nfn f() {}\n```"), [""; 0]);
+    }
+
+    #[test]
+    fn feature_is_not_an_installed_crate() {
+        let readme = "Uses clocks\n$ cargo add --git URL crdt --features serde\n$ cargo add mio";
+        let installed = ["crdt", "mio", "serde", "clocks"].map(|name| installs(readme, name));
+        assert_eq!(installed, [true, true, false, false]);
+    }
+}
