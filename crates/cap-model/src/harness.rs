@@ -77,6 +77,7 @@ pub struct Harness<'s, S: Subject> {
 /// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: OperationResult::Answered(7) };
 /// assert_eq!(answer.heard.output(), Some(&7));
 /// ```
+#[doc(alias = "Response")]
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Answer<O> {
     /// The request.
@@ -86,6 +87,7 @@ pub struct Answer<O> {
     /// The time of the response.
     pub at: Time,
     /// The response.
+    #[doc(alias = "result")]
     pub heard: OperationResult<O>,
 }
 

@@ -35,6 +35,7 @@ pub struct SampleRules {
     /// The number of peers that a read waits for.
     pub read_peers: u32,
     /// The timeout for peer replies in nanoseconds, or `None` to wait forever.
+    #[doc(alias = "timeout_ns")]
     pub patience_ns: Option<u64>,
     /// Whether a write completes locally after the timeout.
     pub write_falls_back: bool,

@@ -34,6 +34,7 @@ pub struct Settings {
     /// The longest time that the connected cluster may take to reach a steady state.
     pub warm_up_max_ns: u64,
     /// The time that a client waits for a node before it also tries the next one.
+    #[doc(alias = "timeout_ns")]
     pub patience_ns: u64,
     /// The client's backoff after a rejection. A value of 0 is treated as 1.
     pub pause_ns: u64,

@@ -64,6 +64,7 @@ pub trait Subject {
     fn request(&self, invocation: &Invocation<'_, EventOf<Self>>) -> RequestOf<Self>;
 
     /// Translates a final event into its request ID and result. Returns `None` for any other event.
+    #[doc(alias = "result_of")]
     fn hear(&self, event: &EventOf<Self>) -> Option<(RequestId, OperationResult<OutputOf<Self>>)>;
 
     /// The readable name of an operation.

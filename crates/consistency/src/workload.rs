@@ -67,6 +67,7 @@ pub struct WorkloadReport {
     /// The number of violations, by their names in the original checker.
     pub counts: BTreeMap<&'static str, usize>,
     /// The first few violations of each kind, with descriptions.
+    #[doc(alias = "violations")]
     pub faults: Vec<WorkloadViolation>,
 }
 

@@ -16,9 +16,11 @@ pub trait Clients<P: Process>: Clone + Eq + Hash {
     fn offers(&self) -> Vec<(NodeId, P::Request)>;
 
     /// Called when the request at this index of [`offers`](Self::offers) reaches its node.
+    #[doc(alias = "on_request")]
     fn asked(&mut self, index: usize);
 
     /// Called when a node emits an event.
+    #[doc(alias = "on_event")]
     fn heard(&mut self, node: NodeId, event: &P::Event);
 }
 

@@ -70,6 +70,7 @@ pub struct Explored<P: Explorable> {
     pub never: Vec<String>,
     /// The names of the [`at_rest`](crate::Explorer::at_rest) properties that were never checked,
     /// because no explored state was quiescent.
+    #[doc(alias = "unchecked")]
     pub unasked: Vec<String>,
     /// The nondeterministic choices that were not enumerated.
     pub untried: Vec<Untried>,
@@ -82,6 +83,7 @@ pub struct Violation<P: Explorable> {
     /// The name of the property.
     pub rule: String,
     /// The counterexample trace, from the initial state.
+    #[doc(alias("trace", "counterexample"))]
     pub way: Vec<TraceStep<P>>,
     /// For a livelock, the index in `way` at which the cycle starts.
     pub repeats_from: Option<usize>,

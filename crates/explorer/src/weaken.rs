@@ -14,6 +14,7 @@ pub struct Weakened<P: Explorable> {
     pub weakness: &'static str,
     /// Whether a process reached the injection point. If not, the name is misspelt or the bounds
     /// are too small.
+    #[doc(alias = "is_reached")]
     pub is_asked: bool,
     /// Whether the bug changed the statistics of the search. If not, these bounds do not exercise
     /// the safety check.

@@ -52,6 +52,7 @@ pub enum Change {
 }
 
 /// A request was rejected because the acceptor has promised a higher ballot.
+#[doc(alias = "Nack")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[error("{promised} was promised")]
 pub struct Preempted {
@@ -73,6 +74,7 @@ pub struct Preempted {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 pub enum AcceptError {
     /// A higher ballot was promised.
+    #[doc(alias = "Preempted")]
     #[error(transparent)]
     Outbid(#[from] Preempted),
     /// A different value was accepted in the same ballot. No correct proposer causes this.

@@ -128,6 +128,7 @@ impl<V> FinalEvent for Event<V> {
 /// use paxos_core::Refusal;
 /// assert_eq!(Refusal::Overloaded.to_string(), "too many requests are pending");
 /// ```
+#[doc(alias = "Rejection")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]

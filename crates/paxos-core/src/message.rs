@@ -46,6 +46,7 @@ pub enum Message<V> {
         ballot: Ballot,
     },
     /// A negative acknowledgement (nack): the acceptor has promised a higher ballot.
+    #[doc(alias = "Nack")]
     Refused {
         /// The rejected ballot.
         ballot: Ballot,
@@ -58,13 +59,16 @@ pub enum Message<V> {
         value: V,
     },
     /// Polls a peer for the decision.
+    #[doc(alias = "Poll")]
     Ask,
     /// A query on behalf of `Learn` requests: asks whether the acceptor has accepted any value.
+    #[doc(alias = "ReadRequest")]
     Question {
         /// The sender's number for this query.
         number: u64,
     },
     /// The response to a `Question`, from a node that has not learned the decision.
+    #[doc(alias = "ReadResponse")]
     Answer {
         /// The number of the query.
         number: u64,

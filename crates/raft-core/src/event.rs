@@ -34,6 +34,7 @@ pub enum Request<T> {
     },
     /// Waits until the local state machine can serve a linearizable read (ReadIndex, dissertation
     /// §6.4).
+    #[doc(alias = "ReadIndex")]
     Read {
         /// The request ID.
         id: RequestId,
@@ -71,6 +72,7 @@ pub enum Request<T> {
     ///   Retry there: the request is idempotent.
     ///
     /// Requires [`Config::allow_membership_changes`](crate::Config::allow_membership_changes).
+    #[doc(alias = "ConfChange")]
     Change {
         /// The request ID.
         id: RequestId,
@@ -82,6 +84,7 @@ pub enum Request<T> {
     ///
     /// An aborted transfer is [rejected](Event::Refused), but may still happen if the leader's
     /// message to the target was only delayed.
+    #[doc(alias = "TransferLeader")]
     Transfer {
         /// The request ID.
         id: RequestId,
@@ -151,6 +154,7 @@ pub enum Event<T> {
     },
     /// The read can be served from the state machine: every entry committed before the request has
     /// been delivered.
+    #[doc(alias = "ReadState")]
     Readable {
         /// The request ID.
         id: RequestId,
@@ -159,6 +163,7 @@ pub enum Event<T> {
     },
     /// The request was rejected. It was not executed and never will be, except that an aborted
     /// [`Request::Transfer`] may still change the leader.
+    #[doc(alias = "Rejected")]
     Refused {
         /// The original request.
         request: Request<T>,
@@ -257,6 +262,7 @@ pub enum Outcome {
 /// use raft_core::Refusal;
 /// assert_eq!(Refusal::NotLeader.to_string(), "this node is not the leader");
 /// ```
+#[doc(alias = "Rejection")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[non_exhaustive]

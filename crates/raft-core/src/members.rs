@@ -33,6 +33,7 @@ pub(crate) const MEMBERS_BYTES: usize = 2_048;
 /// assert!(!members.is_joint());
 /// # Ok::<(), raft_core::ConfigError>(())
 /// ```
+#[doc(alias("ConfState", "Membership"))]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 #[cfg_attr(feature = "serde", serde(try_from = "serial::Unvalidated"))]

@@ -66,6 +66,7 @@ pub enum Message<T> {
         granted: bool,
     },
     /// RequestVote (§5.2).
+    #[doc(alias = "RequestVote")]
     Vote {
         /// The candidate's term.
         term: Term,
@@ -73,6 +74,7 @@ pub enum Message<T> {
         last: Position,
     },
     /// The response to `Vote` or `TransferVote`.
+    #[doc(alias = "RequestVoteResponse")]
     VoteReply {
         /// The voter's term.
         term: Term,
@@ -80,6 +82,7 @@ pub enum Message<T> {
         granted: bool,
     },
     /// AppendEntries (§5.3): replicates entries, or serves as a heartbeat.
+    #[doc(alias("AppendEntries", "heartbeat"))]
     Append {
         /// The leader's term.
         term: Term,
@@ -88,18 +91,21 @@ pub enum Message<T> {
         /// The entries; none for a heartbeat.
         entries: Entries<T>,
         /// The leader's commit index.
+        #[doc(alias = "leader_commit")]
         commit: Index,
         /// The leader's latest heartbeat round. A response that echoes it confirms that the
         /// follower still accepted this leader after the round began.
         round: u64,
     },
     /// The response to `Append`, `AppendMembers` or the last chunk of a snapshot.
+    #[doc(alias = "AppendEntriesResponse")]
     AppendReply {
         /// The follower's term.
         term: Term,
         /// The round of the request.
         round: u64,
         /// The result of the consistency check.
+        #[doc(alias = "result")]
         verdict: AppendResult,
     },
     /// AppendEntries with a single configuration entry (§6).
@@ -134,6 +140,7 @@ pub enum Message<T> {
         is_last: bool,
     },
     /// The response to an `InstallSnapshot` that did not complete the snapshot.
+    #[doc(alias = "InstallSnapshotResponse")]
     SnapshotReply {
         /// The follower's term.
         term: Term,

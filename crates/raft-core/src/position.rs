@@ -79,6 +79,7 @@ impl fmt::Display for Index {
 /// let recent = Position { term: Term(3), index: Index(4) };
 /// assert!(recent > long);
 /// ```
+#[doc(alias = "LogId")]
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Position {

@@ -110,6 +110,7 @@ use snapshots::{Chunk, Snapshots, Source};
 /// raft.step(Input::Wake, &mut Context::new(deadline, deadline, &mut choices, &mut effects));
 /// assert_eq!((raft.role(), raft.term()), (Role::Candidate, Term(1)));
 /// ```
+#[doc(alias = "RawNode")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct Raft<T> {
     config: Config,
@@ -203,6 +204,7 @@ impl Votes {
 /// let raft: Raft<u64> = Raft::recover(&config, vec![]).unwrap();
 /// assert_eq!((raft.role(), raft.leader()), (Role::Follower, None));
 /// ```
+#[doc(alias = "StateRole")]
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub enum Role {
@@ -218,6 +220,7 @@ pub enum Role {
 
 impl<T> Raft<T> {
     /// The role of the node.
+    #[doc(alias = "is_leader")]
     #[must_use]
     pub const fn role(&self) -> Role {
         match self.role {
@@ -235,6 +238,7 @@ impl<T> Raft<T> {
     }
 
     /// The candidate that this node voted for in the current term (`votedFor`).
+    #[doc(alias = "voted_for")]
     #[must_use]
     pub const fn vote(&self) -> Option<NodeId> {
         self.vote

@@ -37,6 +37,7 @@ use crate::{Batch, Command, ConfigError, Index, Log, Members, Position, Term};
 )]
 pub enum Record<T> {
     /// The persistent `currentTerm` and `votedFor`, written whenever either changes.
+    #[doc(alias = "HardState")]
     Ballot {
         /// The current term.
         term: Term,

@@ -64,6 +64,7 @@ struct SnapshotInProgress {
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub enum SnapshotAction {
     /// Do nothing.
+    #[doc(alias = "Idle")]
     Rest,
     /// Freeze the current state, and write the first chunk.
     Begin,

@@ -20,6 +20,7 @@ pub struct Status {
     /// The leader of that term, if known.
     pub leader: Option<NodeId>,
     /// The commit index.
+    #[doc(alias = "commit_index")]
     pub commit: Index,
     /// The last index delivered to the application.
     pub applied: Index,
@@ -36,6 +37,7 @@ pub struct Status {
 }
 
 /// The leader's view of another member.
+#[doc(alias = "Progress")]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -45,18 +47,22 @@ pub struct Peer {
     /// Whether the peer is a voter, as opposed to a learner.
     pub is_voter: bool,
     /// The paper's `matchIndex`: the last entry known to be durable on the peer.
+    #[doc(alias = "match_index")]
     pub matched: Index,
     /// The paper's `nextIndex`: the next entry to send to the peer. Appends are pipelined, so it
     /// advances before they are acknowledged.
+    #[doc(alias = "next_index")]
     pub next: Index,
     /// When the peer last responded, on the leader's clock. Initially, when the leader began to
     /// track the peer.
+    #[doc(alias = "last_contact")]
     pub heard: Time,
     /// The replication mode.
     pub state: PeerState,
 }
 
 /// The mode in which the leader replicates to a peer.
+#[doc(alias = "ProgressState")]
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -64,6 +70,7 @@ pub enum PeerState {
     /// The leader is searching for the last matching entry, one request at a time.
     Probing,
     /// The leader pipelines new entries.
+    #[doc(alias = "Replicate")]
     Streaming,
     /// The peer needs compacted entries, and is receiving a snapshot.
     Installing {

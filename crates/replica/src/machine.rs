@@ -65,6 +65,7 @@ use crate::{ChangeReply, ClusterChange, Database, Rule};
 /// ```
 pub trait Machine: Sized {
     /// The newest cluster version that this build supports: see [`Rule`].
+    #[doc(alias = "CLUSTER_VERSION")]
     const RULES: u32 = 0;
 
     /// Whether the members start their snapshots at different entries, up to a third earlier than
@@ -256,6 +257,7 @@ pub trait Machine: Sized {
     ///
     /// A machine that prepares the parts on another thread returns no commands meanwhile, and is
     /// polled again within 5 ms.
+    #[doc(alias = "next_chunk")]
     fn part(&mut self, _is_first: bool) -> Option<(Vec<Self::Command>, bool)> {
         None
     }
@@ -276,11 +278,13 @@ pub trait Machine: Sized {
     fn thaw(&mut self) {}
 
     /// [`RULES`](Self::RULES), for a machine that chooses its version at run time.
+    #[doc(alias = "supported_cluster_version")]
     fn known_rules(&self) -> u32 {
         Self::RULES
     }
 
     /// The cluster version in force. It is part of the state and its snapshots.
+    #[doc(alias = "cluster_version")]
     fn rules(&self) -> u32 {
         0
     }

@@ -21,6 +21,7 @@ pub struct Request<Q> {
     /// Unique among this node's open requests. The two greatest values are reserved.
     pub id: RequestId,
     /// The content of the request.
+    #[doc(alias = "content")]
     pub ask: Q,
 }
 

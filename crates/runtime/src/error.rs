@@ -35,6 +35,7 @@ pub enum Error {
     #[error("another process uses the folder {folder}")]
     Locked {
         /// The data directory.
+        #[doc(alias = "directory")]
         folder: String,
     },
     /// The log belongs to another node or cluster.
@@ -110,6 +111,7 @@ pub enum Error {
     /// acknowledged, so its peers reject it and it exits: see
     /// [`Config::allow_lost_disks`](crate::Config::allow_lost_disks). If a restart could serve a
     /// second cluster, the file `verdict` in its data directory prevents one.
+    #[doc(alias = "OtherDirectory")]
     #[error(
         "node {} is known to node {} with another folder: its disk was lost or replaced",
         .node.0, .peer.0
@@ -122,6 +124,7 @@ pub enum Error {
     },
     /// The node's data directory lacks records that a peer knows to have been durable. The node is
     /// rejected and exits.
+    #[doc(alias = "OldDirectory")]
     #[error(
         "node {} is known to node {} with later records: its folder is an old copy, or its disk has lost what it had synced",
         .node.0, .peer.0
@@ -218,6 +221,7 @@ pub enum Error {
     },
     /// The log needs a cluster version that this build does not support: see
     /// [`ClusterVersions`](transport::environment::ClusterVersions). Start a newer build.
+    #[doc(alias = "ClusterVersion")]
     #[error(
         "the log needs rules {needed}, and this program knows rules up to {known}: use a newer one"
     )]

@@ -62,6 +62,7 @@ pub struct Plan {
     /// The seed of the random number generator.
     pub seed: u64,
     /// Which replicas a read contacts.
+    #[doc(alias = "read_fanout")]
     pub asks: ReadFanout,
     /// Read repair by concurrent reads, if any.
     pub repair: Option<Repair>,

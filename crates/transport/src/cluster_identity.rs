@@ -19,13 +19,16 @@ pub struct ClusterIdentity {
     pub members: Vec<NodeId>,
     /// Whether this node's log has entries. While it is empty, no replicated state depends on the
     /// node.
+    #[doc(alias = "is_bootstrapped")]
     pub is_founded: bool,
     /// The index of the last log entry that `members` reflects. When two nodes differ, the one with
     /// the higher index has the newer list. If `reign` is set, all entries up to this index are
     /// committed.
+    #[doc(alias = "commit_index")]
     pub commit: u64,
     /// The current term and its leader, while a majority follows that leader. Also `None` while the
     /// commit index of a restarted node is behind the entry that defines `members`.
+    #[doc(alias = "leader")]
     pub reign: Option<(u64, NodeId)>,
     /// Whether this node is or was a member, according to its own log.
     pub was_member: bool,

@@ -25,8 +25,10 @@
 #[cfg_attr(feature = "serde", serde(rename = "Rules"))]
 pub struct ClusterVersions {
     /// The highest version that this node has advertised to its peers.
+    #[doc(alias = "advertised")]
     pub stated: u32,
     /// The highest active version.
+    #[doc(alias = "activated")]
     pub begun: u32,
 }
 

@@ -31,6 +31,7 @@ pub trait FinalEvent {
     /// The request that this event completes, if any.
     ///
     /// A rejection completes the rejected request, not an earlier request with the same ID.
+    #[doc(alias = "completed_request")]
     fn ends(&self) -> Option<RequestId>;
 }
 

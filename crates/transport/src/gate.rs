@@ -46,6 +46,7 @@ use crate::{Effect, Process, Token};
 /// assert!(gate.durable(Token(1)).eq([reply])); // send it
 /// # Ok::<(), transport::environment::GateError>(())
 /// ```
+#[doc(alias = "DurabilityBarrier")]
 pub struct Gate<P: Process> {
     durable_to: Token,
     /// The newest token seen, in a record or an acknowledgement.

@@ -76,6 +76,7 @@ impl fmt::Display for RequestId {
 /// use transport::Token;
 /// assert!(Token::NONE < Token::NONE.next());
 /// ```
+#[doc(alias = "LSN")]
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, Ord, PartialEq, PartialOrd)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub struct Token(pub u64);

@@ -122,6 +122,7 @@ pub trait Process: Sized {
     type Record;
 
     /// The highest cluster version that this build supports. See [`ClusterVersions`].
+    #[doc(alias = "CLUSTER_VERSION")]
     const RULES: u32 = 0;
 
     /// Handles one input and writes the resulting effects to `cx`. Must not panic or block.
@@ -172,6 +173,7 @@ pub trait Process: Sized {
     /// The cluster versions that this node has advertised and activated.
     ///
     /// The environment calls this after every step, before it executes the effects of that step.
+    #[doc(alias = "cluster_versions")]
     fn rules(&self) -> ClusterVersions {
         ClusterVersions::default()
     }
@@ -181,6 +183,7 @@ pub trait Process: Sized {
     /// The environment calls this between steps, a few times per second. Until
     /// [`is_founded`](Standing::is_founded) is set, it calls this after every step, so that it sees
     /// the initial members before they can be compacted.
+    #[doc(alias = "cluster_identity")]
     fn standing(&self) -> ClusterIdentity {
         ClusterIdentity::default()
     }
@@ -189,6 +192,7 @@ pub trait Process: Sized {
     ///
     /// The environment calls this together with [`standing`](Self::standing). A wrapper forwards
     /// both calls.
+    #[doc(alias = "bootstrap_config")]
     fn founding(&self) -> BootstrapConfig {
         BootstrapConfig::default()
     }
@@ -239,6 +243,7 @@ pub enum Input<P: Process> {
     /// Every record up to this token is durable.
     Durable(Token),
     /// Local time has reached the deadline.
+    #[doc(alias("Timer", "Tick"))]
     Wake,
 }
 

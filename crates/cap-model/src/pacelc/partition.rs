@@ -37,8 +37,10 @@ use crate::{Adversary, CapError, Harness, Operation, Shape, Side, Subject, Witne
 #[derive(Clone, Debug)]
 pub struct PartitionHalf<M: Model> {
     /// The result for every client on every split.
+    #[doc(alias = "client_results")]
     pub asked: Vec<ClientResult>,
     /// A linearizability violation for which this operation is blamed.
+    #[doc(alias = "violation")]
     pub broken: Option<InvariantViolation<M>>,
     /// A request that got no response, preferably one that provably never would.
     pub unanswered: Option<Unanswered>,

@@ -116,6 +116,7 @@ pub struct Tally {
     /// The operation.
     pub operation: Operation,
     /// The highest level on any side.
+    #[doc(alias = "availability_level")]
     pub word: AvailabilityLevel,
     /// The number of states.
     pub states: u64,

@@ -75,6 +75,7 @@ pub struct Row {
     /// percentiles. Use a wider range for the election timeout then.
     pub split_votes: Option<f64>,
     /// The reasons.
+    #[doc(alias = "explanation")]
     pub because: Explanation,
 }
 

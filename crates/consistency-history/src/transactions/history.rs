@@ -206,6 +206,7 @@ pub struct Transaction {
     /// The moment of its commit; `None` when it did not commit or its end is unknown.
     pub end: Option<Moment>,
     /// How it ended.
+    #[doc(alias = "outcome")]
     pub ending: TransactionOutcome,
     /// Its steps.
     pub steps: Vec<MicroOperation>,

@@ -37,6 +37,7 @@ pub struct Message<M> {
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub enum Request<Q, C> {
     /// Forwards a request to the process of a group.
+    #[doc(alias = "Forward")]
     Ask {
         /// The group.
         group: GroupId,
