@@ -86,8 +86,8 @@ impl<const N: usize> ArrayClock<N> {
         Ok(dot)
     }
 
-    /// Records a send event in `own_slot`, and returns a copy of the clock to attach to the message.
-    /// O(`N`).
+    /// Records a send event in `own_slot`, and returns a copy of the clock to attach to the
+    /// message. O(`N`).
     ///
     /// # Errors
     ///
@@ -112,8 +112,8 @@ impl<const N: usize> ArrayClock<N> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::UnknownSlot`] if `own_slot >= N`; [`ClockError::CounterExhausted`] if either clock
-    /// has [`u64::MAX`] in `own_slot`. The clock is then unchanged.
+    /// [`ClockError::UnknownSlot`] if `own_slot >= N`; [`ClockError::CounterExhausted`] if either
+    /// clock has [`u64::MAX`] in `own_slot`. The clock is then unchanged.
     ///
     /// ```
     /// use clocks::ArrayClock;

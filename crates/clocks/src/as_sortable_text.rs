@@ -8,7 +8,7 @@
 //! Deserialization accepts both text forms and the number. Binary formats use the number.
 //!
 //! ```
-//! // Also needs the crates `serde` and `serde_json`.
+//! // Also needs the crates `serde` and `serde_json`, and the feature `serde`.
 //! use clocks::HlcStamp;
 //!
 //! #[derive(serde::Serialize, serde::Deserialize)]

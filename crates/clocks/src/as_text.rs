@@ -10,7 +10,7 @@
 //! can migrate separately. Binary formats use the number.
 //!
 //! ```
-//! // Also needs the crates `serde` and `serde_json`.
+//! // Also needs the crates `serde` and `serde_json`, and the feature `serde`.
 //! use clocks::HlcStamp;
 //!
 //! #[derive(serde::Serialize, serde::Deserialize)]
@@ -33,7 +33,7 @@ use crate::HlcStamp;
 /// Serializes the timestamp as its `Display` text, or as a number in binary formats.
 ///
 /// ```
-/// // Also needs the crate `serde_json`.
+/// // Also needs the crate `serde_json`, and the feature `serde`.
 /// let stamp = clocks::HlcStamp::new(1_020, 1)?;
 /// assert_eq!(clocks::as_text::serialize(&stamp, serde_json::value::Serializer)?, "1020+1");
 /// # Ok::<(), Box<dyn std::error::Error>>(())
@@ -53,7 +53,7 @@ pub fn serialize<S: Serializer>(stamp: &HlcStamp, serializer: S) -> Result<S::Ok
 /// Deserializes a timestamp from text or a number.
 ///
 /// ```
-/// // Also needs the crate `serde_json`.
+/// // Also needs the crate `serde_json`, and the feature `serde`.
 /// let stamp = clocks::as_text::deserialize(serde_json::json!("1020+1"))?;
 /// assert_eq!(stamp.physical_ms(), 1_020);
 /// # Ok::<(), serde_json::Error>(())

@@ -187,9 +187,9 @@ impl VectorClock {
     ///
     /// # Errors
     ///
-    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if `own_slot` or an event of `remote`
-    /// lies beyond the width; [`ClockError::CounterExhausted`] if either clock has [`u64::MAX`] in
-    /// `own_slot`. The clock is then unchanged: nothing of `remote` was merged.
+    /// [`ClockError::EpochMismatch`]; [`ClockError::UnknownSlot`] if `own_slot` or an event of
+    /// `remote` lies beyond the width; [`ClockError::CounterExhausted`] if either clock has
+    /// [`u64::MAX`] in `own_slot`. The clock is then unchanged: nothing of `remote` was merged.
     ///
     /// ```
     /// use clocks::VectorClock;

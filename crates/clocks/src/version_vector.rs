@@ -158,8 +158,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(Self::from_sorted(dots.into_iter()))
     }
 
-    /// Increments the counter of `own_actor` for a local event, and returns the event's dot. The actor
-    /// may be given in a borrowed form: `"alice"` for a `String`.
+    /// Increments the counter of `own_actor` for a local event, and returns the event's dot. The
+    /// actor may be given in a borrowed form: `"alice"` for a `String`.
     ///
     /// O(log entries); the first event of an actor is inserted in O(entries).
     ///
@@ -209,8 +209,8 @@ impl<A: Ord + Clone> VersionVector<A> {
         Ok(self)
     }
 
-    /// Merges `remote`, the vector of a received message, then records the receive event and returns
-    /// its dot.
+    /// Merges `remote`, the vector of a received message, then records the receive event and
+    /// returns its dot.
     ///
     /// **`own_actor` is the receiver's ID, not the sender's.** The vector does not know its owner,
     /// so it cannot detect that mistake, after which concurrent events can compare as equal.
@@ -219,8 +219,8 @@ impl<A: Ord + Clone> VersionVector<A> {
     ///
     /// # Errors
     ///
-    /// [`ClockError::CounterExhausted`] if either vector has [`u64::MAX`] for `own_actor`. The vector
-    /// is then unchanged: nothing of `remote` was merged.
+    /// [`ClockError::CounterExhausted`] if either vector has [`u64::MAX`] for `own_actor`. The
+    /// vector is then unchanged: nothing of `remote` was merged.
     ///
     /// ```
     /// use clocks::VersionVector;

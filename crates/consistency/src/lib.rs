@@ -26,6 +26,8 @@ use consistency_history::{indexed, intern, order, source, value};
 
 #[doc(inline)]
 pub use consistency_linearizable::{check_linearizable, check_sequential};
+#[doc(no_inline)]
+pub use objects;
 
 #[cfg(feature = "stores")]
 #[doc(inline)]

@@ -23,6 +23,7 @@ where
     /// implementation shows the fields.
     ///
     /// ```
+    /// // Also needs the feature `checker`.
     /// use explorer::transport::Describe;
     /// use explorer::{Explorer, Requests};
     /// # use core::convert::Infallible;

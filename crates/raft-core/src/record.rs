@@ -181,9 +181,9 @@ pub enum RecoverError {
         /// The last compacted entry.
         compacted: Position,
     },
-    /// [Forced recovery](crate::forced_recovery::ForcedRecovery) would continue a log that lacks the last
-    /// entry of the application's database, as after a crash during snapshot installation. Choose
-    /// another survivor.
+    /// [Forced recovery](crate::forced_recovery::ForcedRecovery) would continue a log that lacks
+    /// the last entry of the application's database, as after a crash during snapshot installation.
+    /// Choose another survivor.
     #[error("the application's state is at {state}, which this log does not contain")]
     StateNotInLog {
         /// The position given to [`Config::external_snapshots`](crate::Config::external_snapshots).
@@ -209,9 +209,9 @@ pub enum RecoverError {
         /// The token of the checkpoint.
         token: Token,
     },
-    /// [Forced recovery](crate::forced_recovery::ForcedRecovery) would reuse indexes that the application's
-    /// database has applied. Choose another survivor, or start with an empty database, which the
-    /// log rebuilds.
+    /// [Forced recovery](crate::forced_recovery::ForcedRecovery) would reuse indexes that the
+    /// application's database has applied. Choose another survivor, or start with an empty
+    /// database, which the log rebuilds.
     #[error(
         "the application's state contains the entries up to {}, but the log ends at {}: \
          choose another survivor, or rebuild the state from this log",

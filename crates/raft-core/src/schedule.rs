@@ -17,8 +17,8 @@ use crate::{Batch, Command, Event, Index, Request};
 
 /// Decides when the application of a [`Raft`](crate::Raft) node writes the next snapshot chunk.
 ///
-/// Pass it every event and every durable sequence number, and call [`next_action`](Self::next_action) after each
-/// step. The `kv` crate is an example.
+/// Pass it every event and every durable sequence number, and call
+/// [`next_action`](Self::next_action) after each step. The `kv` crate is an example.
 ///
 /// An application outside the process, such as a `Handler` of the `runtime` crate, receives events
 /// only after their records are durable. It passes [`Token::NONE`] with each event, and need not
@@ -149,8 +149,8 @@ impl SnapshotSchedule {
         self.next_action_scaled(keys, 1_000)
     }
 
-    /// Like [`next_action`](Self::next_action), with both thresholds scaled by `per_mille` / 1,000. Nodes with
-    /// different values start their snapshots at different entries.
+    /// Like [`next_action`](Self::next_action), with both thresholds scaled by `per_mille` / 1,000.
+    /// Nodes with different values start their snapshots at different entries.
     #[must_use]
     pub fn next_action_scaled(&self, keys: usize, per_mille: u16) -> SnapshotAction {
         let has_reached = |amount: u64, threshold: u64| {

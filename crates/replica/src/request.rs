@@ -78,8 +78,8 @@ pub enum Event<Q, R> {
 pub type EventOf<M> = Event<<M as Machine>::Request, <M as Machine>::Reply>;
 
 impl<Q, R> Event<Q, R> {
-    /// The outcome of the request that this event [ends](Ends::ends), as a client history records
-    /// it.
+    /// The outcome of the request that this event [ends](FinalEvent::ends), as a client history
+    /// records it.
     ///
     /// ```
     /// use replica::Event;

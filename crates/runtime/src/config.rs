@@ -68,8 +68,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// Configures `node` of the cluster named `cluster`. `directory` is its data directory, which is
-    /// created if it is absent. Peers connect to `listener`.
+    /// Configures `node` of the cluster named `cluster`. `directory` is its data directory, which
+    /// is created if it is absent. Peers connect to `listener`.
     ///
     /// Nodes of clusters with different names reject each other's connections and data directories.
     pub fn new(

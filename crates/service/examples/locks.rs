@@ -129,7 +129,6 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-#[cfg(feature = "simulate")]
 #[test]
 fn replicas_agree_on_lease_expiry() -> Result<(), service::Violation> {
     service::simulate::<Locks>(4, |random| {

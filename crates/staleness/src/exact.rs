@@ -66,8 +66,8 @@ const RESOLUTION: Resolution =
 ///
 /// It uses quadrature instead of sampling. Every probability is within
 /// [`error_bound`](Self::error_bound), at most 10^-8, of the model's true value. It supports both
-/// values of [`ReadFanout`], and any distributions in which at least one delay of each round trip has no
-/// point mass.
+/// values of [`ReadFanout`], and any distributions in which at least one delay of each round trip
+/// has no point mass.
 ///
 /// ```
 /// use staleness::{ReadFanout, Exact, Fit, Quorums};

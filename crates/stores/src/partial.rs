@@ -34,11 +34,11 @@
 //!
 //! # Convergence
 //!
-//! A write is retransmitted to the replicas that have not stored it until `request_timeout` expires, even
-//! after the client has its response. If every write is delivered within that time, the replicas
-//! converge. After a longer partition only *read repair* helps, which is off by default. A read
-//! then sends the newest version to the replicas that returned an older one, when all have
-//! responded or at its first retransmission timeout.
+//! A write is retransmitted to the replicas that have not stored it until `request_timeout`
+//! expires, even after the client has its response. If every write is delivered within that time,
+//! the replicas converge. After a longer partition only *read repair* helps, which is off by
+//! default. A read then sends the newest version to the replicas that returned an older one, when
+//! all have responded or at its first retransmission timeout.
 //!
 //! # Rules
 //!

@@ -53,8 +53,8 @@ pub struct BootstrapConfig {
     /// The members in this node's configuration, which an operator may have edited since the
     /// bootstrap. Default: empty.
     pub configured_members: Vec<NodeId>,
-    /// Whether a node with an empty log must have contacted each of [`OnlineVerdict::members`] before it
-    /// starts. Default: `true`.
+    /// Whether a node with an empty log must have contacted each of [`ClusterIdentity::members`]
+    /// before it starts. Default: `true`.
     pub waits_for_all: bool,
     /// The fingerprint of a backup that this node has loaded, and stores when it starts. It must
     /// exceed `u32::MAX`, and the log must then have no first entry. The environment stores it in

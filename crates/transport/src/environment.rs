@@ -10,7 +10,7 @@
 //! | randomness | [`Choose`], implemented by [`Seeded`] and [`Scripted`] |
 //! | timers | [`is_wake_due`] |
 //! | long steps | [`StepMonitor`], [`Keepalives`] |
-//! | cluster version, identity and membership | [`ClusterVersions`], [`OnlineVerdict`], [`BootstrapConfig`], [`Peers`] |
+//! | cluster version, identity and membership | [`ClusterVersions`], [`ClusterIdentity`], [`BootstrapConfig`], [`Peers`] |
 //! | admitting a node | [`Change`] |
 
 pub use crate::choice::{Choose, Scripted, Seeded};

@@ -181,8 +181,8 @@ pub trait Process: Sized {
     /// The cluster identity and membership known to this node.
     ///
     /// The environment calls this between steps, a few times per second. Until
-    /// [`is_founded`](Standing::is_founded) is set, it calls this after every step, so that it sees
-    /// the initial members before they can be compacted.
+    /// [`is_founded`](ClusterIdentity::is_founded) is set, it calls this after every step, so that
+    /// it sees the initial members before they can be compacted.
     #[doc(alias = "cluster_identity")]
     fn standing(&self) -> ClusterIdentity {
         ClusterIdentity::default()

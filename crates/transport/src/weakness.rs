@@ -18,6 +18,7 @@ std::thread_local! {
 /// and the compiler removes the call.
 ///
 /// ```
+/// // Also needs the feature `weaken`.
 /// use transport::weakness;
 /// let has_voted = true;
 /// let grants = !has_voted || weakness("votes-twice-in-a-term");
@@ -46,6 +47,7 @@ pub fn weakness(name: &'static str) -> bool {
 /// clients.
 ///
 /// ```
+/// // Also needs the feature `weaken`.
 /// use transport::{weakness, with_weakness};
 /// let (is_injected, was_queried) =
 ///     with_weakness("votes-twice-in-a-term", || weakness("votes-twice-in-a-term"));

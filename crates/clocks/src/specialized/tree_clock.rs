@@ -47,6 +47,7 @@ const NONE: u32 = u32::MAX;
 /// Orderings in Concurrent Executions" (2022).
 ///
 /// ```
+/// // Also needs the feature `tree-clock`.
 /// use clocks::specialized::TreeClock;
 ///
 /// let mut a = TreeClock::new(3, 0)?;
@@ -91,6 +92,7 @@ impl TreeClock {
     /// [`ClockError::TooManySlots`] above [`VectorClock::SLOTS_MAX`]; [`ClockError::UnknownSlot`].
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// let clock = clocks::specialized::TreeClock::new(3, 2)?;
     /// assert_eq!((clock.slot(), clock.slots(), clock.get(2)), (2, 3, 0));
     /// # Ok::<(), clocks::ClockError>(())
@@ -112,6 +114,7 @@ impl TreeClock {
     /// do, which is impossible because every receive is an event.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     /// use clocks::VectorClock;
     ///
@@ -160,6 +163,7 @@ impl TreeClock {
     /// [`ClockError::CounterExhausted`] at [`u64::MAX`]. The clock is then unchanged.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// let mut clock = clocks::specialized::TreeClock::new(3, 2)?;
     /// assert_eq!(clock.tick()?.to_string(), "2:1");
     /// # Ok::<(), clocks::ClockError>(())
@@ -181,6 +185,7 @@ impl TreeClock {
     /// The same as for [`tick`](Self::tick).
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
     /// assert_eq!(clock.send()?.to_vector().as_slice(), [0, 1]);
     /// # Ok::<(), clocks::ClockError>(())
@@ -200,6 +205,7 @@ impl TreeClock {
     /// [`ClockError::CounterExhausted`]. The clock is then unchanged.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
@@ -236,6 +242,7 @@ impl TreeClock {
     /// O(slots) otherwise.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     ///
     /// let mut a = TreeClock::new(9, 0)?;
@@ -273,6 +280,7 @@ impl TreeClock {
     /// [`ClockError::EpochMismatch`]; [`ClockError::WidthMismatch`].
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     /// use clocks::Causality;
     ///
@@ -301,6 +309,7 @@ impl TreeClock {
     /// The same as for [`compare`](Self::compare).
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
@@ -319,6 +328,7 @@ impl TreeClock {
     /// The same as for [`compare`](Self::compare).
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(2, 0)?, TreeClock::new(2, 1)?);
@@ -334,6 +344,7 @@ impl TreeClock {
     /// Whether this clock contains the event. O(1).
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
     /// let dot = clock.tick()?;
     /// assert!(clock.contains(dot));
@@ -347,6 +358,7 @@ impl TreeClock {
     /// The counter in `slot`, or 0 beyond the width. O(1).
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// let mut clock = clocks::specialized::TreeClock::new(2, 1)?;
     /// clock.tick()?;
     /// assert_eq!((clock.get(1), clock.get(9)), (1, 0));
@@ -360,6 +372,7 @@ impl TreeClock {
     /// The same counters as a dense clock. O(slots).
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     /// use clocks::VectorClock;
     ///
@@ -377,6 +390,7 @@ impl TreeClock {
     /// [`copy_from`](Self::copy_from) visited.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     ///
     /// let (mut a, mut b) = (TreeClock::new(9, 0)?, TreeClock::new(9, 1)?);
@@ -392,6 +406,7 @@ impl TreeClock {
     /// The slot of the actor to which this clock, or timestamp, belongs.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// assert_eq!(clocks::specialized::TreeClock::new(3, 2)?.slot(), 2);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -403,6 +418,7 @@ impl TreeClock {
     /// The number of slots.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// assert_eq!(clocks::specialized::TreeClock::new(3, 2)?.slots(), 3);
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
@@ -414,6 +430,7 @@ impl TreeClock {
     /// The epoch of the clock.
     ///
     /// ```
+    /// // Also needs the feature `tree-clock`.
     /// use clocks::specialized::TreeClock;
     /// use clocks::VectorClock;
     ///

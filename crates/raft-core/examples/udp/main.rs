@@ -13,6 +13,8 @@
 //!
 //! The node proposes each line of its input, and prints the outcome and every committed line. Its
 //! state is the latest 100 lines, and snapshots keep its log bounded.
+//!
+//! Also needs the feature `codec`.
 
 mod demo;
 mod log;

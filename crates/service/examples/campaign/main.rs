@@ -1,6 +1,6 @@
 //! Runs the simulation campaigns that test this crate itself.
 //!
-//! Also needs the crate `simulator-lifecycle` of this repository.
+//! Also needs the crates `ciborium` and `simulator-lifecycle` (of this repository).
 //! It includes its on-disk service from `tests/behaviour/journal.rs`.
 //!
 //! `cargo run -p service --features simulate --example campaign -- memory|disk SEEDS [FIRST_SEED]`

@@ -192,7 +192,6 @@ impl<const BUG: u8, const VERSION: u32> DiskService for Journal<BUG, VERSION> {
     }
 }
 
-#[cfg(feature = "simulate")]
 impl<const BUG: u8, const VERSION: u32> service::Inspect for Journal<BUG, VERSION> {
     type Contents = Sums;
 

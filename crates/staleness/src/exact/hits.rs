@@ -47,8 +47,8 @@ pub(super) fn curve(
         })?);
     }
 
-    // Choose the pieces with the cheaper function of `ReadFanout::Quorum`, which has the same kinks. It
-    // is scaled by C(N, R), the number of equally likely read quorums.
+    // Choose the pieces with the cheaper function of `ReadFanout::Quorum`, which has the same
+    // kinks. It is scaled by C(N, R), the number of equally likely read quorums.
     let sketch = quorum(0.25 * tolerance * choose(quorums.replicas(), r))?;
     many::curve(wars, exact, sketch.edges(), resolution)
 }

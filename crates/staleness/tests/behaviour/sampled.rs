@@ -112,7 +112,8 @@ fn extreme_quantiles_are_rejected() {
     assert!(exact.visibility_ms(1.0).is_err() && exact.read_latency_ms(1.0).is_err());
 }
 
-/// pbs-predictor contacts R of N replicas, and the paper's simulator all N. `ReadFanout` selects which.
+/// pbs-predictor contacts R of N replicas, and the paper's simulator all N. `ReadFanout` selects
+/// which.
 #[test]
 fn read_fan_out_affects_latency_and_staleness() {
     let (pair, wars) = (quorums(3, 1, 1), Fit::LnkdDisk.wars().unwrap());
