@@ -74,7 +74,8 @@ pub struct Harness<'s, S: Subject> {
 /// use cap_model::Answer;
 /// use cap_model::subject::OperationResult;
 /// use cap_model::transport::{NodeId, RequestId, Time};
-/// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: OperationResult::Answered(7) };
+/// let result = OperationResult::Answered(7);
+/// let answer = Answer { id: RequestId(1), node: NodeId(0), at: Time::ZERO, heard: result };
 /// assert_eq!(answer.heard.output(), Some(&7));
 /// ```
 #[doc(alias = "Response")]

@@ -73,7 +73,8 @@ pub struct Unanswered {
 /// ```
 /// use cap_model::evidence::{NodeAttempts, Outcome};
 /// use cap_model::transport::NodeId;
-/// let attempts = NodeAttempts { node: NodeId(1), times: 3, outcome: Outcome::Refused("not the leader".into()) };
+/// let outcome = Outcome::Refused("not the leader".into());
+/// let attempts = NodeAttempts { node: NodeId(1), times: 3, outcome };
 /// assert_eq!(attempts.to_string(), "n1 (asked 3 times) rejected it: not the leader");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -4,10 +4,11 @@
 //! what the lost voters committed, so the operator must accept the possible loss:
 //!
 //! 1. Stop all survivors, and choose the one with the greatest last [`Position`].
-//! 2. Read its records with [`ForcedRecovery::plan`], and show [`loss`](Rescue::loss) to the operator.
-//! 3. Append the records of [`accept_loss`](Rescue::accept_loss) to its write-ahead log, and start
-//!    it.
-//! 4. Start the other survivors that the plan [`admits`](Rescue::admits). They follow it if
+//! 2. Read its records with [`ForcedRecovery::plan`], and show [`loss`](ForcedRecovery::loss) to
+//!    the operator.
+//! 3. Append the records of [`accept_loss`](ForcedRecovery::accept_loss) to its write-ahead log,
+//!    and start it.
+//! 4. Start the other survivors that the plan [`admits`](ForcedRecovery::admits). They follow it if
 //!    membership changes are enabled.
 //!
 //! **Never restart a lost voter with its old data.** The lost voters may still form a quorum of the

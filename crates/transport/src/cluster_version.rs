@@ -17,8 +17,9 @@
 ///
 /// ```
 /// use transport::environment::ClusterVersions;
-/// let rules = ClusterVersions { stated: 2, begun: 1 };
-/// assert_eq!(rules.max(ClusterVersions { stated: 0, begun: 2 }), ClusterVersions { stated: 2, begun: 2 });
+/// let ours = ClusterVersions { stated: 2, begun: 1 };
+/// let theirs = ClusterVersions { stated: 0, begun: 2 };
+/// assert_eq!(ours.max(theirs), ClusterVersions { stated: 2, begun: 2 });
 /// ```
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

@@ -30,8 +30,8 @@ pub const INPUTS_PER_WAKE: usize = 256;
 ///    event, and a rejected request was not executed.
 /// 3. **Complete.** Every request gets exactly one *final event* (a result or an error), unless the
 ///    process crashes first. An event type identifies its final events by implementing
-///    [`FinalEvent`](crate::FinalEvent). Stopping a node counts as a crash, unless the process implements
-///    [`shut_down`](Self::shut_down).
+///    [`FinalEvent`](crate::FinalEvent). Stopping a node counts as a crash, unless the process
+///    implements [`shut_down`](Self::shut_down).
 /// 4. **Bounded.** Queues, loops and memory have limits, which the configuration specifies.
 ///
 /// # Rules for an environment
