@@ -37,6 +37,27 @@ jobs:
       - run: .ci/install
       - run: cargo xtask mutants --shard ${{ matrix.shard }}/12
 
+  semver:
+    runs-on: ubuntu-latest
+    container: rust:bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+        with:
+          cache: semver
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-semver-checks
+      - name: The public API of the newest release
+        # `--workspace` skips unpublished crates, so this names each crate of the release.
+        run: |
+          release=82da3aaf
+          git ls-tree -d --format='--package=%(path)' "$release:crates" |
+            xargs cargo semver-checks --baseline-rev "$release" --all-features
+
   compat:
     runs-on: ubuntu-latest
     container: rust:bookworm
