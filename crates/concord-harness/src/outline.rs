@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use consistency::report::space_time::SpaceTime;
+use simulator::diagram::space_time::SpaceTime;
 
 use super::system::SeedRun;
 

@@ -8,10 +8,10 @@ use concord_models::error::TestbedError;
 use concord_models::rows::is_response;
 use consistency::History;
 use consistency::report::Finding;
-use consistency::report::space_time::{Row, SpaceTime};
 use consistency::verdict::Consistency;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use simulator::diagram::space_time::{Row, SpaceTime};
 use simulator::{
     Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape, Workload,
 };

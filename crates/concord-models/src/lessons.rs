@@ -12,7 +12,7 @@ mod raft_driver;
 mod snapshot;
 
 use consistency::report::Finding;
-use consistency::report::space_time::{Event, EventId, SpaceTime};
+use simulator::diagram::space_time::{Event, EventId, SpaceTime};
 use simulator::{Delay, Environment, Inspector, Settings, Simulated, Tape, Workload};
 use transport::{Describe, NodeId};
 

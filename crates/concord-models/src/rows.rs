@@ -1,9 +1,9 @@
 //! Protocol state as rows of boxes for HTML reports: Raft logs, Paxos acceptors, keys and siblings.
 
 use consistency::eventual::{EventualStore, Sibling, Versions};
-use consistency::report::space_time::{Cell, Row};
 use paxos_core::{Ballot, Paxos};
 use raft_core::{Command, Index, Raft};
+use simulator::diagram::space_time::{Cell, Row};
 use transport::Bytes;
 
 /// The number of newest log entries that are shown.

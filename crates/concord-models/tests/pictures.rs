@@ -7,7 +7,7 @@
 use std::path::Path;
 
 use concord_models::lessons::Lesson;
-use consistency::report::space_time::Excerpt;
+use simulator::diagram::space_time::Excerpt;
 
 fn check(lesson: Lesson, excerpt: &Excerpt<'_>, crates: &[&str]) {
     let svg = lesson.play().expect("the scenario runs").svg(excerpt).expect("the chapters exist");

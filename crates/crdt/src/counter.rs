@@ -21,7 +21,7 @@ use crate::{ActorReused, Diff, Merge, TryMerge};
 /// there.add(&'b', -5)?;
 /// here.merge(&there);
 /// assert_eq!(here.value(), -2);
-/// # Ok::<(), crdt::clocks::ClockError>(())
+/// # Ok::<(), crdt::ClockError>(())
 /// ```
 #[doc(alias = "PNCounter")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

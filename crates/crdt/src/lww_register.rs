@@ -23,7 +23,7 @@ use crate::{ActorReused, Diff, Merge, TryMerge};
 /// // This wall clock is a second behind.
 /// there.merge(&here.set_with_delta(&'a', "final", &mut our_clock, 4_000)?);
 /// assert_eq!(there.get(), Some(&"final"));
-/// # Ok::<(), crdt::clocks::ClockError>(())
+/// # Ok::<(), crdt::ClockError>(())
 /// ```
 #[doc(alias = "LWWReg")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

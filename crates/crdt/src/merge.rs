@@ -24,7 +24,7 @@ use clocks::VersionVector;
 /// assert!(Merge::merge(&mut here, &there));
 /// let (views, tags) = &here["home"];
 /// assert!(views.value() == 10 && tags.contains("new"));
-/// # Ok::<(), crdt::clocks::ClockError>(())
+/// # Ok::<(), crdt::ClockError>(())
 /// ```
 pub trait Merge {
     /// Merges `other` into `self`. Returns whether `self` changed.

@@ -28,7 +28,7 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 /// here.set(&'a', "purple")?; // Replaces both.
 /// there.merge(&here);
 /// assert!(there.values().eq(&["purple"]));
-/// # Ok::<(), crdt::clocks::ClockError>(())
+/// # Ok::<(), crdt::ClockError>(())
 /// ```
 #[doc(alias = "MVReg")]
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]

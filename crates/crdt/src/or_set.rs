@@ -50,7 +50,7 @@ use crate::{ActorReused, Diff, Merge, ReadContext, Summary, TryMerge, UpdateErro
 /// there.insert(&'b', "milk")?; // Concurrent with the removal.
 /// here.merge(&there);
 /// assert!(here.iter().eq(&["milk"]));
-/// # Ok::<(), crdt::clocks::ClockError>(())
+/// # Ok::<(), crdt::ClockError>(())
 /// ```
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub struct OrSet<T, A> {

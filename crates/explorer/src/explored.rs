@@ -23,6 +23,7 @@ pub struct Counts {
 /// The reason why a search ended.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[non_exhaustive]
+#[doc(alias = "StopReason")]
 pub enum Ended {
     /// The whole state space was explored.
     Complete,

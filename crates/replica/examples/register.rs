@@ -92,7 +92,7 @@ fn simulate(register: &Register) -> Result<SimulationReport, SimulatorError> {
         &configs,
         &specification,
         generate,
-        Event::ended,
+        Event::outcome,
         0..100,
     )
 }
@@ -122,7 +122,7 @@ fn run() -> Result<(), Box<dyn Error>> {
     let handler = move |event| drop(sender.send(event));
     let running = Runtime::<Routed<Register>>::start(settings, &alone, handler)?;
     running.request(SET_SEVEN).map_err(|_| "the node rejected the request")?;
-    let response = events.iter().find_map(Event::ended);
+    let response = events.iter().find_map(Event::outcome);
     println!("run: {response:?}");
     assert_eq!(response, Some(RequestOutcome::Done(7)));
     Ok(())

@@ -238,6 +238,7 @@ impl<D: Copy + Display + Ord> Comparisons<D> {
     }
 
     /// Merges the rows received from another node. Call [`advance`](Self::advance) next.
+    #[doc(alias = "merge")]
     pub fn hear<C, P: Process>(
         &mut self,
         from: NodeId,

@@ -2,12 +2,21 @@
 
 use core::time::Duration;
 
-use crate::Config;
+use transport::RequestOutcome;
+
+use crate::{Config, Event};
 
 impl<M> Config<M> {
     #[doc(hidden)]
     #[must_use]
     pub const fn patience(self, timeout: Duration) -> Self {
         self.request_timeout(timeout)
+    }
+}
+
+impl<Q, R> Event<Q, R> {
+    #[doc(hidden)]
+    pub fn ended(self) -> Option<RequestOutcome<R>> {
+        self.outcome()
     }
 }

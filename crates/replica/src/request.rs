@@ -83,11 +83,11 @@ impl<Q, R> Event<Q, R> {
     ///
     /// ```
     /// use replica::Event;
-    /// use transport::{RequestOutcome, RequestId};
+    /// use transport::{RequestId, RequestOutcome};
     /// let event = Event::<(), _>::Done { id: RequestId(1), reply: "blue" };
-    /// assert_eq!(event.ended(), Some(RequestOutcome::Done("blue")));
+    /// assert_eq!(event.outcome(), Some(RequestOutcome::Done("blue")));
     /// ```
-    pub fn ended(self) -> Option<RequestOutcome<R>> {
+    pub fn outcome(self) -> Option<RequestOutcome<R>> {
         match self {
             Self::Done { reply, .. } => Some(RequestOutcome::Done(reply)),
             Self::Refused { .. } | Self::Lost { .. } => Some(RequestOutcome::NotExecuted),

@@ -125,7 +125,7 @@ impl Server {
             match effect {
                 Effect::Emit { event, after } => {
                     if let Some(id) = event.ends() {
-                        let outcome = match event.ended() {
+                        let outcome = match event.outcome() {
                             Some(RequestOutcome::Done(outcome)) => Some(outcome),
                             _ => None,
                         };

@@ -4,8 +4,8 @@ use core::fmt::Debug;
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use consistency::report::space_time::{Row, SpaceTime};
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
+use simulator::diagram::space_time::{Row, SpaceTime};
 use transport::{Describe, NodeId};
 
 use super::text::wrap;

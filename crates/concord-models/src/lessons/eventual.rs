@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use consistency::eventual::{CausalContext, Config, Event, EventualStore, Request};
-use consistency::report::space_time::SpaceTime;
+use simulator::diagram::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 

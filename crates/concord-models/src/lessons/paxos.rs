@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use consistency::report::space_time::SpaceTime;
 use paxos_core::{Config, Event, Paxos, Request};
 use quorum::QuorumSystem;
+use simulator::diagram::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
 use transport::{NodeId, RequestId};
 

@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use consistency::report::space_time::SpaceTime;
 use raft_core::{Config, Event, Members, Outcome, Raft, Request};
+use simulator::diagram::space_time::SpaceTime;
 use simulator::{Workload, WorkloadContext};
 use transport::sorted::SortedMap;
 use transport::{NodeId, RequestId};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use consistency::report::space_time::{Cell, Event, NodeState, Row, SpaceTime};
+use simulator::diagram::space_time::{Cell, Event, NodeState, Row, SpaceTime};
 use simulator::{Violation, Workload, WorkloadContext};
 use snapshot::bank::{Bank, Transfer};
 use snapshot::fifo::{Fifo, FifoConfig, FifoEvent};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use concord_models::explore::{Found, Run, System};
-use consistency::report::space_time::SpaceTime;
+use simulator::diagram::space_time::SpaceTime;
 
 use super::report::ending_of;
 use crate::exit::{BadInput, Ending};

@@ -1,8 +1,8 @@
 //! Output of a single run: a text trace, and an HTML report with its space-time diagram.
 
 use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
-use consistency::report::space_time::SpaceTime;
 use simulator::Tape;
+use simulator::diagram::space_time::SpaceTime;
 
 use crate::exit::{BadInput, Ending};
 use crate::paint::{Tone, paint};

@@ -7,10 +7,11 @@
 use alloc::{format, string::String, vec, vec::Vec};
 use core::fmt::Write as _;
 
+use diagram::page::escaped;
+
 use super::diagram::{Arrow, Bar, Mark};
 use crate::Value;
 use crate::history::{Annotations, OperationId};
-use crate::report::page::escaped;
 use crate::verdict::Reason;
 
 /// Longer cycles are described in sentences only.

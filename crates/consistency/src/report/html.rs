@@ -3,11 +3,12 @@
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
+use diagram::page::{Page, escaped};
+
 use super::data::{self, Layout, PlacedFault};
 use super::diagram::Mark;
 use super::text::format_count;
 use super::{Report, cycle, faults};
-use crate::report::page::{Page, escaped};
 
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str =

@@ -1,7 +1,7 @@
 //! Space-time diagrams: the text trace, the window of a long run, chapters, and HTML escaping.
 
 use consistency::report::Finding;
-use consistency::report::space_time::{Cell, Condition, Event, Excerpt, NodeState, Row, SpaceTime};
+use diagram::space_time::{Cell, Condition, Event, Excerpt, NodeState, Row, SpaceTime};
 use serde_json::{Value, json};
 
 fn leader_state(term: u64) -> NodeState {

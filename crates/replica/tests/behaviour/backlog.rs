@@ -358,7 +358,7 @@ fn snapshot_replaces_backlog_without_stale_reads() {
         // The backlog would take more than a second.
         test.load(500, |_| {});
         assert!(test.node(LAST).machine().loads > 0, "{kind:?}");
-        let ended = test.cluster.take_events(LAST).into_iter().find_map(Event::ended);
+        let ended = test.cluster.take_events(LAST).into_iter().find_map(Event::outcome);
         match ended.expect("the read has completed") {
             RequestOutcome::Done(sum) => assert!(sum >= acknowledged, "{kind:?}: a stale read"),
             other => assert_eq!(other, RequestOutcome::NotExecuted),

@@ -147,7 +147,7 @@ fn oversized_reply_ends_write_as_unknown() {
     assert_eq!(warning(leader).kind, "reply-not-sent");
 
     // An oversized read still succeeds, because the follower serves it locally.
-    let read = follower.call(Op::Read).ended();
+    let read = follower.call(Op::Read).outcome();
     assert!(read == Some(transport::RequestOutcome::Done(vec![7; MESSAGE_BYTES_MAX])));
 }
 

@@ -48,7 +48,7 @@ fn queue_is_linearizable_under_faults() {
             &IDS.map(config),
             &specification(),
             random_request,
-            Event::ended,
+            Event::outcome,
             0..12,
         )
         .unwrap();
@@ -59,7 +59,7 @@ fn queue_is_linearizable_under_faults() {
             &IDS.map(config),
             &specification(),
             random_request,
-            Event::ended,
+            Event::outcome,
             0..12,
         )
         .unwrap();
@@ -79,7 +79,7 @@ fn queue_is_linearizable_with_follower_reads() {
             &IDS.map(config),
             &specification(),
             random_request,
-            Event::ended,
+            Event::outcome,
             0..24,
         )
         .unwrap();

@@ -234,7 +234,7 @@ fn queue_is_linearizable_with_slow_steps() {
     let report = Campaign::<Node>::new(&IDS.map(config))
         .trial(trial)
         .environment(Environment::new().slow_steps(slow))
-        .simulate(&specification(), random_request, Event::ended, 0..24)
+        .simulate(&specification(), random_request, Event::outcome, 0..24)
         .unwrap();
     assert!(report.holds() && report.operations > 200, "{report}");
 }

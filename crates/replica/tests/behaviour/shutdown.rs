@@ -45,7 +45,7 @@ fn submit(node: &Node<Fragile>, ops: &[u64]) {
 
 /// The final events of a node that has exited.
 fn outcomes(node: &Node<Fragile>) -> Vec<(u64, RequestOutcome<()>)> {
-    node.events.iter().filter_map(|event| Some((event.ends()?.0, event.ended()?))).collect()
+    node.events.iter().filter_map(|event| Some((event.ends()?.0, event.outcome()?))).collect()
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::common::{Adders, Bug, Counter, CounterConfig, SECOND, count, episodes};
-use consistency::report::space_time::SpaceTime;
+use simulator::diagram::space_time::SpaceTime;
 use simulator::{FaultPlan, FaultSet, Outcome, Settings, Tape, record};
 use transport::{Describe, Summary};
 

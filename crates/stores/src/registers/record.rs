@@ -101,6 +101,7 @@ impl Record {
 /// The participation status of a node of the strong store.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
+#[doc(alias = "MemberStatus")]
 pub enum Standing {
     /// It participates normally.
     #[default]

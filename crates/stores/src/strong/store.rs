@@ -88,6 +88,7 @@ impl Store {
 
     /// The node's participation status.
     #[must_use]
+    #[doc(alias = "member_status")]
     pub const fn standing(&self) -> Standing {
         self.replica.standing
     }

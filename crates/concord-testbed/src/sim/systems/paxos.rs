@@ -15,10 +15,10 @@ use concord_harness::limits::pick;
 use concord_harness::quorums::Quorums;
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
-use consistency::report::space_time::Row;
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Paxos as Node, Phase};
 use serde::{Deserialize, Serialize};
+use simulator::diagram::space_time::Row;
 use simulator::{Environment, FaultSet, Outcome, Settings};
 use transport::NodeId;
 use transport::environment::Choose;
@@ -41,8 +41,10 @@ pub(crate) struct Limits {
     backoff_min_ms: u64,
     backoff_max_ms: u64,
     resend_interval_ms: u64,
-    ask_interval_ms: u64,
-    patience_ms: u64,
+    #[serde(rename = "ask_interval_ms")]
+    poll_interval_ms: u64,
+    #[serde(rename = "patience_ms")]
+    request_timeout_ms: u64,
     requests_max: usize,
     records_max: usize,
 }
@@ -73,8 +75,8 @@ impl System for Paxos {
     fn limits(choices: &mut impl Choose) -> Limits {
         let backoff_min_ms = pick(choices, [10, 2, 1]);
         let resend_interval_ms = pick(choices, [50, 10, 3]);
-        let ask_interval_ms = pick(choices, [1_000, 100, 10]);
-        let patience_ms = pick(choices, [10_000, 300, 60]);
+        let poll_interval_ms = pick(choices, [1_000, 100, 10]);
+        let request_timeout_ms = pick(choices, [10_000, 300, 60]);
         let requests_max = pick(choices, [1_024, 1_024, 2]);
         let records_max = pick(choices, [64, 3, 1]);
         let quorums = Quorums::drawn(choices);
@@ -83,8 +85,8 @@ impl System for Paxos {
             backoff_min_ms,
             backoff_max_ms: 20 * backoff_min_ms,
             resend_interval_ms,
-            ask_interval_ms,
-            patience_ms,
+            poll_interval_ms,
+            request_timeout_ms,
             requests_max,
             records_max,
         }
@@ -97,11 +99,11 @@ impl System for Paxos {
         let config = Config::new(id, quorums)
             .and_then(|config| config.backoff(millis(backoff_min), millis(backoff_max)))
             .and_then(|config| config.resend_interval(millis(limits.resend_interval_ms)))
-            .and_then(|config| config.poll_interval(millis(limits.ask_interval_ms)))
+            .and_then(|config| config.poll_interval(millis(limits.poll_interval_ms)))
             .and_then(|config| config.requests_max(limits.requests_max))
             .and_then(|config| config.records_max(limits.records_max))
             .map_err(TestbedError::new)?;
-        Ok(config.request_timeout(millis(limits.patience_ms)))
+        Ok(config.request_timeout(millis(limits.request_timeout_ms)))
     }
 
     fn environment(_: &Limits, _: &mut Settings) -> Environment<Node<u64>> {

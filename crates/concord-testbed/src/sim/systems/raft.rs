@@ -24,9 +24,9 @@ use concord_harness::quorums::Quorums;
 use concord_harness::raft_checks::membership;
 use concord_harness::raft_events::{RaftEvents, sent};
 use concord_harness::system::{About, SeedRun, System};
-use consistency::report::space_time::Row;
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
+use simulator::diagram::space_time::Row;
 use simulator::{Environment, OperatorPlan, Outcome, Settings};
 use transport::NodeId;
 use transport::environment::Choose;
@@ -56,7 +56,8 @@ pub(crate) struct Limits {
     appends_in_flight_max: usize,
     requests_max: usize,
     sessions_max: usize,
-    fate_patience_ms: u64,
+    #[serde(rename = "fate_patience_ms")]
+    outcome_timeout_ms: u64,
     quorums: Quorums,
     #[serde(default = "ordinary_snapshots")]
     snapshot_entries: u64,
@@ -126,7 +127,7 @@ impl System for Raft {
             appends_in_flight_max: pick(choices, [64, 2, 1]),
             requests_max: pick(choices, [65_536, 65_536, 3]),
             sessions_max: pick(choices, [4_096, 4_096, 6]),
-            fate_patience_ms: pick(choices, [10_000, 1_000, 100]),
+            outcome_timeout_ms: pick(choices, [10_000, 1_000, 100]),
             quorums: Quorums::drawn(choices),
             snapshot_entries: pick(choices, [40, 7, ordinary_snapshots()]),
             is_operated: choices.choose(5) < 4,
@@ -165,7 +166,7 @@ impl System for Raft {
             .and_then(|raft| raft.appends_in_flight_max(limits.appends_in_flight_max))
             .and_then(|raft| raft.requests_max(limits.requests_max))
             .map_err(TestbedError::new)?
-            .outcome_timeout(Duration::from_millis(limits.fate_patience_ms))
+            .outcome_timeout(Duration::from_millis(limits.outcome_timeout_ms))
             .kept_bytes_max(if limits.snapshot_entries < 10 { 0 } else { 1_000 });
 
         let mut raft = raft;

@@ -103,7 +103,7 @@ impl System for Redis {
         (Clients::new(case, features, Rc::clone(&model)), Replicas::new(features, model))
     }
 
-    fn rows(node: &Node) -> Vec<consistency::report::space_time::Row> {
+    fn rows(node: &Node) -> Vec<simulator::diagram::space_time::Row> {
         crate::sim::rows::raft(node.raft(), |_| String::new())
     }
 

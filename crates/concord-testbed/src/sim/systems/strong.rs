@@ -35,7 +35,8 @@ pub(crate) struct Strong;
 pub(crate) struct Limits {
     operations_max: usize,
     keys_max: usize,
-    patience_ms: u64,
+    #[serde(rename = "patience_ms")]
+    request_timeout_ms: u64,
     checkpoint_bytes_min: u64,
     always_write_back: bool,
     quorums: Quorums,
@@ -89,7 +90,7 @@ impl System for Strong {
         Limits {
             operations_max: pick(choices, [1_024, 1_024, 3]),
             keys_max: pick(choices, [65_536, 65_536, 3]),
-            patience_ms: pick(choices, [10_000, 1_000, 200]),
+            request_timeout_ms: pick(choices, [10_000, 1_000, 200]),
             checkpoint_bytes_min: pick(choices, [1 << 20, 2_000, 0]),
             always_write_back: pick(choices, [0, 0, 1]) == 1,
             quorums: Quorums::drawn(choices),
@@ -103,7 +104,9 @@ impl System for Strong {
             .and_then(|config| config.operations_max(limits.operations_max))
             .and_then(|config| config.keys_max(limits.keys_max))
             .and_then(|config| config.value_bytes_max(VALUE_BYTES_MAX))
-            .and_then(|config| config.request_timeout(Duration::from_millis(limits.patience_ms)))
+            .and_then(|config| {
+                config.request_timeout(Duration::from_millis(limits.request_timeout_ms))
+            })
             .map_err(TestbedError::new)?;
         let config = config
             .checkpoint_bytes_min(limits.checkpoint_bytes_min)

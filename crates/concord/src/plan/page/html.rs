@@ -3,7 +3,7 @@
 //! Names from the plan appear twice: as escaped text, and as data. The script inserts them as text,
 //! never as markup.
 
-use consistency::report::page::{Page, escaped};
+use diagram::page::{Page, escaped};
 use serde::Serialize;
 
 const STYLE: &str = include_str!("style.css");

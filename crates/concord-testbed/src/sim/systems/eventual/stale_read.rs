@@ -1,6 +1,6 @@
 //! A stale read in a run of the eventual store, and the report chapters that explain it.
 
-use consistency::report::space_time::{Event, SpaceTime};
+use simulator::diagram::space_time::{Event, SpaceTime};
 use transport::NodeId;
 
 /// A read that began after a write was acknowledged, at a replica that lacked the write.
