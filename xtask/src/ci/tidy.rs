@@ -85,9 +85,7 @@ fn violations(workspace: &Workspace) -> Result<(usize, Vec<String>), String> {
     }
 
     violations.extend(links::check(&texts));
-    for package in &workspace.packages {
-        violations.extend(examples::check(package, &texts));
-    }
+    violations.extend(examples::check(workspace, &texts));
     violations.extend(top_readme(&read(&workspace.root.join("README.md")).unwrap_or_default()));
     Ok((files.len(), violations))
 }

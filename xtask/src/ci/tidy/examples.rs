@@ -2,12 +2,13 @@
 //!
 //! Doctests and example programs see every dependency of their crate, but a user has only the
 //! crates that its README installs. An example therefore reaches other crates through re-exports,
-//! or names them in a comment that begins with [`DECLARATION`].
+//! or names them in a comment that begins with [`DECLARATION`]. A Markdown page has no hidden lines,
+//! because a git host shows them with their `#`.
 
 use std::collections::BTreeSet;
 
 use super::links::Texts;
-use crate::workspace::Package;
+use crate::workspace::{Package, Workspace};
 
 /// The libraries that users depend on directly.
 const LIBRARIES: &[&str] = &[
@@ -26,11 +27,12 @@ const LIBRARIES: &[&str] = &[
     "transport",
 ];
 
-/// The crates follow on the same line, in backticks.
+/// The crates follow on the same line, in backticks, and before any features.
 const DECLARATION: &str = "Also needs";
 
-/// The attributes with which rustdoc still compiles a code block.
-const RUST_ATTRIBUTES: &[&str] = &["", "compile_fail", "no_run", "rust", "should_panic"];
+/// The attributes that mark a code block as Rust.
+const RUST_ATTRIBUTES: &[&str] =
+    &["", "compile_fail", "no_run", "rust", "should_panic", "test_harness"];
 
 /// A Rust code block, or a file of an example program.
 struct Example<'a> {
@@ -39,21 +41,42 @@ struct Example<'a> {
     lines: Vec<&'a str>,
 }
 
-pub(super) fn check(package: &Package, texts: &Texts) -> Vec<String> {
-    if !LIBRARIES.contains(&package.name.as_str()) {
-        return Vec::new();
-    }
-
-    let dir = format!("crates/{}/", package.name);
-    let readme = texts.get(&format!("{dir}README.md")).map_or("", String::as_str);
-    let dependencies = package.dependencies.iter().map(|dependency| dependency.name.as_str());
-    let uninstalled = dependencies.filter(|name| !installs(readme, name)).collect();
-
+pub(super) fn check(workspace: &Workspace, texts: &Texts) -> Vec<String> {
     let mut failures = Vec::new();
-    for (name, text) in texts {
-        if let Some(path) = name.strip_prefix(&dir) {
-            let found = violations(path, text, &uninstalled);
-            failures.extend(found.into_iter().map(|violation| format!("{name}: {violation}")));
+    for library in LIBRARIES {
+        match workspace.package(library) {
+            Some(package) => failures.extend(check_library(package, texts)),
+            None => failures.push(format!("{}: there is no library {library}", file!())),
+        }
+    }
+    failures
+}
+
+fn check_library(package: &Package, texts: &Texts) -> Vec<String> {
+    let readme = texts.get(&format!("crates/{}/README.md", package.name));
+    let readme = readme.map_or("", String::as_str);
+    let dependencies = package.dependencies.iter().map(|dependency| dependency.name.as_str());
+    let uninstalled: BTreeSet<_> = dependencies.filter(|name| !installs(readme, name)).collect();
+
+    let mut failures = check_crate(&package.name, texts, &uninstalled);
+
+    // The examples of an internal part appear on its owner's pages. A hidden line in each gives the
+    // part its owner's name, so the part may mention itself.
+    let prefix = format!("{}-", package.name);
+    for part in uninstalled.iter().filter(|name| name.starts_with(&prefix)) {
+        let others = uninstalled.iter().copied().filter(|name| name != part).collect();
+        failures.extend(check_crate(part, texts, &others));
+    }
+    failures
+}
+
+fn check_crate(name: &str, texts: &Texts, uninstalled: &BTreeSet<&str>) -> Vec<String> {
+    let dir = format!("crates/{name}/");
+    let mut failures = Vec::new();
+    for (file, text) in texts {
+        if let Some(path) = file.strip_prefix(&dir) {
+            let found = violations(path, text, uninstalled);
+            failures.extend(found.into_iter().map(|violation| format!("{file}: {violation}")));
         }
     }
     failures
@@ -83,7 +106,6 @@ fn violations(path: &str, text: &str, uninstalled: &BTreeSet<&str>) -> Vec<Strin
             }
         }
 
-        // A git host shows these lines with their `#`.
         if path.ends_with(".md") && example.has_hidden_lines() {
             violations.push(format!("line {line}: the example has lines that only rustdoc hides"));
         }
@@ -119,7 +141,7 @@ fn code_blocks<'a>(markdown: impl Iterator<Item = &'a str>) -> Vec<Example<'a>> 
 
         let body = rest.by_ref().map(|(_, line)| line);
         let lines = body.take_while(|line| !line.starts_with("```")).collect();
-        if attributes.split(',').any(|attribute| RUST_ATTRIBUTES.contains(&attribute)) {
+        if attributes.split([',', ' ']).any(|attribute| RUST_ATTRIBUTES.contains(&attribute)) {
             blocks.push(Example { first_line: index + 1, lines });
         }
     }
@@ -130,32 +152,50 @@ impl<'a> Example<'a> {
     /// The first segments of all paths, which are the only places for a crate's name.
     fn path_roots(&self) -> BTreeSet<&'a str> {
         let is_separator = |c: char| !c.is_alphanumeric() && c != '_' && c != ':';
-        let code = self.lines.iter().filter_map(|line| line.split("//").next());
+        let code = self.lines.iter().flat_map(|line| code_fragments(line));
 
         let mut roots = BTreeSet::new();
-        // In `use a::{b::C};`, the paths up to the semicolon continue `a`.
-        let mut is_in_group = false;
+        // In `use a::{b::C};`, the paths within the braces continue `a`.
+        let mut group_depth = 0_usize;
         let mut previous = "";
         for token in code.flat_map(|line| line.split_inclusive(is_separator)) {
             let path = token.trim_end_matches(is_separator).trim_start_matches("::");
-            if !is_in_group && (path.contains("::") || previous == "use ") {
+            if group_depth == 0 && (path.contains("::") || previous == "use ") {
                 roots.extend(path.split("::").next());
             }
 
-            is_in_group = token.ends_with("::{") || is_in_group && !token.ends_with(';');
+            if token.ends_with("::{") {
+                group_depth += 1;
+            } else if token.ends_with('}') {
+                group_depth = group_depth.saturating_sub(1);
+            }
             previous = token;
         }
         roots
     }
 
     fn declares(&self, name: &str) -> bool {
-        let mut declarations = self.lines.iter().filter_map(|line| line.split_once(DECLARATION));
-        declarations.any(|(_, crates)| crates.contains(&format!("`{name}`")))
+        let declarations = self.lines.iter().filter_map(|line| line.split_once(DECLARATION));
+        let mut crates = declarations.filter_map(|(_, needs)| needs.split("feature").next());
+        crates.any(|crates| crates.contains(&format!("`{name}`")))
     }
 
     fn has_hidden_lines(&self) -> bool {
         self.lines.iter().any(|line| line.starts_with("# ") || *line == "#")
     }
+}
+
+/// The parts of a line outside its string literals and its comment.
+fn code_fragments(line: &str) -> Vec<&str> {
+    let mut fragments = Vec::new();
+    for fragment in line.split('"').step_by(2) {
+        if let Some((code, _)) = fragment.split_once("//") {
+            fragments.push(code);
+            break;
+        }
+        fragments.push(fragment);
+    }
+    fragments
 }
 
 #[cfg(test)]
@@ -172,7 +212,9 @@ mod tests {
             "use transport::NodeId;",
             "use transport as contract;",
             "use ::transport::NodeId;",
-            "use {std::fmt, transport::NodeId};",
+            "use {std::{fmt, io}, transport::NodeId};",
+            "dial(\"http://a\", transport::NodeId(1));",
+            "// Also needs the feature `transport`.\nuse transport::NodeId;",
             "use std::{fmt, io};\nuse paxos_core::{Config, Paxos};",
             "Ok::<(), transport::LimitError>(())",
             "// Also needs the crate `serde`.\nlet id = transport::NodeId(1);",
@@ -186,6 +228,7 @@ mod tests {
     fn re_exported_or_declared_crate_is_accepted() {
         let programs = [
             "use raft_core::transport::NodeId;",
+            "println!(\"use transport\");",
             "use raft_core::{\n    parts::{Entries},\n    transport::NodeId,\n};",
             "let transport: u8 = 1; // Unlike `transport::NodeId`.",
             "// Also needs the crates `serde` and `paxos-core`.\nuse paxos_core::Paxos;",
@@ -209,6 +252,18 @@ mod tests {
     fn hidden_line_in_page_is_rejected() {
         assert_eq!(found("docs/a.md", "```rust\n# let x = 1;\n```").len(), 1);
         assert_eq!(found("docs/a.md", "# Title\n```rust\n#[test]\nfn f() {}\n```"), [""; 0]);
+    }
+
+    #[test]
+    fn library_and_its_internal_parts_are_checked() {
+        let example = "/// ```\n/// # use consistency_history as consistency;\n\
+                       /// use objects::Value;\n/// ```";
+        let file = |name| (format!("crates/{name}/src/a.rs"), example.to_owned());
+        let texts = ["cap-model", "consistency-history", "diagram"].map(file).into();
+
+        let failures = check(&Workspace::load().unwrap(), &texts);
+        let crates: Vec<_> = failures.iter().filter_map(|it| it.split('/').nth(1)).collect();
+        assert_eq!(crates, ["cap-model", "consistency-history"]);
     }
 
     #[test]
