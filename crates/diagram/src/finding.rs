@@ -2,6 +2,8 @@
 
 /// The verdict of a report.
 ///
+/// It is both `consistency::report::Finding` and `diagram::Finding`.
+///
 /// ```
 /// # mod consistency { pub use diagram as report; }
 /// assert_eq!(consistency::report::Finding::Unknown.name(), "unknown");

@@ -272,11 +272,18 @@ fn differ_at<T>(a: &Log<T>, b: &Log<T>, index: Index) -> bool {
 ///
 /// ```
 /// use raft_core::invariants::last_batch_matches;
-/// use raft_core::{Batch, Index, Log, Term};
-/// let (mut a, mut b) = (Log::new(), Log::new());
-/// a.append(Batch::commands(Term(1), Index(1), [1_u64, 2]).unwrap());
-/// b.append(Batch::commands(Term(1), Index(1), [9_u64, 2]).unwrap());
-/// assert!(last_batch_matches(&a, &b).is_err());
+/// use raft_core::transport::{NodeId, Recover, Stored, Token};
+/// use raft_core::{Batch, Config, Index, Raft, Record, Term};
+/// let config = Config::new(NodeId(1), [NodeId(1)]).unwrap();
+/// let log = |command: u64| {
+///     let batch = Batch::commands(Term(1), Index(1), [command, 2]).unwrap();
+///     let records = vec![
+///         Stored { token: Token(1), record: Record::Ballot { term: Term(1), vote: None } },
+///         Stored { token: Token(2), record: Record::Append(batch) },
+///     ];
+///     Raft::recover(&config, records).unwrap().log().clone()
+/// };
+/// assert!(last_batch_matches(&log(1), &log(9)).is_err());
 /// ```
 pub fn last_batch_matches<T: Command + PartialEq>(
     grown: &Log<T>,

@@ -2,7 +2,7 @@
 //!
 //! `cargo run -p service --example locks`
 //!
-//! Also needs the crate `tempfile`.
+//! Also needs the crate `tempfile`, and for its test the feature `simulate`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;

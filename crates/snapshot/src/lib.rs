@@ -1,8 +1,8 @@
-//! [`CheckedRestore`]: crate::restore::CheckedRestore
-//! [`Fifo`]: crate::fifo::Fifo
+//! [`restore::CheckedRestore`]: crate::restore::CheckedRestore
+//! [`fifo::Fifo`]: crate::fifo::Fifo
 //! [`GlobalSnapshot`]: crate::GlobalSnapshot
 //! [`Snapshotting`]: crate::Snapshotting
-//! [`Traced`]: crate::trace::Traced
+//! [`trace::Traced`]: crate::trace::Traced
 //! [fifo]: crate::docs::fifo
 //! [guarantees]: crate::docs::guarantees
 //! [snapshots]: crate::docs::snapshots

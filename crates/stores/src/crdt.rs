@@ -35,7 +35,7 @@ pub use ::crdt::{
     ActorReused, Diff, Merge, OrMap, Summary, TryMerge, UpdateError, impl_merge, map, record,
 };
 #[doc(no_inline)]
-pub use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
+pub use clocks::{Actor, ClockError, DriftPolicy, Hlc, HlcStamp};
 
 mod composite;
 

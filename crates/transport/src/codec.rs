@@ -89,7 +89,7 @@ impl Bincode {
     /// The error names the cause, and the serde attributes that typically lead to it.
     ///
     /// ```
-    /// // Also needs the crate `serde`.
+    /// // Also needs the crate `serde`, with its derive macros.
     /// use transport::codec::Bincode;
     /// use transport::environment::EncodingError;
     /// #[derive(serde::Deserialize, serde::Serialize)]

@@ -280,7 +280,7 @@ fn requested_restart_reconfigures_and_keeps_log() {
 fn record_applies_environment() {
     let (environment, commands) = (Environment::new().bandwidth(10), vec![Command::Send(7_u8)]);
     let (mut script, tape) = (Script::new(commands.clone()), Tape::seeded(1));
-    let diagram = simulator::diagram::space_time::SpaceTime::new("relay", ["n0", "n1"]);
+    let diagram = diagram::space_time::SpaceTime::new("relay", ["n0", "n1"]);
     environment.clone().record(&settings(), &[1, 1], &mut script, &mut (), tape, diagram).unwrap();
     assert_eq!(script.events[0], (100, RelayEvent::Received(7)));
     assert_eq!(script.events, run(environment, commands).1);
