@@ -446,3 +446,21 @@ fn deposed_leader_returns_forwarded_change_to_sender() {
     test.restart_with(config(SPARE, 0));
     assert_eq!(test.reply(TWO), Some(Ok(())));
 }
+
+/// A machine that stores no retired IDs relies on this alone.
+#[test]
+fn greatest_id_counts_removed_initial_member() {
+    let voters @ [leader, removed] = [1, 7].map(NodeId);
+    let config = |id| raft_core::Config::new(id, voters).unwrap().allow_membership_changes();
+    let mut cluster = Cluster::<Raft<u64>>::new(voters, config).start().unwrap();
+    cluster.wake(leader).unwrap();
+    cluster.settle().unwrap();
+
+    let members = Box::new(raft_core::Members::majority([leader]).unwrap());
+    cluster.request(leader, raft_core::Request::Change { id: RequestId(1), members }).unwrap();
+    cluster.settle().unwrap();
+
+    let raft = cluster.running(leader).unwrap();
+    assert_eq!(raft.members().unwrap().ids(), [leader]);
+    assert_eq!(replica::greatest_id(raft), removed);
+}
