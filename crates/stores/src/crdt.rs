@@ -14,6 +14,7 @@
 //! | [`LwwRegister`] | the greatest hybrid timestamp wins |
 //! | [`MvRegister`] | all values are kept until the next write |
 //! | [`OrMap`] | merged per key; an update survives the removal of its key |
+//! | a [`record!`], stored as an `OrMap<(), Record>`: see [`MapCrdt`] | merged per field |
 //! | tuples, and `BTreeMap<K, V>` if no key is ever removed | merged per field or key |
 //!
 //! ```

@@ -98,7 +98,12 @@
 //!
 //! Replication sends each write once. Anti-entropy repairs lost writes: two replicas compare
 //! fingerprints of key ranges, narrow them down to the keys that differ, and merge those in both
-//! directions.
+//! directions. A lagging replica receives each key about once, on links from 1 Mbit/s.
+//!
+//! # Write-ahead log
+//!
+//! Checkpoints keep the log within three times the size of the state, or of `checkpoint_bytes_min`
+//! if that is larger. They at most triple the bytes written.
 //!
 //! # Limits
 //!

@@ -1,4 +1,4 @@
-//! Paged (fuzzy) checkpoints, for a state that does not fit into one record.
+//! Checkpoints: when one is due, and its pages if the state does not fit into one record.
 //!
 //! Each page is written after the previous one is durable, and a closing record follows the last.
 //! Writes continue in between. Every key is in a page or a later record, or was dropped, so the
@@ -15,6 +15,35 @@
 
 use transport::{Bytes, Token};
 
+/// The size of a log, in the unit in which the store measures it.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(crate) struct LogSize {
+    /// The latest checkpoint, as far as it is written. After a restart, this includes the pages of
+    /// abandoned ones.
+    checkpoint: u64,
+    /// The other records since that checkpoint began.
+    pub(crate) changes: u64,
+}
+
+impl LogSize {
+    pub(crate) const fn add_page(&mut self, size: u64) {
+        self.checkpoint = self.checkpoint.saturating_add(size);
+    }
+
+    pub(crate) const fn add_change(&mut self, size: u64) {
+        self.changes = self.changes.saturating_add(size);
+    }
+
+    /// Whether a checkpoint is due for a state of this size. Otherwise the log is at most three
+    /// times as large.
+    ///
+    /// The new checkpoint is smaller than the changes that it replaces or, if the state has shrunk,
+    /// than half of its predecessor. So all checkpoints together cost at most twice the changes.
+    pub(crate) const fn exceeds(self, state: u64) -> bool {
+        self.changes > state || self.checkpoint > state.saturating_mul(2)
+    }
+}
+
 /// A checkpoint that is being written.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Pages {
@@ -22,15 +51,12 @@ pub(crate) struct Pages {
     pub(crate) newest: Token,
     /// The last key of the newest page.
     pub(crate) last: Bytes,
-    /// The size of the pages so far, in the unit in which the store measures its log.
-    pub(crate) size: u64,
 }
 
 impl Pages {
-    /// Whether the next page should be written. `changes` is the size of the changes logged since
-    /// the first page.
-    pub(crate) fn is_due(&self, durable: Token, changes: u64) -> bool {
-        self.newest <= durable || self.size < changes.saturating_mul(2)
+    /// Whether the next page should be written.
+    pub(crate) fn is_due(&self, durable: Token, log: LogSize) -> bool {
+        self.newest <= durable || log.checkpoint < log.changes.saturating_mul(2)
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) const KEYS_MAX: usize = 4_096;
 /// The highest purge number. A higher one indicates a faulty sender.
 pub(crate) const NUMBER_MAX: u64 = 1 << 48;
 /// The cap on the exponential backoff of retransmissions, in purge intervals.
-const WAIT_INTERVALS_MAX: u64 = 64;
+pub(crate) const WAIT_INTERVALS_MAX: u64 = 64;
 
 /// A replica's durable state for tombstone garbage collection. `N` is the type that orders the
 /// store's writes.
@@ -52,7 +52,7 @@ pub(crate) struct Purge<T> {
     begin_token: Option<Token>,
     /// The key after which the leader's next purge resumes, if more deleted keys remain.
     pub(crate) last: Option<Bytes>,
-    /// The time of the leader's next purge or retransmission.
+    /// The time of the leader's next purge or retransmission, or of another member's next repair.
     pub(crate) due: Option<Time>,
     wait_intervals: u64,
 }

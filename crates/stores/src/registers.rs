@@ -22,9 +22,10 @@
 //! # Write-ahead log
 //!
 //! Each incarnation and each stored version is one record. A checkpoint replaces the records when
-//! they exceed both the size of the state and `checkpoint_bytes_min`. Write amplification is
-//! therefore at most about two, and so is the ratio of log to state. A state larger than one
-//! message is checkpointed in several records.
+//! they exceed both the size of the state and `checkpoint_bytes_min`, or when the state has shrunk
+//! to half of the last checkpoint. Write amplification is therefore at most three, and so is the
+//! ratio of log to state between checkpoints. A state larger than one message is checkpointed in
+//! several records.
 //!
 //! Each store can read the log of the other:
 //!
@@ -77,4 +78,4 @@ mod version;
 pub use version::{Timestamp, Version};
 
 mod versions;
-pub(crate) use versions::StoreOutcome;
+pub(crate) use versions::{Capacity, StoreOutcome};

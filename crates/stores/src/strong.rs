@@ -49,8 +49,21 @@
 //! A node that has lost its storage would report keys as absent, so a read quorum that includes it
 //! could miss an acknowledged write (palantir/atlasdb#1504). Restart such a node with
 //! [`Config::replaces_lost_disk`]. It then copies the versions of every other member before it
-//! participates, so all of them must be up. Without the setting, it rejects requests as soon as it
-//! receives a version of its own that it lacks.
+//! participates, so all of them must be up.
+//!
+//! **Never start a node from an old copy of its disk, or empty without the setting.** It serves
+//! stale data until it receives a version of its own that it lacks. It then rejects requests, and
+//! emits [`Event::DiskLost`]. After a restart with the setting, it drops its versions and rejoins.
+//!
+//! On `runtime`, the peers must expect the new disk:
+//!
+//! 1. Stop the node, and empty its data directory.
+//! 2. Restart the other nodes one at a time with `allow_lost_disks`, and wait for their links.
+//!    With three or four nodes, each restart pauses the cluster.
+//! 3. Start the node with `replaces_lost_disk`, and wait for its rejoin and its links.
+//! 4. Restart the other nodes one at a time without `allow_lost_disks`.
+//!
+//! `crates/runtime/docs/lost-disk.md` has the details.
 //!
 //! Nodes may lose their disks repeatedly, but one at a time. A rejoining node whose limits exclude
 //! a version of a peer warns (`rejoin-blocked`), and waits to be restarted with the peer's limits.
@@ -65,8 +78,9 @@
 //! (unlike scylladb#28125). Memory is still bounded: a writer first stores a new key locally, and
 //! only below `keys_max`, so a replica holds at most members × `keys_max` keys.
 //!
-//! Tombstones count towards `keys_max`. With [`Config::purge_interval`], replicas garbage-collect
-//! those that all of them hold.
+//! Tombstones count towards `keys_max`. With [`Config::purge_interval`], every tombstone is purged
+//! while all members are up, even if some have missed its delete. That takes a few intervals, or up
+//! to about 64 after an outage. A purge may briefly take a full replica beyond its limit.
 
 mod config;
 pub use config::{Config, Intersecting};
@@ -83,6 +97,8 @@ mod operation;
 mod purge;
 
 mod rejoin;
+
+mod repair;
 
 mod store;
 pub use store::Store;

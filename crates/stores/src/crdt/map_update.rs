@@ -37,40 +37,75 @@ pub enum MapUpdate<K, U> {
 
 /// An [`OrMap`] value that accepts the same updates as the stand-alone type. It is implemented for
 /// every [`MapValue`] with the default actor type, except for a [`record!`](super::record!), for
-/// which you define the updates yourself:
+/// which you define the updates yourself.
+///
+/// **Store a record as an `OrMap<(), Record>`.** The map gives it read contexts and resets, and lets
+/// it [gain fields](::crdt::docs::records). A bare record has neither, so a delete that is
+/// concurrent with an update undoes the removes before it.
 ///
 /// ```
+/// # #[cfg(feature = "codec")] {
 /// use stores::crdt::map::{Change, Edit};
-/// use stores::crdt::{ClockError, Counter, Crdt, HlcStamp, MapCrdt, UpdateError, Writer, record};
+/// use stores::crdt::{
+///     ClockError, Counter, Crdt, DeltaSet, HlcStamp, MapCrdt, MapUpdate, OrMap, SetUpdate,
+///     UpdateError, Writer, record,
+/// };
+/// use stores::eventual::typed::{Config, CrdtStore, Request};
+/// use stores::transport::cluster::Cluster;
+/// use stores::transport::{NodeId, RequestId};
 ///
 /// record! {
 ///     #[derive(Default)]
-///     struct Votes {
-///         up: Counter,
-///         down: Counter,
+///     struct Team {
+///         members: DeltaSet<u32>,
+///         points: Counter,
 ///     }
 /// }
 ///
-/// impl Crdt for Votes {
-///     type Update = bool;
-///
-///     fn apply(&mut self, is_up: &bool, writer: Writer) -> Result<(), ClockError> {
-///         if *is_up { self.up.apply(&1, writer) } else { self.down.apply(&1, writer) }
-///     }
+/// #[derive(Clone, Debug)]
+/// enum TeamUpdate {
+///     Members(SetUpdate<u32>),
+///     Points(i64),
 /// }
 ///
-/// impl MapCrdt for Votes {
-///     fn edit(
-///         votes: Edit<'_, Self>,
-///         is_up: &bool,
-///         _: HlcStamp,
-///     ) -> Result<Change<Self>, UpdateError> {
-///         match is_up {
-///             true => votes.field(Self::up, |up| up.add(1)),
-///             false => votes.field(Self::down, |down| down.add(1)),
+/// impl Crdt for Team {
+///     type Update = TeamUpdate;
+///
+///     fn apply(&mut self, update: &TeamUpdate, writer: Writer) -> Result<(), ClockError> {
+///         match update {
+///             TeamUpdate::Members(update) => self.members.apply(update, writer),
+///             TeamUpdate::Points(amount) => self.points.apply(amount, writer),
 ///         }
 ///     }
 /// }
+///
+/// impl MapCrdt for Team {
+///     fn edit(
+///         team: Edit<'_, Self>,
+///         update: &TeamUpdate,
+///         stamp: HlcStamp,
+///     ) -> Result<Change<Self>, UpdateError> {
+///         match update {
+///             TeamUpdate::Members(update) => {
+///                 team.field(Self::members, |members| MapCrdt::edit(members, update, stamp))
+///             }
+///             TeamUpdate::Points(amount) => team.field(Self::points, |it| it.add(*amount)),
+///         }
+///     }
+/// }
+///
+/// type Teams = CrdtStore<OrMap<(), Team>>;
+///
+/// let node = NodeId(0);
+/// let mut cluster = Cluster::<Teams>::new([node], |id| Config::new(id, [id]).unwrap()).start()?;
+/// let join = MapUpdate::Update((), TeamUpdate::Members(SetUpdate::Insert(7)));
+/// cluster.request(node, Request::update(RequestId(1), "red", join))?;
+///
+/// let value = cluster.running(node)?.value(b"red")?.unwrap_or_default();
+/// let members = value.get(&()).and_then(|team| team.field(Team::members));
+/// assert!(members.is_some_and(|members| members.contains(&7)));
+/// # }
+/// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub trait MapCrdt: Crdt + MapValue<Actor = ActorId> + Sized {
     /// Applies an update to a value in a map.

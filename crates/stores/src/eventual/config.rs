@@ -31,7 +31,8 @@ pub(super) const OVERHEAD_BYTES: usize = 64;
 /// | `page_keys_max` | 64 | To make repair messages smaller, or to speed up lagging replicas. |
 /// | `page_bytes_max` | 1 MiB | The codec has a lower frame limit. A single key is never split. |
 /// | `requests_max` | 65,536 | To limit the memory of responses that wait for the disk. |
-/// | `checkpoint_changes` | 1,024 | To keep the log shorter. |
+/// | `checkpoint_bytes_min` | 64 KiB | To checkpoint a small state more or less often. |
+/// | `checkpoint_changes` | none | Checkpoints should depend on the number of changes, and not on their size. |
 /// | `purge_interval` | never | Keys are short-lived. Set it on all nodes or on none. |
 /// | `allow_empty_deletes` | off | Clients expect `Deleted` for a delete with an empty context. |
 ///
@@ -59,7 +60,8 @@ pub struct Config {
     pub(super) page_keys_max: usize,
     pub(super) page_bytes_max: usize,
     pub(super) requests_max: usize,
-    pub(super) checkpoint_changes: usize,
+    pub(super) checkpoint_bytes_min: u64,
+    pub(super) checkpoint_changes: Option<usize>,
     pub(super) purge_interval_ns: Option<u64>,
     pub(super) allows_empty_deletes: bool,
     pub(super) values: Values,
@@ -139,7 +141,8 @@ impl Config {
             page_keys_max: 64,
             page_bytes_max: 1 << 20,
             requests_max: 65_536,
-            checkpoint_changes: 1_024,
+            checkpoint_bytes_min: 64 << 10,
+            checkpoint_changes: None,
             purge_interval_ns: None,
             allows_empty_deletes: false,
             values: Values::Opaque,
@@ -233,14 +236,25 @@ impl Config {
         Ok(self)
     }
 
-    /// Sets the number of key changes that triggers a checkpoint. If the replica has more keys than
-    /// this, the key count is used as the threshold instead.
+    /// Sets the minimum log size that triggers a checkpoint. If the state is larger than this, its
+    /// size is used as the threshold instead.
+    #[must_use]
+    pub const fn checkpoint_bytes_min(mut self, bytes_min: u64) -> Self {
+        self.checkpoint_bytes_min = bytes_min;
+        self
+    }
+
+    /// Triggers checkpoints by the number of key changes, and not by their size. If the replica has
+    /// more keys than this, the key count is used as the threshold instead.
+    ///
+    /// This suits only values of similar sizes: one large, busy value can make the log thousands of
+    /// times larger than the state.
     ///
     /// # Errors
     ///
     /// `changes` is zero.
     pub fn checkpoint_changes(mut self, changes: usize) -> Result<Self, ConfigError> {
-        self.checkpoint_changes = positive(changes, "checkpoint_changes")?;
+        self.checkpoint_changes = Some(positive(changes, "checkpoint_changes")?);
         Ok(self)
     }
 

@@ -46,6 +46,11 @@ const PAGES_MAX: usize = 32;
 /// The maximum total size of these pages, in full pages.
 const PAGES_BYTES_MAX: usize = 4;
 
+/// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
+const BYTE_NS_MAX: u64 = 16_000;
+/// The ratio of the largest page to the smallest that is announced.
+const ANNOUNCED_RATIO_MAX: u64 = 64;
+
 /// Upper bounds on the encoded size of a part and of a listed key, without the keys themselves.
 const PART_BYTES_MAX: usize = 24;
 const LISTED_BYTES_MAX: usize = 14;
@@ -322,6 +327,19 @@ impl Page {
         Ok(())
     }
 
+    /// How long the largest page can occupy a slow link, unless its only key has large siblings.
+    pub(super) fn transmission_max_ns(config: &Config) -> u64 {
+        (config.page_bytes_max.max(config.value_bytes_max) as u64).saturating_mul(BYTE_NS_MAX)
+    }
+
+    /// Whether this page may take a good part of its receiver's timeout. The receiver of an
+    /// announcement waits as for the largest page, which a far smaller one does not justify.
+    pub(super) fn needs_announcement(&self, config: &Config) -> bool {
+        let transmission_ns = (self.bytes as u64).saturating_mul(BYTE_NS_MAX);
+        transmission_ns > config.exchange_interval_ns / 4
+            && transmission_ns > Self::transmission_max_ns(config) / ANNOUNCED_RATIO_MAX
+    }
+
     pub(super) fn into_items(self) -> Vec<KeyVersions> {
         self.items
     }
@@ -329,10 +347,14 @@ impl Page {
 
 /// The approximate encoded size of a key and its versions.
 pub(super) fn estimated_bytes(item: &KeyVersions) -> usize {
+    entry_bytes(&item.key, &item.versions)
+}
+
+/// [`estimated_bytes`] for an entry of the table.
+pub(super) fn entry_bytes(key: &[u8], versions: &Versions) -> usize {
     const DOT_BYTES: usize = 16;
-    let clock = item.versions.context().slots().saturating_mul(8);
-    let values = item.versions.values();
-    values.fold(item.key.len().saturating_add(clock), |sum, value| {
+    let clock = versions.context().slots().saturating_mul(8);
+    versions.values().fold(key.len().saturating_add(clock), |sum, value| {
         sum.saturating_add(value.len()).saturating_add(DOT_BYTES)
     })
 }

@@ -1,16 +1,19 @@
 //! The write-ahead log of a replica, and its checkpoints.
 //!
-//! A checkpoint replaces the log when the log has more changes than the table has keys. The log
-//! thus stays within about twice the size of the table, and checkpoints cost no more than logging.
-//! `src/pages.rs` describes checkpoints that span several records.
+//! The log is measured in bytes, and `src/pages.rs` decides when a checkpoint replaces it. With
+//! `checkpoint_changes` it is measured in keys instead, and replaced when it has that many changes,
+//! and at least as many as the table has keys.
 
 use alloc::vec::Vec;
 
 use transport::{Bytes, Context, Token};
 
 use super::exchange::estimated_bytes;
-use super::{EventualStore, KeyVersions, Purges, Record};
-use crate::pages::Pages;
+use super::{Config, EventualStore, KeyVersions, Purges, Record};
+use crate::pages::{LogSize, Pages};
+
+/// The approximate size of a change besides its keys and versions.
+const OVERHEAD_BYTES: usize = 24;
 
 /// One page of the table's keys, ready to be written to a record.
 #[derive(Default)]
@@ -21,9 +24,34 @@ struct Keys {
     has_more: bool,
 }
 
+impl Config {
+    /// Adds a record to the size of a log.
+    pub(super) fn measure(&self, record: &Record, log: &mut LogSize) {
+        let size = |keys: usize, bytes: usize| match self.checkpoint_changes {
+            Some(_) => keys as u64,
+            None => bytes as u64,
+        };
+        let change = |keys: usize, bytes: usize| size(keys.max(1), bytes + OVERHEAD_BYTES);
+        let bytes = |items: &[KeyVersions]| items.iter().map(estimated_bytes).sum::<usize>();
+
+        match record {
+            Record::Written(item) => log.add_change(change(1, estimated_bytes(item))),
+            Record::Changed(items) => log.add_change(change(items.len(), bytes(items))),
+            Record::Purged { keys, .. } => {
+                log.add_change(change(keys.len(), keys.iter().map(|key| key.len()).sum()));
+            }
+            Record::DiskLost => log.add_change(change(1, 0)),
+            Record::Checkpoint { written, learned, .. } | Record::Page { written, learned } => {
+                log.add_page(size(written.len() + learned.len(), bytes(written) + bytes(learned)));
+            }
+            Record::Closing { .. } => {}
+        }
+    }
+}
+
 impl EventualStore {
     /// Persists a change to the table. The first record of a log lists the members.
-    pub(super) fn persist(&mut self, record: Record, count: usize, cx: &mut Context<'_, Self>) {
+    pub(super) fn persist(&mut self, record: Record, cx: &mut Context<'_, Self>) {
         if self.newest == Token::NONE {
             let keys = self.page(None);
             if self.fits_one_record(&keys) {
@@ -32,7 +60,7 @@ impl EventualStore {
             cx.persist(self.closing());
         }
 
-        self.changes = self.changes.saturating_add(count);
+        self.config.measure(&record, &mut self.log);
         self.newest = cx.persist(record);
     }
 
@@ -57,7 +85,7 @@ impl EventualStore {
     pub(super) fn checkpoint(&mut self, cx: &mut Context<'_, Self>) {
         if self.pages.is_some() {
             while let Some(pages) = &self.pages
-                && pages.is_due(self.durable, self.changes as u64)
+                && pages.is_due(self.durable, self.log)
             {
                 let keys = self.page(Some(&pages.last));
                 self.write_page(pages.first, keys, cx);
@@ -65,8 +93,12 @@ impl EventualStore {
             return;
         }
 
-        let due = self.config.checkpoint_changes.max(self.table.len());
-        if self.changes < due {
+        let state_bytes = self.table.estimated_bytes() as u64;
+        let is_due = match self.config.checkpoint_changes {
+            Some(changes) => self.log.changes >= changes.max(self.table.len()) as u64,
+            None => self.log.exceeds(state_bytes.max(self.config.checkpoint_bytes_min)),
+        };
+        if !is_due {
             return;
         }
 
@@ -74,7 +106,7 @@ impl EventualStore {
         if self.fits_one_record(&keys) {
             return self.write_single_record(keys, cx);
         }
-        self.changes = 0;
+        self.log = LogSize::default();
         self.write_page(cx.last_token().next(), keys, cx);
     }
 
@@ -84,12 +116,13 @@ impl EventualStore {
     }
 
     fn write_single_record(&mut self, keys: Keys, cx: &mut Context<'_, Self>) {
-        self.changes = 0;
+        self.log = LogSize::default();
         let record = Record::Checkpoint {
             members: self.config.members().to_vec(),
             written: keys.written,
             learned: keys.learned,
         };
+        self.config.measure(&record, &mut self.log);
 
         let keep_from = cx.last_token().next();
         self.repeat_upgrade(cx);
@@ -97,13 +130,12 @@ impl EventualStore {
     }
 
     fn write_page(&mut self, first: Token, keys: Keys, cx: &mut Context<'_, Self>) {
-        let Keys { written, learned, .. } = keys;
-        let before = self.pages.as_ref().map_or(0, |pages| pages.size);
-        let size = before.saturating_add((written.len() + learned.len()) as u64);
+        let page = Record::Page { written: keys.written, learned: keys.learned };
+        self.config.measure(&page, &mut self.log);
 
-        let newest = cx.persist(Record::Page { written, learned });
+        let newest = cx.persist(page);
         self.pages = match keys.last {
-            Some(last) if keys.has_more => Some(Pages { first, newest, last, size }),
+            Some(last) if keys.has_more => Some(Pages { first, newest, last }),
             _ => {
                 self.repeat_upgrade(cx);
                 cx.checkpoint(self.closing(), first);

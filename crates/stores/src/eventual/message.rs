@@ -12,7 +12,8 @@ use super::KeyVersions;
 pub enum Message {
     /// Versions that the sender holds, after a write or as a repair.
     Versions {
-        /// The keys. An entry without any write requests the receiver's versions.
+        /// The keys. An entry without any write requests the receiver's versions. An empty list
+        /// announces that a large message follows.
         items: Vec<KeyVersions>,
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
@@ -27,7 +28,8 @@ pub enum Message {
     VersionsSince {
         /// The last purge that the sender had entered.
         purge: u64,
-        /// The keys. An entry without any write requests the receiver's versions.
+        /// The keys. An entry without any write requests the receiver's versions. An empty list
+        /// announces that a large message follows.
         items: Vec<KeyVersions>,
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,

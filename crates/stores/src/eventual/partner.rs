@@ -12,6 +12,7 @@
 //! | set | a comparison from another peer | none; one of the two retries later |
 //! | set, its turn is over | any comparison or page | none, so the partner times out |
 //! | set | the partner is silent for an exchange interval | clears the partner |
+//! | set | the partner announces a large page | keeps the partner until its next message, or until the largest page would have arrived |
 //!
 //! If two replicas start exchanges with each other at once, only the exchange started by the lower
 //! node ID continues.
@@ -19,6 +20,10 @@
 //! A round trip may exceed the interval, so the partner's timeout is at least twice its slowest
 //! response. Responses slower than eight intervals are not counted: they indicate a pause or
 //! partition, and would delay the next repair.
+//!
+//! On a slow link, one page can take many intervals, and the replica would meanwhile request the
+//! same keys from every peer. So an empty page announces each large one. Its sender does time out,
+//! and its next exchanges queue behind the pages. The replica ignores those.
 //!
 //! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
 //! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. After every third
@@ -51,6 +56,10 @@ pub(super) struct Partner {
     interruptions: u32,
     /// The time of the last message from or to the partner.
     last: Time,
+    /// When to give up on a large page that the partner has announced.
+    page_due: Option<Time>,
+    /// Until this time, a new exchange of the partner may have been queued behind a large page.
+    backlog_end: Time,
     /// The longest time that a partner took for a response.
     response_ns: u64,
     /// The fingerprint of the last comparison that this replica responded to.
@@ -103,7 +112,8 @@ impl Partner {
 
     /// Whether there is a partner at this time.
     fn is_set(&self, now: Time, interval_ns: u64) -> bool {
-        self.node.is_some() && now < self.last.plus_nanos(self.timeout_ns(interval_ns))
+        let last = self.page_due.unwrap_or(self.last);
+        self.node.is_some() && now < last.plus_nanos(self.timeout_ns(interval_ns))
     }
 
     fn is_turn_over(&self, now: Time, interval_ns: u64) -> bool {
@@ -135,7 +145,7 @@ impl Partner {
         now: Time,
         interval_ns: u64,
     ) -> bool {
-        if now < self.pause_end {
+        if now < self.pause_end || comparison.is_opening && now < self.backlog_end {
             return false;
         }
 
@@ -179,6 +189,22 @@ impl Partner {
         (self.node, self.last, self.last_fingerprint) =
             (Some(comparison.from), now, comparison.fingerprint);
         self.opened = None;
+        self.page_due = None;
+    }
+
+    /// Handles the announcement of a large page, which must arrive by `due`.
+    pub(super) fn expect_page(&mut self, from: NodeId, due: Time) {
+        if self.node == Some(from) {
+            self.page_due = Some(due);
+        }
+    }
+
+    /// Ends the wait for an announced page: this message is that page, or the page is lost.
+    pub(super) fn on_message(&mut self, from: NodeId, now: Time, interval_ns: u64) {
+        if self.node == Some(from) && self.page_due.take().is_some() {
+            self.last = now;
+            self.backlog_end = now.plus_nanos(interval_ns);
+        }
     }
 
     /// Extends the partner's timeout when a page of the exchange arrives.

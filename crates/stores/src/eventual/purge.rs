@@ -98,8 +98,7 @@ impl EventualStore {
     }
 
     fn persist_purges(&mut self, keys: Vec<Bytes>, cx: &mut Context<'_, Self>) {
-        let (purges, count) = (self.purges, keys.len().max(1));
-        self.persist(Record::Purged { purges, keys }, count, cx);
+        self.persist(Record::Purged { purges: self.purges, keys }, cx);
     }
 
     fn send_purge_requests(&self, cx: &mut Context<'_, Self>) {

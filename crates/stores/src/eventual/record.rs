@@ -8,7 +8,7 @@ use transport::{Bytes, NodeId, Stored};
 use super::forms::{self, Values};
 use super::table::Table;
 use super::{Config, ConfigError, KeyVersions, Purges, Versions};
-use crate::pages::{self, Role};
+use crate::pages::{self, LogSize, Role};
 
 /// A record of a replica's write-ahead log. Recovery accepts the records in the order in which they
 /// were written, with or without those that a checkpoint replaces, or with the latest checkpoint
@@ -191,8 +191,8 @@ pub(super) struct Durable {
     pub(super) purges: Purges<u64>,
     pub(super) is_disk_lost: bool,
     pub(super) is_upgraded: bool,
-    /// The number of records that no checkpoint replaces.
-    pub(super) changes: usize,
+    /// The size of the records that no checkpoint replaces.
+    pub(super) log: LogSize,
 }
 
 /// Replays the records, oldest first.
@@ -211,11 +211,12 @@ pub(super) fn fold(
         purges: Purges::default(),
         is_disk_lost: false,
         is_upgraded,
-        changes: records.len(),
+        log: LogSize::default(),
     };
-    let Durable { table, purges, is_disk_lost, .. } = &mut durable;
+    let Durable { table, purges, is_disk_lost, log, .. } = &mut durable;
 
     for stored in records {
+        config.measure(&stored.record, log);
         match stored.record {
             Record::Changed(items) => {
                 for item in items {

@@ -83,6 +83,7 @@ impl EventualStore {
             return;
         }
 
+        self.partner.on_message(from, cx.now(), self.config.exchange_interval_ns);
         match message {
             Message::Versions { items, is_answer_wanted } => {
                 self.on_versions(from, 0, items, is_answer_wanted, cx)
@@ -109,6 +110,10 @@ impl EventualStore {
         if purge < self.purges.dropped {
             self.messages_outdated = self.messages_outdated.saturating_add(1);
             return;
+        }
+        if items.is_empty() {
+            let due = cx.now().plus_nanos(Page::transmission_max_ns(&self.config));
+            return self.partner.expect_page(from, due);
         }
         if is_answer_wanted {
             self.partner.on_page(from, cx.now(), self.config.exchange_interval_ns);
@@ -150,8 +155,7 @@ impl EventualStore {
 
     fn persist_changed(&mut self, changed: Vec<KeyVersions>, cx: &mut Context<'_, Self>) {
         if !changed.is_empty() {
-            let count = changed.len();
-            self.persist(Record::Changed(changed), count, cx);
+            self.persist(Record::Changed(changed), cx);
         }
     }
 
@@ -181,9 +185,9 @@ impl EventualStore {
 
         if is_lost && !self.is_disk_lost {
             self.is_disk_lost = true;
-            self.persist(Record::DiskLost, 1, cx);
+            self.persist(Record::DiskLost, cx);
             let key = item.key.clone();
-            cx.emit_early(Event::DiskLost { peer, key });
+            cx.emit_after(Event::DiskLost { peer, key }, self.newest);
         }
     }
 
@@ -299,6 +303,10 @@ impl EventualStore {
         is_answer_wanted: bool,
         cx: &mut Context<'_, Self>,
     ) {
+        if page.needs_announcement(&self.config) {
+            cx.send_after(to, self.versions_message(Vec::new(), false), self.newest);
+        }
+
         let items = page.into_items();
         if !items.is_empty() {
             let message = self.versions_message(items, is_answer_wanted);

@@ -117,7 +117,7 @@ pub enum Event {
     },
     /// A warning, emitted once: a peer has one of this node's writes that is missing here or has a
     /// different value, so this node's storage was lost or rolled back. The node rejects writes
-    /// from now on, because it could reuse dots.
+    /// from now on, because it could reuse dots. The event waits until that status is durable.
     DiskLost {
         /// The peer.
         peer: NodeId,

@@ -18,7 +18,7 @@ use super::{
     CausalContext, Config, Event, KeyVersions, Message, Purges, Record, RecoverError, Refusal,
     Reply, Request, Versions,
 };
-use crate::pages::Pages;
+use crate::pages::{LogSize, Pages};
 use crate::purge::Purge;
 
 /// One replica of the eventually consistent store. The [module](super) describes its rules, with an
@@ -47,8 +47,7 @@ pub struct EventualStore {
     pub(super) is_disk_lost: bool,
     /// Whether the log records that the CRDT store's cluster version 1 is in force.
     pub(super) is_upgraded: bool,
-    /// Keys changed since the last checkpoint.
-    pub(super) changes: usize,
+    pub(super) log: LogSize,
     pub(super) pages: Option<Pages>,
     /// The newest record of this replica, for which responses and messages wait. Records of a
     /// wrapper do not count.
@@ -249,7 +248,7 @@ impl EventualStore {
                 Some(_) => Record::Written(item.clone()),
                 None => Record::Changed(vec![item.clone()]),
             };
-            self.persist(record, 1, cx);
+            self.persist(record, cx);
             self.replicate(&item, cx);
         }
 
@@ -428,7 +427,7 @@ impl Recover for EventualStore {
             purge: Purge::default(),
             is_disk_lost: durable.is_disk_lost,
             is_upgraded: durable.is_upgraded,
-            changes: durable.changes,
+            log: durable.log,
             pages: None,
             newest,
             durable: newest,

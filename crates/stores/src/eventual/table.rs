@@ -9,6 +9,7 @@ use core::ops::Bound;
 
 use transport::Bytes;
 
+use super::exchange::entry_bytes;
 use super::forms::Values;
 use super::sums::{Level, Sum, Sums};
 use super::{KeyVersions, Span, Versions, fingerprint};
@@ -19,6 +20,7 @@ pub(super) struct Table {
     /// The fingerprint of the whole table.
     total: u64,
     sums: Sums,
+    estimated_bytes: usize,
     /// The number of keys for which this node has assigned a dot.
     written: usize,
     /// The deleted keys.
@@ -72,6 +74,9 @@ impl Table {
         }
 
         let known = self.entries.get_mut(&key);
+        self.estimated_bytes += entry_bytes(&key, &versions);
+        self.estimated_bytes -= known.as_ref().map_or(0, |old| entry_bytes(&key, &old.versions));
+
         let was_written = known.as_ref().is_some_and(|entry| entry.is_written);
         let is_written = was_written || has_own_dot;
         let entry = Entry { versions, is_written, fingerprint };
@@ -96,6 +101,7 @@ impl Table {
         };
         self.total = self.total.wrapping_sub(entry.fingerprint);
         self.sums.remove(&self.entries, key, entry.fingerprint);
+        self.estimated_bytes -= entry_bytes(key, &entry.versions);
         self.written -= usize::from(entry.is_written);
         self.deleted.remove(key);
     }
@@ -112,6 +118,11 @@ impl Table {
 
     pub(super) fn deleted_len(&self) -> usize {
         self.deleted.len()
+    }
+
+    /// The approximate encoded size of all keys and versions. O(1).
+    pub(super) const fn estimated_bytes(&self) -> usize {
+        self.estimated_bytes
     }
 
     pub(super) fn len(&self) -> usize {

@@ -115,7 +115,7 @@
 //! | type | result of a delete and a concurrent update |
 //! |---|---|
 //! | sets, `MvRegister`, `OrMap` | only that update: what the delete saw stays cancelled, and so do earlier removes |
-//! | `Counter`, `LwwRegister`, your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
+//! | `Counter`, `LwwRegister`, a record [outside a map](crate::crdt::MapCrdt), your own type without a reset | the whole state that the update's node had seen: a counter at 10 that is deleted and concurrently incremented ends at 11 |
 //! | a tuple or `BTreeMap` | each part according to its type |
 //!
 //! Until it is purged, a deleted key keeps the version vector of its reset. A deleted map also

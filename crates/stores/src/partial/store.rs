@@ -25,7 +25,7 @@ use super::{
     Answer, Config, Event, Message, ReadFanout, Record, RecoverError, Refusal, Request, Timestamp,
     Version,
 };
-use crate::registers::{Members, Operations, Replica, StoreOutcome, store_accessors};
+use crate::registers::{Capacity, Members, Operations, Replica, StoreOutcome, store_accessors};
 
 /// The wall time of one counter step. The counters last until the year 2192, and keep pace with the
 /// wall clock up to 40,000 writes a second.
@@ -166,7 +166,7 @@ impl Store {
         cx: &mut Context<'_, Self>,
     ) -> Option<Answer> {
         self.counter = self.counter.max(version.timestamp.counter);
-        match self.replica.store(key, version, cx) {
+        match self.replica.store(key, version, Capacity::Keys, cx) {
             StoreOutcome::New | StoreOutcome::AlreadyHeld => Some(Answer::Stored),
             StoreOutcome::Full => Some(Answer::Full),
             StoreOutcome::Conflict => None,

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Stored, Token};
 
-use super::versions::{OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
+use super::versions::{Capacity, OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
 use super::{Config, OperationName, Purges, Replica, Timestamp, Version};
-use crate::pages::{self, Role};
+use crate::pages::{self, LogSize, Role};
 
 /// A record of a node's write-ahead log. Recovery accepts the records in the order in which they
 /// were written, with or without those that a checkpoint replaces, or with the latest checkpoint
@@ -63,7 +63,7 @@ pub enum Record {
         /// The node's participation status.
         standing: Standing,
     },
-    /// The node entered or completed a purge.
+    /// The node entered or completed a purge, or dropped its old versions in a rejoin.
     ///
     /// If `purges.dropped` is `u64::MAX`, the record instead holds the node's *reservation*: the
     /// highest timestamp floor (lower bound for new writes) that it has given to a rejoining
@@ -86,6 +86,21 @@ impl Record {
         let floor = Timestamp { counter, ..Timestamp::ZERO };
         let purges = Purges { entered: 0, dropped: RESERVATION, floor };
         Self::Purged { purges, keys: Vec::new() }
+    }
+
+    /// The approximate encoded size. A checkpoint counts only its keys, as the state does.
+    pub(super) fn estimated_bytes(&self) -> u64 {
+        match self {
+            Self::Version { key, version } => estimated_bytes(key, version),
+            Self::Checkpoint { registers, .. } | Self::Page { registers, .. } => {
+                registers.iter().map(|(key, version)| estimated_bytes(key, version)).sum()
+            }
+            Self::Closing { .. } => 0,
+            Self::Purged { keys, .. } => {
+                2 * OVERHEAD_BYTES + keys.iter().map(|key| key.len() as u64).sum::<u64>()
+            }
+            Self::Incarnation { .. } | Self::Standing(_) => OVERHEAD_BYTES,
+        }
     }
 
     const fn role(&self) -> Role {
@@ -195,7 +210,7 @@ impl Replica {
             incarnation: 0,
             incarnation_token: Token::NONE,
             durable: Token::NONE,
-            log_bytes: 0,
+            log: LogSize::default(),
             pages: None,
             purges: Purges::default(),
             reserved: 0,
@@ -210,17 +225,22 @@ impl Replica {
             _ => last,
         });
 
+        let mut begins_rejoin = false;
         for stored in records {
+            match stored.record.role() {
+                Role::Change => replica.log.add_change(stored.record.estimated_bytes()),
+                _ => replica.log.add_page(stored.record.estimated_bytes()),
+            }
+
+            let follows_rejoin = begins_rejoin;
+            begins_rejoin = stored.record == Record::Standing(Standing::Rejoining);
             match stored.record {
-                Record::Incarnation { number } => {
-                    replica.read_incarnation(number)?;
-                    replica.log_bytes = replica.log_bytes.saturating_add(OVERHEAD_BYTES);
+                // Releases up to 0.1.2 draw this number without regard to the previous one.
+                Record::Incarnation { number } if follows_rejoin => {
+                    replica.incarnation = number;
                 }
-                Record::Version { key, version } => {
-                    replica.read_version(config, &key, &version)?;
-                    let added_bytes = estimated_bytes(&key, &version);
-                    replica.log_bytes = replica.log_bytes.saturating_add(added_bytes);
-                }
+                Record::Incarnation { number } => replica.read_incarnation(number)?,
+                Record::Version { key, version } => replica.read_version(config, &key, &version)?,
                 Record::Checkpoint { incarnation, .. }
                     if last_start.is_some_and(|last| last != incarnation) =>
                 {
@@ -312,7 +332,7 @@ impl Replica {
         }
 
         let held = self.versions.timestamp(key);
-        match self.versions.store(key, version) {
+        match self.versions.store(key, version, Capacity::Values) {
             StoreOutcome::New => Ok(()),
             StoreOutcome::Full => Err(RecoverError::TooLarge { limit: "keys_max" }),
             StoreOutcome::AlreadyHeld | StoreOutcome::Conflict => {

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, Process, Token};
 
-use super::versions::{OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
+use super::versions::{Capacity, OVERHEAD_BYTES, StoreOutcome, Versions, estimated_bytes};
 use super::{Config, OperationName, Purges, Record, Standing, Timestamp, Version};
-use crate::pages::Pages;
+use crate::pages::{LogSize, Pages};
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(crate) struct Replica {
@@ -16,8 +16,8 @@ pub(crate) struct Replica {
     /// The write token for this incarnation's record, or `Token::NONE` before the first step.
     pub(crate) incarnation_token: Token,
     pub(crate) durable: Token,
-    /// The approximate size of the records since the last checkpoint.
-    pub(super) log_bytes: u64,
+    /// The approximate size of the log in bytes.
+    pub(super) log: LogSize,
     /// A checkpoint of several records that is being written.
     pub(super) pages: Option<Pages>,
     pub(crate) purges: Purges<Timestamp>,
@@ -32,9 +32,18 @@ impl Replica {
     pub(crate) fn start<P: Process<Record = Record>>(&mut self, cx: &mut Context<'_, P>) {
         if self.incarnation_token == Token::NONE {
             let number = self.incarnation;
-            self.incarnation_token = cx.persist(Record::Incarnation { number });
-            self.log_bytes = self.log_bytes.saturating_add(OVERHEAD_BYTES);
+            self.incarnation_token = self.persist(Record::Incarnation { number }, cx);
         }
+    }
+
+    /// Persists a record that is not part of a checkpoint.
+    fn persist<P: Process<Record = Record>>(
+        &mut self,
+        record: Record,
+        cx: &mut Context<'_, P>,
+    ) -> Token {
+        self.log.add_change(record.estimated_bytes());
+        cx.persist(record)
     }
 
     /// Stores a version, with a record if it is new.
@@ -42,14 +51,12 @@ impl Replica {
         &mut self,
         key: &Bytes,
         version: &Version,
+        capacity: Capacity,
         cx: &mut Context<'_, P>,
     ) -> StoreOutcome {
-        let outcome = self.versions.store(key, version);
+        let outcome = self.versions.store(key, version, capacity);
         if outcome == StoreOutcome::New {
-            let added_bytes = estimated_bytes(key, version);
-            self.log_bytes = self.log_bytes.saturating_add(added_bytes);
-            let (key, version) = (key.clone(), version.clone());
-            cx.persist(Record::Version { key, version });
+            self.persist(Record::Version { key: key.clone(), version: version.clone() }, cx);
         }
         outcome
     }
@@ -62,7 +69,7 @@ impl Replica {
     ) {
         if self.pages.is_some() {
             while let Some(pages) = &self.pages
-                && pages.is_due(self.durable, self.log_bytes)
+                && pages.is_due(self.durable, self.log)
             {
                 let page = self.page(Some(&pages.last), config);
                 self.write_page(pages.first, page, cx);
@@ -71,10 +78,10 @@ impl Replica {
         }
 
         let state_bytes = self.versions.estimated_bytes();
-        if self.log_bytes <= state_bytes.max(config.checkpoint_bytes_min) {
+        if !self.log.exceeds(state_bytes.max(config.checkpoint_bytes_min)) {
             return;
         }
-        self.log_bytes = 0;
+        self.log = LogSize::default();
 
         // The state includes all earlier records, so none of them needs to be kept.
         let keep_from = cx.last_token().next();
@@ -87,6 +94,7 @@ impl Replica {
         }
 
         let record = Record::Checkpoint { incarnation: self.incarnation, registers: page.0 };
+        self.log.add_page(record.estimated_bytes());
         cx.checkpoint(record, keep_from);
     }
 
@@ -117,13 +125,12 @@ impl Replica {
         cx: &mut Context<'_, P>,
     ) {
         let last = registers.last().map(|(key, _)| key.clone());
-        let before = self.pages.as_ref().map_or(0, |pages| pages.size);
-        let sizes = registers.iter().map(|(key, version)| estimated_bytes(key, version));
-        let size = sizes.fold(before, u64::saturating_add);
+        let page = Record::Page { incarnation: self.incarnation, registers };
+        self.log.add_page(page.estimated_bytes());
 
-        let newest = cx.persist(Record::Page { incarnation: self.incarnation, registers });
+        let newest = cx.persist(page);
         self.pages = match last.filter(|_| has_more) {
-            Some(last) => Some(Pages { first, newest, last, size }),
+            Some(last) => Some(Pages { first, newest, last }),
             None => {
                 // The closing record has no field for the reservation.
                 if self.reserved > 0 {
@@ -143,8 +150,7 @@ impl Replica {
         cx: &mut Context<'_, P>,
     ) {
         self.standing = standing;
-        self.log_bytes = self.log_bytes.saturating_add(OVERHEAD_BYTES);
-        cx.persist(Record::Standing(standing));
+        self.persist(Record::Standing(standing), cx);
     }
 
     /// Drops deleted keys at the end of a purge.
@@ -163,16 +169,27 @@ impl Replica {
         self.persist_purges(keys.collect(), cx);
     }
 
+    /// Drops every version, with one record for each page of keys.
+    pub(crate) fn drop_all<P: Process<Record = Record>, Q>(
+        &mut self,
+        config: &Config<Q>,
+        cx: &mut Context<'_, P>,
+    ) {
+        while self.versions.iter().len() > 0 {
+            let (registers, _) = self.page(None, config);
+            let keys: Vec<Bytes> = registers.into_iter().map(|(key, _)| key).collect();
+            keys.iter().for_each(|key| self.versions.remove(key));
+            self.persist_purges(keys, cx);
+        }
+    }
+
     pub(crate) fn persist_purges<P: Process<Record = Record>>(
         &mut self,
         keys: Vec<Bytes>,
         cx: &mut Context<'_, P>,
     ) {
-        let bytes = keys.iter().map(|key| key.len() as u64);
-        let bytes = bytes.fold(2 * OVERHEAD_BYTES, u64::saturating_add);
-        self.log_bytes = self.log_bytes.saturating_add(bytes);
         let purges = self.purges;
-        cx.persist(Record::Purged { purges, keys });
+        self.persist(Record::Purged { purges, keys }, cx);
     }
 
     /// Durably raises the reservation to `distance` above both its old value and all counters.
@@ -182,8 +199,7 @@ impl Replica {
         cx: &mut Context<'_, P>,
     ) {
         self.reserved = self.reserved.max(self.counter_max()).saturating_add(distance);
-        self.log_bytes = self.log_bytes.saturating_add(OVERHEAD_BYTES);
-        cx.persist(Record::reservation(self.reserved));
+        self.persist(Record::reservation(self.reserved), cx);
     }
 
     /// The highest counter or purge number from which this replica may derive a new one.

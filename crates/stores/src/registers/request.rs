@@ -95,7 +95,7 @@ pub enum Event {
     },
     /// A warning, emitted once by the strong store: a peer has a version that this node wrote but
     /// no longer has, so this node's storage was lost or rolled back. The node rejects requests
-    /// from now on.
+    /// from now on. The event waits until that status is durable, so a restart keeps it.
     DiskLost {
         /// The peer.
         peer: NodeId,

@@ -25,6 +25,16 @@ pub(crate) struct Versions {
     counter_max: u64,
 }
 
+/// The keys that count towards the limit of members × `keys_max`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Capacity {
+    /// Values and tombstones. This applies to the operations of clients.
+    Keys,
+    /// Only values. Tombstones must not block a purge, or the rejoin for which a purge waits,
+    /// because nothing else removes them.
+    Values,
+}
+
 /// The result of an update.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum StoreOutcome {
@@ -32,7 +42,7 @@ pub(crate) enum StoreOutcome {
     New,
     /// The replica already held it or a greater one.
     AlreadyHeld,
-    /// There is no room for the key, which means that the members have different limits.
+    /// The key does not fit: tombstones await a purge, or the limits of the members differ.
     Full,
     /// The replica holds another value with the same timestamp.
     Conflict,
@@ -51,7 +61,16 @@ impl Versions {
     }
 
     /// Stores the version if it is greater than the existing one. O(log keys).
-    pub(super) fn store(&mut self, key: &Bytes, version: &Version) -> StoreOutcome {
+    pub(super) fn store(
+        &mut self,
+        key: &Bytes,
+        version: &Version,
+        capacity: Capacity,
+    ) -> StoreOutcome {
+        let values = self.registers.len() - self.deleted.len();
+        let exceeds_values = version.value.is_some() && values >= self.all_keys_max;
+        let exceeds_keys = capacity == Capacity::Keys && self.registers.len() >= self.all_keys_max;
+
         let added_bytes = estimated_bytes(key, version);
         if let Some(held) = self.registers.get_mut(&**key) {
             let is_older = version.timestamp < held.timestamp;
@@ -61,12 +80,15 @@ impl Versions {
                 let conflicts = version.timestamp == held.timestamp && version.value != held.value;
                 return if conflicts { StoreOutcome::Conflict } else { StoreOutcome::AlreadyHeld };
             }
+            if exceeds_values && held.value.is_none() {
+                return StoreOutcome::Full;
+            }
             let before = estimated_bytes(key, held);
             *held = version.clone();
             self.estimated_bytes = self.estimated_bytes.saturating_sub(before);
         } else if version.timestamp == Timestamp::ZERO {
             return StoreOutcome::AlreadyHeld;
-        } else if self.registers.len() >= self.all_keys_max {
+        } else if exceeds_keys || exceeds_values {
             return StoreOutcome::Full;
         } else {
             self.registers.insert(key.clone(), version.clone());

@@ -209,7 +209,13 @@ impl InvariantChecker {
     pub fn observe(&mut self, store: &Store) -> Result<(), InvariantViolation> {
         self.check_floor(store)?;
 
+        // The versions of a lost or old disk are never served, and a rejoin replaces them.
         let node = store.config().id();
+        if store.standing() != Standing::Member {
+            self.forget(node);
+            return Ok(());
+        }
+
         let before = self.replicas.get(&node);
         if before.is_some_and(|seen| seen.changes == store.changes()) {
             return Ok(());

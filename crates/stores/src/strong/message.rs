@@ -6,6 +6,9 @@ use transport::Bytes;
 
 use super::{OperationName, Purges, Timestamp, Version};
 
+/// The ID in messages that belong to no operation. Incarnations count from 1.
+pub(super) const NO_OPERATION: OperationName = OperationName { incarnation: 0, number: 0 };
+
 /// A message between two members.
 ///
 /// ```
@@ -57,7 +60,7 @@ pub enum Message {
         /// The version to store.
         version: Version,
     },
-    /// Starts a purge: asks which of these tombstones the receiver also holds.
+    /// Starts a purge: asks the receiver to store these tombstones, and to report those it holds.
     Purge {
         /// The number of the purge.
         purge: u64,
@@ -120,7 +123,7 @@ impl Message {
             | Self::Update { operation, .. }
             | Self::UpdateSince { operation, .. }
             | Self::Reply { operation, .. } => *operation,
-            _ => OperationName { incarnation: 0, number: 0 },
+            _ => NO_OPERATION,
         }
     }
 

@@ -1,7 +1,8 @@
 //! Tombstone garbage collection in the strong store. `src/purge.rs` describes the protocol.
 //!
 //! A member reports or drops a tombstone only if it coordinates no pending operation on that key.
-//! Updates carry their sender's latest purge number.
+//! Updates carry their sender's latest purge number. `repair.rs` brings each tombstone to every
+//! member.
 //!
 //! # No resurrection
 //!
@@ -25,7 +26,7 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, NodeId};
 
-use super::{Message, Store, Timestamp, Version};
+use super::{Message, Standing, Store, Timestamp, Version};
 use crate::purge::{KEYS_MAX, NUMBER_MAX};
 
 /// A deleted key, with the timestamp of its delete.
@@ -50,10 +51,9 @@ impl Store {
         leader.filter(|_| self.config.quorums.purge_interval_ns.is_some())
     }
 
-    /// Sets the time of the leader's next purge.
+    /// Sets the time of the leader's next purge, or of another member's next write-backs.
     pub(super) fn schedule_purge(&mut self, intervals: u64, cx: &Context<'_, Self>) {
-        let is_leader = self.leader() == Some(self.config.id());
-        let interval_ns = self.config.quorums.purge_interval_ns.filter(|_| is_leader);
+        let interval_ns = self.config.quorums.purge_interval_ns;
         let due = |interval_ns: u64| cx.now().plus_nanos(interval_ns.saturating_mul(intervals));
         self.purge.due = interval_ns.map(due);
     }
@@ -61,6 +61,11 @@ impl Store {
     pub(super) fn purge_if_due(&mut self, cx: &mut Context<'_, Self>) {
         if self.purge.due.is_none_or(|due| cx.now() < due) {
             return;
+        }
+
+        self.repair.sent_bytes = 0;
+        if let Some(leader) = self.leader().filter(|&leader| leader != self.config.id()) {
+            return self.write_back_overdue(leader, cx);
         }
 
         // A purge is still in progress, so retransmit its request with backoff.
@@ -130,7 +135,17 @@ impl Store {
 
         let entered = self.replica.purges.entered;
         if purge > entered {
-            self.enter(purge, items, cx);
+            self.store_tombstones(from, purge, &items, cx);
+            // A tombstone of its own that it lacks shows the node that it has lost its storage.
+            if self.replica.standing != Standing::Member {
+                return;
+            }
+
+            self.enter(purge, items.clone(), cx);
+            self.repair.sent_bytes = 0;
+            for (key, timestamp) in &items {
+                self.write_back_newer(from, key, *timestamp, cx);
+            }
         }
 
         // A duplicate request gets the original response, because this node has sent updates since.
@@ -193,6 +208,7 @@ impl Store {
             self.ignore();
         } else if purge == self.replica.purges.entered {
             self.drop_candidates(indices, cx);
+            self.resume_write_backs(cx);
         }
     }
 

@@ -3,7 +3,7 @@
 //! | status | behaviour |
 //! |---|---|
 //! | `Member` | serves peers and clients |
-//! | `Rejoining` | announces the loss to every other member, then copies the versions of each; serves no requests until it has them all |
+//! | `Rejoining` | announces the loss to every other member, then drops its own versions and copies those of each; serves no requests until it has them all |
 //! | `DiskLost` | has detected an undeclared loss; serves no requests until it is restarted with [`Config::replaces_lost_disk`](super::Config::replaces_lost_disk) |
 //!
 //! # Assumptions
@@ -26,6 +26,20 @@
 //! Likewise, the purge leader drops nothing in the purge during which it learns of the loss. An
 //! earlier purge had its tombstones on every member before the copy began, and a later one waits
 //! for the node. So the node copies no value whose tombstone is purged without it.
+//!
+//! # Old versions
+//!
+//! An old copy of a disk may hold values whose tombstones are purged, so the node drops all its
+//! versions before it stores a page. It first waits for every acknowledgement, which only a member
+//! sends. Two nodes that rejoin together therefore keep their logs, which may hold the only copies.
+//! After a crash, the rejoin starts again from the announcement.
+//!
+//! # Flow control
+//!
+//! Each peer has one page in flight. A timeout cannot distinguish a lost page from a slow link, so
+//! it only triggers a *probe*: a small query, whose reply queues behind the page. The node repeats
+//! its request only if that reply arrives first. A link that neither loses nor reorders messages
+//! therefore carries each page once, however slow it is.
 //!
 //! # No timestamp or purge number is reused
 //!
@@ -63,15 +77,18 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, NodeId, Time, Warning};
 
-use super::{Event, Message, Store, Timestamp, Version};
-use crate::registers::{Purges, Standing, StoreOutcome};
+use super::message::NO_OPERATION;
+use super::{Event, Message, OperationName, Store, Timestamp, Version, Wanted};
+use crate::registers::{Capacity, Purges, Standing, StoreOutcome};
 
 /// The distance between the counters before and after a loss.
 const GAP: u64 = 1 << 32;
 /// After a loss, the incarnation number is random and above that of any node that never lost its
 /// storage.
 const INCARNATION_MIN: u64 = 1 << 20;
-const INCARNATIONS: u64 = 1 << 47;
+/// The number is drawn from this fraction of those that remain, at first 2³², so that even a node
+/// in a crash loop does not exhaust them.
+const INCARNATION_SHARES: u64 = 1 << 16;
 
 /// The state of a rejoin in progress.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -80,13 +97,44 @@ pub(super) struct Rejoin {
     number: u64,
     /// Whether every other member has acknowledged the loss.
     is_acknowledged: bool,
-    /// The members that have not yet responded or sent all their versions, each with the last key
-    /// received from it.
-    missing: Vec<(NodeId, Option<Bytes>)>,
+    /// The members that have not yet responded or sent all their versions.
+    missing: Vec<Source>,
     /// The maximum of the peers' purge states and timestamps.
     purges: Purges<Timestamp>,
     wait_ns: u64,
     due: Time,
+}
+
+/// The progress of the copy from one member.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+struct Source {
+    member: NodeId,
+    /// The last key received.
+    last: Option<Bytes>,
+    /// The number of requests for a page so far, and the time of the latest.
+    requests: u64,
+    requested_at: Time,
+}
+
+impl Source {
+    fn request_page(&mut self, number: u64, cx: &mut Context<'_, Store>) {
+        self.requests += 1;
+        self.requested_at = cx.now();
+        cx.send(self.member, Message::Copy { number, after: self.last.clone() });
+    }
+
+    /// The ID of the probes that follow the latest request. No operation has its incarnation.
+    const fn probe_name(&self) -> OperationName {
+        OperationName { number: self.requests, ..NO_OPERATION }
+    }
+
+    fn probe(&self) -> Message {
+        Message::Query {
+            operation: self.probe_name(),
+            key: Bytes::default(),
+            wanted: Wanted::Timestamp,
+        }
+    }
 }
 
 /// A number below `n` that differs across restarts, even if a replay always draws zero.
@@ -100,7 +148,11 @@ impl Store {
         // This record must come first. Otherwise a crash could leave a log that looks like that of
         // a normal member.
         self.replica.set_standing(Standing::Rejoining, cx);
-        self.replica.incarnation = INCARNATION_MIN + draw(INCARNATIONS, cx);
+
+        // The lost disk may have used the numbers that follow the stored one.
+        let lowest = self.replica.incarnation.max(INCARNATION_MIN);
+        let remaining = OperationName::INCARNATION_MAX - lowest;
+        self.replica.incarnation = lowest + draw(remaining / INCARNATION_SHARES + 1, cx);
     }
 
     /// Announces the loss to every other member. Called at each start until the rejoin completes.
@@ -118,9 +170,10 @@ impl Store {
         self.rejoin_if_due(cx);
     }
 
-    fn all_others(&self) -> Vec<(NodeId, Option<Bytes>)> {
-        let others = self.config.others();
-        others.map(|(_, member)| (member, None)).collect()
+    fn all_others(&self) -> Vec<Source> {
+        let source =
+            |(_, member)| Source { member, last: None, requests: 0, requested_at: Time::ZERO };
+        self.config.others().map(source).collect()
     }
 
     pub(super) fn rejoin_due(&self) -> Option<Time> {
@@ -136,14 +189,27 @@ impl Store {
         let longest_ns = self.config.resend_interval_max_ns.max(self.config.resend_after_ns);
         rejoin.wait_ns = rejoin.wait_ns.saturating_mul(2).min(longest_ns);
 
-        let number = rejoin.number;
-        for (member, after) in &rejoin.missing {
-            let after = after.clone();
-            let message = match rejoin.is_acknowledged {
-                true => Message::Copy { number, after },
-                false => Message::DiskLost { number },
-            };
-            cx.send(*member, message);
+        for source in &rejoin.missing {
+            if !rejoin.is_acknowledged {
+                cx.send(source.member, Message::DiskLost { number: rejoin.number });
+            } else if source.requested_at.plus_nanos(self.config.resend_after_ns) <= cx.now() {
+                cx.send(source.member, source.probe());
+            }
+        }
+    }
+
+    /// Repeats the request for a page if the reply to a later probe has overtaken it.
+    pub(super) fn on_probe_reply(
+        &mut self,
+        from: NodeId,
+        probe: OperationName,
+        cx: &mut Context<'_, Self>,
+    ) {
+        if let Some(rejoin) = self.rejoin.as_mut().filter(|rejoin| rejoin.is_acknowledged)
+            && let Some(source) = rejoin.missing.iter_mut().find(|source| source.member == from)
+            && source.probe_name() == probe
+        {
+            source.request_page(rejoin.number, cx);
         }
     }
 
@@ -182,11 +248,15 @@ impl Store {
         }
 
         // Copying starts only after every member has acknowledged the loss.
-        rejoin.missing.retain(|(member, _)| *member != from);
+        rejoin.missing.retain(|source| source.member != from);
         if rejoin.missing.is_empty() {
-            (rejoin.is_acknowledged, rejoin.missing) = (true, others);
-            (rejoin.due, rejoin.wait_ns) = (cx.now(), self.config.resend_after_ns);
-            self.rejoin_if_due(cx);
+            self.replica.drop_all(&self.config, cx);
+
+            rejoin.is_acknowledged = true;
+            rejoin.missing = others;
+            rejoin.missing.iter_mut().for_each(|source| source.request_page(number, cx));
+            rejoin.wait_ns = self.config.resend_after_ns;
+            rejoin.due = cx.now().plus_nanos(rejoin.wait_ns);
         }
     }
 
@@ -227,10 +297,11 @@ impl Store {
         };
 
         // Ignore duplicate pages.
-        let is_next = |&&mut (member, ref last): &&mut (NodeId, Option<Bytes>)| {
-            member == from && registers.first().is_none_or(|(key, _)| last.as_ref() < Some(key))
+        let is_next = |source: &&mut Source| {
+            source.member == from
+                && registers.first().is_none_or(|(key, _)| source.last.as_ref() < Some(key))
         };
-        let Some((_, last)) = rejoin.missing.iter_mut().find(is_next) else {
+        let Some(source) = rejoin.missing.iter_mut().find(is_next) else {
             self.rejoin = Some(rejoin);
             return;
         };
@@ -242,7 +313,9 @@ impl Store {
 
         for (key, version) in registers {
             let is_valid = self.config.is_valid(key, version);
-            if !is_valid || self.replica.store(key, version, cx) == StoreOutcome::Full {
+            if !is_valid
+                || self.replica.store(key, version, Capacity::Values, cx) == StoreOutcome::Full
+            {
                 // The version may be acknowledged, so the node must not participate without it.
                 let text = format_args!(
                     "the key \"{}\" of {from} does not fit this node's configuration: restart it with the members and limits of {from}",
@@ -256,11 +329,10 @@ impl Store {
         }
 
         if let Some((key, _)) = registers.last().filter(|_| has_more) {
-            *last = Some(key.clone());
-            let after = last.clone();
-            cx.send(from, Message::Copy { number, after });
+            source.last = Some(key.clone());
+            source.request_page(number, cx);
         } else {
-            rejoin.missing.retain(|(member, _)| *member != from);
+            rejoin.missing.retain(|source| source.member != from);
         }
 
         if rejoin.missing.is_empty() {
@@ -298,7 +370,8 @@ impl Store {
             self.replica.set_standing(Standing::DiskLost, cx);
             self.purge.due = None;
             let key = key.clone();
-            cx.emit_early(Event::DiskLost { peer, key });
+            // The application may respond with a restart, which must find the record.
+            cx.emit(Event::DiskLost { peer, key });
         }
         is_lost
     }

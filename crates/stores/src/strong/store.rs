@@ -20,16 +20,18 @@ use transport::{
     weakness,
 };
 
+use super::message::NO_OPERATION;
 use super::operation::{Operation, Phase};
 use super::purge::Deleted;
 use super::rejoin::Rejoin;
+use super::repair::Repair;
 use super::{
     Answer, Config, Event, Message, Record, RecoverError, Refusal, Request, Timestamp, Version,
     Wanted,
 };
 use crate::purge::Purge;
 use crate::registers::{
-    Members, Operations, Purges, Replica, Standing, StoreOutcome, store_accessors,
+    Capacity, Members, Operations, Purges, Replica, Standing, StoreOutcome, store_accessors,
 };
 
 /// One node of the strong store: a replica, and the coordinator of its clients' operations.
@@ -60,7 +62,8 @@ pub struct Store {
     pub(super) replica: Replica,
     pub(super) operations: Operations<Phase, Answer>,
     pub(super) purge: Purge<Deleted>,
-    /// The storage was lost, and the first step starts the rejoin.
+    pub(super) repair: Repair,
+    /// The storage was lost, and the first step starts or restarts the rejoin.
     must_rejoin: bool,
     pub(super) rejoin: Option<Rejoin>,
     /// The nonce of each peer's latest announced rejoin.
@@ -172,6 +175,7 @@ impl Store {
                 Message::Versions { number, registers, has_more, purges } => {
                     self.on_versions(from, number, &registers, (has_more, purges), cx)
                 }
+                Message::Reply { operation, .. } => self.on_probe_reply(from, operation, cx),
                 _ => {}
             },
             Input::Durable(token) => self.replica.durable = self.replica.durable.max(token),
@@ -220,14 +224,20 @@ impl Store {
                 }
                 (operation, self.look_up(&key, wanted))
             }
+            Message::Update { operation: NO_OPERATION, key, version } => {
+                return self.on_write_back(from, 0, (&key, &version), cx);
+            }
+            Message::UpdateSince { purge, operation: NO_OPERATION, key, version } => {
+                return self.on_write_back(from, purge, (&key, &version), cx);
+            }
             Message::Update { operation, key, version } => {
-                match self.on_update(from, 0, (&key, &version), cx) {
+                match self.on_update(from, 0, (&key, &version), Capacity::Keys, cx) {
                     Some(answer) => (operation, answer),
                     None => return,
                 }
             }
             Message::UpdateSince { purge, operation, key, version } => {
-                match self.on_update(from, purge, (&key, &version), cx) {
+                match self.on_update(from, purge, (&key, &version), Capacity::Keys, cx) {
                     Some(answer) => (operation, answer),
                     None => return,
                 }
@@ -256,11 +266,12 @@ impl Store {
         cx.send(from, Message::Reply { operation, answer });
     }
 
-    fn on_update(
+    pub(super) fn on_update(
         &mut self,
         from: NodeId,
         purge: u64,
         (key, version): (&Bytes, &Version),
+        capacity: Capacity,
         cx: &mut Context<'_, Self>,
     ) -> Option<Answer> {
         // An update from before the last purge could resurrect a purged key. Its sender will retry.
@@ -272,7 +283,7 @@ impl Store {
         if is_valid && self.detect_lost_disk(from, key, version, cx) {
             return None;
         }
-        let answer = is_valid.then(|| self.store_version(key, version, cx)).flatten();
+        let answer = is_valid.then(|| self.store_version(key, version, capacity, cx)).flatten();
         if answer.is_none() {
             self.ignore();
         }
@@ -295,9 +306,10 @@ impl Store {
         &mut self,
         key: &Bytes,
         version: &Version,
+        capacity: Capacity,
         cx: &mut Context<'_, Self>,
     ) -> Option<Answer> {
-        match self.replica.store(key, version, cx) {
+        match self.replica.store(key, version, capacity, cx) {
             StoreOutcome::New => {
                 self.changes = self.changes.saturating_add(1);
                 Some(Answer::Stored)
@@ -428,7 +440,7 @@ impl Store {
             return self.give_up(number, Refusal::Full, cx);
         }
         let version = Version { timestamp, value };
-        let Some(Answer::Stored) = self.store_version(&key, &version, cx) else {
+        let Some(Answer::Stored) = self.store_version(&key, &version, Capacity::Keys, cx) else {
             return self.give_up(number, Refusal::Full, cx);
         };
 
@@ -465,7 +477,7 @@ impl Store {
 
         self.begin_update(number, version.clone(), holders, gate, cx);
         if !holders.contains(self.config.own_index())
-            && let Some(answer) = self.store_version(&key, &version, cx)
+            && let Some(answer) = self.store_version(&key, &version, Capacity::Keys, cx)
         {
             self.operations.respond_when_durable(cx.last_token(), number, answer);
         }
@@ -564,8 +576,8 @@ impl Recover for Store {
         let mut replica = Replica::recover(config, records)?;
 
         let is_lost = !has_records || replica.standing == Standing::DiskLost;
-        // A crash may have kept only the first record of a rejoin.
-        let is_interrupted = replica.standing == Standing::Rejoining && replica.incarnation == 1;
+        // A crash may have kept any prefix of a rejoin's records, so it starts again.
+        let is_interrupted = replica.standing == Standing::Rejoining;
         let must_rejoin = config.quorums.replaces_lost_disk && is_lost || is_interrupted;
 
         // A node that is a write quorum by itself may have held the only copy of a version.
@@ -583,6 +595,7 @@ impl Recover for Store {
             replica,
             operations: Operations::new(),
             purge: Purge::default(),
+            repair: Repair::default(),
             must_rejoin,
             rejoin: None,
             loss_nonces: SortedMap::new(),

@@ -6,6 +6,8 @@ mod event_loop;
 mod eventual;
 mod groups;
 mod load;
+#[cfg(feature = "serde")]
+mod log_size;
 mod partial;
 mod registers;
 mod stored;

@@ -7,9 +7,11 @@ mod invalid_input;
 mod limits;
 mod log;
 mod lost_disks;
+mod old_copies;
 mod paper;
 mod purges;
 mod regressions;
 mod rejoin;
+mod repair;
 #[cfg(feature = "serde")]
 mod serde;

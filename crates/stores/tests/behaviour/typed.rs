@@ -6,6 +6,7 @@ mod harness;
 mod merged;
 mod oversized;
 mod random;
+mod records;
 mod resets;
 mod sessions;
 mod stability;

@@ -17,6 +17,8 @@ mod eventual {
     mod schedules;
 }
 mod short_lived;
+#[cfg(feature = "serde")]
+mod slow_links;
 mod strong {
     #[path = "../../behaviour/strong/harness.rs"]
     mod harness;

@@ -57,12 +57,11 @@ fn purge_waits_for_crashed_member() {
     assert_eq!(cluster.store(0).versions().len(), 1);
 
     cluster.restart(2);
-    // The restarted member receives the tombstone through a read.
     run_ms(&mut cluster, 2_000);
-    let read = cluster.read(2, "x");
-    run_ms(&mut cluster, 2_000);
-    assert_eq!(cluster.read_result(read).value, None);
     assert_eq!(keys(&cluster), 0);
+    let read = cluster.read(2, "x");
+    cluster.settle();
+    assert_eq!(cluster.read_result(read).value, None);
 }
 
 #[test]

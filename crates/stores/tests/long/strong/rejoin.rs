@@ -1,10 +1,10 @@
-//! Nodes lose their storage and rejoin, one at a time, under client load.
+//! Nodes lose their storage or return with an old copy, and rejoin one at a time under load.
 
 use std::time::Duration;
 
-use stores::strong::{Event, Standing, Store};
-use transport::Recover;
+use stores::strong::{Event, Record, Standing, Store};
 use transport::environment::Seeded;
+use transport::{NodeId, Recover};
 
 use super::harness::{Generate, TestCluster, majority};
 use transport::testing::times;
@@ -37,7 +37,9 @@ fn disk_losses_preserve_linearizability() {
                 // Lose one disk at a time: the previous rejoin must have completed.
                 11 if losses_are_repaired(&cluster) => {
                     losses += 1;
-                    cluster.lose_disk(id);
+                    let copy = old_copy(&cluster, id, &mut random);
+                    cluster.replace_disk(NodeId(id), copy).unwrap();
+                    cluster.restart(id);
                 }
                 12..=20 => cluster.sync(id),
                 21 if packets > 0 => drop(cluster.wire.remove(random.below(packets))),
@@ -65,6 +67,16 @@ fn disk_losses_preserve_linearizability() {
     }
 
     assert!(losses > 1_500 && done > 15_000, "{losses} lost disks, {done} requests done");
+}
+
+/// An empty log, or a prefix of the node's log with which it has detected the loss of the rest.
+fn old_copy(cluster: &TestCluster, id: u32, random: &mut Seeded) -> Vec<Record> {
+    if random.below(2) == 0 {
+        return Vec::new();
+    }
+    let log = cluster.nodes()[&NodeId(id)].disk().durable();
+    let prefix = log[..=random.below(log.len())].iter().map(|stored| stored.record.clone());
+    prefix.chain([Record::Standing(Standing::DiskLost)]).collect()
 }
 
 /// Whether every node is a member, durably.
