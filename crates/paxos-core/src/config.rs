@@ -223,9 +223,9 @@ impl Config {
     ///
     /// With this setting, a node without records does not participate until every other member has
     /// sent its acceptor state. Until then it rejects requests with
-    /// [`Refusal::Rejoining`](crate::Refusal::Rejoining). The setting has no effect on a node with
-    /// records, so it can stay on. Do not set it in a new cluster, where the nodes would wait for
-    /// each other forever.
+    /// [`Refusal::Rejoining`](crate::Refusal::Rejoining). A node with records rejoins only if it
+    /// has detected a loss itself, so the setting can stay on. Do not set it in a new cluster,
+    /// where the nodes would wait for each other forever.
     ///
     /// ```
     /// use paxos_core::quorum::QuorumSystem;

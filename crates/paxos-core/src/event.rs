@@ -105,7 +105,8 @@ pub enum Event<V> {
     /// [`Refusal::RecordsLost`]. Emitted once between restarts, before the pending requests are
     /// rejected.
     ///
-    /// The stop is not durable. A plain restart would resume voting, and can break agreement.
+    /// The node stops at once, but emits the event only when the stop is durable. After a plain
+    /// restart it stays stopped, and emits the event again.
     RecordsLost {
         /// The ballot of this node that a peer reported, and of which it has no record.
         ballot: Ballot,
@@ -158,8 +159,8 @@ pub enum Refusal {
     #[error("this node lost its disk and waits for the state of every other member")]
     Rejoining,
     /// A peer reported a ballot of this node of which the node has no record, so its storage was
-    /// lost or rolled back. The node has stopped participating. Delete its records and restart it
-    /// with [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
+    /// lost or rolled back. The node has stopped participating. Restart it with
+    /// [`Config::replaces_lost_disk`](crate::Config::replaces_lost_disk).
     #[error("this node has lost records: a peer reported one of its ballots that it does not know")]
     RecordsLost,
     /// The node was shut down.

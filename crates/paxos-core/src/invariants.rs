@@ -297,6 +297,11 @@ pub fn nothing_forgotten<V: Value>(
     let mut decided = None;
     for stored in records {
         match &stored.record {
+            // The node has stopped, and a rejoin replaces its state with that of its peers.
+            marker if marker.forgotten_ballot().is_some() => {
+                promised = None;
+                accepted = None;
+            }
             Record::Promised(ballot) => promised = promised.max(Some(*ballot)),
             Record::Accepted(proposal) => accepted = accepted.max(Some(proposal.ballot)),
             Record::State { promised: ballot, accepted: proposal } => {
@@ -409,6 +414,11 @@ impl<V: Value> InvariantChecker<V> {
     ///
     /// The first property that the node violates, by itself or together with earlier observations.
     pub fn observe(&mut self, node: &Paxos<V>) -> Result<(), InvariantViolation> {
+        // A rejoin replaces whatever an old copy of the log holds.
+        if node.phase() == Phase::Rejoining {
+            return Ok(());
+        }
+
         let id = node.config().id();
         self.observe_acceptor(node)?;
 

@@ -13,7 +13,8 @@
 //! | backing off | the backoff expires | preparing, with a ballot above all known ones |
 //! | any | a write quorum accepts one ballot, or a peer announces the decision | decided |
 //! | rejoining | every other member has sent its state | quiet |
-//! | any but decided and rejoining | a peer reports a ballot of this node of which it has no record | stopped |
+//! | any but decided and rejoining | a peer reports a ballot of this node of which it has no record | stopped, durably |
+//! | stopped | a restart with `replaces_lost_disk` | rejoining |
 //!
 //! # Invariants
 //!
@@ -128,7 +129,10 @@ enum Activity<V> {
     /// The node lost its storage, and does not participate yet.
     Rejoining(RejoinState<V>),
     /// The node has detected an undeclared loss of records, and does not participate.
-    Stopped,
+    Stopped {
+        /// The ballot of this node that a peer reported.
+        forgotten: Ballot,
+    },
 }
 
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -188,7 +192,7 @@ impl<V> Paxos<V> {
             Activity::Quiet { .. } => Phase::Quiet,
             Activity::BackingOff { .. } => Phase::BackingOff,
             Activity::Rejoining(_) => Phase::Rejoining,
-            Activity::Stopped => Phase::Stopped,
+            Activity::Stopped { .. } => Phase::Stopped,
             Activity::Attempting(attempt) => match attempt.proposer.proposal() {
                 None => Phase::Preparing,
                 Some(_) => Phase::Accepting,
@@ -309,7 +313,7 @@ impl<V: Value> Process for Paxos<V> {
             Activity::BackingOff { due } => *due,
             Activity::Attempting(attempt) => attempt.resend_due,
             Activity::Rejoining(state) => state.due,
-            Activity::Stopped => Time::MAX,
+            Activity::Stopped { .. } => Time::MAX,
         };
 
         let query_due = self.query.as_ref().map(|query| query.due);
@@ -341,6 +345,8 @@ impl<V: Value> Paxos<V> {
             self.become_quiet(cx);
         } else if matches!(self.activity, Activity::Rejoining(_)) {
             self.begin_rejoin(cx);
+        } else if let Activity::Stopped { forgotten } = self.activity {
+            cx.emit_early(Event::RecordsLost { ballot: forgotten });
         }
     }
 
@@ -357,7 +363,7 @@ impl<V: Value> Paxos<V> {
         // A node that has lost records may have forgotten a promise, so it must not act as an
         // acceptor. That no longer matters once it knows the decision.
         if self.decided().is_none() {
-            if matches!(self.activity, Activity::Rejoining(_) | Activity::Stopped) {
+            if matches!(self.activity, Activity::Rejoining(_) | Activity::Stopped { .. }) {
                 return self.on_message_without_records(from, message, cx);
             }
             if let Some(ballot) = self.unknown_ballot(&message) {
@@ -521,10 +527,14 @@ impl<V: Value> Recover for Paxos<V> {
     type Error = RecoverError;
 
     fn recover(config: &Config, records: Vec<Stored<Record<V>>>) -> Result<Self, RecoverError> {
-        let Durable { acceptor, learner, records: count } = Durable::fold(config, records)?;
+        let Durable { acceptor, learner, records: count, forgotten } =
+            Durable::fold(config, records)?;
 
-        let mut activity = Activity::Quiet { poll_due: Time::MAX };
-        if config.replaces_lost_disk && count == 0 {
+        let mut activity = match forgotten {
+            Some(forgotten) => Activity::Stopped { forgotten },
+            None => Activity::Quiet { poll_due: Time::MAX },
+        };
+        if config.replaces_lost_disk && (count == 0 || forgotten.is_some()) {
             // A node that is a write quorum by itself can choose a value that no peer has seen, so
             // no peer could restore it.
             let node = config.id();

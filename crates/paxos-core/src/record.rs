@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | `Promised` | ordinary | higher than every earlier promise |
 //! | `Accepted` | ordinary | at least the promise, and higher than every earlier accepted ballot |
+//! | `Promised`, as a *loss marker* | ordinary | stops the node until the next checkpoint, which may be behind the earlier records |
 //! | `State` | checkpoint | its promise and accepted ballot are at least the earlier ones |
 //! | `Decided` | checkpoint | the last record |
 //!
@@ -18,6 +19,10 @@
 use transport::{NodeId, Stored, weakness};
 
 use crate::{AcceptError, Acceptor, Ballot, Change, Config, Learner, Preempted, Proposal, Value};
+
+/// A loss marker adds this to the round of the forgotten ballot. Releases up to 0.1.2 reject such a
+/// round, so a downgrade cannot resume voting either.
+const LOSS_OFFSET: u64 = 0x4c4f << 48;
 
 /// A record of a node's write-ahead log.
 ///
@@ -37,6 +42,9 @@ use crate::{AcceptError, Acceptor, Ballot, Change, Config, Learner, Preempted, P
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]
 pub enum Record<V> {
     /// The acceptor promised a ballot.
+    ///
+    /// With a round far above [`Ballot::ROUND_MAX`], this record instead marks a detected
+    /// [loss of records](crate::Event::RecordsLost).
     Promised(Ballot),
     /// The acceptor accepted a proposal, and promised its ballot.
     Accepted(Proposal<V>),
@@ -123,11 +131,13 @@ pub(crate) struct Durable<V> {
     pub(crate) learner: Learner<V>,
     /// The number of records from the latest checkpoint on.
     pub(crate) records: usize,
+    /// The ballot of a loss marker, unless the node has since rejoined or learned the decision.
+    pub(crate) forgotten: Option<Ballot>,
 }
 
 impl<V: Value> Durable<V> {
     const fn new() -> Self {
-        Self { acceptor: Acceptor::new(), learner: Learner::new(), records: 0 }
+        Self { acceptor: Acceptor::new(), learner: Learner::new(), records: 0, forgotten: None }
     }
 
     /// Replays the records, oldest first.
@@ -147,12 +157,17 @@ impl<V: Value> Durable<V> {
             if let Some(ballot) = stored.record.ballots().find(|ballot| !is_member(ballot.node)) {
                 return Err(RecoverError::Stranger { ballot });
             }
+            if let Some(ballot) = stored.record.forgotten_ballot() {
+                state.forgotten = Some(ballot);
+                continue;
+            }
             if let Some(ballot) = stored.record.ballots().find(|ballot| !ballot.is_in_range()) {
                 return Err(RecoverError::BeyondLastRound { ballot });
             }
 
-            // A checkpoint replaces all earlier state, so it must not be behind that state.
-            if state.is_newer_than(&stored.record) {
+            // A checkpoint replaces all earlier state, so it must not be behind that state. Only
+            // a rejoin may discard a promise or an acceptance, which no peer has then seen.
+            if state.forgotten.is_none() && state.is_newer_than(&stored.record) {
                 return Err(RecoverError::LateCheckpoint { place: index });
             }
             if matches!(stored.record, Record::State { .. } | Record::Decided(_)) {
@@ -223,6 +238,19 @@ impl<V: Value> Durable<V> {
 }
 
 impl<V> Record<V> {
+    /// The record that a node writes when a peer reports this ballot, which the node has forgotten.
+    pub(crate) const fn loss_marker(forgotten: Ballot) -> Self {
+        Self::Promised(Ballot { round: LOSS_OFFSET + forgotten.round, ..forgotten })
+    }
+
+    /// The ballot of a loss marker, or `None` for any other record.
+    pub(crate) fn forgotten_ballot(&self) -> Option<Ballot> {
+        let &Self::Promised(Ballot { round, node }) = self else {
+            return None;
+        };
+        Some(Ballot { round: round.checked_sub(LOSS_OFFSET)?, node }).filter(Ballot::is_in_range)
+    }
+
     /// All ballots in the record.
     fn ballots(&self) -> impl Iterator<Item = Ballot> {
         let (first, second) = match self {

@@ -7,10 +7,12 @@
 //! | rejoining | a member reports the decision | learns it; no other response is needed |
 //! | other | receives `Rejoin` | abandons its ballot, promises a higher one, and responds with its durable state |
 //! | other | no peer is known to have matched its promise for 2¹⁹ ballots, or since it rejoined | resends its last prepare request instead of starting a ballot |
-//! | other | a peer reports a ballot of this node that is higher than its promise | stops, because it has lost records |
+//! | other | a peer reports a ballot of this node that is higher than its promise | stops, because it has lost records; persists a loss marker, and then reports the loss |
 //!
 //! `src/rejoin.rs` has the rules and the safety argument. Detection has no false positives, because
 //! a node durably promises each of its ballots before sending it.
+
+use core::mem;
 
 use transport::{Context, NodeId, Time};
 
@@ -118,8 +120,8 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    /// Completes the rejoin. The new state is the first record, so every later promise and
-    /// acceptance waits for it.
+    /// Completes the rejoin. The new state replaces any earlier records, and every later promise
+    /// and acceptance waits for it.
     fn end_rejoin(&mut self, mut acceptor: Acceptor<V>, cx: &mut Context<'_, Self>) {
         // Ballots that this node sent before the loss may still be in flight. It skips all rounds
         // that it can have used, so that none gets a second value (rule 4).
@@ -231,11 +233,15 @@ impl<V: Value> Paxos<V> {
     /// Stops participating, because the node may have broken forgotten promises. It can still learn
     /// the decision.
     pub(super) fn stop_without_records(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {
-        self.activity = Activity::Stopped;
+        self.activity = Activity::Stopped { forgotten: ballot };
         self.offer = None;
         self.query = None;
 
-        cx.emit_early(Event::RecordsLost { ballot });
-        self.fail_all(Refusal::RecordsLost, cx);
+        // The application may respond with a restart, which must find the marker.
+        cx.persist(Record::loss_marker(ballot));
+        cx.emit(Event::RecordsLost { ballot });
+        for waiting in mem::take(&mut self.waiting) {
+            cx.emit(waiting.fail(Refusal::RecordsLost));
+        }
     }
 }

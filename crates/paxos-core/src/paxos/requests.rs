@@ -60,7 +60,7 @@ impl<V: Value> Waiting<V> {
         }
     }
 
-    fn fail(self, refusal: Refusal) -> Event<V> {
+    pub(super) fn fail(self, refusal: Refusal) -> Event<V> {
         let id = self.id;
         let request = match self.operation {
             // Any later ballot may adopt a value that has reached an acceptor.
@@ -107,7 +107,7 @@ impl<V: Value> Paxos<V> {
 
         let refusal = match self.activity {
             Activity::Rejoining(_) => Some(Refusal::Rejoining),
-            Activity::Stopped => Some(Refusal::RecordsLost),
+            Activity::Stopped { .. } => Some(Refusal::RecordsLost),
             _ => None,
         };
         if let Some(refusal) = refusal {

@@ -6,6 +6,7 @@ mod environment;
 mod hostile;
 mod invariants;
 mod learn;
+mod loss_marker;
 mod outcomes;
 mod properties;
 mod protocol;
