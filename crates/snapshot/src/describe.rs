@@ -7,7 +7,7 @@ use core::fmt::Debug;
 use transport::{Describe, Summary};
 
 use crate::bank::{Bank, BankEvent, Transfer};
-use crate::fifo::{Fifo, FifoEvent, Frame, FrameBody, Weigh};
+use crate::fifo::{Fifo, FifoEvent, Frame, FrameBody, SessionEnd, Weigh};
 use crate::restore::{CheckedRestore, Restored};
 use crate::trace::Traced;
 use crate::verify::Journaled;
@@ -158,6 +158,9 @@ where
     fn event(event: &Self::Event) -> Option<String> {
         match event {
             FifoEvent::Process(event) => P::event(event),
+            FifoEvent::SessionEnded { peer, end: SessionEnd::TooLarge, .. } => {
+                Some(format!("drops an oversized message to {peer}"))
+            }
             FifoEvent::SessionEnded { peer, messages_dropped, .. } => {
                 let messages = if *messages_dropped == 1 { "message" } else { "messages" };
                 Some(format!(

@@ -19,6 +19,8 @@ pub use config::{FRAME_BYTES, FifoConfig};
 mod frame;
 pub use frame::{FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd};
 
+mod frame_limit;
+
 mod retransmit;
 
 mod session;
@@ -37,6 +39,7 @@ use transport::{
     Token,
 };
 
+use self::frame_limit::FrameLimit;
 use self::session::{Arrival, Outgoing, Position, Session};
 use crate::SnapshotError;
 use crate::config::sorted;
@@ -91,6 +94,7 @@ pub struct Fifo<P: Process, W = Shallow> {
     unacknowledged_max: usize,
     unacknowledged_bytes_max: usize,
     message_bytes_max: usize,
+    frame_limit: FrameLimit<P::Message>,
     repeat_ns: u64,
     acknowledges_durable: bool,
     counts: FifoCounts,
@@ -134,6 +138,7 @@ where
             unacknowledged_max: config.unacknowledged_max,
             unacknowledged_bytes_max: config.unacknowledged_bytes_max,
             message_bytes_max: config.message_bytes_max,
+            frame_limit: FrameLimit::NONE,
             repeat_ns: config.repeat_ns,
             acknowledges_durable: config.acknowledges_durable,
             counts: FifoCounts::default(),
@@ -217,10 +222,11 @@ where
 
         // The network would never deliver an oversized message, and it would block all later ones.
         let bytes = W::weight_bytes(&message);
-        if bytes > self.message_bytes_max {
+        let fitting = self.frame_limit.admit(message, self.incarnation.number, session);
+        let Some(message) = fitting.filter(|_| bytes <= self.message_bytes_max) else {
             let end = SessionEnd::TooLarge;
             return cx.emit_early(FifoEvent::SessionEnded { peer: to, end, messages_dropped: 1 });
-        }
+        };
 
         // Dropping only this message would leave a gap that the receiver cannot see, so a full
         // queue ends the session. An empty queue takes any message that passed the check above.
@@ -537,6 +543,7 @@ where
     }
 
     fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.frame_limit.fit(limits);
         self.process.fit_messages(limits.inside(WRAP_BYTES_MAX));
     }
 

@@ -103,8 +103,8 @@ pub enum SessionEnd {
     /// message that exceeded the limit is the first of a new session.
     Full,
     /// The process sent a message above
-    /// [`FifoConfig::message_bytes_max`](crate::fifo::FifoConfig::message_bytes_max). It alone is
-    /// dropped.
+    /// [`FifoConfig::message_bytes_max`](crate::fifo::FifoConfig::message_bytes_max), or one that
+    /// the environment measures as above its own limit. It alone is dropped.
     TooLarge,
     /// The peer is responsive but never acknowledged the oldest message, probably because it is too
     /// large for the network. Only that message is dropped, and later ones are sent in a new

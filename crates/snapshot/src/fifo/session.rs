@@ -116,6 +116,11 @@ impl<M: Clone> Session<M> {
         self.outgoing
     }
 
+    /// The sequence number of the next message that is queued.
+    pub(super) fn next_sequence(&self) -> u64 {
+        self.acknowledged.saturating_add(self.unacknowledged.len() as u64 + 1)
+    }
+
     /// The incoming session, and its newest delivered message.
     pub(crate) const fn last_delivered(&self) -> Position {
         Position { session: self.incoming, sequence: self.delivered }

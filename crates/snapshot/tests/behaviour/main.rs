@@ -14,6 +14,8 @@ mod gossip;
 mod limits;
 mod links;
 mod order;
+#[cfg(feature = "serde")]
+mod oversized;
 mod restored;
 mod sim;
 mod stored;
