@@ -207,7 +207,8 @@ pub enum Event<T> {
         /// The membership.
         members: Box<Members>,
     },
-    /// A leadership transfer has succeeded.
+    /// A leadership transfer has succeeded: the target had the whole log and was told to campaign,
+    /// and a newer term has begun. [`Event::Leader`] reports the winner of that election.
     Transferred {
         /// The request ID.
         id: RequestId,

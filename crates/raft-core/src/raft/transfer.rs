@@ -127,10 +127,11 @@ impl<T: Command> Raft<T> {
     pub(super) fn end_transfer(
         &self,
         transfer: Transfer,
-        is_done: bool,
+        has_newer_term: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        if is_done {
+        // Before `TimeoutNow`, a newer term comes from an unrelated election.
+        if has_newer_term && transfer.is_sent {
             cx.emit_early(Event::Transferred { id: transfer.id });
         } else {
             self.reject(transfer.request(), Refusal::NoSuccessor, cx);

@@ -7,6 +7,7 @@ mod external;
 mod forced_recovery;
 mod frames;
 mod hostile;
+mod leader_changes;
 mod load;
 mod long_steps;
 #[cfg(feature = "serde")]

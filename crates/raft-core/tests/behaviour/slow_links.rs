@@ -81,20 +81,19 @@ impl Link {
             self.arrived = 0;
         }
 
-        for id in IDS {
+        for id in Vec::from_iter(nodes.nodes().keys().copied()) {
             if nodes.process(id).and_then(Process::deadline).is_some_and(|due| due <= nodes.now()) {
                 nodes.step(id, Input::Wake).unwrap();
             }
         }
 
-        loop {
-            for from in [LEADER, OTHER] {
-                nodes.take(from, SLOW).into_iter().for_each(|message| self.send(from, message));
+        while let Some(next) = nodes.wire.front() {
+            if next.target == SLOW {
+                let envelope = nodes.wire.pop_front().unwrap();
+                self.send(envelope.source, envelope.message);
+            } else {
+                nodes.deliver(0).unwrap();
             }
-            if nodes.wire.is_empty() {
-                return;
-            }
-            nodes.deliver(0).unwrap();
         }
     }
 
@@ -130,8 +129,13 @@ fn take_snapshot(nodes: &mut Nodes) {
 
 /// A cluster whose slow node restarts after missing 12 MiB of entries, and their last index.
 fn lagging_cluster(is_compacted: bool) -> (Nodes, Index) {
-    let config = |id| Config::new(id, IDS).unwrap().kept_bytes_max(0);
-    let mut nodes = Nodes::new(IDS, config).start().unwrap();
+    lagging_cluster_of(3, is_compacted)
+}
+
+fn lagging_cluster_of(size: u32, is_compacted: bool) -> (Nodes, Index) {
+    let ids = || (1..=size).map(NodeId);
+    let config = |id| Config::new(id, ids()).unwrap().kept_bytes_max(0);
+    let mut nodes = Nodes::new(ids(), config).start().unwrap();
     nodes.wake(LEADER).unwrap();
     nodes.settle().unwrap();
 
@@ -233,4 +237,29 @@ fn probe_omits_large_payload() {
     let conflict = nodes.inject(SLOW, LEADER, heartbeat).unwrap().pop().unwrap();
     let probes = nodes.inject(LEADER, SLOW, conflict).unwrap();
     assert_eq!(probes.iter().map(bytes).collect::<Vec<_>>(), [HEADER_BYTES]);
+}
+
+#[test]
+fn thirty_nodes_send_one_snapshot() {
+    let (mut nodes, last) = lagging_cluster_of(30, true);
+    let ratio = Link::default().catch_up(&mut nodes, last, |_, _| {});
+    println!("snapshot among 30 nodes: {ratio:.3}");
+    assert!(ratio < 1.2, "{ratio}");
+}
+
+/// etcd-io/raft#54: the bytes of lost appends must not count against the window forever.
+#[test]
+fn conflict_reopens_the_byte_window() {
+    let config = |id| Config::new(id, IDS).unwrap().open_bytes_max(3 * COMMAND_BYTES).unwrap();
+    let mut nodes = Nodes::new(IDS, config).start().unwrap();
+    nodes.wake(LEADER).unwrap();
+    nodes.settle().unwrap();
+
+    for id in (0..10).map(RequestId) {
+        nodes.request(LEADER, Request::Propose { id, command: command() }).unwrap();
+        nodes.flush().unwrap();
+        nodes.wire.clear();
+        nodes.run(Duration::from_millis(100)).unwrap();
+    }
+    assert_eq!(nodes.running(LEADER).unwrap().commit_index(), Index(11));
 }
