@@ -16,8 +16,16 @@ type DeviceId = u32;
 type Items = OrMap<String, Counter<DeviceId>>;
 type Note = MvRegister<String, DeviceId>;
 
-/// A tuple of CRDTs is itself a CRDT. A delta has the same type, but contains only one change.
-type Cart = (Items, Note);
+crdt::record! {
+    struct Contents {
+        items: Items,
+        note: Note,
+    }
+}
+
+/// Inside a map, the record can gain fields later. A delta has the same type, but contains only one
+/// change.
+type Cart = OrMap<(), Contents>;
 
 struct Device {
     id: DeviceId,
@@ -31,17 +39,25 @@ impl Device {
     }
 
     fn add(&mut self, item: &str, amount: i64) -> Result<Cart> {
-        let delta =
-            self.cart.0.update(&self.id, item.to_owned(), |quantity| quantity.add(amount))?;
-        Ok((delta, Note::new()))
+        Ok(self.cart.update(&self.id, (), |cart| {
+            cart.field(Contents::items, |items| {
+                items.update(item.to_owned(), |quantity| quantity.add(amount))
+            })
+        })?)
     }
 
     fn remove(&mut self, item: &str) -> Result<Cart> {
-        Ok((self.cart.0.remove(&self.id, item)?, Note::new()))
+        let delta = self
+            .cart
+            .update(&self.id, (), |cart| cart.field(Contents::items, |items| items.remove(item)));
+        Ok(delta?)
     }
 
     fn write_note(&mut self, text: &str) -> Result<Cart> {
-        Ok((Items::new(), self.cart.1.set_with_delta(&self.id, text.to_owned())?))
+        let delta = self.cart.update(&self.id, (), |cart| {
+            cart.field(Contents::note, |note| note.set(text.to_owned()))
+        });
+        Ok(delta?)
     }
 
     /// Merges a delta that has crossed the network.
@@ -61,9 +77,15 @@ impl Device {
         }
     }
 
+    fn items(&self) -> String {
+        let items = self.cart.get(&()).and_then(|cart| cart.field(Contents::items));
+        items.map_or("{}".to_owned(), |items| items.to_string())
+    }
+
     fn show(&self) {
-        let (items, note) = &self.cart;
-        println!("  {:<6} {items}, note {note}", self.name);
+        let note = self.cart.get(&()).and_then(|cart| cart.field(Contents::note));
+        let note = note.map_or("{}".to_owned(), |note| note.to_string());
+        println!("  {:<6} {}, note {note}", self.name, self.items());
     }
 }
 
@@ -89,20 +111,22 @@ fn main() -> Result {
     laptop.pull(&phone)?;
     laptop.show();
     assert_eq!(phone.cart, laptop.cart);
-    assert_eq!(laptop.cart.0.to_string(), "{bread: 1, milk: 1}");
+    assert_eq!(laptop.items(), "{bread: 1, milk: 1}");
 
     println!("The laptop settles the note and checks out. Eggs arrive during the payment:");
     laptop.write_note("ring twice")?;
-    let paid = laptop.cart.0.context();
+    let paid = laptop.cart.context();
     laptop.receive(&phone.add("eggs", 6)?)?;
-    laptop.cart.0.clear_observed(&laptop.id, &paid)?;
+    laptop.cart.update_observed(&laptop.id, (), &paid, |cart| {
+        cart.field(Contents::items, |items| items.clear())
+    })?;
     phone.pull(&laptop)?;
 
     // The phone has received the removal of its milk, so the removal marker can be dropped.
-    phone.cart.0.compact(&phone.id);
+    phone.cart.compact(&phone.id);
     laptop.pull(&phone)?;
     laptop.show();
     assert_eq!(phone.cart, laptop.cart);
-    assert_eq!(laptop.cart.0.to_string(), "{eggs: 6}");
+    assert_eq!(laptop.items(), "{eggs: 6}");
     Ok(())
 }

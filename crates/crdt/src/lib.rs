@@ -10,6 +10,7 @@
 //! [ReadContext]: crate::ReadContext
 //! [record]: crate::record!
 //! [Actor]: clocks::Actor
+//! [records]: crate::docs::records
 //! [guarantees]: crate::docs::guarantees
 //!
 #![doc = include_str!("../README.md")]

@@ -2,38 +2,12 @@
 
 /// Declares a *record*: a struct of CRDTs that is a CRDT itself.
 ///
-/// It implements [`Merge`](crate::Merge), [`TryMerge`](crate::TryMerge) and [`Diff`](crate::Diff),
-/// field by field. Each field needs those traits and `Default`, with the same actor type; it may be
-/// another record. Derive `Default`, and `Clone` or serde's traits as usual. The struct must not be
+/// Each field is a CRDT with the same actor type, and may be another record. The struct must not be
 /// generic or recursive, or use `cfg` attributes. Its field types must be at least as visible as
 /// the struct.
 ///
-/// ```
-/// use crdt::{Counter, DeltaSet, Diff, Merge};
-///
-/// crdt::record! {
-///     #[derive(Debug, Default, PartialEq)]
-///     struct Post {
-///         likes: Counter<u8>,
-///         tags: DeltaSet<&'static str, u8>,
-///     }
-/// }
-/// let (mut here, mut there) = (Post::default(), Post::default());
-///
-/// // The delta of a record has the deltas of some fields, and the others are empty.
-/// let likes = here.likes.add_with_delta(&1, 5)?;
-/// there.merge(&Post { likes, ..Post::default() });
-///
-/// here.tags.insert(&1, "news")?; // This delta is lost.
-/// if let Some(delta) = here.diff(&there.summary()) {
-///     there.merge(&delta);
-/// }
-/// assert_eq!(here, there);
-/// # Ok::<(), crdt::UpdateError>(())
-/// ```
-///
-/// The summary, `<Post as Diff>::Summary`, is made of the fields' summaries, and serializes if they
-/// do. Only programs with the same list of fields can exchange it.
+/// **Store and send records inside a map**, and the outermost one as an `OrMap<(), Root>`. Only
+/// there can they [gain a field](crate::docs::records).
 ///
 /// # In a map
 ///
@@ -71,6 +45,39 @@
 /// A map serializes the fields by position, so **never reorder or delete one**. You may rename
 /// fields and append new ones, which are empty in earlier data. A program rejects data that has a
 /// value in a field which it lacks, so upgrade all replicas before you write to a new field.
+///
+/// # Outside a map
+///
+/// A record implements [`Merge`](crate::Merge), [`TryMerge`](crate::TryMerge) and
+/// [`Diff`](crate::Diff) field by field. Each field needs those traits and `Default`. Derive
+/// `Default`, and `Clone` or serde's traits as usual. Use this form only if the fields never change.
+///
+/// ```
+/// use crdt::{Counter, DeltaSet, Diff, Merge};
+///
+/// crdt::record! {
+///     #[derive(Debug, Default, PartialEq)]
+///     struct Post {
+///         likes: Counter<u8>,
+///         tags: DeltaSet<&'static str, u8>,
+///     }
+/// }
+/// let (mut here, mut there) = (Post::default(), Post::default());
+///
+/// // The delta of a record has the deltas of some fields, and the others are empty.
+/// let likes = here.likes.add_with_delta(&1, 5)?;
+/// there.merge(&Post { likes, ..Post::default() });
+///
+/// here.tags.insert(&1, "news")?; // This delta is lost.
+/// if let Some(delta) = here.diff(&there.summary()) {
+///     there.merge(&delta);
+/// }
+/// assert_eq!(here, there);
+/// # Ok::<(), crdt::UpdateError>(())
+/// ```
+///
+/// The summary, `<Post as Diff>::Summary`, is made of the fields' summaries, and serializes if they
+/// do. Only programs with the same list of fields can exchange it.
 #[macro_export]
 macro_rules! record {
     ($(

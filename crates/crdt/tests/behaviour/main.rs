@@ -7,6 +7,7 @@ mod deltas;
 mod map;
 mod model;
 mod records;
+mod retired_actors;
 mod reuse;
 #[cfg(feature = "serde")]
 mod serde;

@@ -77,3 +77,49 @@ fn appended_field_keeps_the_serialized_form() {
     assert!(error(&serde_json::to_string(&later).unwrap()).contains("more fields"));
     assert!(error("[[],[[7,[null]]]]").contains("no value"));
 }
+
+/// The README's form of an application's state, in two versions.
+#[cfg(feature = "serde")]
+mod root_in_a_map {
+    use serde::Serialize;
+    use serde::de::DeserializeOwned;
+
+    use super::*;
+
+    crdt::record! {
+        struct First {
+            items: DeltaSet<u8, char>,
+        }
+
+        struct Second {
+            items: DeltaSet<u8, char>,
+            visits: Counter<char>,
+        }
+    }
+
+    /// Decodes a value as another type. JSON and bincode must agree on the result.
+    fn send<T: DeserializeOwned + PartialEq>(value: &impl Serialize) -> Option<T> {
+        let config = bincode::config::standard();
+        let bytes = bincode::serde::encode_to_vec(value, config).unwrap();
+        let binary = bincode::serde::decode_from_slice(&bytes, config).ok().map(|(value, _)| value);
+        assert!(binary == serde_json::from_str(&serde_json::to_string(value).unwrap()).ok());
+        binary
+    }
+
+    #[test]
+    fn versions_sync_until_new_field_is_written() {
+        let mut old = OrMap::<(), First>::new();
+        old.update(&'a', (), |root| root.field(First::items, |items| items.insert(1))).unwrap();
+        let mut new: OrMap<(), Second> = send(&old).unwrap();
+        old.update(&'a', (), |root| root.field(First::items, |items| items.insert(2))).unwrap();
+        new.update(&'b', (), |root| root.field(Second::items, |items| items.insert(3))).unwrap();
+
+        new.merge(&send(&old.diff(&send(&new.summary()).unwrap()).unwrap()).unwrap());
+        old.merge(&send(&new.diff(&send(&old.summary()).unwrap()).unwrap()).unwrap());
+        assert_eq!(old.get(&()).unwrap().to_string(), "{items: {1, 2, 3}}");
+        assert_eq!(new.get(&()).unwrap().to_string(), "{items: {1, 2, 3}}");
+
+        new.update(&'b', (), |root| root.field(Second::visits, |visits| visits.add(1))).unwrap();
+        assert_eq!(send::<OrMap<(), First>>(&new.diff(&old.summary()).unwrap()), None);
+    }
+}
