@@ -27,7 +27,7 @@ use crate::{Error, Notice, Tls};
 /// | `unsynced_bytes_max` | 64 MiB | a slow disk should cost less memory |
 /// | `requests_max` | 65,536 | requests should be rejected earlier under load |
 /// | `step_limit` | 10 s | steps take longer, or a hung node must be replaced sooner. Equal on all nodes |
-/// | `allow_lost_disks` | rejected | the protocol is safe without its records |
+/// | `allow_lost_disks` | rejected | the protocol is safe without its records, or a peer is [rejoining](crate::docs::lost_disk) |
 /// | `cluster_id` | none | the cluster has formed: always, in production |
 /// | `on_notice` | notices are discarded | the program should learn of warnings and of the node's exit: always, in production |
 /// | `tls` | plain text | the nodes communicate over a network |
@@ -217,7 +217,10 @@ impl Config {
     }
 
     /// Accepts a peer whose data directory was lost or rolled back. By default it is rejected: a
-    /// node that forgets its votes or acknowledgements breaks Raft, Paxos and most other protocols.
+    /// node that forgets its votes or acknowledgements breaks Raft and most other protocols.
+    ///
+    /// Paxos and the strong store can rejoin safely. Set this on their surviving nodes, and only
+    /// while you [replace a disk](crate::docs::lost_disk).
     #[must_use]
     pub const fn allow_lost_disks(mut self) -> Self {
         self.may_lose_disks = true;

@@ -9,5 +9,8 @@ pub mod formats {}
 #[doc = include_str!("../docs/identity.md")]
 pub mod identity {}
 
+#[doc = include_str!("../docs/lost-disk.md")]
+pub mod lost_disk {}
+
 #[doc = include_str!("../docs/running.md")]
 pub mod running {}

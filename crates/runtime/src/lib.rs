@@ -1,6 +1,7 @@
 //! [formats]: crate::docs::formats
 //! [guarantees]: crate::docs::guarantees
 //! [identity]: crate::docs::identity
+//! [lost disk]: crate::docs::lost_disk
 //! [running]: crate::docs::running
 //!
 #![doc = include_str!("../README.md")]
