@@ -1,5 +1,5 @@
-//! Checks on simulated disks: trial recovery for durability invariants, the log size bound, and
-//! replacement of a lost disk.
+//! Checks on simulated disks: trial recovery for durability invariants, and replacement of a lost
+//! disk.
 
 use simulator::{Cluster, Simulated, Violation};
 use transport::{NodeId, Recover, Stored, Token};
@@ -69,61 +69,6 @@ pub fn recover<P: Simulated>(node: NodeId, cluster: &Cluster<'_, P>) -> Result<P
     let config = cluster.config(node).expect("every node of the cluster has a configuration");
     P::recover(config, cluster.durable(node).to_vec())
         .map_err(|error| Violation::new("recovery", format!("{node}: {error}")))
-}
-
-/// Checks that checkpoints bound each log.
-pub struct LogBound {
-    /// The maximum number of records in a log. It also bounds how many an incarnation adds without
-    /// a checkpoint.
-    records_max: usize,
-    logs: Vec<Log>,
-}
-
-#[derive(Clone, Default)]
-struct Log {
-    /// The first record, which changes with each checkpoint.
-    first: Option<Token>,
-    /// The number of crashes since `first` changed. Each may have interrupted a checkpoint.
-    crashes: usize,
-}
-
-impl LogBound {
-    /// Creates the check for logs of at most `records_max` records.
-    pub fn new(nodes: u32, records_max: usize) -> Self {
-        Self { records_max, logs: vec![Log::default(); nodes as usize] }
-    }
-
-    /// Checks the durable log of a node. O(1).
-    pub fn check<P: Simulated>(
-        &mut self,
-        node: NodeId,
-        cluster: &Cluster<'_, P>,
-    ) -> Result<(), Violation> {
-        let records = cluster.durable(node);
-        let first = records.first().map(|stored| stored.token);
-        let log = &mut self.logs[node.0 as usize];
-        if log.first != first {
-            *log = Log { first, crashes: 0 };
-        }
-
-        let bound = self.records_max.saturating_mul(1 + log.crashes);
-        if records.len() <= bound {
-            return Ok(());
-        }
-        let detail = format!("{node} has {} records, and its limits allow {bound}", records.len());
-        Err(Violation::new("bounded-log", detail))
-    }
-
-    /// Checks the log after a crash, and raises its bound for the next incarnation.
-    pub fn crashed<P: Simulated>(
-        &mut self,
-        node: NodeId,
-        cluster: &Cluster<'_, P>,
-    ) -> Result<(), Violation> {
-        self.check(node, cluster)?;
-        self.logs[node.0 as usize].crashes += 1;
-        Ok(())
-    }
 }
 
 /// Disk loss, for protocols in which a node rebuilds its state from all others.

@@ -9,6 +9,7 @@ pub mod commands;
 pub mod disks;
 pub mod limits;
 pub mod linearizable;
+pub mod log_bound;
 pub mod nested;
 pub mod outline;
 pub mod quorums;

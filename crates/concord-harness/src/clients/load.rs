@@ -1,4 +1,4 @@
-//! Liveness check for the stores: the cluster must make progress under continuing client load.
+//! Liveness checks for leaderless protocols: progress under client load, and garbage collection.
 //!
 //! Idle clients would hide a bug in which traffic keeps resetting a timer. So when the faults end,
 //! requests of every kind go to the nodes in round-robin order. A request is retried only at its
@@ -9,6 +9,8 @@
 //! | faults | they end | load |
 //! | load | each node has completed each kind of request, and no replica lags | the last operations of [`Clients`] |
 //! | load | [`DURATION_MAX`] has passed | violation of `progress-under-load` |
+//! | idle, with purges | for [`QUIET`], no node has a tombstone or enters a purge | the end of the run |
+//! | idle, with purges | [`COLLECTION_MAX`] has passed since the faults | violation of `garbage-collection` |
 //!
 //! In one of every [`RUNS_PER_LONG_LOAD`] runs, the load is *long*: it lasts at least [`LONG`], and
 //! also waits for tombstone purges, whose retransmissions may be seconds apart.
@@ -16,7 +18,7 @@
 use std::time::Duration;
 
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
-use transport::{FinalEvent, NodeId, Process, Recover, Time};
+use transport::{Bytes, FinalEvent, NodeId, Process, Recover, Time};
 
 use super::{Busy, Clients, Dialogue, SETTLED};
 
@@ -32,6 +34,10 @@ const PAUSE_MIN: Duration = Duration::from_millis(5);
 const DURATION_MAX: Duration = Duration::from_secs(20);
 const LONG: Duration = Duration::from_millis(500);
 const RUNS_PER_LONG_LOAD: u64 = 16;
+/// More than two of the longest purge intervals.
+const QUIET: Duration = Duration::from_millis(500);
+/// The time limit per 25 clients, just before the simulator's own deadline.
+const COLLECTION_MAX: Duration = Duration::from_secs(28);
 
 /// The ID of the timer that sends the next request.
 const TICK: u64 = SETTLED - 1;
@@ -68,9 +74,14 @@ pub trait Load: Dialogue {
     /// Describes a replica that has not caught up.
     fn lag(cx: &WorkloadContext<'_, Self::Process>) -> Option<String>;
 
-    /// Returns a key, other than [`LOADED_KEY`], for which every replica holds a tombstone.
-    fn purgeable(_: &WorkloadContext<'_, Self::Process>) -> Option<&'static str> {
-        None
+    /// The deleted keys that a replica still holds.
+    fn tombstones(_: &Self::Process) -> Vec<Bytes> {
+        Vec::new()
+    }
+
+    /// The number of the last purge that a replica has entered.
+    fn last_purge(_: &Self::Process) -> u64 {
+        0
     }
 }
 
@@ -96,6 +107,8 @@ pub struct LoadedClients<D: Load> {
     positions: Vec<usize>,
     /// The requests that have not completed yet.
     missing: Vec<(NodeId, Kind)>,
+    /// The newest purge at the last inspection of the idle cluster, if that found no tombstone.
+    clean_after: Option<u64>,
 }
 
 impl<D: Load> LoadedClients<D> {
@@ -109,12 +122,13 @@ impl<D: Load> LoadedClients<D> {
             turns: 0,
             positions: Vec::new(),
             missing: Vec::new(),
+            clean_after: None,
         }
     }
 
     fn tick(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
         let elapsed = cx.now().since(self.since);
-        let duration_max = DURATION_MAX * self.inner.clients.len().div_ceil(25) as u32;
+        let duration_max = self.scaled(DURATION_MAX);
         match self.missing_progress(cx) {
             None if !self.is_long || elapsed >= LONG => {
                 self.inner.is_under_load = false;
@@ -138,10 +152,50 @@ impl<D: Load> LoadedClients<D> {
             return Some(lag);
         }
         if let Some((node, kind)) = self.missing.first() {
-            return Some(format!("{node} has completed no {kind:?} of k{LOADED_KEY}"));
+            return Some(format!("{node} has completed no {kind:?}"));
         }
-        let key = D::purgeable(cx).filter(|_| self.is_long && self.expectations.has_purges)?;
-        Some(format!("n0 has not purged {key}, whose tombstone every node holds"))
+        if !self.is_long || !self.expectations.has_purges {
+            return None;
+        }
+        let loaded = format!("k{LOADED_KEY}");
+        Self::tombstone(cx, |key| key != loaded.as_bytes())
+    }
+
+    /// Describes a tombstone that any node holds for one of these keys.
+    fn tombstone(
+        cx: &WorkloadContext<'_, D::Process>,
+        is_included: impl Fn(&[u8]) -> bool,
+    ) -> Option<String> {
+        cx.nodes().find_map(|node| {
+            let key = D::tombstones(cx.process(node)?).into_iter().find(|key| is_included(key))?;
+            Some(format!("{node} still has the tombstone of {}", key.escape_ascii()))
+        })
+    }
+
+    /// Ends the run once the idle cluster has collected its garbage, and has stopped purging.
+    fn await_purges(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
+        let tombstone = Self::tombstone(cx, |_| true);
+        let newest = cx.nodes().filter_map(|node| cx.process(node)).map(D::last_purge).max();
+        let clean_after = newest.filter(|_| tombstone.is_none());
+        if clean_after.is_some() && clean_after == self.clean_after {
+            self.inner.on_timer(SETTLED, cx);
+            return Ok(());
+        }
+        self.clean_after = clean_after;
+
+        let duration_max = self.scaled(COLLECTION_MAX);
+        if cx.now().since(self.since) < duration_max {
+            cx.set_timer(QUIET, SETTLED);
+            return Ok(());
+        }
+        let obstacle = tombstone.unwrap_or_else(|| "the idle cluster keeps purging".to_owned());
+        let detail = format!("{duration_max:?} after the last fault, {obstacle}");
+        Err(Violation::new("garbage-collection", detail))
+    }
+
+    /// Scales a time limit to the number of clients.
+    fn scaled(&self, limit: Duration) -> Duration {
+        limit * self.inner.clients.len().div_ceil(25) as u32
     }
 
     fn send_next(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
@@ -201,9 +255,12 @@ impl<D: Load> Workload<D::Process> for LoadedClients<D> {
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, D::Process>) {
-        if timer != TICK {
-            self.inner.on_timer(timer, cx);
-        } else if let Err(violation) = self.tick(cx) {
+        let checked = match timer {
+            TICK => self.tick(cx),
+            SETTLED if self.expectations.has_purges => self.await_purges(cx),
+            _ => return self.inner.on_timer(timer, cx),
+        };
+        if let Err(violation) = checked {
             cx.violate(violation);
         }
     }

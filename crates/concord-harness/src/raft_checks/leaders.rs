@@ -1,5 +1,6 @@
 //! Checks on Raft candidates and leaders. They count the votes and acknowledgements delivered to a
-//! node independently of the node's own counts.
+//! node independently of the node's own counts. Each step, including the one that wins an election,
+//! is judged against the membership from before it.
 //!
 //! | rule | holds if |
 //! |---|---|
@@ -36,6 +37,20 @@ pub(super) struct Leaders {
     /// The latest term in which each node was a candidate.
     campaigns: SortedMap<NodeId, Term>,
     leader_states: SortedMap<NodeId, LeaderState>,
+    /// The state of each node after its latest step in another role than leader.
+    baselines: SortedMap<NodeId, Baseline>,
+}
+
+/// The state that a node brings to an election.
+struct Baseline {
+    members: Members,
+    members_since: Index,
+}
+
+impl Baseline {
+    fn new<T>(raft: &Raft<T>, members: &Members) -> Self {
+        Self { members: members.clone(), members_since: raft.members_since() }
+    }
 }
 
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
@@ -98,6 +113,7 @@ impl Leaders {
 
     pub(super) fn crashed(&mut self, node: NodeId) {
         self.leader_states.remove(&node);
+        self.baselines.remove(&node);
     }
 
     pub(super) fn after_step<T: Command>(
@@ -110,6 +126,13 @@ impl Leaders {
             return Ok(());
         };
 
+        let is_current = |baseline: &Baseline| {
+            baseline.members_since == raft.members_since() && baseline.members == *members
+        };
+        if raft.role() != Role::Leader && !self.baselines.get(&node).is_some_and(is_current) {
+            self.baselines.insert(node, Baseline::new(raft, members));
+        }
+
         match raft.role() {
             Role::Leader => match self.leader_states.get_mut(&node).filter(|it| it.term == term) {
                 Some(tenure) => {
@@ -118,16 +141,33 @@ impl Leaders {
                     tenure.check_change(raft, members, now)?;
                     tenure.check_quorum_contact(node, now)
                 }
-                None => {
-                    self.leader_states.insert(node, LeaderState::new(raft, members, now));
-                    self.check_election(node, term, members)
-                }
+                None => self.begin_tenure(raft, members, now),
             },
             Role::Candidate if self.campaigns.insert(node, term) != Some(term) => {
                 self.check_campaign(node, term, members)
             }
             _ => Ok(()),
         }
+    }
+
+    /// Checks the step in which a node has become the leader.
+    fn begin_tenure<T>(
+        &mut self,
+        raft: &Raft<T>,
+        members: &Members,
+        now: Time,
+    ) -> Result<(), Violation> {
+        // A node has no baseline if it wins in its first step. The first leader of a cluster appends
+        // the initial members, which is no change.
+        let node = raft.config().id();
+        let changed_from = self.baselines.remove(&node).filter(|it| it.members != *members);
+        let baseline = changed_from.unwrap_or_else(|| Baseline::new(raft, members));
+        self.check_election(node, raft.term(), &baseline.members)?;
+
+        let mut tenure = LeaderState::new(raft, baseline, now);
+        tenure.check_change(raft, members, now)?;
+        self.leader_states.insert(node, tenure);
+        Ok(())
     }
 
     fn check_campaign(&self, node: NodeId, term: Term, members: &Members) -> Result<(), Violation> {
@@ -165,12 +205,12 @@ impl Leaders {
 }
 
 impl LeaderState {
-    fn new<T>(raft: &Raft<T>, members: &Members, now: Time) -> Self {
+    fn new<T>(raft: &Raft<T>, baseline: Baseline, now: Time) -> Self {
         Self {
             term: raft.term(),
             commit: raft.commit_index(),
-            members: members.clone(),
-            members_since: raft.members_since(),
+            members: baseline.members,
+            members_since: baseline.members_since,
             peers: SortedMap::new(),
             has_stale_message: false,
             last_step: now,

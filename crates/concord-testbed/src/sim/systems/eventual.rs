@@ -13,8 +13,8 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{Clients, Expectations, Load, LoadedClients};
-use concord_harness::disks::LogBound;
-use concord_harness::limits::{VALUE_BYTES_MAX, pick};
+use concord_harness::limits::{LARGE_VALUE_BYTES, Padding, VALUE_BYTES_MAX, pick, sometimes};
+use concord_harness::log_bound::LogBound;
 use concord_harness::system::{About, SeedRun, System};
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{Config, EventualStore};
@@ -49,13 +49,25 @@ pub(crate) struct Limits {
     /// Zero disables the purging of tombstones. Absent in older replay files.
     #[serde(default)]
     purge_interval_ms: u64,
+    /// If set, checkpoints depend on sizes, as by default, and `checkpoint_changes` is ignored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    checkpoint_bytes_min: Option<usize>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    value_bytes_max: Option<usize>,
+    /// A limit that the values of the CRDT store outgrow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) crdt_bytes_max: Option<usize>,
 }
 
 impl Limits {
+    fn value_bytes_max(&self) -> usize {
+        self.value_bytes_max.unwrap_or(VALUE_BYTES_MAX)
+    }
+
     /// The clients of a store with these limits.
     pub(super) fn clients<D: Load>(&self, case: &Case, dialogue: D) -> LoadedClients<D> {
         let expectations = Expectations {
-            has_room: self.keys_max >= KEYS.len(),
+            has_room: self.keys_max >= KEYS.len() && self.crdt_bytes_max.is_none(),
             has_purges: self.purge_interval_ms > 0,
         };
         LoadedClients::new(Clients::new(case, Eventual::CHAOS, dialogue), expectations)
@@ -63,15 +75,19 @@ impl Limits {
 
     /// The log size bound for a store with these limits.
     ///
-    /// A log holds one complete checkpoint, the changes that trigger the next checkpoint, and that
-    /// next checkpoint, whose pages are interleaved with fewer changes than there are keys. Each
-    /// count of changes can be exceeded by at most one step, which changes each key once.
+    /// With `checkpoint_changes`, a log holds one complete checkpoint, the changes that trigger the
+    /// next, and that next checkpoint, whose pages are interleaved with fewer changes than there
+    /// are keys. Each count can be exceeded by at most one step, which changes each key once.
     pub(super) fn log_bound(&self, case: &Case) -> LogBound {
+        if self.checkpoint_bytes_min.is_some() {
+            return LogBound::new(case.nodes, None, self.checkpoint_bytes_min);
+        }
+
         let keys = KEYS.len();
         // A page for each key, the cluster version, and the closing record.
         let checkpoint = keys + 2;
         let changes = self.checkpoint_changes.max(keys).saturating_add(3 * keys);
-        LogBound::new(case.nodes, changes.saturating_add(2 * checkpoint))
+        LogBound::new(case.nodes, Some(changes.saturating_add(2 * checkpoint)), None)
     }
 }
 
@@ -104,6 +120,9 @@ impl System for Eventual {
             checkpoint_changes: pick(choices, [1_024, 16, 1]),
             exchange_interval_ms: pick(choices, [100, 50, 200]),
             purge_interval_ms: pick(choices, [0, 200, 20]),
+            checkpoint_bytes_min: (choices.choose(2) == 1).then(|| pick(choices, [2_000, 500, 0])),
+            value_bytes_max: sometimes(choices, 4, LARGE_VALUE_BYTES),
+            crdt_bytes_max: None,
         }
     }
 
@@ -113,12 +132,16 @@ impl System for Eventual {
                 config.exchange_interval(Duration::from_millis(limits.exchange_interval_ms))
             })
             .and_then(|config| config.keys_max(limits.keys_max))
-            .and_then(|config| config.value_bytes_max(VALUE_BYTES_MAX))
+            .and_then(|config| config.value_bytes_max(limits.value_bytes_max()))
             .and_then(|config| config.siblings_max(limits.siblings_max))
             .and_then(|config| config.page_keys_max(limits.page_keys_max))
             .and_then(|config| config.page_bytes_max(limits.page_bytes_max))
             .and_then(|config| config.requests_max(limits.requests_max))
-            .and_then(|config| config.checkpoint_changes(limits.checkpoint_changes))
+            .and_then(|config| config.key_bytes_max(KEYS[0].len()))
+            .and_then(|config| match limits.checkpoint_bytes_min {
+                Some(bytes_min) => Ok(config.checkpoint_bytes_min(bytes_min as u64)),
+                None => config.checkpoint_changes(limits.checkpoint_changes),
+            })
             .map_err(TestbedError::new)?
             // Clients send deletes with any context, and a delete must keep the values that its
             // context does not cover.
@@ -136,7 +159,8 @@ impl System for Eventual {
     /// Clients and observer share one invariant checker.
     fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
         let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
-        let workload = StoreClients::new(Rc::clone(&checker));
+        let workload =
+            StoreClients::new(Rc::clone(&checker), Padding::new(limits.value_bytes_max()));
         (limits.clients(case, workload), Invariants::new(checker, limits.log_bound(case)))
     }
 
@@ -176,7 +200,7 @@ impl System for Eventual {
         };
         let mut situations = workload.situations.clone();
         situations.add("deleted key dropped", invariants.keys_dropped());
-        situations.add("value at its limit", workload.full_values);
+        situations.add("value at its limit", workload.padding.count);
         SeedRun {
             outcome,
             tally,

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::Case;
-use concord_harness::clients::Clients;
+use concord_harness::clients::{Clients, Expectations, LoadedClients};
 use concord_harness::limits::pick;
 use concord_harness::quorums::Quorums;
 use concord_harness::situations::Situations;
@@ -47,6 +47,9 @@ pub(crate) struct Limits {
     request_timeout_ms: u64,
     requests_max: usize,
     records_max: usize,
+    /// Whether clients only read during the faults, so that the healed cluster has yet to decide.
+    #[serde(default)]
+    proposes_late: bool,
 }
 
 impl System for Paxos {
@@ -89,6 +92,7 @@ impl System for Paxos {
             request_timeout_ms,
             requests_max,
             records_max,
+            proposes_late: choices.choose(32) == 31,
         }
     }
 
@@ -103,7 +107,9 @@ impl System for Paxos {
             .and_then(|config| config.requests_max(limits.requests_max))
             .and_then(|config| config.records_max(limits.records_max))
             .map_err(TestbedError::new)?;
-        Ok(config.request_timeout(millis(limits.request_timeout_ms)))
+        Ok(config
+            .value_bytes_max(size_of::<u64>())
+            .request_timeout(millis(limits.request_timeout_ms)))
     }
 
     fn environment(_: &Limits, _: &mut Settings) -> Environment<Node<u64>> {
@@ -122,10 +128,12 @@ impl System for Paxos {
 
     /// Clients and invariants share one checker, which verifies that nodes accept and decide only
     /// proposed values.
-    fn players(case: &Case, _: &Limits) -> (PollingClients, Invariants) {
+    fn players(case: &Case, limits: &Limits) -> (PollingClients, Invariants) {
         let checker: Rc<RefCell<InvariantChecker<u64>>> = Rc::default();
-        let proposals = Proposals::new(case, Self::CHAOS, Rc::clone(&checker));
-        let clients = Clients::new(case, Self::CHAOS, proposals);
+        let proposals =
+            Proposals::new(case, Self::CHAOS, Rc::clone(&checker), limits.proposes_late);
+        let expectations = Expectations { has_room: true, has_purges: false };
+        let clients = LoadedClients::new(Clients::new(case, Self::CHAOS, proposals), expectations);
         let workload = PollingClients::new(clients, Rc::clone(&checker));
         (workload, Invariants::new(checker))
     }

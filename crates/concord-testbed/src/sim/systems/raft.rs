@@ -3,6 +3,7 @@
 mod clients;
 mod contacts;
 mod database;
+mod effects;
 mod invariants;
 mod load;
 mod node;
@@ -10,6 +11,7 @@ mod operator;
 mod proposals;
 mod quorum_loss;
 mod reader;
+mod small_limits;
 mod transfers;
 mod workload;
 
@@ -38,6 +40,7 @@ use self::load::Load;
 use self::node::{KvConfig, KvNode};
 use self::operator::{ACTION_COUNT, Operator};
 use self::reader::Reader;
+use self::small_limits::SmallLimits;
 use self::workload::RaftWorkload;
 use crate::error::TestbedError;
 use crate::sim::rows;
@@ -88,6 +91,8 @@ pub(crate) struct Limits {
     /// The time at which a quorum is permanently lost, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     quorum_loss_ms: Option<u64>,
+    #[serde(default)]
+    small: SmallLimits,
 }
 
 /// The default for replay files without this limit. No run reaches it.
@@ -139,6 +144,7 @@ impl System for Raft {
             transfer_log_bytes_max: None,
             has_sustained_load: false,
             quorum_loss_ms: None,
+            small: SmallLimits::default(),
         };
 
         if limits.snapshot_entries < ordinary_snapshots() && pick(choices, [false, true, false]) {
@@ -146,6 +152,7 @@ impl System for Raft {
         }
         limits.has_sustained_load =
             limits.snapshot_entries < ordinary_snapshots() && choices.choose(8) == 7;
+        limits.small = SmallLimits::draw(choices);
         limits
     }
 
@@ -183,9 +190,11 @@ impl System for Raft {
             raft = raft.transfer_log_bytes_max(bytes_max).snapshot_transfer_timeout(Duration::ZERO);
         }
 
+        let raft = limits.small.apply_to_raft(raft).map_err(TestbedError::new)?;
         let kv = kv::Config::new(raft)
             .sessions_max(limits.sessions_max)
             .and_then(|config| config.snapshot_entries(limits.snapshot_entries))
+            .and_then(|config| limits.small.apply_to_store(config))
             .map_err(TestbedError::new)?;
         Ok(match limits.transfer_log_bytes_max {
             Some(_) => KvConfig::on_disk(kv, limits.snapshot_entries),
@@ -204,7 +213,11 @@ impl System for Raft {
         let members = members.filter(|_| limits.is_operated && case.nodes > 1);
         let contacts = Rc::new(RefCell::new(Contacts::new(limits.lease_drift_per_mille.is_some())));
         let workload = RaftWorkload {
-            clients: Clients::new(case, Self::CHAOS, Sessions::new(case)),
+            clients: Clients::new(
+                case,
+                Self::CHAOS,
+                Sessions::new(case, limits.small.value_bytes_max),
+            ),
             reader: Reader::new(case.clients, limits.events_per_read, Rc::clone(&contacts)),
             operator: members
                 .map(|it| Operator::new(limits.operator.clone(), it, limits.has_fixed_members)),

@@ -17,17 +17,23 @@ use snapshot::SnapshotConfig;
 use snapshot::fifo::FifoConfig;
 use snapshot::trace::TracedConfig;
 use transport::environment::Choose;
-use transport::{NodeId, Recover};
+use transport::{NodeId, Process, Recover};
 
 use self::clients::Clients;
 use self::invariants::Invariants;
 pub(crate) use self::node::Node;
-use self::node::{BALANCE, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX, describe};
+use self::node::{
+    BALANCE, Snapshots, TIMEOUT_MAX, UNACKNOWLEDGED_FEW, UNACKNOWLEDGED_MAX, describe,
+};
 use self::restore::{Plan, Restore};
 use crate::error::TestbedError;
 
 /// One in this many seeds restores a snapshot.
 const SEEDS_PER_RESTORE: u64 = 4;
+
+/// A small frame has room for a report with the few transfers of the last phase.
+const SMALL_FRAME_BYTES: usize = 200;
+const SMALL_FRAME_BYTES_PER_NODE: usize = 16;
 
 /// The campaign, which runs either [`Snapshot`] or [`Restore`] for each seed.
 pub(super) const ENTRY: Entry = Entry { run, ..Entry::of::<Snapshot>() };
@@ -54,6 +60,14 @@ pub(crate) struct Limits {
     timeout_ms: u64,
     #[serde(default = "default_unacknowledged_max")]
     unacknowledged_max: usize,
+    /// Whether `unacknowledged_max` is expressed as the equivalent limit in bytes.
+    #[serde(default)]
+    limits_bytes: bool,
+    #[serde(default)]
+    acknowledges_early: bool,
+    /// Whether large reports and shared results exceed the environment's size limit.
+    #[serde(default)]
+    has_small_frames: bool,
     /// If present, the seed runs this restore in place of the banks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     restore: Option<Plan>,
@@ -100,6 +114,9 @@ impl System for Snapshot {
             } else {
                 UNACKNOWLEDGED_MAX
             },
+            limits_bytes: choices.choose(2) == 1,
+            acknowledges_early: choices.choose(4) == 3,
+            has_small_frames: choices.choose(8) == 7,
             restore: None,
         }
     }
@@ -122,24 +139,59 @@ impl System for Snapshot {
             timeout_ns: nanos(Duration::from_millis(limits.timeout_ms).min(TIMEOUT_MAX)),
             ..SnapshotConfig::new(id, members(), TracedConfig::new(id, members(), BALANCE))
         };
+
+        // `Shallow` gives all messages the same weight.
+        let message_bytes = size_of::<<Snapshots as Process>::Message>();
+        let mut config = FifoConfig::new(id, members(), snapshots);
+        if limits.limits_bytes {
+            config.unacknowledged_bytes_max =
+                limits.unacknowledged_max.saturating_mul(message_bytes);
+            config.message_bytes_max = message_bytes;
+        } else {
+            config.unacknowledged_max = limits.unacknowledged_max;
+        }
         Ok(FifoConfig {
             window: limits.window,
-            unacknowledged_max: limits.unacknowledged_max,
+            acknowledges_durable: !limits.acknowledges_early,
             repeat_ns: nanos(Duration::from_millis(limits.repeat_ms)),
-            ..FifoConfig::new(id, members(), snapshots)
+            ..config
         })
     }
 
-    fn environment(_: &Limits, _: &mut Settings) -> Environment<Node> {
+    fn environment(limits: &Limits, settings: &mut Settings) -> Environment<Node> {
+        let mut environment = Environment::new();
+        if limits.has_small_frames {
+            let bytes_max =
+                SMALL_FRAME_BYTES + SMALL_FRAME_BYTES_PER_NODE * settings.nodes as usize;
+            environment = environment.codec().frame_bytes_max(bytes_max);
+        }
+
         let mut before = 0;
-        Environment::new().triggers(move |node: &Node, _| {
+        environment.triggers(move |node: &Node, _| {
             let markers = node.process().counts().markers_sent;
             (markers > std::mem::replace(&mut before, markers)).then_some("sends its markers")
         })
     }
 
-    fn players(case: &Case, _: &Limits) -> (Clients, Invariants) {
-        (Clients::new(case, Self::CHAOS), Invariants::default())
+    fn players(case: &Case, limits: &Limits) -> (Clients, Invariants) {
+        (Clients::new(case, Self::CHAOS, limits.has_small_frames), Invariants::default())
+    }
+
+    fn details(node: &Node) -> Option<String> {
+        let snapshots = node.process();
+        let counts = snapshots.counts();
+        Some(format!(
+            "snapshots: {} begun, {} pending, {} recording with {} messages; \
+             markers: {} sent, {} late, {} rejected; late reports: {}",
+            counts.snapshots_begun,
+            snapshots.snapshots_pending(),
+            snapshots.recordings_len(),
+            snapshots.messages_recorded(),
+            counts.markers_sent,
+            counts.markers_late,
+            counts.markers_refused,
+            counts.reports_late,
+        ))
     }
 
     fn verdict(mut outcome: Outcome, clients: Clients, invariants: Invariants) -> SeedRun {
@@ -158,6 +210,7 @@ impl System for Snapshot {
                 outcome.violation = invariants.markers(&clients);
             }
         }
-        SeedRun { evidence, ..SeedRun::new(outcome, clients.tally(), Situations::default()) }
+        let situations = Situations::of("oversized snapshot", clients.oversized);
+        SeedRun { evidence, ..SeedRun::new(outcome, clients.tally(), situations) }
     }
 }

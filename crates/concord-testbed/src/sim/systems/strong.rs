@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{Clients, Expectations, LoadedClients};
-use concord_harness::disks::LogBound;
-use concord_harness::limits::{VALUE_BYTES_MAX, pick};
+use concord_harness::limits::{LARGE_VALUE_BYTES, Padding, VALUE_BYTES_MAX, pick, sometimes};
+use concord_harness::log_bound::LogBound;
 use concord_harness::quorums::Quorums;
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
@@ -23,7 +23,7 @@ use transport::environment::Choose;
 
 use self::clients::{Registers, TIE};
 use self::invariants::Invariants;
-use super::eventual::keys::KEYS;
+use super::eventual::keys::{ITEM_BYTES, KEYS};
 use crate::error::TestbedError;
 
 /// Registers on quorums.
@@ -37,29 +37,45 @@ pub(crate) struct Limits {
     keys_max: usize,
     #[serde(rename = "patience_ms")]
     request_timeout_ms: u64,
-    checkpoint_bytes_min: u64,
+    checkpoint_bytes_min: usize,
     always_write_back: bool,
     quorums: Quorums,
     /// Zero disables the purging of tombstones. Absent in older replay files.
     #[serde(default)]
     purge_interval_ms: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    value_bytes_max: Option<usize>,
+    /// A low limit shrinks the frames, so that checkpoints, copies and purges need several pages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key_bytes_max: Option<usize>,
+    /// The first retransmission timeout, and a quarter of the longest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    resend_after_ms: Option<u64>,
 }
 
 impl Limits {
+    fn value_bytes_max(&self) -> usize {
+        self.value_bytes_max.unwrap_or(VALUE_BYTES_MAX)
+    }
+
     /// The maximum number of log records in the absence of crashes.
     ///
-    /// The state fits in one page, so a checkpoint has at most three records. It is written at the
-    /// end of the step in which the newer records exceed both the size of the state and
-    /// `checkpoint_bytes_min`. A step writes a version for each pending operation or copied key,
-    /// and at most two other records.
+    /// A checkpoint starts at the end of the step in which the newer records exceed both the size
+    /// of the state and `checkpoint_bytes_min`. A step writes a version for each pending operation
+    /// or key, and at most two other records.
     fn records_max(&self) -> usize {
-        const RECORD_BYTES_MIN: usize = 32;
-        let state_bytes = KEYS.len() * (RECORD_BYTES_MIN + KEYS[0].len() + VALUE_BYTES_MAX);
-        let due_bytes = usize::try_from(self.checkpoint_bytes_min).unwrap_or(usize::MAX);
-        let changes = due_bytes.max(state_bytes) / RECORD_BYTES_MIN;
+        let state_bytes = KEYS.len() * (ITEM_BYTES + KEYS[0].len() + self.value_bytes_max());
+        let changes = self.checkpoint_bytes_min.max(state_bytes) / ITEM_BYTES;
+        let step = self.operations_max.max(KEYS.len()).saturating_add(2);
 
-        // The disk may have the last checkpoint, and all but the last record of the next.
-        (3 + changes + 2 + 2).saturating_add(self.operations_max.max(KEYS.len()))
+        // The disk may have the last checkpoint, and all but the last record of the next. Only a
+        // checkpoint of several pages is interleaved with changes.
+        let has_one_page = self.key_bytes_max.is_none() && self.value_bytes_max.is_none();
+        let between = changes.saturating_add(step);
+        match has_one_page {
+            true => between.saturating_add(3 + 2),
+            false => between.saturating_add(KEYS.len() + 2).saturating_mul(2),
+        }
     }
 }
 
@@ -87,7 +103,7 @@ impl System for Strong {
     }
 
     fn limits(choices: &mut impl Choose) -> Limits {
-        Limits {
+        let mut limits = Limits {
             operations_max: pick(choices, [1_024, 1_024, 3]),
             keys_max: pick(choices, [65_536, 65_536, 3]),
             request_timeout_ms: pick(choices, [10_000, 1_000, 200]),
@@ -95,7 +111,16 @@ impl System for Strong {
             always_write_back: pick(choices, [0, 0, 1]) == 1,
             quorums: Quorums::drawn(choices),
             purge_interval_ms: pick(choices, [0, 200, 20]),
+            value_bytes_max: sometimes(choices, 4, LARGE_VALUE_BYTES),
+            key_bytes_max: sometimes(choices, 3, KEYS[0].len()),
+            resend_after_ms: sometimes(choices, 8, 10),
+        };
+
+        // With up to three nodes, this also reaches the limit on keys that other members admitted.
+        if limits.keys_max < KEYS.len() {
+            limits.keys_max = sometimes(choices, 4, 1).unwrap_or(limits.keys_max);
         }
+        limits
     }
 
     fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<Config, TestbedError> {
@@ -103,15 +128,24 @@ impl System for Strong {
         let config = Config::new(id, quorums)
             .and_then(|config| config.operations_max(limits.operations_max))
             .and_then(|config| config.keys_max(limits.keys_max))
-            .and_then(|config| config.value_bytes_max(VALUE_BYTES_MAX))
+            .and_then(|config| config.value_bytes_max(limits.value_bytes_max()))
             .and_then(|config| {
                 config.request_timeout(Duration::from_millis(limits.request_timeout_ms))
             })
             .map_err(TestbedError::new)?;
-        let config = config
-            .checkpoint_bytes_min(limits.checkpoint_bytes_min)
+        let mut config = config
+            .checkpoint_bytes_min(limits.checkpoint_bytes_min as u64)
             .always_write_back(limits.always_write_back);
 
+        if let Some(bytes_max) = limits.key_bytes_max {
+            config = config.key_bytes_max(bytes_max).map_err(TestbedError::new)?;
+        }
+        if let Some(wait) = limits.resend_after_ms.map(Duration::from_millis) {
+            config = config
+                .resend_after(wait)
+                .and_then(|config| config.resend_interval_max(wait.saturating_mul(4)))
+                .map_err(TestbedError::new)?;
+        }
         match limits.purge_interval_ms {
             0 => Ok(config),
             millis => {
@@ -125,13 +159,18 @@ impl System for Strong {
     /// acknowledged write.
     fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
         let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
-        let registers = Registers::new(case, Rc::clone(&checker));
+        let registers =
+            Registers::new(case, Rc::clone(&checker), Padding::new(limits.value_bytes_max()));
         let clients = Clients::new(case, Self::CHAOS, registers);
         let expectations = Expectations {
             has_room: limits.keys_max >= KEYS.len(),
             has_purges: limits.purge_interval_ms > 0,
         };
-        let log_bound = LogBound::new(case.nodes, limits.records_max());
+        let log_bound = LogBound::new(
+            case.nodes,
+            Some(limits.records_max()),
+            Some(limits.checkpoint_bytes_min),
+        );
         (LoadedClients::new(clients, expectations), Invariants::new(checker, log_bound))
     }
 
@@ -139,7 +178,7 @@ impl System for Strong {
         let (tally, registers) = clients.inner.finish();
         let mut situations = Situations::of("deleted key dropped", invariants.keys_dropped());
         situations.add("return refused", registers.disks.returns_refused);
-        situations.add("value at its limit", registers.full_values);
+        situations.add("value at its limit", registers.padding.count);
         situations.add(TIE, registers.ties);
         SeedRun { situations, ..registers.history.check(outcome, tally) }
     }

@@ -16,7 +16,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use concord_harness::case::Case;
-use concord_harness::disks::LogBound;
+use concord_harness::log_bound::LogBound;
 use concord_harness::system::System;
 use concord_harness::violations;
 use consistency::crdt::Crdt;
@@ -41,9 +41,13 @@ const SEEDS: u64 = 300;
 /// interval.
 const SETTLING: Duration = Duration::from_secs(4);
 
-/// The configuration of the eventual store, with room for a CRDT and a token in each value.
+/// Room for any CRDT of a run, with its token.
+const CRDT_BYTES_MAX: usize = 1 << 16;
+
+/// The configuration of the underlying eventual store.
 fn store(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<eventual::Config, TestbedError> {
-    Eventual::config(limits, id, nodes)?.value_bytes_max(1 << 16).map_err(TestbedError::new)
+    let bytes_max = limits.crdt_bytes_max.unwrap_or(CRDT_BYTES_MAX);
+    Eventual::config(limits, id, nodes)?.value_bytes_max(bytes_max).map_err(TestbedError::new)
 }
 
 /// Checks that a rejection is due to one of the underlying store's configured limits.
@@ -97,7 +101,7 @@ impl<T> Convergence<T> {
 impl<T> Observer<CrdtStore<T>> for Convergence<T>
 where
     T: Crdt + DeserializeOwned + Display + Serialize,
-    CrdtStore<T>: Simulated,
+    CrdtStore<T>: Simulated<Record: Serialize>,
 {
     fn after_step(
         &mut self,
@@ -108,7 +112,7 @@ where
             let detail = format!("{node} rejected a message that a member had sent");
             return Err(Violation::new("members-agree", detail));
         }
-        self.log_bound.check(node, cluster)
+        self.log_bound.check(node, cluster, |replica| keys::state_bytes(replica.store()))
     }
 
     fn after_crash(

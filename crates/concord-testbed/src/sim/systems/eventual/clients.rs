@@ -17,7 +17,7 @@ use std::time::Duration;
 use clocks::VectorClock;
 use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
 use concord_harness::commands::{Commands, Drawn};
-use concord_harness::limits::lengthen;
+use concord_harness::limits::Padding;
 use concord_harness::situations::Situations;
 use consistency::eventual::invariants::InvariantChecker;
 use consistency::eventual::{CausalContext, Event, EventualStore, Request, Versions};
@@ -49,8 +49,7 @@ pub(crate) struct StoreClients {
     returned: SortedMap<(NodeId, Bytes), VectorClock>,
     commands: Commands,
     next_value: u64,
-    /// How many values were as long as the store allows.
-    pub(super) full_values: u64,
+    pub(super) padding: Padding,
     pub(super) situations: Situations,
     /// All requests and responses. They are formatted only for a violation.
     log: Vec<Exchange>,
@@ -94,14 +93,14 @@ pub(crate) struct Pending {
 }
 
 impl StoreClients {
-    pub(super) fn new(checker: Rc<RefCell<InvariantChecker>>) -> Self {
+    pub(super) fn new(checker: Rc<RefCell<InvariantChecker>>, padding: Padding) -> Self {
         Self {
             checker,
             contexts: (0..KEYS).map(|_| Vec::new()).collect(),
             returned: SortedMap::new(),
             commands: Commands::default(),
             next_value: 0,
-            full_values: 0,
+            padding,
             situations: Situations::default(),
             log: Vec::new(),
             history: Log::default(),
@@ -148,7 +147,7 @@ impl StoreClients {
                 // Every value is written once.
                 self.next_value += 1;
                 let text = format!("v{}", self.next_value);
-                let text = lengthen(text, self.next_value, &mut self.full_values);
+                let text = self.padding.apply(text, self.next_value);
                 Request::Put { id, key, value: Bytes::from(text.as_str()), context }
             }
             Kind::Delete => Request::Delete { id, key, context },
@@ -342,11 +341,12 @@ impl Load for StoreClients {
         keys::difference(replicas, |store| store, keys::state)
     }
 
-    fn purgeable(cx: &WorkloadContext<'_, EventualStore>) -> Option<&'static str> {
-        keys::unloaded().find(|key| {
-            let mut held = cx.nodes().map(|node| cx.process(node)?.versions(key.as_bytes()));
-            let first = held.next().flatten();
-            first.is_some_and(Versions::is_tombstone) && held.all(|other| other == first)
-        })
+    fn tombstones(store: &EventualStore) -> Vec<Bytes> {
+        let deleted = store.iter().filter(|(_, versions)| versions.siblings().is_empty());
+        deleted.map(|(key, _)| key.clone()).collect()
+    }
+
+    fn last_purge(store: &EventualStore) -> u64 {
+        store.purges().entered
     }
 }

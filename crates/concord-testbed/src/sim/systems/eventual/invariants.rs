@@ -9,14 +9,15 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use concord_harness::disks::{DiskChecks, LogBound};
+use concord_harness::disks::DiskChecks;
+use concord_harness::log_bound::LogBound;
 use concord_harness::violations;
 use consistency::eventual::EventualStore;
 use consistency::eventual::invariants::{InvariantChecker, InvariantViolation, converged};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use super::keys::{state, with_states};
+use super::keys::{state, state_bytes, with_states};
 
 /// Updates the invariant checker, to which the clients add requests and responses.
 pub(crate) struct Invariants {
@@ -69,7 +70,7 @@ impl Observer<EventualStore> for Invariants {
             }
         }
 
-        self.log_bound.check(node, cluster)?;
+        self.log_bound.check(node, cluster, state_bytes)?;
         self.has_slow_step |= !cluster.busy_time(node).is_zero();
         if self.disk_checks.is_due(cluster) {
             self.check_disks(cluster)?;

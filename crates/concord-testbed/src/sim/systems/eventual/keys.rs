@@ -8,8 +8,11 @@ use simulator::Violation;
 /// small limits can hold.
 pub(crate) const KEYS: [&str; 4] = ["k0", "k1", "k2", "k3"];
 
+/// The metadata that counts towards the size of a state, for each key and each sibling.
+pub(crate) const ITEM_BYTES: usize = 32;
+
 /// The keys that the client load after the last fault does not touch.
-pub(crate) fn unloaded() -> impl Iterator<Item = &'static str> {
+fn unloaded() -> impl Iterator<Item = &'static str> {
     KEYS.into_iter().filter(|key| *key != KEYS[LOADED_KEY as usize])
 }
 
@@ -53,4 +56,14 @@ pub(super) fn state(store: &EventualStore, key: &str) -> String {
     let siblings = versions.siblings().iter();
     let siblings = siblings.map(|it| format!("{} as {}", it.value.escape_ascii(), it.dot));
     format!("{node} has {{{}}} at {}", Vec::from_iter(siblings).join(", "), versions.context())
+}
+
+/// The size of a replica's keys, values and clocks.
+pub(crate) fn state_bytes(store: &EventualStore) -> usize {
+    let clock_bytes = size_of::<u64>() * store.config().members().len();
+    let sizes = store.iter().map(|(key, versions)| {
+        let siblings: usize = versions.values().map(|value| ITEM_BYTES + value.len()).sum();
+        ITEM_BYTES + key.len() + clock_bytes + siblings
+    });
+    sizes.sum()
 }

@@ -4,6 +4,9 @@
 //! clients start together, at a random time that lets faults begin first. Pauses are short until a
 //! node learns the decision.
 //!
+//! After the faults, every node must serve a query and a proposal. While there is no decision, the
+//! queries come first, and only one node proposes, so that it cannot rely on the ballot of another.
+//!
 //! In the history, a proposal is a compare-and-set from nil, and a query is a read.
 
 use std::cell::RefCell;
@@ -11,7 +14,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::{Case, nanos};
-use concord_harness::clients::{Answer, Dialogue, Repetition, any_node, backoff};
+use concord_harness::clients::{Answer, Dialogue, Kind, Load, Repetition, any_node, backoff};
 use concord_harness::disks::LostDisks;
 use concord_harness::linearizable::KvHistory;
 use consistency::Value;
@@ -43,6 +46,16 @@ pub(crate) struct Proposals {
     learned: SortedSet<NodeId>,
     nodes: usize,
     pub(super) disks: LostDisks,
+    proposes_late: bool,
+    load: LoadStage,
+}
+
+/// The progress of the load after the faults, while there is no decision.
+enum LoadStage {
+    NotStarted,
+    /// These nodes have reported that there is no decision.
+    Querying(SortedSet<NodeId>),
+    Proposing,
 }
 
 /// An operation in progress.
@@ -57,6 +70,7 @@ impl Proposals {
         case: &Case,
         chaos: Duration,
         checker: Rc<RefCell<InvariantChecker<u64>>>,
+        proposes_late: bool,
     ) -> Self {
         Self {
             history: KvHistory::new(case),
@@ -66,7 +80,24 @@ impl Proposals {
             learned: SortedSet::new(),
             nodes: case.nodes as usize,
             disks: LostDisks::default(),
+            proposes_late,
+            load: LoadStage::NotStarted,
         }
+    }
+
+    fn operation(&mut self, client: usize, kind: Kind, now: Time) -> Result<Pending, Violation> {
+        let value = (kind == Kind::Write && self.next_value < VALUES_MAX).then(|| {
+            self.next_value += 1;
+            self.next_value
+        });
+
+        let name = Value::from(KEY);
+        let input = match value {
+            Some(value) => KvInput::cas(name, Value::Nil, to_value(value)),
+            None => KvInput::get(name),
+        };
+        let id = self.history.begin(client, input, now)?;
+        Ok(Pending { id, value })
     }
 }
 
@@ -84,18 +115,9 @@ impl Dialogue for Proposals {
     fn begin(&mut self, client: usize, _: u64, cx: &mut Cx<'_>) -> Result<Pending, Violation> {
         // After the faults, client 0 always proposes, so that there is a decision.
         let proposes = cx.choose(4) < 3 || (cx.is_healed() && client == 0);
-        let value = (proposes && self.next_value < VALUES_MAX).then(|| {
-            self.next_value += 1;
-            self.next_value
-        });
-
-        let name = Value::from(KEY);
-        let input = match value {
-            Some(value) => KvInput::cas(name, Value::Nil, to_value(value)),
-            None => KvInput::get(name),
-        };
-        let id = self.history.begin(client, input, cx.now())?;
-        Ok(Pending { id, value })
+        let may_propose = cx.is_healed() || !self.proposes_late;
+        let kind = if proposes && may_propose { Kind::Write } else { Kind::Read };
+        self.operation(client, kind, cx.now())
     }
 
     fn request(&mut self, _: usize, id: RequestId, pending: &mut Pending) -> Request<u64> {
@@ -159,6 +181,10 @@ impl Dialogue for Proposals {
     }
 
     fn heard(&mut self, node: NodeId, event: &Event<u64>) -> Result<(), Violation> {
+        if let (Event::Undecided { .. }, LoadStage::Querying(served)) = (event, &mut self.load) {
+            served.insert(node);
+        }
+
         let detail = match event {
             Event::Learned { value } if !self.learned.insert(node) => {
                 format!("learned {value}, its second decision without a restart")
@@ -200,6 +226,35 @@ impl Dialogue for Proposals {
 
     fn is_settled(&self) -> bool {
         self.learned.len() == self.nodes
+    }
+}
+
+impl Load for Proposals {
+    const KINDS: &[Kind] = &[Kind::Read, Kind::Write];
+
+    fn is_ready(&self, _: usize, kind: Kind) -> bool {
+        kind == Kind::Read
+            || self.checker.borrow().decided().is_some()
+            || matches!(&self.load, LoadStage::Querying(served) if served.len() == self.nodes)
+    }
+
+    fn begin_load(
+        &mut self,
+        client: usize,
+        kind: Kind,
+        cx: &mut Cx<'_>,
+    ) -> Result<Pending, Violation> {
+        match (kind, &self.load) {
+            (Kind::Write, _) => self.load = LoadStage::Proposing,
+            (_, LoadStage::NotStarted) => self.load = LoadStage::Querying(SortedSet::new()),
+            _ => {}
+        }
+        self.operation(client, kind, cx.now())
+    }
+
+    /// A node that serves a proposal knows the decision, and has nothing else to catch up on.
+    fn lag(_: &Cx<'_>) -> Option<String> {
+        None
     }
 }
 

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::answers::Answers;
-use concord_harness::clients::{Clients, SETTLED, any_node};
+use concord_harness::clients::{Clients, LoadedClients, SETTLED, any_node};
 use paxos_core::invariants::InvariantChecker;
 use paxos_core::{Config, Event, Paxos, Request};
 use simulator::{Cluster, Violation, Workload, WorkloadContext};
@@ -26,7 +26,7 @@ type Cx<'a> = WorkloadContext<'a, Paxos<u64>>;
 
 /// The regular clients, plus the polling client.
 pub(crate) struct PollingClients {
-    clients: Clients<Proposals>,
+    clients: LoadedClients<Proposals>,
     /// Provides the first decision that any node has learned.
     checker: Rc<RefCell<InvariantChecker<u64>>>,
     pending: Answers,
@@ -38,7 +38,7 @@ pub(crate) struct PollingClients {
 
 impl PollingClients {
     pub(super) fn new(
-        clients: Clients<Proposals>,
+        clients: LoadedClients<Proposals>,
         checker: Rc<RefCell<InvariantChecker<u64>>>,
     ) -> Self {
         Self {
@@ -53,7 +53,7 @@ impl PollingClients {
 
     /// Returns the regular clients, and the number of queries.
     pub(super) fn finish(self) -> (Clients<Proposals>, u64) {
-        (self.clients, self.queries)
+        (self.clients.inner, self.queries)
     }
 
     fn send_query(&mut self, cx: &mut Cx<'_>) {

@@ -31,6 +31,8 @@ pub(crate) struct Sessions {
     clients: Vec<Session>,
     commands: Commands,
     next_value: u64,
+    /// The store's limit, if appends can exceed it.
+    value_bytes_max: Option<usize>,
 }
 
 #[derive(Default)]
@@ -59,13 +61,14 @@ enum Call {
 }
 
 impl Sessions {
-    pub(super) fn new(case: &Case) -> Self {
+    pub(super) fn new(case: &Case, value_bytes_max: Option<usize>) -> Self {
         Self {
             history: KvHistory::new(case),
             proposals: Proposals::default(),
             clients: Vec::new(),
             commands: Commands::default(),
             next_value: 0,
+            value_bytes_max,
         }
     }
 
@@ -212,6 +215,14 @@ impl Dialogue for Sessions {
             Event::Done { reply, .. } => self.done(client, pending, reply, now),
             Event::Rejected { rejection: Rejection::SessionClosed, .. } => {
                 self.session(client).id = None;
+                Ok(Answer::Hopeless)
+            }
+            // The operation has no effect on the key, but uses its sequence number.
+            Event::Rejected { rejection: Rejection::ValueTooLong { bytes_max }, .. }
+                if Some(bytes_max) == self.value_bytes_max
+                    && matches!(pending.call, Call::Change(Operation::Append { .. })) =>
+            {
+                self.session(client).sequence += 1;
                 Ok(Answer::Hopeless)
             }
             // No other rejection is valid for a client that sends its operations one at a time, in

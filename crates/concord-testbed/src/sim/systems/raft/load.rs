@@ -10,7 +10,8 @@
 //! | `CatchUp` | yes | every member has applied that write, and responded to a read |
 //! | `Sustain` | yes | in some seeds, enough writes for several snapshots; then the logs must be bounded |
 //! | `Idle` | no | every member responds to a single read, with no other traffic |
-//! | `Transfer` | yes | the leadership moves, if the seed has transfers and a second voter |
+//! | `Transfer` | yes | a transfer succeeds, if the seed has transfers and a second voter; every other seed names the successor |
+//! | `Succession` | yes | that voter, or else any other, leads the next term; if not, the transfer is repeated |
 //!
 //! With follower reads, every member must serve a read, learners too. Otherwise a follower must
 //! name the leader. A read that gets no response is not repeated.
@@ -21,7 +22,7 @@ use std::time::Duration;
 use concord_harness::case::Case;
 use concord_harness::situations::Situations;
 use kv::{Ask, Command, Event, Operation, Reply, Request, SessionId};
-use raft_core::{Index, Raft};
+use raft_core::{Index, Raft, Term};
 use simulator::Violation;
 use transport::{FinalEvent, NodeId, RequestId, Time};
 
@@ -53,6 +54,7 @@ enum Stage {
     Sustain(Index),
     Idle,
     Transfer,
+    Succession,
     Done,
 }
 
@@ -61,6 +63,23 @@ enum Kind {
     Read,
     Write,
     Transfer,
+}
+
+/// The latest request to transfer the leadership.
+#[derive(Clone, Copy)]
+struct Handover {
+    from: NodeId,
+    to: Option<NodeId>,
+    term: Term,
+}
+
+impl Handover {
+    fn has_elected(self, leader: &Raft<Command>) -> bool {
+        let id = leader.config().id();
+        id != self.from
+            && self.to.is_none_or(|to| to == id)
+            && self.term.next() == Some(leader.term())
+    }
 }
 
 struct Pending {
@@ -77,6 +96,7 @@ pub(super) struct Load {
     stall_max: Duration,
     is_sustained: bool,
     has_transfer: bool,
+    names_successor: bool,
 
     stage: Stage,
     /// The time of the latest progress.
@@ -89,6 +109,7 @@ pub(super) struct Load {
     /// The session, and the sequence number of the next write.
     session: Option<(SessionId, u64)>,
     write_due: Time,
+    handover: Option<Handover>,
     pub(super) situations: Situations,
 }
 
@@ -103,6 +124,7 @@ impl Load {
             stall_max: STALL_MAX * case.clients.div_ceil(25),
             is_sustained: limits.has_sustained_load && !may_outrun,
             has_transfer: limits.is_operated,
+            names_successor: false,
             stage: Stage::Write,
             last_progress: Time::ZERO,
             lag_min: u64::MAX,
@@ -110,6 +132,7 @@ impl Load {
             pending: Vec::new(),
             session: None,
             write_due: Time::ZERO,
+            handover: None,
             situations: Situations::default(),
         }
     }
@@ -117,12 +140,13 @@ impl Load {
     /// Starts the load. Its goals apply once the faults have ended.
     pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
         self.last_progress = cx.now();
+        self.names_successor = cx.choose(2) == 1;
         cx.set_timer(Duration::ZERO, self.base_id);
     }
 
     /// Whether every member has caught up, so that all logs must be bounded.
     pub(super) const fn is_caught_up(&self) -> bool {
-        matches!(self.stage, Stage::Idle | Stage::Transfer | Stage::Done)
+        matches!(self.stage, Stage::Idle | Stage::Transfer | Stage::Succession | Stage::Done)
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -155,7 +179,10 @@ impl Load {
             {
                 self.responsive.insert(node);
             }
-            (Kind::Transfer, Event::Done { .. }) => self.enter(Stage::Done, cx.now()),
+            // The response alone is no progress.
+            (Kind::Transfer, Event::Done { .. }) if self.stage == Stage::Transfer => {
+                self.stage = Stage::Succession;
+            }
             _ => {}
         }
         true
@@ -230,14 +257,18 @@ impl Load {
         let next = match self.stage {
             Stage::Write => return Some(format!("the leader {id} completes no write")),
             Stage::Transfer if has_successor => {
-                return Some(format!("the leader {id} completes no transfer"));
+                return Some(format!("the leader {id} completes no transfer to its successor"));
+            }
+            Stage::Succession if !self.handover.is_some_and(|it| it.has_elected(leader)) => {
+                self.stage = Stage::Transfer;
+                return Some(format!("a transfer succeeds, but {id} leads {}", leader.term()));
             }
             Stage::CatchUp(_) if self.is_sustained => {
                 Stage::Sustain(leader.applied().plus(SUSTAINED_ENTRIES))
             }
             Stage::CatchUp(_) | Stage::Sustain(_) => Stage::Idle,
             Stage::Idle if self.has_transfer && has_successor => Stage::Transfer,
-            Stage::Idle | Stage::Transfer | Stage::Done => Stage::Done,
+            Stage::Idle | Stage::Transfer | Stage::Succession | Stage::Done => Stage::Done,
         };
         if let Some(member) = self.unresponsive(leader, cx).first() {
             return Some(format!("{member} completes no read, with the leader {id}"));
@@ -285,6 +316,15 @@ impl Load {
         }
     }
 
+    /// Records a transfer by the leader `from`, and returns the successor to name.
+    fn begin_handover(&mut self, from: NodeId, cx: &Cx<'_>) -> Option<NodeId> {
+        let leader = cx.process(from)?.raft();
+        let others = leader.members()?.voters().members().copied().filter(|&id| id != from);
+        let to = others.max().filter(|_| self.names_successor);
+        self.handover = Some(Handover { from, to, term: leader.term() });
+        to
+    }
+
     /// Sends a request, unless the node has one of this kind already.
     fn send(&mut self, node: NodeId, kind: Kind, cx: &mut Cx<'_>) {
         if self.pending.iter().any(|pending| pending.node == node && pending.kind == kind) {
@@ -292,7 +332,7 @@ impl Load {
         }
         let ask = match (kind, self.session) {
             (Kind::Read, _) => Ask::Get { key: KEY.into() },
-            (Kind::Transfer, _) => Ask::Transfer { to: None },
+            (Kind::Transfer, _) => Ask::Transfer { to: self.begin_handover(node, cx) },
             (Kind::Write, None) => Ask::Open,
             (Kind::Write, Some((session, sequence))) => {
                 let operation = Operation::Put { key: KEY.into(), value: "1".into() };

@@ -22,6 +22,7 @@ use simulator::{OperatorPlan, Violation};
 use transport::sorted::SortedMap;
 use transport::{FinalEvent, NodeId, RequestId};
 
+use super::effects::RequestEffects;
 use super::workload::{Cx, any_leader, newest_leader};
 
 /// The timer ID of regular actions, and the base of the request IDs. Clients use lower IDs.
@@ -100,6 +101,7 @@ pub(super) struct Operator {
     /// The length of the prefix of `ACTIONS` that is allowed.
     actions: usize,
     pending: Answers,
+    effects: RequestEffects,
     requests: u64,
     /// The newest membership known to be committed.
     members: (Index, Members),
@@ -116,6 +118,7 @@ impl Operator {
             plan,
             actions: if has_fixed_members { TRANSFER_COUNT } else { ACTION_COUNT },
             pending: Answers::default(),
+            effects: RequestEffects::default(),
             requests: 0,
             members: (Index(0), members),
             removals: SortedMap::new(),
@@ -158,7 +161,8 @@ impl Operator {
         }
 
         let ended = event.ends().filter(|id| id.0 > REGULAR);
-        if let Err(violation) = self.pending.heard(node, ended, event) {
+        let answered = self.pending.heard(node, ended, event);
+        if let Err(violation) = answered.and(self.effects.on_event(node, event, cx)) {
             cx.violate(violation);
         }
         ended.is_some()
@@ -179,7 +183,10 @@ impl Operator {
             FINAL_CHECK if self.next_step(cx).is_some() || !has_committed_all(cx) => {
                 self.repair(cx)
             }
-            FINAL_CHECK => self.is_settled = true,
+            FINAL_CHECK => match self.pending.none_open() {
+                Ok(()) => self.is_settled = true,
+                Err(violation) => cx.violate(violation),
+            },
             // Postpone the clients' final check: a non-member cannot learn the outcome of its
             // requests.
             SETTLED if !self.is_settled => cx.set_timer(REPAIR_INTERVAL, SETTLED),
@@ -257,7 +264,9 @@ impl Operator {
     fn send(&mut self, node: NodeId, ask: Ask, cx: &mut Cx<'_>) {
         self.requests += 1;
         let id = RequestId(REGULAR + self.requests);
-        if cx.request(node, Request { id, ask }) {
+        let request = Request { id, ask };
+        self.effects.on_request(node, &request, cx);
+        if cx.request(node, request) {
             self.pending.asked(id, node);
         }
     }

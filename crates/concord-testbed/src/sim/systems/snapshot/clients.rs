@@ -46,6 +46,9 @@ pub(crate) struct Clients {
     tally: Tally,
     cuts: Vec<Cut>,
     has_crashed: bool,
+    has_small_frames: bool,
+    /// The number of messages that were dropped for their size.
+    pub(super) oversized: u64,
     /// The nodes whose sessions were full: their messages may be lost.
     lossy: BTreeSet<NodeId>,
     /// When the last phase began.
@@ -58,7 +61,7 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
-    pub(crate) fn new(case: &Case, chaos: Duration) -> Self {
+    pub(crate) fn new(case: &Case, chaos: Duration, has_small_frames: bool) -> Self {
         Self {
             remaining: case.shares().collect(),
             pause_ns: case.pause_ns(chaos),
@@ -68,6 +71,8 @@ impl Clients {
             tally: Tally::default(),
             cuts: Vec::new(),
             has_crashed: false,
+            has_small_frames,
+            oversized: 0,
             lossy: BTreeSet::new(),
             settled_at: None,
             settled_money: None,
@@ -202,6 +207,13 @@ impl Clients {
                 ..
             } if self.settled_at.is_none() => {
                 self.lossy.insert(node);
+                return Ok(());
+            }
+            // Transfers and markers always fit, so every check still applies.
+            FifoEvent::SessionEnded { end: SessionEnd::TooLarge, messages_dropped: 1, .. }
+                if self.has_small_frames =>
+            {
+                self.oversized += 1;
                 return Ok(());
             }
             ended @ FifoEvent::SessionEnded { .. } => {

@@ -9,7 +9,8 @@ use snapshot::verify::{Journaled, Page, Paged};
 use snapshot::{Cloned, GlobalSnapshot, Snapshotting};
 
 /// A bank on FIFO channels, instrumented with vector clocks and a message journal.
-pub(crate) type Node = Fifo<Snapshotting<Journaled<Traced<Bank>>, Paged<Clocked<Cloned>>>>;
+pub(crate) type Node = Fifo<Snapshots>;
+pub(crate) type Snapshots = Snapshotting<Journaled<Traced<Bank>>, Paged<Clocked<Cloned>>>;
 pub(super) type Money = Stamped<u64>;
 pub(super) type Cut = GlobalSnapshot<Page<Timed<Bank>>, Money>;
 

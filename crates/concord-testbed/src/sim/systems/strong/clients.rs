@@ -12,7 +12,7 @@ use concord_harness::case::Case;
 use concord_harness::clients::{Answer, Dialogue, Kind, LOADED_KEY, Load, Repetition};
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::disks::LostDisks;
-use concord_harness::limits::lengthen;
+use concord_harness::limits::Padding;
 use concord_harness::linearizable::KvHistory;
 use consistency::Value;
 use consistency::history::OperationId;
@@ -37,8 +37,7 @@ pub(crate) struct Registers {
     checker: Rc<RefCell<InvariantChecker>>,
     commands: Commands,
     next_value: u64,
-    /// How many values were as long as the store allows.
-    pub(super) full_values: u64,
+    pub(super) padding: Padding,
     pub(super) disks: LostDisks,
     /// The key and the timestamp counter of each acknowledged write.
     written: BTreeSet<(Bytes, u64)>,
@@ -60,13 +59,17 @@ enum Call {
 }
 
 impl Registers {
-    pub(super) fn new(case: &Case, checker: Rc<RefCell<InvariantChecker>>) -> Self {
+    pub(super) fn new(
+        case: &Case,
+        checker: Rc<RefCell<InvariantChecker>>,
+        padding: Padding,
+    ) -> Self {
         Self {
             history: KvHistory::new(case),
             checker,
             commands: Commands::default(),
             next_value: 0,
-            full_values: 0,
+            padding,
             disks: LostDisks::default(),
             written: BTreeSet::new(),
             ties: 0,
@@ -97,7 +100,7 @@ impl Registers {
             // Values are unique, so that a read identifies the write that it saw.
             Kind::Write => {
                 let text = self.next_value.to_string();
-                let text = lengthen(text, self.next_value, &mut self.full_values);
+                let text = self.padding.apply(text, self.next_value);
                 Call::Write(Some(text.as_str().into()))
             }
             Kind::Delete => Call::Write(None),
@@ -228,11 +231,12 @@ impl Load for Registers {
         Some(format!("{node} has not rejoined"))
     }
 
-    fn purgeable(cx: &WorkloadContext<'_, Store>) -> Option<&'static str> {
-        keys::unloaded().find(|key| {
-            let mut held = cx.nodes().map(|node| cx.process(node)?.version(key.as_bytes()));
-            let first = held.next().flatten();
-            first.is_some_and(|it| it.value.is_none()) && held.all(|other| other == first)
-        })
+    fn tombstones(store: &Store) -> Vec<Bytes> {
+        let deleted = store.versions().filter(|(_, version)| version.value.is_none());
+        deleted.map(|(key, _)| key.clone()).collect()
+    }
+
+    fn last_purge(store: &Store) -> u64 {
+        store.purges().entered
     }
 }

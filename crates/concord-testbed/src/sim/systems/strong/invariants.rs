@@ -9,7 +9,8 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use concord_harness::disks::{DiskChecks, LogBound};
+use concord_harness::disks::DiskChecks;
+use concord_harness::log_bound::LogBound;
 use concord_harness::violations;
 use consistency::strong::invariants::{
     InvariantChecker, InvariantViolation, one_value_per_timestamp,
@@ -18,7 +19,7 @@ use consistency::strong::{Store, Version};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 
-use crate::sim::systems::eventual::keys::with_states;
+use crate::sim::systems::eventual::keys::{ITEM_BYTES, with_states};
 
 /// Feeds node states to the invariant checker, and compares the disks with the acknowledged writes.
 pub(crate) struct Invariants {
@@ -62,6 +63,12 @@ fn state(store: &Store, key: &str) -> String {
     }
 }
 
+/// The size of a replica's keys and versions.
+fn state_bytes(store: &Store) -> usize {
+    let value_bytes = |version: &Version| version.value.as_ref().map_or(0, |value| value.len());
+    store.versions().map(|(key, version)| ITEM_BYTES + key.len() + value_bytes(version)).sum()
+}
+
 impl Observer<Store> for Invariants {
     fn after_step(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Result<(), Violation> {
         if let Some(store) = cluster.process(node) {
@@ -69,7 +76,7 @@ impl Observer<Store> for Invariants {
             let observed = self.checker.borrow_mut().observe(store);
             observed.map_err(|error| with_states(to_violation(error), replicas, state))?;
         }
-        self.log_bound.check(node, cluster)?;
+        self.log_bound.check(node, cluster, state_bytes)?;
         if self.disk_checks.is_due(cluster) {
             self.check_disks(cluster)?;
         }

@@ -12,18 +12,19 @@ use concord_harness::clients::{
     Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
-use concord_harness::limits::pick;
+use concord_harness::limits::{pick, sometimes};
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System};
+use consistency::eventual::Refusal::ValueTooLong;
 use consistency::eventual::typed::{Action, Config, CrdtStore, Event, Refusal, Request, Session};
 use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::environment::Choose;
-use transport::{NodeId, RequestId, Time};
+use transport::{Bytes, NodeId, RequestId, Time};
 
 use super::document::{Document, Part, Update, operand};
 use super::ledger::{Effect, End, Ledger, Numbers, View};
-use super::{Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
+use super::{CRDT_BYTES_MAX, Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
 use crate::error::TestbedError;
 
 const RULE: &str = "observed-removal";
@@ -89,7 +90,8 @@ impl<const INDEX: usize> System for Observed<INDEX> {
         &[ADDITIONS, ADDITION_AND_REMOVAL, REMOVALS, DELETE_AND_UPDATE, SURVIVOR];
 
     fn limits(choices: &mut impl Choose) -> Limits {
-        let sessions = Causal::limits(choices);
+        let mut sessions = Causal::limits(choices);
+        sessions.store.crdt_bytes_max = sometimes(choices, 8, 100);
         Limits { sessions, session_contexts_max: pick(choices, [64, 64, 2]) }
     }
 
@@ -280,6 +282,12 @@ impl Dialogue for Editors {
                 self.situations.add("node behind a session", 1);
                 return Ok(Answer::Refused(None));
             }
+            Event::Refused { refusal: Refusal::Store(ValueTooLong { bytes_max }), .. }
+                if bytes_max < CRDT_BYTES_MAX =>
+            {
+                self.situations.add("value at its limit", 1);
+                return Ok(Answer::Hopeless);
+            }
             Event::Refused { refusal, .. } => {
                 return check_refusal(refusal).map(|()| Answer::Hopeless);
             }
@@ -346,5 +354,14 @@ impl Load for Editors {
 
     fn lag(cx: &WorkloadContext<'_, Store>) -> Option<String> {
         super::lag(cx)
+    }
+
+    fn tombstones(replica: &Store) -> Vec<Bytes> {
+        let keys = replica.store().iter().map(|(key, _)| key);
+        keys.filter(|key| matches!(replica.value(key), Ok(None))).cloned().collect()
+    }
+
+    fn last_purge(replica: &Store) -> u64 {
+        replica.store().purges().entered
     }
 }
