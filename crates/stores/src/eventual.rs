@@ -98,7 +98,8 @@
 //!
 //! Replication sends each write once. Anti-entropy repairs lost writes: two replicas compare
 //! fingerprints of key ranges, narrow them down to the keys that differ, and merge those in both
-//! directions. A lagging replica receives each key about once, on links from 1 Mbit/s.
+//! directions. A lagging replica receives each key about once, on links from 1 Mbit/s. For that, it
+//! waits for a large page before it turns to another peer: a lost page delays it by 16 ms per kB.
 //!
 //! # Write-ahead log
 //!

@@ -79,8 +79,10 @@
 //! only below `keys_max`, so a replica holds at most members × `keys_max` keys.
 //!
 //! Tombstones count towards `keys_max`. With [`Config::purge_interval`], every tombstone is purged
-//! while all members are up, even if some have missed its delete. That takes a few intervals, or up
-//! to about 64 after an outage. A purge may briefly take a full replica beyond its limit.
+//! while all members are up, even if some have missed its delete. A key is skipped while it has a
+//! pending operation. After an outage, the repair of missed deletes starts within about 64
+//! intervals, and then handles 4,096 tombstones or 1 MiB of values every four intervals. It may
+//! briefly take a full replica beyond its limit.
 
 mod config;
 pub use config::{Config, Intersecting};

@@ -181,10 +181,11 @@ impl<D: Load> LoadedClients<D> {
             self.inner.on_timer(SETTLED, cx);
             return Ok(());
         }
+        let is_newly_clean = clean_after.is_some() && self.clean_after.is_none();
         self.clean_after = clean_after;
 
         let duration_max = self.scaled(COLLECTION_MAX);
-        if cx.now().since(self.since) < duration_max {
+        if is_newly_clean || cx.now().since(self.since) < duration_max {
             cx.set_timer(QUIET, SETTLED);
             return Ok(());
         }

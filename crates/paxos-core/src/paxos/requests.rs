@@ -77,6 +77,10 @@ impl<V: Value> Paxos<V> {
         let due = cx.now().plus_nanos(self.config.request_timeout_ns);
         let (id, operation) = match self.admit(request, cx) {
             Ok((id, operation)) => (id, operation),
+            // Like the event, this rejection invites a restart, so it waits for the loss marker.
+            Err(event @ Event::Refused { refusal: Refusal::RecordsLost, .. }) => {
+                return cx.emit(event);
+            }
             Err(event) => return cx.emit_early(event),
         };
 

@@ -51,10 +51,11 @@ fn phase(cluster: &Cluster<Paxos<u64>>) -> Phase {
 fn loss_is_reported_once_it_is_durable() {
     let mut cluster = stopped(Record::Promised(FORGOTTEN));
     assert_eq!(phase(&cluster), Phase::Stopped);
-    assert_eq!(cluster.events(LOST), []);
+    cluster.request(LOST, Request::Learn { id: RequestId(1) }).unwrap();
+    assert_eq!(cluster.events(LOST), [], "a rejection would report the loss too");
 
     cluster.sync(LOST).unwrap();
-    assert_eq!(cluster.events(LOST), [REPORT]);
+    assert!(matches!(cluster.events(LOST), [REPORT, Event::Refused { .. }]));
     assert!(cluster.wire.is_empty());
 
     // Earlier releases reject every round above the last.

@@ -48,8 +48,10 @@ const PAGES_BYTES_MAX: usize = 4;
 
 /// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
 const BYTE_NS_MAX: u64 = 16_000;
-/// The ratio of the largest page to the smallest that is announced.
-const ANNOUNCED_RATIO_MAX: u64 = 64;
+/// The part of a page that one announcement stands for. A size field would change the format.
+const ANNOUNCED_BYTES: usize = 16 << 10;
+/// How long the receiver waits for that part.
+pub(super) const ANNOUNCED_NS: u64 = ANNOUNCED_BYTES as u64 * BYTE_NS_MAX;
 
 /// Upper bounds on the encoded size of a part and of a listed key, without the keys themselves.
 const PART_BYTES_MAX: usize = 24;
@@ -327,17 +329,12 @@ impl Page {
         Ok(())
     }
 
-    /// How long the largest page can occupy a slow link, unless its only key has large siblings.
-    pub(super) fn transmission_max_ns(config: &Config) -> u64 {
-        (config.page_bytes_max.max(config.value_bytes_max) as u64).saturating_mul(BYTE_NS_MAX)
-    }
-
-    /// Whether this page may take a good part of its receiver's timeout. The receiver of an
-    /// announcement waits as for the largest page, which a far smaller one does not justify.
-    pub(super) fn needs_announcement(&self, config: &Config) -> bool {
+    /// The number of empty pages that announce this one. It is zero unless the page may take a good
+    /// part of its receiver's timeout.
+    pub(super) fn announcements(&self, config: &Config) -> usize {
         let transmission_ns = (self.bytes as u64).saturating_mul(BYTE_NS_MAX);
-        transmission_ns > config.exchange_interval_ns / 4
-            && transmission_ns > Self::transmission_max_ns(config) / ANNOUNCED_RATIO_MAX
+        let is_slow = transmission_ns > config.exchange_interval_ns / 4;
+        if is_slow { self.bytes / ANNOUNCED_BYTES } else { 0 }
     }
 
     pub(super) fn into_items(self) -> Vec<KeyVersions> {
@@ -345,13 +342,8 @@ impl Page {
     }
 }
 
-/// The approximate encoded size of a key and its versions.
-pub(super) fn estimated_bytes(item: &KeyVersions) -> usize {
-    entry_bytes(&item.key, &item.versions)
-}
-
-/// [`estimated_bytes`] for an entry of the table.
-pub(super) fn entry_bytes(key: &[u8], versions: &Versions) -> usize {
+/// A generous estimate of the encoded size of a key and its versions, for the limits of a page.
+pub(super) fn estimated_bytes(KeyVersions { key, versions }: &KeyVersions) -> usize {
     const DOT_BYTES: usize = 16;
     let clock = versions.context().slots().saturating_mul(8);
     versions.values().fold(key.len().saturating_add(clock), |sum, value| {

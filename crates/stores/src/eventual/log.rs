@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use transport::{Bytes, Context, Token};
 
 use super::exchange::estimated_bytes;
-use super::{Config, EventualStore, KeyVersions, Purges, Record};
+use super::{Config, EventualStore, KeyVersions, Purges, Record, Versions};
 use crate::pages::{LogSize, Pages};
 
 /// The approximate size of a change besides its keys and versions.
@@ -24,6 +24,17 @@ struct Keys {
     has_more: bool,
 }
 
+/// The typical size of a key and its versions in the log, where a small counter takes one byte.
+pub(super) fn entry_bytes(key: &[u8], versions: &Versions) -> usize {
+    /// A few small integers: the lengths of an entry, or the dot and the length of a value.
+    const HEADER_BYTES: usize = 4;
+    let counter_bytes = |counter: &u64| 1 + counter.checked_ilog2().unwrap_or(0) as usize / 7;
+
+    let clock: usize = versions.context().as_slice().iter().map(counter_bytes).sum();
+    let values: usize = versions.values().map(|value| HEADER_BYTES + value.len()).sum();
+    HEADER_BYTES + key.len() + clock + values
+}
+
 impl Config {
     /// Adds a record to the size of a log.
     pub(super) fn measure(&self, record: &Record, log: &mut LogSize) {
@@ -32,10 +43,11 @@ impl Config {
             None => bytes as u64,
         };
         let change = |keys: usize, bytes: usize| size(keys.max(1), bytes + OVERHEAD_BYTES);
-        let bytes = |items: &[KeyVersions]| items.iter().map(estimated_bytes).sum::<usize>();
+        let item_bytes = |item: &KeyVersions| entry_bytes(&item.key, &item.versions);
+        let bytes = |items: &[KeyVersions]| items.iter().map(item_bytes).sum::<usize>();
 
         match record {
-            Record::Written(item) => log.add_change(change(1, estimated_bytes(item))),
+            Record::Written(item) => log.add_change(change(1, item_bytes(item))),
             Record::Changed(items) => log.add_change(change(items.len(), bytes(items))),
             Record::Purged { keys, .. } => {
                 log.add_change(change(keys.len(), keys.iter().map(|key| key.len()).sum()));

@@ -13,7 +13,7 @@ pub enum Message {
     /// Versions that the sender holds, after a write or as a repair.
     Versions {
         /// The keys. An entry without any write requests the receiver's versions. An empty list
-        /// announces that a large message follows.
+        /// announces 16 KiB of a large message that follows.
         items: Vec<KeyVersions>,
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
@@ -29,7 +29,7 @@ pub enum Message {
         /// The last purge that the sender had entered.
         purge: u64,
         /// The keys. An entry without any write requests the receiver's versions. An empty list
-        /// announces that a large message follows.
+        /// announces 16 KiB of a large message that follows.
         items: Vec<KeyVersions>,
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,

@@ -12,7 +12,7 @@
 //! | set | a comparison from another peer | none; one of the two retries later |
 //! | set, its turn is over | any comparison or page | none, so the partner times out |
 //! | set | the partner is silent for an exchange interval | clears the partner |
-//! | set | the partner announces a large page | keeps the partner until its next message, or until the largest page would have arrived |
+//! | set, or timed out and not replaced | the partner announces a large page, even after its turn | keeps the partner until its next message, or until the page would have crossed a slow link |
 //!
 //! If two replicas start exchanges with each other at once, only the exchange started by the lower
 //! node ID continues.
@@ -22,8 +22,8 @@
 //! partition, and would delay the next repair.
 //!
 //! On a slow link, one page can take many intervals, and the replica would meanwhile request the
-//! same keys from every peer. So an empty page announces each large one. Its sender does time out,
-//! and its next exchanges queue behind the pages. The replica ignores those.
+//! same keys from every peer. So a large page is announced by one empty page per 16 KiB. The peers
+//! keep starting exchanges, which queue behind the pages. The replica ignores those.
 //!
 //! Writes can prolong an exchange forever, for example if they fill a range as fast as it is
 //! narrowed. So a partner's *turn* ends after [`TURN_TIMEOUTS`] timeouts. After every third
@@ -58,7 +58,7 @@ pub(super) struct Partner {
     last: Time,
     /// When to give up on a large page that the partner has announced.
     page_due: Option<Time>,
-    /// Until this time, a new exchange of the partner may have been queued behind a large page.
+    /// Until this time, a new exchange of any peer may have been queued behind a large page.
     backlog_end: Time,
     /// The longest time that a partner took for a response.
     response_ns: u64,
@@ -112,7 +112,7 @@ impl Partner {
 
     /// Whether there is a partner at this time.
     fn is_set(&self, now: Time, interval_ns: u64) -> bool {
-        let last = self.page_due.unwrap_or(self.last);
+        let last = self.page_due.unwrap_or(self.last).max(self.last);
         self.node.is_some() && now < last.plus_nanos(self.timeout_ns(interval_ns))
     }
 
@@ -192,16 +192,18 @@ impl Partner {
         self.page_due = None;
     }
 
-    /// Handles the announcement of a large page, which must arrive by `due`.
-    pub(super) fn expect_page(&mut self, from: NodeId, due: Time) {
+    /// Handles the announcement of a part of a page, which takes up to `transmission_ns`.
+    pub(super) fn expect_page(&mut self, from: NodeId, now: Time, transmission_ns: u64) {
         if self.node == Some(from) {
-            self.page_due = Some(due);
+            let start = self.page_due.map_or(now, |due| due.max(now));
+            self.page_due = Some(start.plus_nanos(transmission_ns));
         }
     }
 
     /// Ends the wait for an announced page: this message is that page, or the page is lost.
     pub(super) fn on_message(&mut self, from: NodeId, now: Time, interval_ns: u64) {
-        if self.node == Some(from) && self.page_due.take().is_some() {
+        let is_partner = self.node == Some(from) && self.is_set(now, interval_ns);
+        if is_partner && self.page_due.take().is_some() {
             self.last = now;
             self.backlog_end = now.plus_nanos(interval_ns);
         }
@@ -230,6 +232,23 @@ mod tests {
         partner.open(NodeId(1), at(0));
         partner.record_response(comparison, at(latency), INTERVAL_NS);
         partner.is_busy(at(latency + later), INTERVAL_NS)
+    }
+
+    #[test]
+    fn lost_page_is_awaited_in_proportion_to_its_size() {
+        let at = |intervals: u64| Time::ZERO.plus_nanos(intervals * INTERVAL_NS);
+        let opening = Comparison { from: NodeId(1), fingerprint: 7, is_opening: true };
+
+        for parts in [1, 10] {
+            let mut partner = Partner::default();
+            partner.record_response(opening, at(0), INTERVAL_NS);
+            (0..parts).for_each(|_| partner.expect_page(NodeId(1), at(0), INTERVAL_NS));
+            assert!(partner.is_busy(at(parts), INTERVAL_NS));
+
+            // A much later message is not that page.
+            partner.on_message(NodeId(1), at(parts + 1), INTERVAL_NS);
+            assert!(partner.should_respond(opening, NodeId(0), at(parts + 1), INTERVAL_NS));
+        }
     }
 
     #[test]

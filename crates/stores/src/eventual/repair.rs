@@ -83,6 +83,12 @@ impl EventualStore {
             return;
         }
 
+        if let Message::Versions { items, .. } | Message::VersionsSince { items, .. } = &message
+            && items.is_empty()
+        {
+            return self.partner.expect_page(from, cx.now(), exchange::ANNOUNCED_NS);
+        }
+
         self.partner.on_message(from, cx.now(), self.config.exchange_interval_ns);
         match message {
             Message::Versions { items, is_answer_wanted } => {
@@ -110,10 +116,6 @@ impl EventualStore {
         if purge < self.purges.dropped {
             self.messages_outdated = self.messages_outdated.saturating_add(1);
             return;
-        }
-        if items.is_empty() {
-            let due = cx.now().plus_nanos(Page::transmission_max_ns(&self.config));
-            return self.partner.expect_page(from, due);
         }
         if is_answer_wanted {
             self.partner.on_page(from, cx.now(), self.config.exchange_interval_ns);
@@ -303,7 +305,7 @@ impl EventualStore {
         is_answer_wanted: bool,
         cx: &mut Context<'_, Self>,
     ) {
-        if page.needs_announcement(&self.config) {
+        for _ in 0..page.announcements(&self.config) {
             cx.send_after(to, self.versions_message(Vec::new(), false), self.newest);
         }
 

@@ -9,8 +9,8 @@ use core::ops::Bound;
 
 use transport::Bytes;
 
-use super::exchange::entry_bytes;
 use super::forms::Values;
+use super::log::entry_bytes;
 use super::sums::{Level, Sum, Sums};
 use super::{KeyVersions, Span, Versions, fingerprint};
 

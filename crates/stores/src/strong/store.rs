@@ -168,7 +168,7 @@ impl Store {
                     Standing::Rejoining => Refusal::Rejoining,
                     _ => Refusal::DiskLost,
                 };
-                cx.emit_early(Event::Refused { request, refusal });
+                reject(request, refusal, cx);
             }
             Input::Message { from, message } => match message {
                 Message::DiskLostHeard { number } => self.on_disk_lost_ack(from, number, cx),
@@ -547,10 +547,18 @@ impl Store {
         };
         let request = operation.request;
         let is_stored = operation.state == Phase::Update;
-        cx.emit_early(match request {
-            Request::Write { id, .. } if is_stored => Event::Unknown { id },
-            request => Event::Refused { request, refusal },
-        });
+        match request {
+            Request::Write { id, .. } if is_stored => cx.emit_early(Event::Unknown { id }),
+            request => reject(request, refusal, cx),
+        }
+    }
+}
+
+/// Rejects a request. A report of a lost disk invites a restart, so it waits for its record.
+fn reject(request: Request, refusal: Refusal, cx: &mut Context<'_, Store>) {
+    match refusal {
+        Refusal::DiskLost => cx.emit(Event::Refused { request, refusal }),
+        _ => cx.emit_early(Event::Refused { request, refusal }),
     }
 }
 

@@ -13,7 +13,7 @@ use transport::{Bytes, NodeId, Recover, RequestId, Stored, Token};
 
 const NODE: NodeId = NodeId(0);
 /// A key and its metadata.
-const ITEM_BYTES: usize = 40;
+const ITEM_BYTES: usize = 44;
 
 /// The encoded size of every record written.
 #[derive(Default)]
@@ -31,7 +31,7 @@ impl<P: Recover<Record: Serialize>> Monitor<P> for Sizes {
 fn workloads() -> [(&'static str, Vec<(usize, usize)>); 3] {
     let fill = |keys, bytes| (0..keys).map(move |key| (key, bytes));
     [
-        ("one busy large value", fill(300, 10).chain([(0, 50_000); 200]).collect()),
+        ("one busy large value", fill(3_000, 10).chain([(0, 50_000); 200]).collect()),
         ("tiny writes beside large values", fill(10, 200_000).chain([(0, 1); 4_000]).collect()),
         ("a shrinking state", fill(40, 200_000).chain(fill(40, 1)).chain([(0, 1); 50]).collect()),
     ]
@@ -52,6 +52,7 @@ fn check<P: Recover<Config: Clone, Record: Clone + Serialize>>(
                 let store = cluster.running(NODE).unwrap();
                 let request = write(store, key.to_string().into(), vec![7; bytes].into());
                 cluster.request(NODE, request).unwrap();
+                cluster.wire.clear();
                 state.insert(key, ITEM_BYTES + bytes);
             }
 
@@ -77,7 +78,8 @@ fn register_write(key: Bytes, value: Bytes) -> strong::Request {
 
 #[test]
 fn eventual_log_follows_state() {
-    let config = eventual::Config::new(NODE, [NODE]).unwrap();
+    // The clocks of small values then make up most of their size.
+    let config = eventual::Config::new(NODE, (0..30).map(NodeId)).unwrap();
     check(&config, 64 << 10, |store: &EventualStore, key, value| {
         let context =
             store.versions(&key).map(|it| CausalContext::new(key.clone(), it.context().clone()));

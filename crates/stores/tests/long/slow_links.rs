@@ -182,7 +182,10 @@ fn rejoin_copies_each_page_once() {
 #[test]
 fn repair_sends_one_copy() {
     for case in Case::all() {
-        let config = |id| eventual::Config::new(id, case.members()).unwrap();
+        // The size of a page decides how long it is awaited, and not the limit on values.
+        let config = |id| {
+            eventual::Config::new(id, case.members()).unwrap().value_bytes_max(64 << 20).unwrap()
+        };
         let records = Vec::from_iter(case.items().map(|(key, value)| {
             let mut versions = Versions::new(case.nodes as usize).unwrap();
             versions.put(1, &Default::default(), value).unwrap();

@@ -77,7 +77,8 @@ fn loss_is_reported_once_it_is_durable() {
     cluster.sync_at_once(false);
     cluster.settle().unwrap();
     assert_eq!(cluster.running(OLD).unwrap().standing(), Standing::DiskLost);
-    assert!(!is_reported(&cluster));
+    cluster.request(OLD, Request::Read { id: RequestId(2), key: "d".into() }).unwrap();
+    assert_eq!(cluster.events(OLD), [], "a rejection would report the loss too");
 
     cluster.sync(OLD).unwrap();
     assert!(is_reported(&cluster));

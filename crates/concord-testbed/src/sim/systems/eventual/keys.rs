@@ -60,7 +60,7 @@ pub(super) fn state(store: &EventualStore, key: &str) -> String {
 
 /// The size of a replica's keys, values and clocks.
 pub(crate) fn state_bytes(store: &EventualStore) -> usize {
-    let clock_bytes = size_of::<u64>() * store.config().members().len();
+    let clock_bytes = store.config().members().len();
     let sizes = store.iter().map(|(key, versions)| {
         let siblings: usize = versions.values().map(|value| ITEM_BYTES + value.len()).sum();
         ITEM_BYTES + key.len() + clock_bytes + siblings
