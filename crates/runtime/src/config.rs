@@ -185,8 +185,8 @@ impl Config {
         self
     }
 
-    /// Sets the size of the send buffer for each peer. Further messages are dropped. It also limits
-    /// how much is read from each peer during a long step.
+    /// Sets the size of the send buffer for each peer, and for the node itself. Further messages
+    /// are dropped. It also limits how much is read from each peer during a long step.
     #[must_use]
     pub const fn link_bytes_max(mut self, bytes_max: usize) -> Self {
         self.link_bytes_max = bytes_max;

@@ -10,6 +10,7 @@ use transport::environment::{ClusterVersions, EffectOf, Gate, Seeded};
 use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning};
 
 use crate::log::{Frames, Writer};
+use crate::loopback::Loopback;
 use crate::notice::Notifier;
 use crate::sockets::{SharedSockets, wall};
 use crate::steps::Monitor;
@@ -34,6 +35,7 @@ pub(crate) struct Core<P: Process, H> {
 /// The destinations of effects.
 pub(crate) struct Outputs<H> {
     pub(crate) sockets: Arc<SharedSockets>,
+    pub(crate) loopback: Loopback,
     pub(crate) writer: Writer,
     pub(crate) handler: H,
     pub(crate) notifier: Arc<Notifier>,
@@ -186,10 +188,13 @@ impl<H> Outputs<H> {
     {
         match effect {
             Effect::Send { to, message, .. } => {
-                // A message that cannot be sent is treated as lost in the network. `Sockets` counts
-                // it.
-                let is_bulk = is_bulk(&message);
-                let sent = self.sockets.lock().send(to, &message, is_bulk);
+                // A message that cannot be sent is counted, and treated as lost in the network.
+                let sent = if to == self.loopback.node {
+                    self.loopback.push(&message)
+                } else {
+                    let is_bulk = is_bulk(&message);
+                    self.sockets.lock().send(to, &message, is_bulk)
+                };
                 if let Err(error) = sent {
                     let reason = error.to_string();
                     self.notifier.notify(Notice::UnencodableMessage { peer: to, reason });

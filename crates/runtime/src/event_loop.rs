@@ -5,6 +5,7 @@
 //! A round handles completed fsyncs, steps at most [`INPUTS_PER_WAKE`] requests and messages, and
 //! wakes the process if its deadline has passed. Records and messages are written at the end of the
 //! round, in batches. The loop blocks only when it is idle, and never on one client, disk or peer.
+//! At most half of a round's messages are the node's own, so that they cannot starve its peers.
 //!
 //! After slow work (see `steps`) the loop flushes and polls before the next part of the round. So
 //! the step limit applies to one step, and no kind of input starves the others.
@@ -133,7 +134,9 @@ where
             was_slow |= self.flush_if_slow()?;
             let mut is_busy = self.handle_requests(INPUTS_PER_WAKE / 2)?;
             was_slow |= self.flush_if_slow()?;
-            is_busy |= self.handle_messages()?;
+            let own = self.handle_own_messages(INPUTS_PER_WAKE / 4)?;
+            was_slow |= self.flush_if_slow()?;
+            is_busy |= self.handle_messages(INPUTS_PER_WAKE / 2 - own)?;
             self.advance_changes()?;
             was_slow |= self.flush_if_slow()?;
             if was_slow {
@@ -253,7 +256,8 @@ where
                 Ok(Command::Inspect(inspect)) => inspect(&self.core.process),
                 Ok(Command::Links(response)) => {
                     let sockets = sockets.lock();
-                    let _ = response.send((sockets.links(), sockets.dropped, sockets.refused()));
+                    let dropped = sockets.dropped + self.core.outputs.loopback.dropped;
+                    let _ = response.send((sockets.links(), dropped, sockets.refused()));
                 }
                 Ok(Command::Connect(peer, address)) => {
                     sockets.lock().lifecycle.connect(peer, address)
@@ -287,11 +291,42 @@ where
         Ok(true)
     }
 
-    /// Steps a batch of messages. Returns whether more may be queued.
-    fn handle_messages(&mut self) -> Result<bool, Error> {
+    /// Steps up to `limit` of the node's messages to itself, and returns their number.
+    fn handle_own_messages(&mut self, limit: usize) -> Result<usize, Error> {
+        let node = self.core.outputs.loopback.node;
+        let mut handled = 0;
+        while handled < limit
+            && self.has_own_message()
+            && let Some(decoded) = self.core.outputs.loopback.pop()
+        {
+            handled += 1;
+            match decoded {
+                Ok(message) => self.core.step(Input::Message { from: node, message })?,
+                Err(error) => {
+                    let notice =
+                        Notice::UnencodableMessage { peer: node, reason: error.to_string() };
+                    self.core.outputs.notifier.notify(notice);
+                }
+            }
+            if self.is_slow() {
+                break;
+            }
+        }
+        Ok(handled)
+    }
+
+    /// Whether a message of the node to itself can be delivered now.
+    fn has_own_message(&self) -> bool {
+        !self.core.outputs.loopback.is_empty()
+            && self.core.has_room()
+            && self.core.outputs.sockets.lock().lifecycle.takes_messages()
+    }
+
+    /// Steps up to `limit` messages of peers. Returns whether more may be queued.
+    fn handle_messages(&mut self, limit: usize) -> Result<bool, Error> {
         let is_accepting = self.core.outputs.sockets.lock().lifecycle.takes_messages();
         let mut has_more = false;
-        for _ in 0..if is_accepting { INPUTS_PER_WAKE / 2 } else { 0 } {
+        for _ in 0..if is_accepting { limit } else { 0 } {
             let next = self.core.outputs.sockets.lock().next_message();
             has_more = next.is_some();
             let Some((from, message)) = next else { break };
@@ -326,7 +361,7 @@ where
 
     fn wait(&mut self, is_busy: bool, now: Instant) -> Result<(), Error> {
         self.alarm.arm();
-        let has_work = is_busy || self.has_work();
+        let has_work = is_busy || self.has_work() || self.has_own_message();
         let timeout = if has_work {
             Some(Duration::ZERO)
         } else {

@@ -48,6 +48,8 @@ pub use links::host_of;
 
 mod log;
 
+mod loopback;
+
 mod notice;
 pub use notice::Notice;
 

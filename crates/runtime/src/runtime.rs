@@ -20,6 +20,7 @@ use crate::event_loop::{Command, EventLoop};
 use crate::lifecycle::{Lifecycle, Settings};
 use crate::links::Directory;
 use crate::log::{Frames, Log, OsDir, Owner, Progress, Writer};
+use crate::loopback::Loopback;
 use crate::sockets::{Published, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
@@ -167,6 +168,11 @@ where
 
         let outputs = Outputs {
             sockets: Arc::new(SharedSockets::new(sockets, config.link_bytes_max, newest)),
+            loopback: Loopback::new(
+                config.node,
+                config.link_bytes_max,
+                config.message_bytes_max as usize,
+            ),
             writer,
             handler,
             notifier: Arc::clone(&notifier),

@@ -282,6 +282,7 @@ impl<P: Process> Driver<P> {
     }
 
     /// Returns the next effect to execute. Drain all effects after every batch of inputs.
+    /// A message to this node itself is returned like any other, and the caller delivers it.
     ///
     /// # Errors
     ///
