@@ -10,7 +10,8 @@
 //! The system under test has two operations: an *update*, such as a write, and an *observation*,
 //! such as a read. For every split into two sides, a client at each node issues both to the nodes
 //! on its side. Each completed update is paired with each completed observation on the other side,
-//! and the history of the pair is checked for linearizability.
+//! and the history of the pair is checked for linearizability. If its update gets no response, the
+//! client observes again, and counts as answered only if both observations complete.
 //!
 //! | result | class |
 //! |---|---|

@@ -83,7 +83,8 @@ fn is_same<M: Model>(one: &Splice<M>, other: &Splice<M>) -> bool {
     key(one) == key(other)
 }
 
-/// Repeats an unanswered request on a fresh cluster, with twice the timeout.
+/// Repeats an unanswered request on a fresh cluster, with twice the timeout. An observation is
+/// also repeated after an unanswered update.
 fn confirm_unavailable<S: Subject>(
     adversary: &Adversary<'_, S>,
     unanswered: &Unanswered,
@@ -101,7 +102,15 @@ fn confirm_unavailable<S: Subject>(
     fresh.keep_only(unanswered.reach);
 
     let client = Client { home: unanswered.client, reach: unanswered.reach };
-    Ok(match client.execute(&mut fresh, unanswered.operation)? {
+    let mut reply = client.execute(&mut fresh.clone(), unanswered.operation)?;
+    if reply.is_ok()
+        && unanswered.operation == Operation::Observe
+        && client.execute(&mut fresh, Operation::Update)?.is_err()
+    {
+        reply = client.execute(&mut fresh, Operation::Observe)?;
+    }
+
+    Ok(match reply {
         Err(_) => None,
         Ok(answered) => Some(Doubt::AnsweredLater { after_ns: answered.latency_ns() }),
     })

@@ -148,12 +148,19 @@ impl<M: Model + Clone> Splits<M> {
             for home in reach.nodes() {
                 let client = Client { home, reach };
                 let [update, observe] = &mut self.halves;
-                let reply = client.execute(&mut alone.clone(), Operation::Observe)?;
-                if observe.record(client, reply).is_some() {
+                let mut observed = client.execute(&mut alone.clone(), Operation::Observe)?;
+                if observed.is_ok() {
                     responses.observers.insert(home);
                 }
 
-                let reply = client.execute(&mut alone.clone(), Operation::Update)?;
+                // An update that cannot complete may hold a lock, which blocks observations.
+                let mut updated = alone.clone();
+                let reply = client.execute(&mut updated, Operation::Update)?;
+                if reply.is_err() && observed.is_ok() {
+                    observed = client.execute(&mut updated, Operation::Observe)?.and(observed);
+                }
+
+                observe.record(client, observed);
                 if let Some(answered) = update.record(client, reply) {
                     responses.updates.insert(home, answered);
                 }

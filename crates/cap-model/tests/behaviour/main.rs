@@ -3,6 +3,7 @@
 #[path = "../common/protocols.rs"]
 mod protocols;
 
+mod blocked_reads;
 mod checker;
 mod harness;
 mod measure;
