@@ -1,4 +1,4 @@
-//! Checks that the scenario pictures in the READMEs of the core crates are up to date.
+//! Checks that the pictures in the READMEs and guides of the libraries are up to date.
 //!
 //! `CONCORD_TRACES=write cargo test -p concord-models --test pictures` rewrites them.
 //! `docs/scenario.svg` is for git hosts. Relative paths do not work in rustdoc, so
@@ -11,19 +11,23 @@ use simulator::diagram::space_time::Excerpt;
 
 fn check(lesson: Lesson, excerpt: &Excerpt<'_>, crates: &[&str]) {
     let svg = lesson.play().expect("the scenario runs").svg(excerpt).expect("the chapters exist");
-    assert!(svg.len() < 12 << 10, "{} bytes", svg.len());
-    let link = format!("[scenario]: data:image/svg+xml;base64,{}\n", base64(svg.as_bytes()));
+    crates.iter().for_each(|name| check_files(name, "scenario", &svg));
+}
 
-    for name in crates {
-        let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).join("docs");
-        for (file, text) in [("scenario.svg", &svg), ("scenario.rustdoc", &link)] {
-            if std::env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
-                std::fs::create_dir_all(&docs).expect("create the docs directory");
-                std::fs::write(docs.join(file), text).expect("write the picture");
-            }
-            let is_current = std::fs::read_to_string(docs.join(file)).is_ok_and(|it| it == *text);
-            assert!(is_current, "{name}/docs/{file} is outdated: run with CONCORD_TRACES=write");
+/// Checks both files of a picture. Their stem is also the label of the link.
+fn check_files(crate_name: &str, stem: &str, svg: &str) {
+    assert!(svg.len() < 12 << 10, "{} bytes", svg.len());
+    let link = format!("[{stem}]: data:image/svg+xml;base64,{}\n", base64(svg.as_bytes()));
+
+    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(crate_name).join("docs");
+    for (extension, text) in [("svg", svg), ("rustdoc", &link)] {
+        let file = docs.join(stem).with_extension(extension);
+        if std::env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
+            std::fs::create_dir_all(&docs).expect("create the docs directory");
+            std::fs::write(&file, text).expect("write the picture");
         }
+        let is_current = std::fs::read_to_string(&file).is_ok_and(|it| it == text);
+        assert!(is_current, "{} is outdated: run with CONCORD_TRACES=write", file.display());
     }
 }
 
@@ -68,4 +72,11 @@ fn snapshot_picture_is_up_to_date() {
 fn siblings_picture_is_up_to_date() {
     let excerpt = Excerpt { skipped: 0, chapters: &[2, 3, 5], omitted: &["compare"] };
     check(Lesson::Eventual, &excerpt, &["consistency", "clocks"]);
+}
+
+/// The simulator's own test `guide` draws this picture.
+#[test]
+fn stale_read_link_is_up_to_date() {
+    let svg = Path::new(env!("CARGO_MANIFEST_DIR")).join("../simulator/docs/stale-read.svg");
+    check_files("simulator", "stale-read", &std::fs::read_to_string(svg).unwrap());
 }

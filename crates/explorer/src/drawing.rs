@@ -103,6 +103,7 @@ where
             let (from, to) = (from + 1, trace.len());
             run.about(format!("Steps {from} to {to} repeat forever."));
         }
+        self.notes().iter().for_each(|note| run.about(format!("Note: {note}.")));
         let (finding, headline) = self.verdict();
         run.end(finding, headline);
         run

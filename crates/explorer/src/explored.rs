@@ -46,7 +46,7 @@ pub struct Untried {
     pub choices: u64,
 }
 
-/// The result of model checking.
+/// The result of model checking. Its `Display` form is a short report.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Explored<P: Explorable> {
@@ -75,13 +75,14 @@ pub struct Explored<P: Explorable> {
     pub unasked: Vec<String>,
     /// The nondeterministic choices that were not enumerated.
     pub untried: Vec<Untried>,
+    pub(crate) misaddressed: Option<(NodeId, NodeId)>,
 }
 
 /// A violated property, with a shortest counterexample trace.
 #[derive(Clone)]
 #[non_exhaustive]
 pub struct Violation<P: Explorable> {
-    /// The name of the property.
+    /// The name of the property, or `panic at NODE: MESSAGE` if the last step panicked.
     pub rule: String,
     /// The counterexample trace, from the initial state.
     #[doc(alias("trace", "counterexample"))]
@@ -121,6 +122,30 @@ impl<P: Explorable> Explored<P> {
         }));
         doubts
     }
+
+    /// Findings that do not change the verdict, such as a message to an unknown node.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let note =
+            |(from, to)| format!("messages from {from} to the unknown node {to} are dropped");
+        self.misaddressed.into_iter().map(note).collect()
+    }
+}
+
+impl<P> Display for Explored<P>
+where
+    P: Explorable<Message: Debug, Request: Debug, Event: Debug>,
+{
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(violation) = &self.violation {
+            write!(f, "{violation}")?;
+        } else {
+            let verdict = if self.holds() { "holds" } else { "unknown" };
+            write!(f, "{verdict}: {} states, to depth {}", self.counts.states, self.counts.depth)?;
+            self.doubts().iter().try_for_each(|doubt| write!(f, "\n{doubt}"))?;
+        }
+        self.notes().iter().try_for_each(|note| write!(f, "\nnote: {note}"))
+    }
 }
 
 impl<P> Display for Violation<P>
@@ -157,6 +182,7 @@ where
             .field("counts", &self.counts)
             .field("violation", &self.violation)
             .field("doubts", &self.doubts())
+            .field("notes", &self.notes())
             .finish()
     }
 }

@@ -40,6 +40,11 @@ pub use network::Network;
 
 mod rules;
 
+#[cfg(feature = "checker")]
+mod script;
+#[cfg(feature = "checker")]
+pub use script::Script;
+
 mod search;
 
 mod steps;
@@ -56,10 +61,13 @@ mod weaken;
 pub use weaken::{Weakened, weaken};
 
 #[cfg(feature = "checker")]
-#[doc(no_inline)]
-pub use diagram;
+#[doc(inline)]
+pub use objects::Specification;
 #[doc(no_inline)]
 pub use transport;
+#[cfg(feature = "checker")]
+#[doc(no_inline)]
+pub use {diagram, objects};
 
 // Names and paths of earlier releases.
 #[doc(hidden)]

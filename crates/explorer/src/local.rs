@@ -6,8 +6,10 @@
 //!    advances it to just before the deadline. Nodes therefore time out in every order.
 //! 3. A crash and its recovery are one transition. A long outage is modelled by delayed or lost
 //!    messages.
+//! 4. A step that panics has no effect, except that it marks the state, which ends the search.
 
 use std::hash::{Hash, Hasher};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use transport::environment::{Disk, EffectOf, Gate};
 use transport::{Context, Effect, Effects, Input, NodeId, Time, Token};
@@ -29,6 +31,20 @@ pub(crate) struct LocalState<P: Explorable> {
     effects: Effects<P>,
     gate: Gate<P>,
     disk: Disk<P::Record>,
+    /// The message of the panic that ended the last step.
+    pub(crate) panic: Option<Box<str>>,
+}
+
+/// The state and the output of a node after a step.
+pub(crate) type Stepped<P> = Result<(LocalState<P>, Output<P>), ExploreError>;
+
+/// Returns the message if `work` panics.
+fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|payload| {
+        let text = payload.downcast_ref::<&str>().map(|text| (*text).to_owned());
+        let text = text.or_else(|| payload.downcast_ref::<String>().cloned());
+        text.unwrap_or_else(|| "without a message".to_owned())
+    })
 }
 
 /// The disk model.
@@ -71,7 +87,11 @@ impl<P: Explorable> LocalState<P> {
         }
         while disk.sync_next().is_some() {}
 
-        let mut local = Self::recover(node, config, Time::ZERO, disk)?;
+        // There is no state yet that a panic could mark.
+        let recovered = catch_panic(|| Self::recover(node, config, Time::ZERO, disk));
+        let mut local = recovered.unwrap_or_else(|text| {
+            Err(ExploreError::NotRecovered { node, reason: format!("panic: {text}") })
+        })?;
         if !disks.keep_records {
             local.disk = Disk::new();
         }
@@ -95,7 +115,14 @@ impl<P: Explorable> LocalState<P> {
         let (process, effects) = P::resume(config, records)
             .map_err(|error| ExploreError::NotRecovered { node, reason: error.to_string() })?;
         let gate = Gate::resume(effects.last_token());
-        Ok(Self { node, process, clock, effects, gate, disk })
+        Ok(Self { node, process, clock, effects, gate, disk, panic: None })
+    }
+
+    /// Executes a step from this state, and turns a panic into a marked copy of it.
+    pub(crate) fn guard(&self, step: impl FnOnce() -> Stepped<P>) -> Stepped<P> {
+        catch_panic(step).unwrap_or_else(|text| {
+            Ok((Self { panic: Some(text.into()), ..self.clone() }, Output::new()))
+        })
     }
 
     /// Whether a timer is set.
@@ -123,7 +150,10 @@ impl<P: Explorable> LocalState<P> {
 
     /// Whether the two states are equal apart from their clocks.
     pub(crate) fn eq_ignoring_clock(&self, other: &Self) -> bool {
-        self.node == other.node && self.has_same_writes(other) && self.process == other.process
+        self.node == other.node
+            && self.has_same_writes(other)
+            && self.process == other.process
+            && self.panic == other.panic
     }
 
     /// Whether the two states have the same records and the same deferred effects.
@@ -242,6 +272,7 @@ impl<P: Explorable> Clone for LocalState<P> {
             effects: self.effects.clone(),
             gate: self.gate.clone(),
             disk: self.disk.clone(),
+            panic: self.panic.clone(),
         }
     }
 }

@@ -66,6 +66,13 @@ impl<P: Explorable, C: Clients<P>> Rules<P, C> {
     /// The first invariant that a new state violates. Also updates the unsatisfied `sometimes`
     /// properties.
     pub(crate) fn violated_by(&mut self, moves: &Moves<P, C>, state: &[u32]) -> Option<String> {
+        let mut locals = state[..moves.nodes()].iter().map(|local| &moves.steps.locals[*local]);
+        if moves.steps.has_panic
+            && let Some((node, text)) = locals.find_map(|it| Some((it.node, it.panic.as_ref()?)))
+        {
+            return Some(format!("panic at {node}: {text}"));
+        }
+
         let view = View { moves, state };
         for rule in &mut self.0 {
             match &rule.holds {

@@ -76,6 +76,7 @@ impl<P: Explorable, C: Clients<P>> Search<'_, P, C> {
             longest,
             never: self.rules.unsatisfied(),
             unasked: self.rules.unchecked(),
+            misaddressed: self.moves.steps.misaddressed,
             untried: untried
                 .map(|&(index, choices)| Untried { node: ids[index], choices })
                 .collect(),

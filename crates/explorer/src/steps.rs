@@ -18,7 +18,7 @@ use transport::{Input, NodeId, Time};
 
 use crate::choices::Tape;
 use crate::interner::Interner;
-use crate::local::{Disks, LocalState, Output};
+use crate::local::{Disks, LocalState, Output, Stepped};
 use crate::{Clients, Explorable, ExploreError};
 
 /// A choice among more values than this is assumed to be a randomized timeout.
@@ -121,6 +121,10 @@ pub(crate) struct Steps<P: Explorable, C> {
     lists: Vec<u32>,
     /// Choices that were not enumerated: the node index, and the number of alternatives.
     pub(crate) untried: BTreeSet<(usize, u64)>,
+    /// Whether any step has panicked.
+    pub(crate) has_panic: bool,
+    /// The sender and target of the first message to an unknown node.
+    pub(crate) misaddressed: Option<(NodeId, NodeId)>,
 }
 
 /// A memo table, keyed by state ID and input ID.
@@ -164,6 +168,8 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
             scripts,
             lists: Vec::new(),
             untried: BTreeSet::new(),
+            has_panic: false,
+            misaddressed: None,
         }
     }
 
@@ -173,14 +179,17 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         self.branch(node_index, None, |steps, tape| {
             let (Setup { ids, configs, records, .. }, disks) =
                 (&*steps.setup, steps.setup.disks_of(node_index));
-            let mut local = LocalState::new(
+            let initial = LocalState::new(
                 ids[node_index],
                 &configs[node_index],
                 &records[node_index],
                 disks,
             )?;
-            let output = local.step(Input::Start, disks, tape)?;
-            Ok((local, output))
+            initial.guard(|| {
+                let mut local = initial.clone();
+                let output = local.step(Input::Start, disks, tape)?;
+                Ok((local, output))
+            })
         })?;
         Ok(start..self.outcomes.len() as u32)
     }
@@ -199,7 +208,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
 
         let start = self.outcomes.len() as u32;
         self.branch(node_index, None, |steps, tape| {
-            steps.step(node_index, local, input, None, tape)
+            steps.locals[local].guard(|| steps.step(node_index, local, input, None, tape))
         })?;
 
         // A timeout already advances the clock.
@@ -207,7 +216,8 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         if let Some(later) = later.filter(|_| self.setup.pauses && input != StepInput::Wake) {
             let unpaused = start as usize..self.outcomes.len();
             self.branch(node_index, Some(unpaused), |steps, tape| {
-                steps.step(node_index, local, input, Some(later), tape)
+                steps.locals[local]
+                    .guard(|| steps.step(node_index, local, input, Some(later), tape))
             })?;
         }
 
@@ -222,7 +232,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         &mut self,
         node_index: usize,
         unpaused: Option<Range<usize>>,
-        execute: impl Fn(&Self, &mut Tape) -> Result<(LocalState<P>, Output<P>), ExploreError>,
+        execute: impl Fn(&Self, &mut Tape) -> Stepped<P>,
     ) -> Result<(), ExploreError> {
         let (mut scripts, mut tried) = (vec![Vec::new()], 0);
         while let Some(script) = scripts.pop() {
@@ -241,7 +251,10 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
                 // Too many alternatives to enumerate: probe the last one to see if they matter.
                 let (other, other_output) =
                     execute(self, &mut Tape::new(tape.branch(at, choices - 1)))?;
-                if choices <= CHOICES_MAX
+                if other.panic.is_some() {
+                    let script = tape.branch(at, choices - 1);
+                    self.add_outcome(node_index, unpaused.as_ref(), other, other_output, script);
+                } else if choices <= CHOICES_MAX
                     || other_output != output
                     || !local.has_same_writes(&other)
                 {
@@ -262,7 +275,7 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         input: StepInput,
         later: Option<Time>,
         tape: &mut Tape,
-    ) -> Result<(LocalState<P>, Output<P>), ExploreError> {
+    ) -> Stepped<P> {
         let (configs, disks) = (&self.setup.configs, self.setup.disks_of(node_index));
         let before = &self.locals[local];
         let mut after = match input {
@@ -298,11 +311,13 @@ impl<P: Explorable, C: Clients<P>> Steps<P, C> {
         output: Output<P>,
         script: Vec<u64>,
     ) {
+        self.has_panic |= local.panic.is_some();
         let source = self.setup.ids[node_index];
         let start = self.lists.len();
         for (target, message) in output.sent {
             // A message to an unknown node is dropped.
             let Some(to) = self.setup.ids.iter().position(|id| *id == target) else {
+                self.misaddressed.get_or_insert((source, target));
                 continue;
             };
             let id = self.messages.intern(Envelope { source, target, message });

@@ -16,6 +16,9 @@ pub use operation::{Completion, Moment, Operation, OperationId, ProcessId};
 mod model;
 pub use model::{Model, Role, Shape};
 
+mod specification;
+pub use specification::Specification;
+
 mod tally;
 pub use tally::Tally;
 

@@ -221,14 +221,18 @@ impl<S: Simulated> Simulation<S> {
             return Err(Violation::new(first_seed, "inconclusive", "there is no seed to run"));
         }
 
-        let Run { mut report, views } = self.run_seed(first_seed, &command)?;
+        let Run { mut report, views, trace_hash } = self.run_seed(first_seed, &command)?;
         let rerun_at = Instant::now() + RERUN_DELAY;
         for seed in seeds.clone().skip(1) {
             report.add(&self.run_seed(seed, &command)?.report);
         }
 
         thread::sleep(rerun_at.saturating_duration_since(Instant::now()));
-        let again = self.run_seed(first_seed, &command)?.views;
+        let again = self.run_seed(first_seed, &command)?;
+        if again.trace_hash != trace_hash {
+            report.nondeterministic_seed = Some(first_seed);
+        }
+        let again = again.views;
         let pairs = views.iter().filter_map(|(index, one)| Some((index, one, again.get(index)?)));
         if let Some((index, one, other)) = pairs.into_iter().find(|(_, one, other)| one != other) {
             let detail = format!(

@@ -14,7 +14,7 @@ use std::error::Error;
 use paxos_core::{Config, Event, Paxos, QuorumSystem, Request};
 use simulator::transport::environment::Choose;
 use simulator::transport::{NodeId, RequestId, RequestOutcome};
-use simulator::{SimulationReport, SimulatorError, Specification};
+use simulator::{Campaign, SimulationReport, SimulatorError, Specification};
 
 fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
     // The specification: the first proposal wins, and every proposal returns the winner.
@@ -27,7 +27,14 @@ fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
         Event::Unknown { .. } => Some(RequestOutcome::Unknown),
         _ => None,
     };
-    simulator::simulate::<Paxos<u64>, _>(configs, &consensus, propose, outcome, 0..50)
+
+    let test = Campaign::<Paxos<u64>>::new(configs).test(&consensus, propose, outcome);
+    let report = test.simulate(0..50)?;
+    if let Some(failure) = &report.failure {
+        let (_, diagram) = test.replay(&test.minimize(failure))?;
+        println!("a minimized failure:\n{}", diagram.outline());
+    }
+    Ok(report)
 }
 
 fn main() -> Result<(), Box<dyn Error>> {

@@ -12,5 +12,10 @@ pub mod faults {}
 #[doc = include_str!("../docs/guarantees.md")]
 pub mod guarantees {}
 
+/// [campaigns]: crate::docs::campaigns
+#[doc = include_str!("../docs/stale-read.rustdoc")]
+#[doc = include_str!("../docs/own-protocol.md")]
+pub mod own_protocol {}
+
 #[doc = include_str!("../docs/workloads.md")]
 pub mod workloads {}

@@ -56,6 +56,8 @@ pub struct Environment<P: Process> {
     pub(crate) detectors: Option<Detectors<P>>,
     pub(crate) triggered: Option<TriggeredFaults>,
     pub(crate) is_thorough: bool,
+    /// Whether a node that keeps time from advancing is a violation: see `spin.rs`.
+    pub(crate) fails_on_spin: bool,
 }
 
 pub(crate) struct Bandwidth<M> {
@@ -87,6 +89,7 @@ impl<P: Process> Environment<P> {
             detectors: None,
             triggered: None,
             is_thorough: false,
+            fails_on_spin: false,
         }
     }
 

@@ -80,4 +80,13 @@ pub enum SimulatorError {
         /// The hash of the second.
         second: u64,
     },
+    /// A text is not a replay.
+    #[error("the replay's field `{field}=` is missing or malformed")]
+    MalformedReplay {
+        /// The first such field.
+        field: &'static str,
+    },
+    /// A replay belongs to another campaign.
+    #[error("the replay needs more clients or other faults than this campaign has")]
+    ForeignReplay,
 }

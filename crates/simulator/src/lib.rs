@@ -2,6 +2,7 @@
 //! [diagrams]: crate::docs::diagrams
 //! [faults]: crate::docs::faults
 //! [guarantees]: crate::docs::guarantees
+//! [own protocol]: crate::docs::own_protocol
 //! [workloads]: crate::docs::workloads
 //!
 #![doc = include_str!("../README.md")]
@@ -44,6 +45,9 @@ pub use hash::StreamHasher;
 
 mod lanes;
 
+mod minimize;
+pub use minimize::{Minimized, Minimizer};
+
 mod mix;
 pub use mix::{Mix, OperatorPlan};
 
@@ -51,12 +55,15 @@ mod maintenance;
 mod nemesis;
 
 mod network;
+mod notes;
 
 mod observer;
 pub use observer::{Cluster, Observer};
 
 mod outcome;
 pub use outcome::{Outcome, Violation};
+
+mod panics;
 
 mod plan;
 pub use plan::{Episodes, FaultPlan};
@@ -65,7 +72,7 @@ pub use plan::{Episodes, FaultPlan};
 mod simulation;
 #[cfg(feature = "checker")]
 pub use simulation::{
-    Campaign, Failure, OPERATOR_TIMER, SimulationReport, Specification, Trial, simulate,
+    Campaign, Failure, OPERATOR_TIMER, Replay, SimulationReport, Test, Trial, simulate,
 };
 
 mod queue;
@@ -88,6 +95,8 @@ pub use shrink::{Shrunk, shrink};
 
 mod slow_steps;
 pub use slow_steps::SlowSteps;
+
+mod spin;
 
 mod state;
 pub use state::Simulated;
@@ -112,6 +121,9 @@ pub use triggers::TriggeredFaults;
 mod workload;
 pub use workload::{Workload, WorkloadContext};
 
+#[cfg(feature = "checker")]
+#[doc(inline)]
+pub use objects::Specification;
 #[doc(no_inline)]
 pub use transport;
 #[cfg(feature = "checker")]

@@ -9,7 +9,7 @@ use crate::{Choices, Fault, FaultCounts, Timeline};
 /// A violated invariant, with its evidence.
 ///
 /// The simulator itself reports `progress`, `recovery`, `panic`, `contract`, `codec` and `gate`.
-/// Observers and workloads add their own.
+/// Campaigns, observers and workloads add their own.
 ///
 /// ```
 /// use simulator::Violation;

@@ -98,7 +98,6 @@ impl<T> Queue<T> {
     }
 
     /// The number of queued events.
-    #[cfg(test)]
     pub(crate) const fn len(&self) -> usize {
         self.len
     }

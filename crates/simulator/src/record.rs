@@ -139,10 +139,10 @@ fn node_state(Summary { role, rank, round, news, rest }: Summary) -> NodeState {
 
 /// The listener that draws a run. The caller keeps a clone to get the diagram back.
 #[derive(Clone)]
-struct Shared(Arc<Mutex<Recorder>>);
+pub(crate) struct Shared(Arc<Mutex<Recorder>>);
 
 impl Shared {
-    fn new(diagram: SpaceTime) -> Self {
+    pub(crate) fn new(diagram: SpaceTime) -> Self {
         Self(Arc::new(Mutex::new(Recorder { diagram, in_flight: BTreeMap::new() })))
     }
 
@@ -151,6 +151,12 @@ impl Shared {
     }
 
     fn finish(&self, outcome: Outcome) -> (Outcome, SpaceTime) {
+        let diagram = self.diagram(&outcome);
+        (outcome, diagram)
+    }
+
+    /// Takes the diagram, and gives it the verdict of the run.
+    pub(crate) fn diagram(&self, outcome: &Outcome) -> SpaceTime {
         let mut recorder = self.lock();
         let mut diagram = std::mem::replace(&mut recorder.diagram, SpaceTime::new("", [""; 0]));
         match (&outcome.violation, &outcome.unknown) {
@@ -158,7 +164,7 @@ impl Shared {
             (None, Some(reason)) => diagram.end(Finding::Unknown, reason),
             (None, None) => diagram.end(Finding::Holds, "no invariant was violated"),
         }
-        (outcome, diagram)
+        diagram
     }
 }
 

@@ -16,12 +16,13 @@ use transport::{Input, NodeId};
 
 use crate::configs::Configs;
 use crate::queue::Queue;
+use crate::spin::SpinDetector;
 use crate::state::{Event, EventOf, Mark, SimState};
 use crate::trace::{Listener, TraceEvent};
 use crate::triggers::Trigger;
 use crate::{
     Cluster, Environment, Observer, Outcome, Settings, Simulated, SimulatorError, SlowSteps, Tape,
-    TriggeredFaults, Workload, WorkloadContext,
+    TriggeredFaults, Workload, WorkloadContext, panics,
 };
 
 /// Runs one deterministic simulation.
@@ -114,10 +115,7 @@ pub(crate) fn run_traced<P: Simulated>(
         if !run.is_stepping {
             resume_unwind(panic);
         }
-        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-        let detail = text.unwrap_or_else(|| "without a message".to_owned());
-        run.sim.engine.violate("panic", detail);
+        run.sim.engine.violate("panic", panics::text(&*panic));
     }
 
     run.observer.after_run(&Cluster { sim: &run.sim, configs: &run.configs });
@@ -171,6 +169,7 @@ impl<P: Simulated> Run<'_, P> {
     fn event_loop(&mut self) {
         let mut handled = 0_u64;
         let mut deadline_ns = u64::MAX;
+        let mut spin = SpinDetector::default();
         while self.sim.engine.violation.is_none() && !self.sim.engine.is_stopped {
             // The progress deadline starts when the chaos phase ends.
             if self.sim.engine.is_healed {
@@ -188,7 +187,7 @@ impl<P: Simulated> Run<'_, P> {
                 self.sim.engine.violate("progress", detail.to_owned());
                 return;
             };
-            if time_ns > deadline_ns {
+            if time_ns > deadline_ns && time_ns - deadline_ns > self.sim.engine.grace_ns {
                 let limit = Duration::from_nanos(self.settings.progress_ns);
                 let detail = format!("the workload is not done {limit:?} after the last fault");
                 self.sim.engine.violate("progress", detail);
@@ -196,9 +195,18 @@ impl<P: Simulated> Run<'_, P> {
             }
             if handled == self.settings.events_max {
                 let time = Duration::from_nanos(time_ns);
-                let reason = format!("gave up after {handled} events, at {time:.3?}");
+                let mut reason = format!("gave up after {handled} events, at {time:.3?}");
+                reason.extend(spin.diagnosis().map(|diagnosis| format!("; {diagnosis}")));
                 self.unknown = Some(reason);
                 return;
+            }
+
+            let engine = &mut self.sim.engine;
+            if spin.count(time_ns == engine.now_ns)
+                && spin.attribute(&event, engine.queue.len())
+                && engine.environment.fails_on_spin
+            {
+                return engine.violate("contract", spin.diagnosis().unwrap_or_default());
             }
 
             handled += 1;

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::lanes::{Lanes, Log};
 use crate::{Choices, Outcome, Tape};
 
+/// The most choices that one attempt of `close_gaps` removes.
+const GAP_MAX: usize = 16;
+
 /// The result of [`shrink`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Shrunk {
@@ -86,6 +89,7 @@ pub fn shrink(
         search.truncate();
         search.edit_chunks(Edit::Zero);
         search.edit_chunks(Edit::Remove);
+        search.close_gaps();
         search.lower();
         if search.best == before || search.is_exhausted() {
             break;
@@ -244,6 +248,19 @@ impl<F: FnMut(Tape) -> Option<Outcome>> Search<F> {
                 end = start.min(self.best.len());
             }
             length = if length == 1 { 0 } else { length.div_ceil(2) };
+        }
+    }
+
+    /// Removes the choices just before each nonzero one. An irrelevant operation spans a few choices
+    /// at any offset, often all zero, so the chunks miss it.
+    fn close_gaps(&mut self) {
+        let mut end = 0;
+        while end < self.best.len() && !self.is_exhausted() {
+            let length_max = if self.best[end] == 0 { 0 } else { end.min(GAP_MAX) };
+            let removed = (1..=length_max).rev().find(|length| {
+                self.retry([&self.best[..end - length], &self.best[end..]].concat())
+            });
+            end = removed.map_or(end + 1, |length| end - length);
         }
     }
 

@@ -9,6 +9,7 @@ use transport::{Effects, NodeId, Process, Recover};
 
 use crate::clock::Clock;
 use crate::network::{Network, Route};
+use crate::notes::Misaddressed;
 use crate::queue::Queue;
 use crate::slow_steps::SlowStepState;
 use crate::stored_log::NodeLog;
@@ -163,6 +164,10 @@ pub(crate) struct Engine<P: Process> {
     pub(crate) is_stopped: bool,
     pub(crate) node_count: u32,
     pub(crate) violation: Option<Violation>,
+    /// The time by which the workload may exceed `Settings::progress_ns`.
+    pub(crate) grace_ns: u64,
+    /// The first message to an unknown node.
+    pub(crate) misaddressed: Option<Misaddressed>,
 }
 
 /// The first word of each entry in the trace hash.
@@ -201,12 +206,8 @@ impl<P: Simulated> Engine<P> {
         self.mark(Mark::Send, from, to.0);
         message.hash(&mut self.hasher);
 
-        // A message to an unknown node is dropped.
         if to.0 >= self.node_count {
-            if self.is_traced {
-                self.trace(TraceEvent::Sent { from, to, message: &message, route: None });
-            }
-            return;
+            return self.drop_misaddressed(from, to, &message);
         }
 
         let (receiver, to) = (to, to.0);
@@ -233,6 +234,17 @@ impl<P: Simulated> Engine<P> {
                 self.queue.push(second_ns, Event::Deliver { from, to, message });
             }
             Route::Lost(_) => self.mark(Mark::Lost, from, to),
+        }
+    }
+
+    /// Drops a message to an unknown node, and notes the first.
+    #[cold]
+    fn drop_misaddressed(&mut self, from: u32, to: NodeId, message: &P::Message) {
+        self.trace(TraceEvent::Sent { from, to, message, route: None });
+        if self.misaddressed.is_none() {
+            let misaddressed = Misaddressed { from: NodeId(from), to };
+            self.misaddressed = Some(misaddressed);
+            self.note(misaddressed.to_string());
         }
     }
 
@@ -373,6 +385,8 @@ impl<P: Simulated> SimState<P> {
             is_stopped: false,
             node_count: settings.nodes,
             violation: None,
+            grace_ns: 0,
+            misaddressed: None,
         };
         Self { engine, nodes }
     }

@@ -169,6 +169,13 @@ impl Tape {
         self
     }
 
+    /// Takes all further choices from a seed, and does not record them.
+    #[cfg(feature = "checker")]
+    pub(crate) fn continue_unrecorded(&mut self, seed: u64, stream: u64) {
+        self.source = Source::Seed(Rng::new(seed, stream));
+        self.is_recording = false;
+    }
+
     pub(crate) const fn traces_clients(&self) -> bool {
         self.traces_clients
     }

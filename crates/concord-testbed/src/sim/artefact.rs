@@ -7,19 +7,14 @@ use concord_harness::case::{Drawn, Setup};
 use concord_harness::outline::{final_states, outline};
 use concord_harness::system::SeedRun;
 use serde::{Deserialize, Serialize};
-use simulator::{Choices, Outcome, Tape, Violation, shrink};
+use simulator::{Choices, Minimized, Tape, Violation};
 
 use super::seed::Scenario;
-use super::simplify::{Failure, simplify, violates};
+use super::simplify::Case;
 use crate::error::TestbedError;
 
 /// The version of the file format.
 const FORMAT: u32 = 2;
-/// The maximum number of runs spent on shrinking.
-const SHRINK_RUNS_MAX: usize = 400;
-/// The step budget for shrinking, checked before each run. Each step checks every invariant, so it
-/// costs many times as much as in a campaign.
-const SHRINK_EVENTS_MAX: u64 = 2_000_000;
 
 /// A replay file, stored as JSON.
 #[derive(Debug, Deserialize, Serialize)]
@@ -108,18 +103,10 @@ impl Artefact {
     pub fn of_seed(scenario: &Scenario, seed: u64) -> Result<Option<Self>, TestbedError> {
         let setup = scenario.setup(seed)?;
         let first = scenario.run(&setup, Tape::seeded(seed))?;
-        let Some(violation) = &first.outcome.violation else {
+        let found = Case { scenario: scenario.clone(), setup: setup.clone() };
+        let Some(Minimized { scenario: simple, choices, .. }) = found.minimize(seed)? else {
             return Ok(None);
         };
-        let found = Failure { scenario: scenario.clone(), setup: setup.clone(), seed };
-        let mut simple = simplify(found, &violation.rule)?;
-
-        // Checking everything after each step stops the run at the root cause, which may violate a
-        // different rule.
-        simple.setup.is_thorough = true;
-        let thorough = simple.run(Tape::seeded(simple.seed))?;
-        let violation = thorough.outcome.violation.as_ref().unwrap_or(violation);
-        let choices = shrink_choices(&simple, &thorough.outcome.choices, violation);
 
         let drawn = Setup { drawn: Some(Drawn::text(0)), ..simple.setup.clone() };
         let last = simple.scenario.run(&drawn, Tape::replay(choices.clone()))?;
@@ -197,35 +184,6 @@ impl Artefact {
     }
 }
 
-/// Replaces as many random choices as possible with zero (no fault), as long as the run still
-/// fails.
-fn shrink_choices(failure: &Failure, choices: &Choices, violation: &Violation) -> Choices {
-    // Without randomness, all election timeouts are equal, and even a correct protocol stalls. So a
-    // stall must keep its symptom, and is not shrunk if it also occurs with all-zero choices.
-    let is_stall = violation.rule.starts_with("progress");
-    let symptom = |violation: &Violation| violation.detail.replace(char::is_numeric, "");
-    let is_same_failure = |outcome: &Outcome| {
-        violates(outcome, &violation.rule)
-            && (!is_stall || outcome.violation.as_ref().map(symptom) == Some(symptom(violation)))
-    };
-    let benign = Tape::replay(Choices::default());
-    if is_stall && failure.run(benign).is_ok_and(|run| is_same_failure(&run.outcome)) {
-        return choices.clone();
-    }
-
-    // An attempt that no longer fails runs to its end, so it can be far longer than the original.
-    let mut events = 0;
-    let small = shrink(choices, SHRINK_RUNS_MAX, |tape| {
-        if events > SHRINK_EVENTS_MAX {
-            return None;
-        }
-        let outcome = failure.run(tape).ok()?.outcome;
-        events += outcome.events;
-        is_same_failure(&outcome).then_some(outcome)
-    });
-    small.map_or_else(|| choices.clone(), |small| small.choices)
-}
-
 /// A run repeated from its file.
 #[derive(Debug)]
 pub struct Replayed {
@@ -276,7 +234,8 @@ mod tests {
         };
 
         // Without a crash the disks catch up, so the periodic check finds the bug late or never.
-        let seed = (0..20).find(|&seed| violates(&run(seed, true), "acknowledged-is-durable"));
+        let is_early = |violation: Violation| violation.rule == "acknowledged-is-durable";
+        let seed = (0..20).find(|&seed| run(seed, true).violation.is_some_and(is_early));
         let seed = seed.expect("a response precedes its fsync");
         assert!(run(seed, true).events < run(seed, false).events);
     }

@@ -6,6 +6,8 @@ mod faults;
 mod livelock;
 mod paxos;
 mod rules;
+#[cfg(feature = "checker")]
+mod scripts;
 mod time;
 mod two_phase;
 mod weaken;

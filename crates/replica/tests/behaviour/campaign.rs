@@ -179,7 +179,7 @@ where
     });
     let generate = |id: RequestId, _: &mut dyn Choose| ((), Request { id, ask: id.0 });
     let trial = Trial { operations: 15, ..Trial::default() };
-    campaign.trial(trial).simulate(&model, generate, Event::outcome, seeds).unwrap()
+    campaign.trial(trial).test(&model, generate, Event::outcome).simulate(seeds).unwrap()
 }
 
 /// Extracts the entry index and the two differing states from a violation of `rule`.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use simulator::FaultCounts;
+use simulator::{FaultCounts, SimulationReport};
 
 use super::evidence;
 
@@ -46,9 +46,27 @@ pub struct Report {
     pub replies: BTreeMap<String, u64>,
     pub(super) has_set_timer: bool,
     pub(super) faults: FaultCounts,
+    pub(super) nondeterministic_seed: Option<u64>,
 }
 
 impl Report {
+    /// Findings that are not violations, such as a fault that was never injected, or a seed that
+    /// gave two different runs. The printed report ends with them.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        let nondeterminism = self.nondeterministic_seed.map(|seed| {
+            format!(
+                "seed {seed} gave two different runs, so a failure may not reproduce. Usual causes \
+                 of nondeterminism: a `HashMap` or `HashSet` in the state, a command or a reply, \
+                 and commands that are not drawn from `Random` alone"
+            )
+        });
+
+        // The fault counts of the campaigns carry their notes.
+        let campaigns = SimulationReport { faults: self.faults, ..SimulationReport::default() };
+        nondeterminism.into_iter().chain(campaigns.notes()).collect()
+    }
+
     pub(super) fn add(&mut self, other: &Self) {
         self.seeds += other.seeds;
         self.operations += other.operations;
@@ -102,7 +120,8 @@ impl fmt::Display for Report {
                 write!(f, "; {title}: {}", counts.join(", "))?;
             }
         }
-        write!(f, "; faults: {}", self.faults)
+        write!(f, "; faults: {}", self.faults)?;
+        self.notes().iter().try_for_each(|note| write!(f, "; note: {note}"))
     }
 }
 

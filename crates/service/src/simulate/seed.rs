@@ -30,6 +30,7 @@ pub(super) struct Run<S: Simulated> {
     pub(super) report: Report,
     /// The first replica state that was observed at each log index.
     pub(super) views: BTreeMap<u64, View<S>>,
+    pub(super) trace_hash: u64,
 }
 
 impl<S: Simulated> Simulation<S> {
@@ -108,8 +109,9 @@ impl<S: Simulated> Simulation<S> {
         if let Some((rule, detail)) = clients.defect.or(comparison.defect) {
             return Err(Violation { nodes, ..Violation::new(seed, rule, detail) });
         }
-        let SimulationReport { failure, unknown, operations, faults, .. } =
-            result.map_err(|error| inconclusive(error.to_string()))?;
+        let result = result.map_err(|error| inconclusive(error.to_string()))?;
+        let trace_hash = result.trace_hash();
+        let SimulationReport { failure, unknown, operations, faults, .. } = result;
         if let Some(failure) = failure {
             return Err(Violation::of(*failure, comparison.difference, nodes));
         }
@@ -119,7 +121,7 @@ impl<S: Simulated> Simulation<S> {
 
         let mut report = Report { seeds: 1, operations, faults, ..report.into_inner() };
         report.add(&clients.report);
-        Ok(Run { report, views: comparison.views })
+        Ok(Run { report, views: comparison.views, trace_hash })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Coverage of `simulate`: distant timers, commands that depend on a reply, and the report of
 //! unused variants.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -100,4 +100,27 @@ fn run_parameters_are_configurable() {
     assert_eq!(violation.detail, "no write was applied");
     let violation = short().timeout(Duration::from_micros(1)).run(0..1, ack).unwrap_err();
     assert_eq!(violation.rule, "progress", "{violation}");
+}
+
+/// A state whose encoding depends on the order of iteration.
+#[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
+struct Members(HashSet<u64>);
+
+impl Service for Members {
+    type Command = u64;
+    type Reply = ();
+
+    fn apply(&mut self, member: u64, _: Context) {
+        self.0.insert(member);
+    }
+}
+
+#[test]
+fn nondeterminism_and_missing_faults_are_noted() {
+    let hashed = simulate::<Members>(1, |random| random.below(100)).unwrap();
+    assert!(hashed.to_string().contains("note: seed 0 gave two different runs"), "{hashed}");
+
+    // With one member, there is only one order.
+    let report = Simulation::<Members>::new().run(1..2, |_| 7).unwrap();
+    assert!(matches!(&report.notes()[..], [note] if note.contains("never injected")), "{report}");
 }

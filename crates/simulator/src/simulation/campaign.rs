@@ -1,7 +1,8 @@
-//! `Campaign`: the options of `simulate`, and its loop over the seeds.
+//! `Campaign`: the nodes, faults and checks of a series of runs.
 
 use std::fmt::{self, Debug};
 use std::ops::Range;
+use std::rc::Rc;
 
 use consistency_linearizable::Model;
 use serde::Serialize;
@@ -9,18 +10,21 @@ use serde::de::DeserializeOwned;
 use transport::environment::Choose;
 use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome};
 
-use super::clients::{Clients, Reopen};
-use super::operator::{Operator, WithOperator};
-use super::replicas::{Comparison, Replicas};
-use super::{SimulationReport, Trial};
+use super::description::Description;
+use super::factory::{Factory, ObserverFactory, OperatorFactory};
+use super::observers::Invariant;
+use super::replicas::Comparison;
+use super::runner::{Runner, Stalls};
+use super::scenario::Scenario;
+use super::{SimulationReport, Test, Trial};
 use crate::{
-    Delay, Environment, EnvironmentPlan, FaultPlan, Settings, Simulated, SimulatorError, Tape,
+    Cluster, Delay, Environment, EnvironmentPlan, Observer, Settings, Simulated, SimulatorError,
     Workload,
 };
 
-/// A builder for [`simulate`](crate::simulate) with further options: comparing replicas and
-/// snapshots, retrying requests, a new configuration at each start, and an [`Environment`]. `S` is
-/// the type of the compared state.
+/// A builder for a series of simulations with built-in clients. It sets the nodes, the faults and
+/// the invariants, and ends with [`test`](Self::test). `S` is the state by which replicas are
+/// compared.
 ///
 /// ```
 /// use simulator::{Campaign, Specification};
@@ -54,7 +58,8 @@ use crate::{
 /// let report = Campaign::<Counter>::new(&[()])
 ///     .compare_replicas(|counter| counter.count)
 ///     .compare_snapshots(|counter, _| counter.snapshot())
-///     .simulate(&model, generate, outcome_of, 0..20)?;
+///     .test(&model, generate, outcome_of)
+///     .simulate(0..20)?;
 /// assert_eq!(
 ///     report.failure.unwrap().violation.detail,
 ///     "the snapshot of n0 after entry 8 does not restore its state\n  state: 8\n  restored: 0"
@@ -63,21 +68,22 @@ use crate::{
 /// ```
 #[must_use]
 pub struct Campaign<'a, P: Simulated, S = ()> {
-    nodes: Nodes<'a, P::Config>,
-    trial: Trial,
+    pub(super) nodes: Nodes<'a, P::Config>,
+    pub(super) trial: Trial,
     latency: Option<Delay>,
     environment: Environment<P>,
     /// `Environment::with_plan`, if each seed draws its environment options.
     with_plan: Option<WithPlan<P>>,
-    has_retries: bool,
+    pub(super) has_retries: bool,
     timeline_max: Option<usize>,
-    operator: Option<Box<dyn Fn() -> Operator<'a, P> + 'a>>,
-    comparison: Comparison<'a, P, S>,
+    pub(super) operator: Option<Box<dyn OperatorFactory<P> + 'a>>,
+    pub(super) observers: Vec<Box<dyn ObserverFactory<P> + 'a>>,
+    pub(super) comparison: Comparison<'a, P, S>,
 }
 
 type WithPlan<P> = fn(Environment<P>, &EnvironmentPlan) -> Environment<P>;
 
-enum Nodes<'a, C> {
+pub(super) enum Nodes<'a, C> {
     Fixed(&'a [C]),
     Opened(u32, Box<dyn Fn(NodeId, u32) -> C + 'a>),
 }
@@ -109,6 +115,7 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             has_retries: false,
             timeline_max: None,
             operator: None,
+            observers: Vec::new(),
             comparison: Comparison { state: None, restored: None, after_run: None },
         }
     }
@@ -136,12 +143,30 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             has_retries,
             timeline_max: self.timeline_max,
             operator,
+            observers: self.observers,
             comparison,
         }
     }
 }
 
 impl<'a, P: Simulated, S> Campaign<'a, P, S> {
+    /// Adds an invariant, which is checked after every step. `name` is the rule of its violation.
+    pub fn always(
+        self,
+        name: impl Into<String>,
+        holds: impl Fn(&Cluster<'_, P>) -> bool + 'a,
+    ) -> Self {
+        let invariant = Rc::new(Invariant { name: name.into(), holds });
+        self.observer(move || Rc::clone(&invariant))
+    }
+
+    /// Adds an invariant that remembers earlier steps, or explains its violation. `new` creates the
+    /// observer for each run.
+    pub fn observer<O: Observer<P> + 'a>(mut self, new: impl Fn() -> O + 'a) -> Self {
+        self.observers.push(Factory::boxed(new));
+        self
+    }
+
     /// Checks a snapshot after each log entry; call
     /// [`compare_replicas`](Campaign::compare_replicas) first. `restored` receives a node and the
     /// index of the entry, loads a snapshot of the node into an empty machine, and returns that
@@ -164,7 +189,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// creates it for each run. It receives all events. Its timers start at
     /// [`OPERATOR_TIMER`](crate::OPERATOR_TIMER), and so should its request IDs.
     pub fn operator<W: Workload<P> + 'a>(mut self, new: impl Fn() -> W + 'a) -> Self {
-        self.operator = Some(Box::new(move || Box::new(new())));
+        self.operator = Some(Factory::boxed(new));
         self
     }
 
@@ -199,7 +224,8 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         self
     }
 
-    /// Adds random options to the environment of each seed: see [`EnvironmentPlan::swarm`].
+    /// Also draws slow steps, limited bandwidth and the codec for each seed: see
+    /// [`EnvironmentPlan::swarm`].
     pub fn swarm_environment(mut self) -> Self
     where
         P::Message: DeserializeOwned + Serialize,
@@ -209,19 +235,22 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         self
     }
 
-    /// The environment of one seed. Triggered faults are drawn whenever the user has set a
-    /// detector, even without `swarm_environment`.
-    fn environment_of(&self, seed: u64, chaos_ns: u64) -> Environment<P> {
-        let choices = &mut Tape::seeded_stream(seed, 3);
-        let plan = EnvironmentPlan::swarm(choices, self.trial.faults, chaos_ns);
-        let mut environment = self.environment.clone();
-        if let Some(with_plan) = self.with_plan {
-            return with_plan(environment, &plan);
-        }
-        if environment.detectors.is_some() {
-            environment.triggered = environment.triggered.or(plan.triggered);
-        }
-        environment
+    /// Completes the campaign with a description of the protocol's operations.
+    ///
+    /// - `model` is the sequential specification: a [`Specification`](crate::Specification), or a
+    ///   model of the crate `consistency`.
+    /// - `generate` draws an operation. It returns the model's input, and a request with the given
+    ///   ID. IDs are unique in a run, so they make good values to write. It should depend only on
+    ///   its arguments, and must terminate if every choice is zero.
+    /// - `outcome_of` returns the outcome of the request that an event completes, or `None` for any
+    ///   other event.
+    pub fn test<M: Model>(
+        self,
+        model: &'a M,
+        generate: impl Fn(RequestId, &mut dyn Choose) -> (M::Input, P::Request) + 'a,
+        outcome_of: impl Fn(P::Event) -> Option<RequestOutcome<M::Output>> + 'a,
+    ) -> Test<'a, P, M, S> {
+        Test { campaign: self, model, description: Description::new(generate, outcome_of) }
     }
 
     /// Like [`simulate`](crate::simulate), with these options.
@@ -240,83 +269,51 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         P: Process<Event: FinalEvent>,
         S: Debug + PartialEq,
     {
-        let Trial { clients, operations, chaos, faults } = self.trial;
-        let chaos_ns = u64::try_from(chaos.as_nanos()).unwrap_or(u64::MAX);
-        let pause_ns = chaos_ns.saturating_mul(2) / u64::from(operations.max(1));
-        let compares = self.comparison.state.is_some();
-        let (mut report, mut has_compared) = (SimulationReport::default(), false);
+        let description = &Description::new(generate, outcome_of);
+        Runner { campaign: self, model, description }.simulate(seeds, Stalls::Note)
+    }
 
-        for seed in seeds.clone() {
-            // Stream 1 of the seed draws the plan, so that the run's own tape holds only the run.
-            let plan = FaultPlan::swarm(&mut Tape::seeded_stream(seed, 1), faults, chaos_ns);
-            let mut settings = Settings { plan, chaos_ns, ..Settings::new(self.nodes.count()) };
-            settings.delay = self.latency.unwrap_or(settings.delay);
-            settings.timeline_max = self.timeline_max.unwrap_or(settings.timeline_max);
-            settings.check()?;
+    pub(super) fn settings(&self, scenario: &Scenario) -> Settings {
+        let defaults = Settings::new(self.nodes.count());
+        Settings {
+            plan: scenario.fault_plan(&self.trial),
+            chaos_ns: self.trial.chaos_ns(),
+            delay: self.latency.unwrap_or(defaults.delay),
+            timeline_max: self.timeline_max.unwrap_or(defaults.timeline_max),
+            ..defaults
+        }
+    }
 
-            let mut environment = self.environment_of(seed, chaos_ns);
-            environment.always_yields = compares;
-
-            let mut attempt = |tape| {
-                let opened: Vec<P::Config>;
-                let (configs, reopen) = match &self.nodes {
-                    Nodes::Fixed(configs) => (*configs, None),
-                    Nodes::Opened(count, open) => {
-                        opened = (0..*count).map(|node| open(NodeId(node), 0)).collect();
-                        (&opened[..], Some(Reopen::new(&**open)))
-                    }
-                };
-
-                let clients = Clients::new(
-                    clients,
-                    pause_ns,
-                    self.has_retries,
-                    reopen,
-                    &generate,
-                    &outcome_of,
-                );
-                let operator = match &self.operator {
-                    Some(new) => new(),
-                    None => Box::new(()),
-                };
-                let mut workload = WithOperator { clients, operator };
-
-                let mut replicas = Replicas::new(&self.comparison);
-                let outcome = environment.clone().run(
-                    &settings,
-                    configs,
-                    &mut workload,
-                    &mut replicas,
-                    tape,
-                )?;
-                has_compared |= replicas.has_states();
-                Ok::<_, SimulatorError>((outcome, workload.clients.into_recorder()))
-            };
-
-            let (outcome, recorder) = attempt(Tape::seeded(seed))?;
-            report.add(seed, outcome, model, recorder);
-            if let Some(failure) = &mut report.failure {
-                // Run the seed again, to add the requests and responses to its timeline.
-                let (again, _) = attempt(Tape::seeded(seed).with_clients())?;
-                // The second run of a nondeterministic process would not explain the violation.
-                if again.violation == failure.outcome.violation {
-                    failure.outcome = again;
-                }
-                return Ok(report);
-            }
+    pub(super) fn environment_of(&self, scenario: &Scenario) -> Environment<P> {
+        let plan = scenario.environment_plan(&self.trial);
+        let mut environment = self.environment.clone();
+        environment.always_yields |= self.comparison.state.is_some();
+        environment.fails_on_spin = true;
+        if let Some(with_plan) = self.with_plan {
+            return with_plan(environment, &plan);
         }
 
-        if compares && !has_compared && !seeds.is_empty() {
-            let reason =
-                "no state was compared: no node reported an entry with `Context::applying`";
-            report.unknown.push((seeds.start, reason.to_owned()));
+        // These options need no codec, so every campaign draws them.
+        if environment.late_duplicate_ns == 0 {
+            environment.late_duplicate_ns = plan.late_duplicate_ns.min(Delay::LONGEST_NS);
         }
-        Ok(report)
+        environment.resumes_unordered |= plan.unordered_resume;
+        if environment.detectors.is_some() {
+            environment.triggered = environment.triggered.or(plan.triggered);
+        }
+        environment
+    }
+
+    /// Whether a passing seed may run twice. These callbacks could count or store the runs.
+    pub(super) const fn may_repeat_seeds(&self) -> bool {
+        matches!(self.nodes, Nodes::Fixed(_))
+            && self.operator.is_none()
+            && self.comparison.after_run.is_none()
     }
 }
 
 impl<C> Nodes<'_, C> {
-    fn count(&self) -> u32 {
+    pub(super) fn count(&self) -> u32 {
         match self {
             Self::Fixed(configs) => configs.len() as u32,
             Self::Opened(count, _) => *count,

@@ -1,16 +1,36 @@
 //! Clients of a campaign, and the history that they record.
+//!
+//! Each client executes one operation at a time:
+//!
+//! | outcome | in the history | next operation |
+//! |---|---|---|
+//! | executed | succeeded, with its output | at a random node |
+//! | not executed | failed, without any effect | at the node of the last success, and then at each other in turn |
+//! | unknown, a crash of the node, or no response for two seconds | indeterminate: it may take effect at any later time | the same |
+//!
+//! If clients retry, an operation with an unknown outcome stays pending while its request is
+//! resent. A client stops once it has completed an operation after the chaos phase.
 
+use std::fmt::Debug;
 use std::time::Duration;
 
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
-use transport::environment::Choose;
 use transport::sorted::SortedMap;
-use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome};
+use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome, Time};
 
+use super::description::Description;
+use super::responses::{Responses, fingerprint};
+use super::scenario::{FAIR_STREAM, Scenario};
+use super::stalls::{Origin, PROBE_TIMER, Prober, Repeating};
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
-/// The timeout of a request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const ALWAYS_PPM: u32 = 1_000_000;
+const PAUSE_MIN: Duration = Duration::from_millis(1);
+
+/// From this long after healing, choices come from the seed and not from the tape. Liveness may
+/// need randomness, which a shrunk tape lacks.
+const FAIR_AFTER: Duration = Duration::from_secs(2);
 
 /// The number of retries after which an operation is left indeterminate.
 const RETRIES_MAX: u32 = 8;
@@ -18,18 +38,28 @@ const RETRIES_MAX: u32 = 8;
 /// During the chaos phase, a client that retries drops one in this many responses.
 const RESPONSES_PER_LOSS: u64 = 4;
 
-pub(super) struct Clients<'a, P: Simulated, I, O, A, H> {
-    recorder: Recorder<I, O>,
+pub(super) struct Clients<'a, P: Simulated, I, O> {
+    scenario: Scenario,
+    options: ClientOptions,
+    description: &'a Description<'a, P, I, O>,
+    reopen: Option<Reopen<'a, P::Config>>,
     clients: Vec<Client<P::Request>>,
+    recorder: Recorder<I, O>,
+    responses: Responses<O>,
+    prober: Prober<'a, P, I, O>,
+    /// How many operations were begun or skipped.
+    turns: u64,
     /// How many requests were sent, including retries.
     attempts: u64,
-    has_retries: bool,
-    reopen: Option<Reopen<'a, P::Config>>,
+    fair_from: Option<Time>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct ClientOptions {
     /// The longest pause between two operations.
-    pause_ns: u64,
-    generate: A,
-    outcome_of: H,
-    is_healed: bool,
+    pub(super) pause_ns: u64,
+    pub(super) has_retries: bool,
+    pub(super) probes_stalls: bool,
 }
 
 /// The source of a new configuration for each restart.
@@ -45,9 +75,15 @@ impl<'a, C> Reopen<'a, C> {
 }
 
 struct Client<Q> {
-    /// The target node. The client moves to the next node after each operation that does not
-    /// succeed.
-    node: u32,
+    /// The node that most likely serves the client, modulo the number of nodes.
+    home: u32,
+    /// Another target, for one attempt.
+    detour: Option<NodeId>,
+    /// How the current operation was generated.
+    origin: Origin,
+    may_block: bool,
+    /// The last operation whose outcome was unknown after the chaos phase.
+    suspect: Option<Origin>,
     pending: Option<Pending>,
     /// The request of the current operation, if clients retry.
     retry: Option<Retry<Q>>,
@@ -70,44 +106,49 @@ struct Retry<Q> {
     count: u32,
 }
 
-impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
+impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
     pub(super) fn new(
-        count: u32,
-        pause_ns: u64,
-        has_retries: bool,
+        scenario: Scenario,
+        options: ClientOptions,
         reopen: Option<Reopen<'a, P::Config>>,
-        generate: A,
-        outcome_of: H,
+        description: &'a Description<'a, P, I, O>,
     ) -> Self {
-        let client = |node| Client { node, pending: None, retry: None, is_done: false };
+        let client = |home| Client {
+            home,
+            detour: None,
+            origin: Origin::default(),
+            may_block: false,
+            suspect: None,
+            pending: None,
+            retry: None,
+            is_done: false,
+        };
         Self {
-            recorder: Recorder::new(),
-            clients: (0..count).map(client).collect(),
-            attempts: 0,
-            has_retries,
+            scenario,
+            options,
+            description,
             reopen,
-            pause_ns,
-            generate,
-            outcome_of,
-            is_healed: false,
+            clients: (0..scenario.clients).map(client).collect(),
+            recorder: Recorder::new(),
+            responses: Responses::new(),
+            prober: Prober::new(description),
+            turns: 0,
+            attempts: 0,
+            fair_from: None,
         }
     }
 
-    pub(super) fn into_recorder(self) -> Recorder<I, O> {
-        self.recorder
+    /// Returns the history, and the stall if there was one.
+    pub(super) fn finish(self) -> (Recorder<I, O>, Option<Violation>) {
+        (self.recorder, self.prober.stall)
     }
 
     /// Begins an operation, or sends its request again.
-    fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>)
-    where
-        A: Fn(RequestId, &mut dyn Choose) -> (I, P::Request),
-    {
-        let count = cx.nodes().count() as u32;
+    fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) {
         let client = &mut self.clients[index];
-        let node = NodeId(client.node % count);
+        let node = client.detour.unwrap_or(NodeId(client.home % cx.sim.engine.node_count));
         if !cx.is_up(node) {
-            client.node = node.0 + 1;
-            return self.pause(index, cx);
+            return self.fail_over(index, cx);
         }
 
         self.attempts += 1;
@@ -115,8 +156,23 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
         let (request, operation, body) = if let Some(retry) = &client.retry {
             (retry.request, retry.operation, retry.body.clone())
         } else {
+            if self.turns == self.scenario.turns {
+                cx.heal();
+            }
+            self.turns += 1;
+
             let request = RequestId(attempt);
-            let (input, body) = (self.generate)(request, &mut cx.sim.engine.tape);
+            client.origin.id = attempt;
+            client.origin.choices.clear();
+            let mut choices = Repeating::new(&mut client.origin.choices, &mut cx.sim.engine.tape);
+            let (input, body) = (self.description.generate)(request, &mut choices);
+            client.may_block = (self.description.may_block)(&input);
+
+            // A seed never skips a turn. Shrinking does, to delete an operation and move no other.
+            if !cx.is_healed() && !cx.sim.engine.tape.happens(ALWAYS_PPM) {
+                return self.move_on(index, node, cx);
+            }
+
             let process = ProcessId(index as u64);
             let operation = match self.recorder.invoke(process, input, cx.now().as_nanos()) {
                 Ok(operation) => operation,
@@ -124,13 +180,14 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
                     return cx.violate(Violation::new("workload", rejected.error.to_string()));
                 }
             };
-            if self.has_retries {
+            if self.options.has_retries {
                 client.retry = Some(Retry { request, operation, body: body.clone(), count: 0 });
             }
             (request, operation, body)
         };
 
         client.pending = Some(Pending { request, operation, node, attempt });
+        self.responses.on_request(request, node);
         cx.request(node, body);
         cx.set_timer(REQUEST_TIMEOUT, attempt * self.clients.len() as u64 + index as u64);
     }
@@ -138,14 +195,36 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
     /// Schedules the client's next request. Timer IDs below the number of clients are for this
     /// purpose, and higher IDs are timeouts.
     fn pause(&self, index: usize, cx: &mut WorkloadContext<'_, P>) {
-        let pause = Duration::from_nanos(1_000_000 + cx.choose(self.pause_ns.max(1)));
-        cx.set_timer(pause, index as u64);
+        // The choice zero is the mean pause, so that shrinking does not multiply the operations.
+        let range_ns = self.options.pause_ns.max(1);
+        let pause_ns = (cx.choose(range_ns) + range_ns / 2) % range_ns;
+        cx.set_timer(PAUSE_MIN + Duration::from_nanos(pause_ns), index as u64);
+    }
+
+    /// Schedules an operation at a random node. The choice zero stays at `home`.
+    fn move_on(&mut self, index: usize, home: NodeId, cx: &mut WorkloadContext<'_, P>) {
+        let drawn = cx.choose(u64::from(cx.sim.engine.node_count) + 1).checked_sub(1);
+        let client = &mut self.clients[index];
+        client.home = home.0;
+        client.detour = drawn.map(|node| NodeId(node as u32)).filter(|node| *node != home);
+        self.pause(index, cx);
+    }
+
+    /// Schedules a request at another node. A client returns from a detour at once, so that a
+    /// protocol in which only the leader serves still gets its share of operations.
+    fn fail_over(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) {
+        let client = &mut self.clients[index];
+        if client.detour.take().is_some() {
+            return cx.set_timer(PAUSE_MIN, index as u64);
+        }
+        client.home += 1;
+        self.pause(index, cx);
     }
 
     fn end(&mut self, index: usize, ended: RequestOutcome<O>, cx: &mut WorkloadContext<'_, P>) {
         let now_ns = cx.now().as_nanos();
         let client = &mut self.clients[index];
-        let Some(Pending { operation, .. }) = client.pending.take() else {
+        let Some(Pending { operation, node, .. }) = client.pending.take() else {
             return;
         };
 
@@ -159,8 +238,7 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
                 if retry.count < RETRIES_MAX =>
             {
                 client.retry = Some(Retry { count: retry.count + 1, ..retry });
-                client.node += 1;
-                return self.pause(index, cx);
+                return self.fail_over(index, cx);
             }
             (RequestOutcome::NotExecuted, Some(_)) => RequestOutcome::Unknown,
             (ended, _) => ended,
@@ -168,40 +246,56 @@ impl<'a, P: Simulated, I, O, A, H> Clients<'a, P, I, O, A, H> {
 
         let recorded = match ended {
             RequestOutcome::Done(output) => {
-                client.is_done = self.is_healed;
-                let recorded = self.recorder.ok(operation, output, now_ns);
-                recorded.map_err(|rejected| rejected.error)
+                self.on_success(index, node, cx);
+                self.recorder.ok(operation, output, now_ns).map_err(|rejected| rejected.error)
             }
             RequestOutcome::NotExecuted => {
-                client.node += 1;
+                self.fail_over(index, cx);
                 self.recorder.fail(operation, now_ns)
             }
             RequestOutcome::Unknown => {
-                client.node += 1;
+                if cx.is_healed() && self.options.probes_stalls && !client.may_block {
+                    client.suspect = Some(client.origin.clone());
+                }
+                self.fail_over(index, cx);
                 self.recorder.info(operation, now_ns)
             }
         };
         if let Err(error) = recorded {
             cx.violate(Violation::new("workload", error.to_string()));
         }
+    }
 
-        if !client.is_done {
-            self.pause(index, cx);
+    fn on_success(&mut self, index: usize, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
+        self.prober.servers.insert(node);
+        if !cx.is_healed() {
+            return self.move_on(index, node, cx);
+        }
+
+        self.clients[index].is_done = true;
+        if self.clients.iter().all(|client| client.is_done) {
+            let suspects = self.clients.iter_mut().filter_map(|client| client.suspect.take());
+            self.prober.start(suspects.collect(), self.attempts, cx);
         }
     }
 }
 
-impl<P, I, O, A, H> Workload<P> for Clients<'_, P, I, O, A, H>
+impl<P, I: Debug, O: Clone + Debug> Workload<P> for Clients<'_, P, I, O>
 where
     P: Simulated + Process<Event: FinalEvent>,
-    A: Fn(RequestId, &mut dyn Choose) -> (I, P::Request),
-    H: Fn(P::Event) -> Option<RequestOutcome<O>>,
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
         (0..self.clients.len()).for_each(|index| self.pause(index, cx));
     }
 
     fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, P>) {
+        if self.fair_from.take_if(|from| *from <= cx.now()).is_some() {
+            cx.sim.engine.tape.continue_unrecorded(self.scenario.seed, FAIR_STREAM);
+        }
+        if timer >= PROBE_TIMER {
+            return self.prober.on_timer(timer, cx);
+        }
+
         let count = self.clients.len() as u64;
         let (attempt, index) = (timer / count, (timer % count) as usize);
         if attempt == 0 {
@@ -223,11 +317,24 @@ where
                 .as_ref()
                 .is_some_and(|pending| (pending.request, pending.node) == (request, node))
         };
-        if let Some(index) = self.clients.iter().position(is_waiting)
-            && let Some(ended) = (self.outcome_of)(event)
-        {
+        let waiting = self.clients.iter().position(is_waiting);
+        let fingerprint = fingerprint(&event);
+        let is_probe = self.prober.is_probe(request);
+        if waiting.is_none() && !is_probe && !self.responses.is_new(request, node, fingerprint) {
+            return;
+        }
+        let Some(ended) = (self.description.outcome_of)(event) else {
+            return;
+        };
+
+        if is_probe {
+            self.prober.on_outcome(request, node, &ended, cx);
+        } else if let Err(violation) = self.responses.check(request, &ended, fingerprint) {
+            cx.violate(violation);
+        } else if let Some(index) = waiting {
             // The choice zero delivers the response.
-            let is_lost = self.has_retries && !self.is_healed && cx.choose(RESPONSES_PER_LOSS) == 1;
+            let is_lost =
+                self.options.has_retries && !cx.is_healed() && cx.choose(RESPONSES_PER_LOSS) == 1;
             self.end(index, if is_lost { RequestOutcome::Unknown } else { ended }, cx);
         }
     }
@@ -247,11 +354,11 @@ where
         Some(open(node, *restarts))
     }
 
-    fn on_heal(&mut self, _: &mut WorkloadContext<'_, P>) {
-        self.is_healed = true;
+    fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        self.fair_from = Some(cx.now() + FAIR_AFTER);
     }
 
     fn is_done(&self) -> bool {
-        self.clients.iter().all(|client| client.is_done)
+        self.clients.iter().all(|client| client.is_done) && self.prober.is_done()
     }
 }

@@ -1,11 +1,14 @@
 //! Behaviour tests of the simulator.
 
 mod allocations;
+mod checks;
 mod common;
 mod determinism;
 mod environment;
 mod faults;
+mod guide;
 mod maintenance;
+mod minimizer;
 mod record;
 mod rules;
 mod shrinking;

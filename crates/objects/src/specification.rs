@@ -1,0 +1,72 @@
+//! A [`Model`] given as one function.
+
+use core::fmt::Debug;
+use core::hash::Hash;
+
+use crate::Model;
+
+/// A sequential specification given as a function that updates the state and returns the only
+/// correct output. All operations share one state.
+///
+/// ```
+/// use objects::{Model, Specification};
+/// let counter = Specification::new(0, |count: &mut u64, by: &u64| { *count += by; *count });
+/// assert_eq!(counter.step(&1, &2, Some(&3)), Some(3));
+/// assert_eq!(counter.step(&1, &2, Some(&4)), None);
+/// ```
+#[derive(Clone, Copy, Debug)]
+pub struct Specification<S, I, O> {
+    state: S,
+    execute: fn(&mut S, &I) -> O,
+    is_read: fn(&I) -> bool,
+}
+
+impl<S, I, O> Specification<S, I, O> {
+    /// Creates a specification with this initial state.
+    pub const fn new(state: S, execute: fn(&mut S, &I) -> O) -> Self {
+        Self { state, execute, is_read: |_| false }
+    }
+
+    /// Declares the inputs that never change the state. The checker then need not try the orders of
+    /// concurrent reads, which matters with many clients.
+    ///
+    /// ```
+    /// use objects::{Model, Specification};
+    /// let counter = Specification::new(0, |count: &mut u64, by: &u64| { *count += by; *count });
+    /// let counter = counter.reads(|by| *by == 0);
+    /// assert!(counter.is_pure(&0, None) && !counter.is_pure(&2, None));
+    /// ```
+    #[must_use]
+    pub const fn reads(mut self, is_read: fn(&I) -> bool) -> Self {
+        self.is_read = is_read;
+        self
+    }
+}
+
+impl<S, I, O> Model for Specification<S, I, O>
+where
+    S: Clone + Debug + Eq + Hash,
+    I: Clone + Debug + Eq + Hash,
+    O: Clone + Debug + PartialEq,
+{
+    type State = S;
+    type Input = I;
+    type Output = O;
+    type Key = ();
+
+    fn key(&self, _: &I) {}
+
+    fn initial(&self, (): &()) -> S {
+        self.state.clone()
+    }
+
+    fn step(&self, state: &S, input: &I, output: Option<&O>) -> Option<S> {
+        let mut next = state.clone();
+        let expected = (self.execute)(&mut next, input);
+        output.is_none_or(|output| *output == expected).then_some(next)
+    }
+
+    fn is_pure(&self, input: &I, _: Option<&O>) -> bool {
+        (self.is_read)(input)
+    }
+}

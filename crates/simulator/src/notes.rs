@@ -1,0 +1,68 @@
+//! Notes: findings of a campaign that are printed with its report, but do not change its verdict.
+//!
+//! All fields of a report are public, so it cannot gain one. Its [`FaultCounts`] carry the notes,
+//! which is why they are `Copy`.
+
+use core::fmt;
+
+use transport::NodeId;
+
+use crate::{FaultCounts, FaultSet};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Notes {
+    /// The faults that the campaign should have injected.
+    pub(crate) enabled: FaultSet,
+    pub(crate) stalled_seed: Option<u64>,
+    pub(crate) nondeterministic_seed: Option<u64>,
+    pub(crate) misaddressed: Option<Misaddressed>,
+    /// The sum of the trace hashes of all runs.
+    pub(crate) hash: u64,
+}
+
+/// A message to a node that does not exist.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Misaddressed {
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+}
+
+impl Notes {
+    pub(crate) fn merge(&mut self, other: &Self) {
+        other.enabled.iter().for_each(|fault| self.enabled.insert(fault));
+        self.stalled_seed = self.stalled_seed.or(other.stalled_seed);
+        self.nondeterministic_seed = self.nondeterministic_seed.or(other.nondeterministic_seed);
+        self.misaddressed = self.misaddressed.or(other.misaddressed);
+        self.hash = self.hash.wrapping_add(other.hash);
+    }
+
+    /// The text of each note, the most serious first.
+    #[cfg_attr(not(feature = "checker"), expect(dead_code, reason = "only campaigns have notes"))]
+    pub(crate) fn texts(&self, injected: &FaultCounts) -> Vec<String> {
+        let stall = self.stalled_seed.map(|seed| {
+            format!(
+                "POSSIBLE LIVENESS BUG: in seed {seed}, an operation stalls at every node after \
+                 the faults have ended. `Campaign::test` reports it as a violation, with details"
+            )
+        });
+        let nondeterminism = self.nondeterministic_seed.map(|seed| {
+            format!(
+                "seed {seed} gave two different runs, so a failure may not reproduce. Usual causes \
+                 of nondeterminism: iterating over a `HashMap` or `HashSet`, the system clock, \
+                 randomness other than `Context::choose`, and state that outlives a run"
+            )
+        });
+        let misaddressed = self.misaddressed.map(|message| message.to_string());
+
+        let silent = FaultSet::from_iter(injected.silent(self.enabled));
+        let silent = (!silent.is_empty()).then(|| format!("enabled, but never injected: {silent}"));
+        [stall, nondeterminism, misaddressed, silent].into_iter().flatten().collect()
+    }
+}
+
+impl fmt::Display for Misaddressed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { from, to } = self;
+        write!(f, "messages from {from} to the unknown node {to} are dropped; IDs start at n0")
+    }
+}

@@ -1,0 +1,91 @@
+//! The result of a campaign.
+
+use std::fmt;
+
+use super::history::CheckedRun;
+use crate::{FaultCounts, Outcome, Violation};
+
+/// The result of a campaign. Its `Display` form is a short report.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[must_use]
+pub struct SimulationReport {
+    /// The number of seeds that were run.
+    pub seeds: u64,
+    /// The number of successful operations.
+    pub operations: u64,
+    /// The number of times each fault was injected.
+    pub faults: FaultCounts,
+    /// The seeds without a verdict, each with the reason.
+    pub unknown: Vec<(u64, String)>,
+    /// The first failing seed.
+    pub failure: Option<Box<Failure>>,
+}
+
+/// A failing seed, with its violation.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Failure {
+    /// The seed. Running it alone reproduces the failure.
+    pub seed: u64,
+    /// The violation. The [guide](crate::docs::campaigns) lists the rules.
+    pub violation: Violation,
+    /// Descriptions of the operations that have no linearization. For `progress`, the last
+    /// operation of each client that did not finish.
+    pub operations: Vec<String>,
+    /// The run. Its timeline has the faults, requests and responses.
+    pub outcome: Outcome,
+}
+
+impl SimulationReport {
+    /// Returns `true` if every seed passed, and at least one operation succeeded.
+    #[must_use]
+    pub fn holds(&self) -> bool {
+        self.failure.is_none() && self.unknown.is_empty() && self.operations > 0
+    }
+
+    /// Findings that do not change the verdict, such as a fault that was never injected, or
+    /// nondeterminism. The printed report includes them.
+    #[must_use]
+    pub fn notes(&self) -> Vec<String> {
+        self.faults.notes.texts(&self.faults)
+    }
+
+    /// A hash of all runs. For a deterministic process, the same campaign gives the same hash.
+    #[must_use]
+    pub const fn trace_hash(&self) -> u64 {
+        self.faults.notes.hash
+    }
+
+    pub(super) fn add(&mut self, seed: u64, run: CheckedRun) {
+        let CheckedRun { outcome, successes, evidence, notes, .. } = run;
+        self.seeds += 1;
+        self.operations += successes;
+        self.faults.merge(&outcome.faults);
+        self.faults.notes.merge(&notes);
+
+        if let Some(violation) = outcome.violation.clone() {
+            let failure = Failure { seed, violation, operations: evidence, outcome };
+            self.failure = Some(Box::new(failure));
+        } else if let Some(reason) = outcome.unknown {
+            self.unknown.push((seed, reason));
+        }
+    }
+}
+
+impl fmt::Display for SimulationReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { seeds, operations, faults, unknown, failure } = self;
+        if let Some(failure) = failure {
+            write!(f, "seed {} breaks {}", failure.seed, failure.violation)?;
+            failure.operations.iter().try_for_each(|operation| write!(f, "\n  {operation}"))?;
+        } else {
+            let verdict = if self.holds() { "holds" } else { "unknown" };
+            let noun = if *seeds == 1 { "seed" } else { "seeds" };
+            write!(f, "{verdict}: {operations} operations in {seeds} {noun}, faults: {faults}")?;
+            if faults.iter().next().is_none() {
+                f.write_str("none")?;
+            }
+            unknown.iter().try_for_each(|(seed, why)| write!(f, "\nseed {seed}: {why}"))?;
+        }
+        self.notes().iter().try_for_each(|note| write!(f, "\nnote: {note}"))
+    }
+}

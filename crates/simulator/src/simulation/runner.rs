@@ -1,0 +1,168 @@
+//! Execution of a campaign: one run with its verdict, and the loop over the seeds.
+
+use std::fmt::Debug;
+use std::ops::Range;
+
+use consistency_linearizable::Model;
+use transport::{FinalEvent, NodeId, Process};
+
+use super::campaign::Nodes;
+use super::clients::{ClientOptions, Clients, Reopen};
+use super::description::Description;
+use super::history::{self, CheckedRun};
+use super::observers::Observers;
+use super::operator::WithOperator;
+use super::replicas::Replicas;
+use super::scenario::Scenario;
+use super::{Campaign, SimulationReport};
+use crate::run::run_traced;
+use crate::trace::Listener;
+use crate::{Simulated, SimulatorError, Tape};
+
+/// How an operation that never completes is reported.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Stalls {
+    Violation,
+    Note,
+    /// One note is enough, and each costs a minute of virtual time.
+    Unchecked,
+}
+
+pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
+    pub(super) campaign: &'a Campaign<'a, P, S>,
+    pub(super) model: &'a M,
+    pub(super) description: &'a Description<'a, P, M::Input, M::Output>,
+}
+
+/// The passing run that the determinism check repeats: the one with the most kinds of faults.
+struct Sample {
+    scenario: Scenario,
+    stalls: Stalls,
+    fault_kinds: usize,
+    hash: u64,
+}
+
+impl<P, M, S> Runner<'_, P, M, S>
+where
+    P: Simulated + Process<Event: FinalEvent>,
+    M: Model,
+    S: Debug + PartialEq,
+{
+    pub(super) fn simulate(
+        &self,
+        seeds: Range<u64>,
+        mut stalls: Stalls,
+    ) -> Result<SimulationReport, SimulatorError> {
+        let campaign = self.campaign;
+        let mut report = SimulationReport::default();
+        let mut sample: Option<Sample> = None;
+        let mut has_compared = false;
+
+        for seed in seeds.clone() {
+            let scenario = Scenario::new(seed, &campaign.trial);
+            let run = self.run(&scenario, stalls, Tape::seeded(seed), None)?;
+            if run.outcome.violation.is_some() {
+                report.add(seed, self.with_requests(&scenario, stalls, run)?);
+                return Ok(report);
+            }
+
+            let fault_kinds = run.outcome.faults.iter().count();
+            if sample.as_ref().is_none_or(|sample| sample.fault_kinds < fault_kinds) {
+                sample = Some(Sample { scenario, stalls, fault_kinds, hash: run.outcome.hash });
+            }
+            if run.notes.stalled_seed.is_some() {
+                stalls = Stalls::Unchecked;
+            }
+            has_compared |= run.has_compared;
+            report.add(seed, run);
+        }
+
+        let Some(Sample { scenario, stalls, hash, .. }) = sample else {
+            return Ok(report);
+        };
+        if campaign.comparison.state.is_some() && !has_compared {
+            let reason =
+                "no state was compared: no node reported an entry with `Context::applying`";
+            report.unknown.push((seeds.start, reason.to_owned()));
+        }
+
+        report.faults.notes.enabled = campaign.trial.faults;
+        if campaign.may_repeat_seeds()
+            && self.run(&scenario, stalls, Tape::seeded(scenario.seed), None)?.outcome.hash != hash
+        {
+            report.faults.notes.nondeterministic_seed = Some(scenario.seed);
+        }
+        Ok(report)
+    }
+
+    /// Repeats a failing run, to add the requests and responses to its timeline.
+    fn with_requests(
+        &self,
+        scenario: &Scenario,
+        stalls: Stalls,
+        mut failed: CheckedRun,
+    ) -> Result<CheckedRun, SimulatorError> {
+        let again = self.run(scenario, stalls, Tape::seeded(scenario.seed).with_clients(), None)?;
+        if again.outcome.hash != failed.outcome.hash {
+            failed.notes.nondeterministic_seed = Some(scenario.seed);
+        }
+
+        // The second run of a nondeterministic process might not explain the violation.
+        if again.outcome.violation == failed.outcome.violation && again.evidence == failed.evidence
+        {
+            failed.outcome = again.outcome;
+        }
+        Ok(failed)
+    }
+
+    pub(super) fn run(
+        &self,
+        scenario: &Scenario,
+        stalls: Stalls,
+        tape: Tape,
+        listener: Option<Box<dyn Listener<P> + Send + Sync>>,
+    ) -> Result<CheckedRun, SimulatorError> {
+        let campaign = self.campaign;
+        let settings = campaign.settings(scenario);
+        settings.check()?;
+
+        let opened: Vec<P::Config>;
+        let (configs, reopen) = match &campaign.nodes {
+            Nodes::Fixed(configs) => (*configs, None),
+            Nodes::Opened(count, open) => {
+                opened = (0..*count).map(|node| open(NodeId(node), 0)).collect();
+                (&opened[..], Some(Reopen::new(&**open)))
+            }
+        };
+
+        let options = ClientOptions {
+            pause_ns: settings.chaos_ns * 2 / u64::from(campaign.trial.operations.max(1)),
+            has_retries: campaign.has_retries,
+            probes_stalls: stalls != Stalls::Unchecked,
+        };
+        let clients = Clients::new(*scenario, options, reopen, self.description);
+        let operator = match &campaign.operator {
+            Some(factory) => factory.create(),
+            None => Box::new(()),
+        };
+        let mut workload = WithOperator { clients, operator };
+
+        let all = campaign.observers.iter().map(|factory| factory.create()).collect();
+        let mut observer =
+            (Replicas::new(&campaign.comparison), Observers { all, misaddressed: None });
+        let setup = (&settings, campaign.environment_of(scenario));
+        let outcome = run_traced(listener, setup, configs, &mut workload, &mut observer, tape)?;
+
+        let (replicas, observers) = observer;
+        let (recorder, stall) = workload.clients.finish();
+        let mut run = history::check(outcome, self.model, &recorder.finish());
+        run.has_compared = replicas.has_states();
+        run.notes.misaddressed = observers.misaddressed;
+        match stall {
+            Some(stall) if stalls == Stalls::Violation => run.violate(stall),
+            Some(_) => run.notes.stalled_seed = Some(scenario.seed),
+            None => {}
+        }
+        Ok(run)
+    }
+}

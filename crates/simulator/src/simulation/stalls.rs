@@ -1,0 +1,229 @@
+//! Stall detection: finds a kind of operation that never completes again, while others do.
+//!
+//! An operation whose outcome is unknown after healing is a *suspect*. When all clients are done,
+//! each suspect is generated again from the same choices, and sent to one node after another with
+//! a fresh ID. These *probes* are not part of the history, so they cannot exhaust the checker.
+//!
+//! | event | action |
+//! |---|---|
+//! | any probe succeeds, however late | the next suspect |
+//! | a round of all nodes ends, and the operation was rejected | the next suspect |
+//! | a round ends, and its outcome is unknown | a pause, which doubles, and another round |
+//! | the last round ends like that | a stall |
+//!
+//! Followers may reject an operation that their leader is stuck on. So a rejection does not count
+//! if the outcome is unknown at a node that has served clients before.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use transport::environment::Choose;
+use transport::{NodeId, RequestId, RequestOutcome};
+
+use super::clients::REQUEST_TIMEOUT;
+use super::description::Description;
+use crate::{Simulated, Tape, Violation, WorkloadContext};
+
+/// The first timer ID of the prober. Lower IDs belong to the clients.
+pub(super) const PROBE_TIMER: u64 = 1 << 62;
+
+/// The pauses between the rounds add up to 64 s, which exceeds the time limit of `progress`.
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const PAUSES: u32 = 8;
+
+/// A probe's ID is congruent to the suspect's, for generators that select by `id % 2` or the like.
+const ID_MODULUS: u64 = 60;
+
+/// The arguments from which an operation was generated.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Origin {
+    pub(super) id: u64,
+    pub(super) choices: Vec<u64>,
+}
+
+/// A source of choices that repeats `known`, and then draws from the tape and appends to it.
+pub(super) struct Repeating<'a> {
+    known: &'a mut Vec<u64>,
+    position: usize,
+    tape: &'a mut Tape,
+}
+
+impl<'a> Repeating<'a> {
+    pub(super) const fn new(known: &'a mut Vec<u64>, tape: &'a mut Tape) -> Self {
+        Self { known, position: 0, tape }
+    }
+}
+
+impl Choose for Repeating<'_> {
+    fn choose(&mut self, n: u64) -> u64 {
+        if self.position == self.known.len() {
+            self.known.push(self.tape.choose(n));
+        }
+        self.position += 1;
+        self.known[self.position - 1] % n.max(1)
+    }
+}
+
+pub(super) struct Prober<'a, P: Simulated, I, O> {
+    description: &'a Description<'a, P, I, O>,
+    /// The last one is being probed.
+    suspects: Vec<Origin>,
+    /// The nodes that have completed an operation.
+    pub(super) servers: BTreeSet<NodeId>,
+    started_ns: u64,
+    /// Every probe of the current suspect has a higher ID than this.
+    id_floor: u64,
+    last_id: u64,
+    /// The node that has yet to respond to the last probe.
+    awaited: Option<NodeId>,
+    round: Round,
+    /// The printed input of the suspect's first probe.
+    input: Option<String>,
+    pub(super) stall: Option<Violation>,
+}
+
+#[derive(Default)]
+struct Round {
+    number: u32,
+    next_node: u32,
+    unknown: Vec<NodeId>,
+    has_rejection: bool,
+}
+
+impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
+    pub(super) fn new(description: &'a Description<'a, P, I, O>) -> Self {
+        Self {
+            description,
+            suspects: Vec::new(),
+            servers: BTreeSet::new(),
+            started_ns: 0,
+            id_floor: 0,
+            last_id: 0,
+            awaited: None,
+            round: Round::default(),
+            input: None,
+            stall: None,
+        }
+    }
+
+    pub(super) fn start(
+        &mut self,
+        suspects: Vec<Origin>,
+        last_id: u64,
+        cx: &mut WorkloadContext<'_, P>,
+    ) {
+        self.suspects = suspects;
+        self.last_id = last_id;
+        self.started_ns = cx.now().as_nanos();
+        self.begin_suspect(cx);
+    }
+
+    pub(super) const fn is_done(&self) -> bool {
+        self.suspects.is_empty()
+    }
+
+    /// Whether this is the ID of a probe of the current suspect.
+    pub(super) const fn is_probe(&self, id: RequestId) -> bool {
+        self.id_floor < id.0 && id.0 <= self.last_id
+    }
+
+    pub(super) fn on_timer(&mut self, timer: u64, cx: &mut WorkloadContext<'_, P>) {
+        // Timers cannot be cancelled, so those of earlier probes are ignored.
+        match self.awaited {
+            Some(node) if timer == self.timeout_timer() => {
+                self.on_outcome(RequestId(self.last_id), node, &RequestOutcome::Unknown, cx);
+            }
+            None if timer == self.timeout_timer() + 1 => self.send_next(cx),
+            _ => {}
+        }
+    }
+
+    pub(super) fn on_outcome(
+        &mut self,
+        id: RequestId,
+        node: NodeId,
+        outcome: &RequestOutcome<O>,
+        cx: &mut WorkloadContext<'_, P>,
+    ) {
+        let is_awaited = id.0 == self.last_id && self.awaited == Some(node);
+        match outcome {
+            RequestOutcome::Done(_) => return self.clear_suspect(cx),
+            // A node that is slow to reject is not stuck.
+            RequestOutcome::NotExecuted if !is_awaited => {
+                self.round.has_rejection = true;
+                self.servers.remove(&node);
+                return;
+            }
+            RequestOutcome::NotExecuted => self.round.has_rejection = true,
+            RequestOutcome::Unknown if is_awaited => self.round.unknown.push(node),
+            RequestOutcome::Unknown => return,
+        }
+        self.awaited = None;
+        self.send_next(cx);
+    }
+
+    /// The timer for the timeout of the last probe. The next timer is for the pause after it.
+    const fn timeout_timer(&self) -> u64 {
+        PROBE_TIMER + 2 * self.last_id
+    }
+
+    fn clear_suspect(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        self.suspects.pop();
+        self.begin_suspect(cx);
+    }
+
+    fn begin_suspect(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        self.id_floor = self.last_id;
+        self.awaited = None;
+        self.round = Round::default();
+        self.input = None;
+
+        // Probing is bounded, and its time does not count against the limit of `progress`.
+        let elapsed_ns = cx.now().as_nanos() - self.started_ns;
+        cx.sim.engine.grace_ns = if self.is_done() { elapsed_ns } else { u64::MAX };
+        self.send_next(cx);
+    }
+
+    fn send_next(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        let Some(suspect) = self.suspects.last_mut() else {
+            return;
+        };
+        let mut remaining = cx.nodes().skip(self.round.next_node as usize);
+        let Some(node) = remaining.find(|node| cx.is_up(*node)) else {
+            return self.end_round(cx);
+        };
+
+        self.last_id = (self.last_id + 1).next_multiple_of(ID_MODULUS) + suspect.id % ID_MODULUS;
+        let mut choices = Repeating::new(&mut suspect.choices, &mut cx.sim.engine.tape);
+        let (input, request) = (self.description.generate)(RequestId(self.last_id), &mut choices);
+
+        self.input.get_or_insert_with(|| format!("{input:?}"));
+        self.awaited = Some(node);
+        self.round.next_node = node.0 + 1;
+        cx.request(node, request);
+        cx.set_timer(REQUEST_TIMEOUT, self.timeout_timer());
+    }
+
+    fn end_round(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        let Round { number, unknown, has_rejection, .. } = std::mem::take(&mut self.round);
+        let is_stuck = |node| !has_rejection || self.servers.contains(node);
+        if !unknown.iter().any(is_stuck) {
+            return self.clear_suspect(cx);
+        }
+        if number < PAUSES {
+            self.round.number = number + 1;
+            return cx.set_timer(FIRST_PAUSE * (1 << number), self.timeout_timer() + 1);
+        }
+
+        let input = self.input.take().unwrap_or_default();
+        let nodes = Vec::from_iter(unknown.iter().map(NodeId::to_string)).join(", ");
+        let detail = format!(
+            "{input} never completes after the faults have ended: retried for over a minute, its \
+             outcome stays unknown at {nodes}. If it may wait forever, declare that with \
+             `Test::may_block`"
+        );
+        self.stall = Some(Violation::new("stall", detail));
+        self.suspects.clear();
+        self.begin_suspect(cx);
+    }
+}

@@ -1,0 +1,48 @@
+//! Checks that `docs/own-protocol.md` shows the code, the report and the picture of its example.
+//!
+//! `CONCORD_TRACES=write` redraws the picture.
+#![cfg(feature = "checker")]
+
+#[path = "../../examples/chain_replication/chain.rs"]
+mod chain;
+#[path = "../../examples/chain_replication/description.rs"]
+mod description;
+
+use std::{env, fs};
+
+use simulator::diagram::space_time::Excerpt;
+
+const PICTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/stale-read.svg");
+
+#[test]
+fn own_protocol_guide_follows_its_example() {
+    let configs = description::configs(true);
+    let test = description::test(&configs);
+    let replay = test.minimize(&test.simulate(0..300).unwrap().failure.unwrap());
+    assert!(description::STALE_READ.parse() == Ok(replay.clone()), "it is now {replay}");
+
+    let (report, mut diagram) = test.replay(&replay).unwrap();
+    for (text, title) in
+        [("returns 6", "n1 returns the new value"), ("returns 0", "n2 returns the old value")]
+    {
+        let event = diagram.find(None, &|event| event.text() == text).unwrap();
+        diagram.chapter(event, title, "");
+    }
+    let svg = diagram.svg(&Excerpt { chapters: &[0, 1], ..Excerpt::default() }).unwrap();
+    if env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
+        fs::write(PICTURE, &svg).unwrap();
+    }
+    assert!(fs::read_to_string(PICTURE).unwrap() == svg, "run with CONCORD_TRACES=write");
+
+    let guide = include_str!("../../docs/own-protocol.md");
+    assert!(guide.contains(&report.to_string()), "{report}");
+    let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    let example = words(concat!(
+        include_str!("../../examples/chain_replication/description.rs"),
+        include_str!("../../examples/chain_replication/main.rs"),
+    ));
+    for block in guide.split("```rust,ignore").skip(1) {
+        let (code, _) = block.split_once("```").unwrap();
+        assert!(example.contains(&words(code)), "not in the example: {code}");
+    }
+}
