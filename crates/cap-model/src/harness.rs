@@ -198,8 +198,13 @@ impl<'s, S: Subject> Harness<'s, S> {
             Scheduled::Arrival { from, to, .. } => shape.works(*from, *to),
             Scheduled::Durable { .. } => true,
         });
-        self.events = 0;
+        self.renew_budget();
         Ok(())
+    }
+
+    /// Allows another `events_max` inputs.
+    pub(crate) const fn renew_budget(&mut self) {
+        self.events = 0;
     }
 
     /// Records the steps of each node from now on.

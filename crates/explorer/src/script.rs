@@ -63,7 +63,7 @@ where
     ///
     /// Every history must be linearizable (rule `linearizability`), and a node must not report two
     /// different definite outcomes for a request (`contradiction`). The result is inconclusive
-    /// unless each operation is executed or rejected in some state, and at least one is executed.
+    /// unless each operation is executed in some state.
     /// Add faults and further properties as for any model.
     pub fn linearizable(
         configs: &[P::Config],
@@ -97,13 +97,13 @@ where
         let nodes = (0..configs.len() as u32).map(NodeId);
         let mut explorer = Self::new(nodes, |node| configs[node.0 as usize].clone(), script)
             .always("contradiction", |view| !view.clients().has_contradiction)
-            .always("linearizability", |view| view.clients().is_linearizable)
-            .sometimes("an operation is executed", |view| {
-                view.clients().progress.iter().any(|it| matches!(it, Progress::Done { .. }))
-            });
+            .always("linearizability", |view| view.clients().is_linearizable);
+        if description.calls.is_empty() {
+            return explorer.sometimes("the script has an operation", |_| false);
+        }
         for (index, Call { node, input, .. }) in description.calls.iter().enumerate() {
-            explorer = explorer.sometimes(format!("{node} completes {input:?}"), move |view| {
-                matches!(view.clients().progress[index], Progress::Done { .. } | Progress::Rejected)
+            explorer = explorer.sometimes(format!("{node} executes {input:?}"), move |view| {
+                matches!(view.clients().progress[index], Progress::Done { .. })
             });
         }
         explorer

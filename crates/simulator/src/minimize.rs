@@ -30,8 +30,9 @@ type Reduction<'a, S> = Box<dyn Fn(&S) -> Option<S> + 'a>;
 /// Minimizes a failure of your own workload. `S` is a *scenario*: all that determines a run besides
 /// its tape, such as the fault plan and the number of clients. `E` is the error of a run.
 ///
-/// The search takes at most about 13 million steps. The [guide](crate::docs::workloads) has an
-/// example. A campaign needs none of this: see `Test::minimize`.
+/// The search has a budget of 13 million steps, which it checks between runs. The
+/// [guide](crate::docs::workloads) has an example.
+/// A campaign needs none of this: see `Test::minimize`.
 #[must_use]
 pub struct Minimizer<'a, S, E> {
     run: Simulation<'a, S, E>,
@@ -85,12 +86,12 @@ impl<'a, S: Clone, E> Minimizer<'a, S, E> {
     ///
     /// # Errors
     ///
-    /// The first error of a run.
+    /// The first error of a run, except while its choices are shrunk.
     pub fn minimize(&self, scenario: S, seed: u64) -> Result<Option<Minimized<S>>, E> {
         let Some(violation) = (self.run)(&scenario, Tape::seeded(seed))?.violation else {
             return Ok(None);
         };
-        let (mut scenario, seed) = self.reduce_with_seeds(scenario, seed, &violation.rule)?;
+        let (mut scenario, seed) = self.reduce_with_seeds(scenario, seed, &Target(violation))?;
 
         (self.make_thorough)(&mut scenario);
         let Outcome { choices, violation, .. } = (self.run)(&scenario, Tape::seeded(seed))?;
@@ -105,7 +106,7 @@ impl<'a, S: Clone, E> Minimizer<'a, S, E> {
             return Ok(Some(best));
         }
         for _ in 0..ROUNDS_MAX {
-            self.shrink_choices(&mut best, &target, &mut shrinking)?;
+            self.shrink_choices(&mut best, &target, &mut shrinking);
             if !self.reduce_with_choices(&mut best, &target, &mut reducing)? {
                 break;
             }
@@ -114,11 +115,16 @@ impl<'a, S: Clone, E> Minimizer<'a, S, E> {
     }
 
     /// Phase 1. Returns the simplest scenario, and the seed of its shortest failure.
-    fn reduce_with_seeds(&self, mut best: S, mut seed: u64, rule: &str) -> Result<(S, u64), E> {
+    fn reduce_with_seeds(
+        &self,
+        mut best: S,
+        mut seed: u64,
+        target: &Target,
+    ) -> Result<(S, u64), E> {
         let mut budget = SEEDING;
         let mut steps_to_failure = |scenario: &S, seed| {
             let outcome = self.attempt(scenario, Tape::seeded(seed).unrecorded(), &mut budget)?;
-            let fails = |it: &Outcome| it.violation.as_ref().is_some_and(|it| it.rule == rule);
+            let fails = |it: &Outcome| it.violation.as_ref().is_some_and(|it| target.is_like(it));
             Ok(outcome.filter(fails).map(|outcome| outcome.events))
         };
         let seeds = |first: u64, count| (0..count).map(move |offset| first.wrapping_add(offset));
@@ -147,26 +153,14 @@ impl<'a, S: Clone, E> Minimizer<'a, S, E> {
     }
 
     /// Phase 2.
-    fn shrink_choices(
-        &self,
-        best: &mut Minimized<S>,
-        target: &Target,
-        budget: &mut Budget,
-    ) -> Result<(), E> {
-        let mut first_error = None;
+    fn shrink_choices(&self, best: &mut Minimized<S>, target: &Target, budget: &mut Budget) {
         let shrunk = shrink(&best.choices, self.shrink_runs_max, |tape| {
-            let outcome = self.attempt(&best.scenario, tape, budget).unwrap_or_else(|error| {
-                first_error = Some(error);
-                budget.runs = 0;
-                None
-            });
+            let outcome = self.attempt(&best.scenario, tape, budget).ok()?;
             outcome.filter(|outcome| target.matches(outcome))
         });
-
         if let Some(shrunk) = shrunk {
             best.choices = shrunk.choices;
         }
-        first_error.map_or(Ok(()), Err)
     }
 
     /// Phase 3. Returns whether any reduction was kept.
@@ -251,10 +245,19 @@ impl Target {
         self.0.rule.starts_with("progress")
     }
 
+    /// Whether the rule is the same. The first words of a panic tell its assertions apart.
+    fn is_like(&self, other: &Violation) -> bool {
+        fn assertion(violation: &Violation) -> Option<&str> {
+            violation.detail.split(|it: char| it.is_numeric() || "\n([{".contains(it)).next()
+        }
+        other.rule == self.0.rule
+            && (other.rule != "panic" || assertion(other) == assertion(&self.0))
+    }
+
     fn matches(&self, outcome: &Outcome) -> bool {
         let symptom = |violation: &Violation| violation.detail.replace(char::is_numeric, "");
         outcome.violation.as_ref().is_some_and(|other| {
-            other.rule == self.0.rule && (!self.is_stall() || symptom(other) == symptom(&self.0))
+            self.is_like(other) && (!self.is_stall() || symptom(other) == symptom(&self.0))
         })
     }
 }

@@ -197,6 +197,7 @@ impl<P: Simulated> Run<'_, P> {
 
         let engine = &mut self.sim.engine;
         engine.counts.add(fault, 1);
+        self.sim.nodes[node as usize].resumes_at_ns = engine.now_ns.saturating_add(length_ns);
         engine.note_change(node, Condition::Paused, format!("n{node} pauses for {length_ns} ns"));
         engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node, episode });
     }

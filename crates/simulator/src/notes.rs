@@ -14,6 +14,7 @@ pub(crate) struct Notes {
     /// The faults that the campaign should have injected.
     pub(crate) enabled: FaultSet,
     pub(crate) stalled_seed: Option<u64>,
+    pub(crate) unanswered_seed: Option<u64>,
     pub(crate) nondeterministic_seed: Option<u64>,
     pub(crate) misaddressed: Option<Misaddressed>,
     /// The sum of the trace hashes of all runs.
@@ -31,6 +32,7 @@ impl Notes {
     pub(crate) fn merge(&mut self, other: &Self) {
         other.enabled.iter().for_each(|fault| self.enabled.insert(fault));
         self.stalled_seed = self.stalled_seed.or(other.stalled_seed);
+        self.unanswered_seed = self.unanswered_seed.or(other.unanswered_seed);
         self.nondeterministic_seed = self.nondeterministic_seed.or(other.nondeterministic_seed);
         self.misaddressed = self.misaddressed.or(other.misaddressed);
         self.hash = self.hash.wrapping_add(other.hash);
@@ -42,7 +44,13 @@ impl Notes {
         let stall = self.stalled_seed.map(|seed| {
             format!(
                 "POSSIBLE LIVENESS BUG: in seed {seed}, an operation stalls at every node after \
-                 the faults have ended. `Campaign::test` reports it as a violation, with details"
+                 the faults have ended. For your own protocol, `Campaign::test` gives the details"
+            )
+        });
+        let unanswered = self.unanswered_seed.map(|seed| {
+            format!(
+                "POSSIBLE LIVENESS BUG: in seed {seed}, a request to the healed cluster got no \
+                 response. Add `Test::require_responses` to check that, and to minimize it"
             )
         });
         let nondeterminism = self.nondeterministic_seed.map(|seed| {
@@ -56,7 +64,7 @@ impl Notes {
 
         let silent = FaultSet::from_iter(injected.silent(self.enabled));
         let silent = (!silent.is_empty()).then(|| format!("enabled, but never injected: {silent}"));
-        [stall, nondeterminism, misaddressed, silent].into_iter().flatten().collect()
+        [stall, unanswered, nondeterminism, misaddressed, silent].into_iter().flatten().collect()
     }
 }
 

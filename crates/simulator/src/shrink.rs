@@ -89,8 +89,8 @@ pub fn shrink(
         search.truncate();
         search.edit_chunks(Edit::Zero);
         search.edit_chunks(Edit::Remove);
-        search.close_gaps();
         search.lower();
+        search.close_gaps();
         if search.best == before || search.is_exhausted() {
             break;
         }

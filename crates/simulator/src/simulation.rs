@@ -32,6 +32,8 @@ mod stalls;
 mod test;
 pub use test::Test;
 
+mod unanswered;
+
 use std::ops::Range;
 use std::time::Duration;
 

@@ -82,6 +82,9 @@ pub(crate) struct Node<P: Process> {
     pub(crate) gate: Gate<P>,
     /// The episode that pauses the node.
     pub(crate) paused_by: Option<u64>,
+    /// The end of that episode.
+    #[cfg_attr(not(feature = "checker"), allow(dead_code, reason = "only campaigns read it"))]
+    pub(crate) resumes_at_ns: u64,
     pub(crate) held: VecDeque<EventOf<P>>,
     pub(crate) disk_faults: DiskFaults,
     pub(crate) timing: SlowStepState<P::Message>,
@@ -124,6 +127,7 @@ impl<P: Process> Node<P> {
             is_halted: false,
             gate: Gate::new().with_waiting_max(gated_max),
             paused_by: None,
+            resumes_at_ns: 0,
             held: VecDeque::new(),
             disk_faults: DiskFaults::default(),
             timing,

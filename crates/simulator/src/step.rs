@@ -163,7 +163,7 @@ impl<P: Simulated> Run<'_, P> {
         let now = state.clock.monotonic(engine.now_ns);
         let wall = state.clock.wall(engine.now_ns);
         self.is_stepping = true;
-        let mut choices = ProcessChoices(&mut engine.tape);
+        let mut choices = ProcessChoices::new(&mut engine.tape);
         let context = Context::new(now, wall, &mut choices, &mut state.effects);
         process.step(input, &mut context.with_monitor(&state.timing.monitor));
         self.is_stepping = false;

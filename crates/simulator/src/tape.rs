@@ -42,17 +42,36 @@ pub struct Tape {
 /// A choice among `u64::MAX` alternatives is a random ID, which a protocol may assume to be unique.
 /// Shrinking lowers choices to zero, and would find a collision that no real run has. So a small
 /// value gets a serial number in its upper half; the tape keeps the small value.
-pub(crate) struct ProcessChoices<'a>(pub(crate) &'a mut Tape);
+pub(crate) struct ProcessChoices<'a> {
+    tape: &'a mut Tape,
+    /// The number of consecutive choices that were zero.
+    zeros: u64,
+}
+
+/// A loop that draws until it likes the result would never end on a shrunk tape. So after this many
+/// zeros in one step, which no seed gives, the choices count upwards.
+const ZEROS_MAX: u64 = 1_024;
+
+impl<'a> ProcessChoices<'a> {
+    pub(crate) const fn new(tape: &'a mut Tape) -> Self {
+        Self { tape, zeros: 0 }
+    }
+}
 
 impl Choose for ProcessChoices<'_> {
     #[inline]
     fn choose(&mut self, n: u64) -> u64 {
-        let value = self.0.draw(n);
-        if n < u64::MAX || value > u32::MAX.into() {
+        let value = self.tape.draw(n);
+        if n < u64::MAX {
+            self.zeros = if value == 0 { self.zeros + u64::from(n > 1) } else { 0 };
+            return if self.zeros > ZEROS_MAX { self.zeros % n.max(1) } else { value };
+        }
+
+        if value > u32::MAX.into() {
             return value;
         }
-        let serial = self.0.identifiers;
-        self.0.identifiers = (serial + 1) % u32::MAX;
+        let serial = self.tape.identifiers;
+        self.tape.identifiers = (serial + 1) % u32::MAX;
         u64::from(serial) << 32 | value
     }
 }
@@ -264,10 +283,17 @@ mod tests {
     #[test]
     fn zeroed_random_ids_stay_distinct() {
         let mut tape = Tape::replay(Choices::new());
-        let mut choices = ProcessChoices(&mut tape);
+        let mut choices = ProcessChoices::new(&mut tape);
         let drawn = [u64::MAX, 10, u64::MAX, u64::MAX].map(|n| choices.choose(n));
         assert_eq!(drawn, [0, 0, 1 << 32, 2 << 32]);
         assert_eq!(tape.choices().nonzero(), 0);
+    }
+
+    #[test]
+    fn rejection_sampling_ends_without_choices() {
+        let mut tape = Tape::replay(Choices::new());
+        let mut choices = ProcessChoices::new(&mut tape);
+        assert!((0..2_000).any(|_| choices.choose(5) == 3));
     }
 
     #[test]

@@ -107,6 +107,7 @@ fn confirm_unavailable<S: Subject>(
         && unanswered.operation == Operation::Observe
         && client.execute(&mut fresh, Operation::Update)?.is_err()
     {
+        fresh.renew_budget();
         reply = client.execute(&mut fresh, Operation::Observe)?;
     }
 

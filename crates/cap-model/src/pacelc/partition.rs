@@ -157,6 +157,7 @@ impl<M: Model + Clone> Splits<M> {
                 let mut updated = alone.clone();
                 let reply = client.execute(&mut updated, Operation::Update)?;
                 if reply.is_err() && observed.is_ok() {
+                    updated.renew_budget();
                     observed = client.execute(&mut updated, Operation::Observe)?.and(observed);
                 }
 

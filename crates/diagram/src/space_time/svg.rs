@@ -371,6 +371,11 @@ impl<'a> Canvas<'a> {
         let mut y = top + 40;
         for node in self.nodes(position + 1) {
             self.text((x, y + 19), "q", &node.name);
+            if node.rows.is_empty()
+                && let Some(summary) = wrapped(&node.state.rest, columns).first()
+            {
+                self.text((x + 24, y + 19), "b", summary);
+            }
             for (line, row) in (0..).zip(&node.rows) {
                 self.row((x + 24, y + line * (CELL + 4)), row);
             }

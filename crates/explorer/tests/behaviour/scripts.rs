@@ -130,7 +130,7 @@ fn panic_is_a_violation_with_trace() {
 #[test]
 fn operation_that_never_completes_is_inconclusive() {
     let report = explore(Mode::Correct, NodeId(2)).to_string();
-    assert!(report.starts_with("unknown") && report.contains("n2 completes None"), "{report}");
+    assert!(report.starts_with("unknown") && report.contains("n2 executes None"), "{report}");
 }
 
 #[test]

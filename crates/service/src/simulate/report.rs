@@ -140,6 +140,7 @@ pub struct Violation {
     pub timeline: String,
     /// The state of each node at the end of the run. The printed violation ends with these lines.
     pub nodes: Vec<String>,
+    pub(super) notes: Box<[String]>,
 }
 
 impl Violation {
@@ -150,6 +151,7 @@ impl Violation {
             detail: detail.into(),
             timeline: String::new(),
             nodes: Vec::new(),
+            notes: Box::default(),
         }
     }
 
@@ -157,6 +159,7 @@ impl Violation {
         failure: simulator::Failure,
         difference: Option<String>,
         nodes: Vec<String>,
+        notes: Vec<String>,
     ) -> Self {
         let simulator::Violation { rule, mut detail } = failure.violation;
         let difference = difference.filter(|_| rule == "divergence" || rule == "snapshot");
@@ -164,7 +167,7 @@ impl Violation {
             detail += &format!("\n  {line}");
         }
         let timeline = evidence::fold(&failure.outcome.timeline);
-        Self { seed: failure.seed, rule, detail, timeline, nodes }
+        Self { seed: failure.seed, rule, detail, timeline, nodes, notes: notes.into() }
     }
 }
 
@@ -172,6 +175,7 @@ impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, rule, detail, nodes, .. } = self;
         write!(f, "seed {seed}: {rule}: {detail}")?;
+        self.notes.iter().try_for_each(|note| write!(f, "\nnote: {note}"))?;
         if !nodes.is_empty() {
             write!(f, "\nthe nodes at the end:\n  {}", nodes.join("\n  "))?;
         }

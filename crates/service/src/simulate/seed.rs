@@ -111,9 +111,10 @@ impl<S: Simulated> Simulation<S> {
         }
         let result = result.map_err(|error| inconclusive(error.to_string()))?;
         let trace_hash = result.trace_hash();
+        let notes = result.notes();
         let SimulationReport { failure, unknown, operations, faults, .. } = result;
         if let Some(failure) = failure {
-            return Err(Violation::of(*failure, comparison.difference, nodes));
+            return Err(Violation::of(*failure, comparison.difference, nodes, notes));
         }
         if let Some((_, reason)) = unknown.into_iter().next() {
             return Err(inconclusive(reason));

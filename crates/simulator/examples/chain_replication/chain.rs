@@ -208,7 +208,7 @@ impl Describe for Chain {
 
     fn summary(&self) -> Summary {
         let role = ["head", "middle", "tail"][self.config.node.0 as usize];
-        let news = format!("value {}", self.version.value);
-        Summary { role: role.into(), news, ..Summary::default() }
+        let rest = format!("value {}", self.version.value);
+        Summary { role: role.into(), rest, ..Summary::default() }
     }
 }

@@ -38,6 +38,7 @@ pub(crate) fn test(configs: &[Config]) -> Test<'_, Chain, Register> {
             running.is_sorted_by(|one, next| one.version.number >= next.version.number)
         })
         .test(&REGISTER, generate, outcome_of)
+        .require_responses()
 }
 
 /// The minimized stale read, as printed by the example.

@@ -241,7 +241,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     ///   model of the crate `consistency`.
     /// - `generate` draws an operation. It returns the model's input, and a request with the given
     ///   ID. IDs are unique in a run, so they make good values to write. It should depend only on
-    ///   its arguments, and must terminate if every choice is zero.
+    ///   its arguments.
     /// - `outcome_of` returns the outcome of the request that an event completes, or `None` for any
     ///   other event.
     pub fn test<M: Model>(

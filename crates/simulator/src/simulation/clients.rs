@@ -8,10 +8,14 @@
 //! | not executed | failed, without any effect | at the node of the last success, and then at each other in turn |
 //! | unknown, a crash of the node, or no response for two seconds | indeterminate: it may take effect at any later time | the same |
 //!
+//! The first of several clients moves only after a failure, so that the load continues while the
+//! others wait for unresponsive nodes.
+//!
 //! If clients retry, an operation with an unknown outcome stays pending while its request is
 //! resent. A client stops once it has completed an operation after the chaos phase.
 
 use std::fmt::Debug;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use consistency_linearizable::{OperationId, ProcessId, Recorder};
@@ -20,8 +24,10 @@ use transport::{FinalEvent, NodeId, Process, RequestId, RequestOutcome, Time};
 
 use super::description::Description;
 use super::responses::{Responses, fingerprint};
+use super::runner::Stalls;
 use super::scenario::{FAIR_STREAM, Scenario};
-use super::stalls::{Origin, PROBE_TIMER, Prober, Repeating};
+use super::stalls::{PROBE_TIMER, Prober, Repeating, Suspect};
+use super::unanswered::{GIVE_UP_TIMER, Unanswered};
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,6 +37,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(1);
 /// From this long after healing, choices come from the seed and not from the tape. Liveness may
 /// need randomness, which a shrunk tape lacks.
 const FAIR_AFTER: Duration = Duration::from_secs(2);
+
+/// A client stops choosing random nodes after this many unknown outcomes there.
+const UNKNOWN_DETOURS_MAX: u32 = 2;
 
 /// The number of retries after which an operation is left indeterminate.
 const RETRIES_MAX: u32 = 8;
@@ -47,10 +56,13 @@ pub(super) struct Clients<'a, P: Simulated, I, O> {
     recorder: Recorder<I, O>,
     responses: Responses<O>,
     prober: Prober<'a, P, I, O>,
+    pub(super) unanswered: Unanswered,
     /// How many operations were begun or skipped.
     turns: u64,
     /// How many requests were sent, including retries.
     attempts: u64,
+    /// The choices of the last generated operation.
+    choices: Vec<u64>,
     fair_from: Option<Time>,
 }
 
@@ -59,7 +71,7 @@ pub(super) struct ClientOptions {
     /// The longest pause between two operations.
     pub(super) pause_ns: u64,
     pub(super) has_retries: bool,
-    pub(super) probes_stalls: bool,
+    pub(super) stalls: Stalls,
 }
 
 /// The source of a new configuration for each restart.
@@ -79,11 +91,12 @@ struct Client<Q> {
     home: u32,
     /// Another target, for one attempt.
     detour: Option<NodeId>,
-    /// How the current operation was generated.
-    origin: Origin,
-    may_block: bool,
+    /// How many more detours may end without a definite outcome.
+    patience: u32,
+    /// The current operation, if it must not stall.
+    watched: Option<Suspect>,
     /// The last operation whose outcome was unknown after the chaos phase.
-    suspect: Option<Origin>,
+    suspect: Option<Suspect>,
     pending: Option<Pending>,
     /// The request of the current operation, if clients retry.
     retry: Option<Retry<Q>>,
@@ -116,8 +129,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         let client = |home| Client {
             home,
             detour: None,
-            origin: Origin::default(),
-            may_block: false,
+            patience: if home == 0 && scenario.clients > 1 { 0 } else { UNKNOWN_DETOURS_MAX },
+            watched: None,
             suspect: None,
             pending: None,
             retry: None,
@@ -132,8 +145,10 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             recorder: Recorder::new(),
             responses: Responses::new(),
             prober: Prober::new(description),
+            unanswered: Unanswered::default(),
             turns: 0,
             attempts: 0,
+            choices: Vec::new(),
             fair_from: None,
         }
     }
@@ -143,14 +158,39 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         (self.recorder, self.prober.stall)
     }
 
-    /// Begins an operation, or sends its request again.
-    fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) {
+    /// Selects the node for a request. Returns `None` if it is unavailable.
+    ///
+    /// A paused node would soon hold up all clients, and nothing would change in its absence. So they
+    /// avoid it until just before it resumes, and then prefer it, because its state is stale.
+    fn target(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) -> Option<NodeId> {
+        let soon_ns = cx.now().as_nanos() + self.options.pause_ns / 3;
+        let pause_end_ns = |node: NodeId, cx: &WorkloadContext<'_, P>| {
+            let state = &cx.sim.nodes[node.0 as usize];
+            state.paused_by.map(|_| state.resumes_at_ns)
+        };
+
         let client = &mut self.clients[index];
-        let node = client.detour.unwrap_or(NodeId(client.home % cx.sim.engine.node_count));
-        if !cx.is_up(node) {
-            return self.fail_over(index, cx);
+        let resuming =
+            cx.nodes().find(|node| pause_end_ns(*node, cx).is_some_and(|ns| ns <= soon_ns));
+        if resuming.is_some() && client.patience > 0 {
+            client.detour = resuming;
         }
 
+        let count = cx.sim.engine.node_count;
+        let is_absent = |node: &NodeId| pause_end_ns(*node, cx).is_some_and(|ns| ns > soon_ns);
+        client.detour.take_if(|node| is_absent(node));
+        client.home =
+            (client.home..client.home + count).find(|it| !is_absent(&NodeId(it % count)))?;
+        Some(client.detour.unwrap_or(NodeId(client.home % count))).filter(|node| cx.is_up(*node))
+    }
+
+    /// Begins an operation, or sends its request again.
+    fn begin(&mut self, index: usize, cx: &mut WorkloadContext<'_, P>) {
+        let Some(node) = self.target(index, cx) else {
+            return self.fail_over(index, cx);
+        };
+
+        let client = &mut self.clients[index];
         self.attempts += 1;
         let attempt = self.attempts;
         let (request, operation, body) = if let Some(retry) = &client.retry {
@@ -162,11 +202,14 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             self.turns += 1;
 
             let request = RequestId(attempt);
-            client.origin.id = attempt;
-            client.origin.choices.clear();
-            let mut choices = Repeating::new(&mut client.origin.choices, &mut cx.sim.engine.tape);
+            self.choices.clear();
+            let mut choices = Repeating::new(&mut self.choices, &mut cx.sim.engine.tape);
             let (input, body) = (self.description.generate)(request, &mut choices);
-            client.may_block = (self.description.may_block)(&input);
+            let is_watched = cx.is_healed()
+                && self.options.stalls != Stalls::Unchecked
+                && !(self.description.may_block)(&input);
+            client.watched = is_watched
+                .then(|| Suspect { input: format!("{input:?}"), choices: self.choices.clone() });
 
             // A seed never skips a turn. Shrinking does, to delete an operation and move no other.
             if !cx.is_healed() && !cx.sim.engine.tape.happens(ALWAYS_PPM) {
@@ -206,7 +249,9 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
         let drawn = cx.choose(u64::from(cx.sim.engine.node_count) + 1).checked_sub(1);
         let client = &mut self.clients[index];
         client.home = home.0;
-        client.detour = drawn.map(|node| NodeId(node as u32)).filter(|node| *node != home);
+        client.detour = drawn
+            .map(|node| NodeId(node as u32))
+            .filter(|node| *node != home && client.patience > 0);
         self.pause(index, cx);
     }
 
@@ -254,9 +299,8 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
                 self.recorder.fail(operation, now_ns)
             }
             RequestOutcome::Unknown => {
-                if cx.is_healed() && self.options.probes_stalls && !client.may_block {
-                    client.suspect = Some(client.origin.clone());
-                }
+                client.suspect = client.watched.take().or(client.suspect.take());
+                client.patience = client.patience.saturating_sub(client.detour.is_some().into());
                 self.fail_over(index, cx);
                 self.recorder.info(operation, now_ns)
             }
@@ -267,11 +311,11 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
     }
 
     fn on_success(&mut self, index: usize, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
-        self.prober.servers.insert(node);
         if !cx.is_healed() {
             return self.move_on(index, node, cx);
         }
 
+        self.prober.servers.insert(node);
         self.clients[index].is_done = true;
         if self.clients.iter().all(|client| client.is_done) {
             let suspects = self.clients.iter_mut().filter_map(|client| client.suspect.take());
@@ -292,6 +336,9 @@ where
         if self.fair_from.take_if(|from| *from <= cx.now()).is_some() {
             cx.sim.engine.tape.continue_unrecorded(self.scenario.seed, FAIR_STREAM);
         }
+        if timer == GIVE_UP_TIMER {
+            return self.unanswered.give_up();
+        }
         if timer >= PROBE_TIMER {
             return self.prober.on_timer(timer, cx);
         }
@@ -301,7 +348,11 @@ where
         if attempt == 0 {
             return self.begin(index, cx);
         }
-        if self.clients[index].pending.as_ref().is_some_and(|pending| pending.attempt == attempt) {
+        let client = &self.clients[index];
+        if let Some(pending) = client.pending.as_ref().filter(|it| it.attempt == attempt) {
+            if let Some(Suspect { input, .. }) = &client.watched {
+                self.unanswered.on_timeout(pending.request, pending.node, input, cx.now());
+            }
             self.end(index, RequestOutcome::Unknown, cx);
         }
     }
@@ -310,6 +361,7 @@ where
         let Some(request) = event.ends() else {
             return;
         };
+        self.unanswered.on_final_event(request);
 
         let is_waiting = |client: &Client<P::Request>| {
             client
@@ -323,7 +375,14 @@ where
         if waiting.is_none() && !is_probe && !self.responses.is_new(request, node, fingerprint) {
             return;
         }
-        let Some(ended) = (self.description.outcome_of)(event) else {
+
+        // A caller of plain `simulate` need not handle events that come after the client's timeout.
+        let outcome_of = || (self.description.outcome_of)(event);
+        let ended = match (waiting, self.options.stalls) {
+            (Some(_), _) | (_, Stalls::Violation) => outcome_of(),
+            _ => catch_unwind(AssertUnwindSafe(outcome_of)).unwrap_or(None),
+        };
+        let Some(ended) = ended else {
             return;
         };
 
@@ -340,6 +399,7 @@ where
     }
 
     fn on_crash(&mut self, node: NodeId, cx: &mut WorkloadContext<'_, P>) {
+        self.unanswered.on_crash(node);
         for index in 0..self.clients.len() {
             if self.clients[index].pending.as_ref().is_some_and(|pending| pending.node == node) {
                 self.end(index, RequestOutcome::Unknown, cx);
@@ -356,9 +416,12 @@ where
 
     fn on_heal(&mut self, cx: &mut WorkloadContext<'_, P>) {
         self.fair_from = Some(cx.now() + FAIR_AFTER);
+        self.unanswered.on_heal(self.description.requires_responses, cx);
     }
 
     fn is_done(&self) -> bool {
-        self.clients.iter().all(|client| client.is_done) && self.prober.is_done()
+        self.clients.iter().all(|client| client.is_done)
+            && self.prober.is_done()
+            && self.unanswered.is_done()
     }
 }

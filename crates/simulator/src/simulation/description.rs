@@ -11,6 +11,7 @@ pub(super) struct Description<'a, P: Process, I, O> {
     pub(super) generate: Generate<'a, I, P::Request>,
     pub(super) outcome_of: OutcomeOf<'a, P::Event, O>,
     pub(super) may_block: Box<dyn Fn(&I) -> bool + 'a>,
+    pub(super) requires_responses: bool,
 }
 
 impl<'a, P: Process, I, O> Description<'a, P, I, O> {
@@ -22,6 +23,7 @@ impl<'a, P: Process, I, O> Description<'a, P, I, O> {
             generate: Box::new(generate),
             outcome_of: Box::new(outcome_of),
             may_block: Box::new(|_| false),
+            requires_responses: false,
         }
     }
 }

@@ -138,7 +138,7 @@ where
         let options = ClientOptions {
             pause_ns: settings.chaos_ns * 2 / u64::from(campaign.trial.operations.max(1)),
             has_retries: campaign.has_retries,
-            probes_stalls: stalls != Stalls::Unchecked,
+            stalls,
         };
         let clients = Clients::new(*scenario, options, reopen, self.description);
         let operator = match &campaign.operator {
@@ -154,6 +154,7 @@ where
         let outcome = run_traced(listener, setup, configs, &mut workload, &mut observer, tape)?;
 
         let (replicas, observers) = observer;
+        let unanswered = workload.clients.unanswered.violation();
         let (recorder, stall) = workload.clients.finish();
         let mut run = history::check(outcome, self.model, &recorder.finish());
         run.has_compared = replicas.has_states();
@@ -161,6 +162,13 @@ where
         match stall {
             Some(stall) if stalls == Stalls::Violation => run.violate(stall),
             Some(_) => run.notes.stalled_seed = Some(scenario.seed),
+            None => {}
+        }
+
+        // Plain `simulate` cannot tell which operations may block.
+        match unanswered.filter(|_| stalls == Stalls::Violation && run.outcome.holds()) {
+            Some(unanswered) if self.description.requires_responses => run.violate(unanswered),
+            Some(_) => run.notes.unanswered_seed = Some(scenario.seed),
             None => {}
         }
         Ok(run)

@@ -12,7 +12,7 @@
 //! | the last round ends like that | a stall |
 //!
 //! Followers may reject an operation that their leader is stuck on. So a rejection does not count
-//! if the outcome is unknown at a node that has served clients before.
+//! if the outcome is unknown at a node that has served a client since healing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,6 +22,7 @@ use transport::{NodeId, RequestId, RequestOutcome};
 
 use super::clients::REQUEST_TIMEOUT;
 use super::description::Description;
+use crate::tape::ProcessChoices;
 use crate::{Simulated, Tape, Violation, WorkloadContext};
 
 /// The first timer ID of the prober. Lower IDs belong to the clients.
@@ -31,31 +32,44 @@ pub(super) const PROBE_TIMER: u64 = 1 << 62;
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const PAUSES: u32 = 8;
 
-/// A probe's ID is congruent to the suspect's, for generators that select by `id % 2` or the like.
-const ID_MODULUS: u64 = 60;
+/// A generator may select the kind of operation by its ID or by a counter. So it is called up to
+/// this many times for a probe that resembles the suspect.
+const GENERATIONS_MAX: u64 = 16;
 
-/// The arguments from which an operation was generated.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Origin {
-    pub(super) id: u64,
+/// An operation that was begun after healing.
+#[derive(Debug)]
+pub(super) struct Suspect {
+    /// The printed input.
+    pub(super) input: String,
+    /// The choices from which it was generated.
     pub(super) choices: Vec<u64>,
+}
+
+/// Whether two printed inputs are equal apart from their numbers, which may derive from the ID.
+fn resembles(one: &str, other: &str) -> bool {
+    one.matches(char::is_alphabetic).eq(other.matches(char::is_alphabetic))
 }
 
 /// A source of choices that repeats `known`, and then draws from the tape and appends to it.
 pub(super) struct Repeating<'a> {
     known: &'a mut Vec<u64>,
     position: usize,
-    tape: &'a mut Tape,
+    tape: ProcessChoices<'a>,
 }
 
 impl<'a> Repeating<'a> {
     pub(super) const fn new(known: &'a mut Vec<u64>, tape: &'a mut Tape) -> Self {
-        Self { known, position: 0, tape }
+        Self { known, position: 0, tape: ProcessChoices::new(tape) }
     }
 }
 
 impl Choose for Repeating<'_> {
     fn choose(&mut self, n: u64) -> u64 {
+        // A random identifier must stay unique.
+        if n == u64::MAX {
+            return self.tape.choose(n);
+        }
+
         if self.position == self.known.len() {
             self.known.push(self.tape.choose(n));
         }
@@ -67,8 +81,8 @@ impl Choose for Repeating<'_> {
 pub(super) struct Prober<'a, P: Simulated, I, O> {
     description: &'a Description<'a, P, I, O>,
     /// The last one is being probed.
-    suspects: Vec<Origin>,
-    /// The nodes that have completed an operation.
+    suspects: Vec<Suspect>,
+    /// The nodes that have completed an operation since healing.
     pub(super) servers: BTreeSet<NodeId>,
     started_ns: u64,
     /// Every probe of the current suspect has a higher ID than this.
@@ -77,8 +91,6 @@ pub(super) struct Prober<'a, P: Simulated, I, O> {
     /// The node that has yet to respond to the last probe.
     awaited: Option<NodeId>,
     round: Round,
-    /// The printed input of the suspect's first probe.
-    input: Option<String>,
     pub(super) stall: Option<Violation>,
 }
 
@@ -101,14 +113,13 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
             last_id: 0,
             awaited: None,
             round: Round::default(),
-            input: None,
             stall: None,
         }
     }
 
     pub(super) fn start(
         &mut self,
-        suspects: Vec<Origin>,
+        suspects: Vec<Suspect>,
         last_id: u64,
         cx: &mut WorkloadContext<'_, P>,
     ) {
@@ -176,7 +187,6 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
         self.id_floor = self.last_id;
         self.awaited = None;
         self.round = Round::default();
-        self.input = None;
 
         // Probing is bounded, and its time does not count against the limit of `progress`.
         let elapsed_ns = cx.now().as_nanos() - self.started_ns;
@@ -193,11 +203,16 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
             return self.end_round(cx);
         };
 
-        self.last_id = (self.last_id + 1).next_multiple_of(ID_MODULUS) + suspect.id % ID_MODULUS;
-        let mut choices = Repeating::new(&mut suspect.choices, &mut cx.sim.engine.tape);
-        let (input, request) = (self.description.generate)(RequestId(self.last_id), &mut choices);
+        let last_candidate = self.last_id + GENERATIONS_MAX;
+        let request = loop {
+            self.last_id += 1;
+            let choices = &mut Repeating::new(&mut suspect.choices, &mut cx.sim.engine.tape);
+            let (input, request) = (self.description.generate)(RequestId(self.last_id), choices);
+            if resembles(&format!("{input:?}"), &suspect.input) || self.last_id == last_candidate {
+                break request;
+            }
+        };
 
-        self.input.get_or_insert_with(|| format!("{input:?}"));
         self.awaited = Some(node);
         self.round.next_node = node.0 + 1;
         cx.request(node, request);
@@ -215,7 +230,7 @@ impl<'a, P: Simulated, I: std::fmt::Debug, O> Prober<'a, P, I, O> {
             return cx.set_timer(FIRST_PAUSE * (1 << number), self.timeout_timer() + 1);
         }
 
-        let input = self.input.take().unwrap_or_default();
+        let input = self.suspects.pop().map(|suspect| suspect.input).unwrap_or_default();
         let nodes = Vec::from_iter(unknown.iter().map(NodeId::to_string)).join(", ");
         let detail = format!(
             "{input} never completes after the faults have ended: retried for over a minute, its \

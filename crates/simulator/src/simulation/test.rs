@@ -43,6 +43,14 @@ where
         self
     }
 
+    /// Requires a final event for each request that a node receives after the faults, unless it
+    /// [may block](Self::may_block). A run waits at least 30 s for it, and then violates
+    /// `unanswered`. By default that is a note, because a client can retry.
+    pub const fn require_responses(mut self) -> Self {
+        self.description.requires_responses = true;
+        self
+    }
+
     /// Runs each seed, and stops at the first that fails. The [checks](crate::docs::campaigns)
     /// include linearizability and liveness.
     ///

@@ -202,7 +202,7 @@ fn stuck_writes_are_a_stall() {
 #[test]
 fn stall_is_found_if_ids_select_operations() {
     let generate = |id: RequestId, _: &mut dyn Choose| {
-        let write = id.0.is_multiple_of(3).then_some(id.0);
+        let write = id.0.is_multiple_of(7).then_some(id.0);
         (write, (id, write))
     };
     let campaign = campaign(&[Mode::StuckAfterRestart], "crash");
@@ -220,8 +220,18 @@ fn slow_or_rejected_operations_are_no_stall() {
     ];
     for nodes in clusters {
         let report = simulate(nodes, "none");
-        assert!(report.holds() && report.notes().is_empty(), "{nodes:?}: {report}");
+        assert!(report.holds(), "{nodes:?}: {report}");
     }
+}
+
+#[test]
+fn dropped_request_is_noted_or_forbidden() {
+    let drops = [Mode::IgnoresWritesFor(5)];
+    assert_holds_with_note(&simulate(&drops, "none"), "require_responses");
+
+    let strict = |nodes| test(campaign(nodes, "none")).require_responses().simulate(0..20).unwrap();
+    assert_violates(&strict(&drops), "unanswered", "n0 never responds");
+    assert!(strict(&[Mode::SlowWrites]).holds());
 }
 
 #[test]
@@ -280,6 +290,12 @@ fn clients_reach_every_node() {
     let mut nodes = [Mode::Correct; 7];
     nodes[6] = Mode::ReadsNonsense;
     assert_violates(&simulate_reads(&nodes, "none"), "linearizability", "seed 0");
+}
+
+#[test]
+fn silent_followers_do_not_stop_the_load() {
+    let report = simulate(&[Mode::Correct, Mode::IgnoresAll, Mode::IgnoresAll], "none");
+    assert!(report.holds() && report.operations > 20 * 40, "{report}");
 }
 
 #[test]

@@ -22,13 +22,16 @@ fn own_protocol_guide_follows_its_example() {
     assert!(description::STALE_READ.parse() == Ok(replay.clone()), "it is now {replay}");
 
     let (report, mut diagram) = test.replay(&replay).unwrap();
-    for (text, title) in
-        [("returns 6", "n1 returns the new value"), ("returns 0", "n2 returns the old value")]
-    {
+    let chapters = [
+        ("every fault ends", "n2 has crashed before its fsync, and restarted"),
+        ("returns 6", "A read at n1 returns 6"),
+        ("returns 0", "A later read at n2 returns 0"),
+    ];
+    for (text, title) in chapters {
         let event = diagram.find(None, &|event| event.text() == text).unwrap();
         diagram.chapter(event, title, "");
     }
-    let svg = diagram.svg(&Excerpt { chapters: &[0, 1], ..Excerpt::default() }).unwrap();
+    let svg = diagram.svg(&Excerpt { chapters: &[0, 1, 2], ..Excerpt::default() }).unwrap();
     if env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
         fs::write(PICTURE, &svg).unwrap();
     }
