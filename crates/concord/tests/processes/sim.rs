@@ -146,9 +146,9 @@ fn golden_hashes_of_one_seed() {
 }
 
 const GOLDEN_SEED_7: [&str; 5] = [
-    "a92df429a54e041f",
-    "ce48632c3fcbbe9e",
-    "a53865a36fc4aea0",
+    "ee913cc6cc40004f",
+    "4cd8c06be42295e5",
+    "b81a387d6df88f31",
     "a9c03269e119bfa6",
     "b5e86f8f224f515c",
 ];
@@ -264,7 +264,12 @@ fn injected_bug_is_found_minimized_and_replayed() {
     let output =
         concord(&dir, &["sim", "--weaken", "votes-twice-in-a-term", "--artefact", "bug.json"]);
     assert_eq!(output.code, 1, "{output:?}");
-    for part in ["Disabled safety check", "Minimized seed", "concord replay bug.json"] {
+    for part in [
+        "Disabled safety check",
+        "Minimized seed",
+        "clients 1, operations 1,",
+        "concord replay bug.json",
+    ] {
         assert!(output.out.contains(part), "{part}: {}", output.out);
     }
 

@@ -78,7 +78,7 @@ fn run_seed(seed: u64, fixture: &Rc<Fixture>) -> Result<Report, Violation> {
         let detail = violation.detail.lines().filter(is_new).collect::<Vec<_>>().join("\n");
 
         let timeline = evidence::fold(&outcome.timeline);
-        return Err(Violation { seed, rule: violation.rule, detail, timeline, nodes });
+        return Err(Violation { timeline, nodes, ..Violation::new(seed, &violation.rule, detail) });
     }
     if let Some(reason) = outcome.unknown {
         return Err(inconclusive(reason));
