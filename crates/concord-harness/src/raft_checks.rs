@@ -6,7 +6,7 @@
 //! | rule | holds if | checked |
 //! |---|---|---|
 //! | `committed-is-durable` | a write quorum of disks holds every committed entry | at every crash, every 512 steps, and at the end |
-//! | `acknowledged-is-durable`, `acknowledged-is-kept` | see `acknowledgements` | after every step |
+//! | `acknowledged-is-durable`, `acknowledged-is-kept`, `vote-is-durable` | see `acknowledgements` | after every step |
 //! | `pre-vote`, `election-quorum`, `commit-quorum`, `match-index`, `membership-change`, `check-quorum` | see `leaders` | after every step |
 //! | `echoed-round` | see `rounds` | at every message |
 //! | `bounded-log` | every node has compacted its log, in memory and on disk | under load after the faults, and at the end |

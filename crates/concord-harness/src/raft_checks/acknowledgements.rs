@@ -1,8 +1,9 @@
-//! Checks on follower acknowledgements, on which the leader's commit index relies.
+//! Checks on the votes and acknowledgements on which a leader relies.
 //!
 //! | rule | holds if |
 //! |---|---|
 //! | `acknowledged-is-durable` | the disk has each entry that a node acknowledges, or counts as durable |
+//! | `vote-is-durable` | the disk has each vote that a node grants |
 //! | `acknowledged-is-kept` | a follower keeps the entries that it has acknowledged in its current term, also across a restart |
 
 use raft_core::parts::AppendResult;
@@ -35,6 +36,10 @@ impl Acknowledgements {
         raft_of: fn(&P) -> &Raft<T>,
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
+        if let &Message::VoteReply { term, granted: true } = message {
+            return check_vote(from, to, term, raft_of, cluster);
+        }
+
         let &Message::AppendReply { term, verdict: AppendResult::Matched { index }, .. } = message
         else {
             return Ok(());
@@ -91,6 +96,30 @@ impl Acknowledgements {
         }
         Ok(())
     }
+}
+
+/// Checks that a voter would recover the vote that it has granted, unless its term has ended.
+fn check_vote<P: Simulated<Record = Record<T>>, T: Command>(
+    voter: NodeId,
+    candidate: NodeId,
+    term: Term,
+    raft_of: fn(&P) -> &Raft<T>,
+    cluster: &Cluster<'_, P>,
+) -> Result<(), Violation> {
+    let granted = (term, Some(candidate));
+    let has_vote = |process: &P| (raft_of(process).term(), raft_of(process).vote()) == granted;
+
+    // Usually one of the latest records has the vote, which saves a recovery.
+    let mut records = cluster.durable(voter).iter().rev();
+    if !cluster.process(voter).is_some_and(has_vote)
+        || records
+            .any(|it| matches!(it.record, Record::Ballot { term, vote } if (term, vote) == granted))
+        || recover(voter, cluster).ok().as_ref().is_none_or(has_vote)
+    {
+        return Ok(());
+    }
+    let detail = format!("{voter} voted for {candidate} in {term}, but its disk lacks that vote");
+    Err(Violation::new("vote-is-durable", detail))
 }
 
 /// Whether the log has this entry, or a snapshot that covers it.
