@@ -12,21 +12,25 @@ const WIDE: u64 = 1 << 40;
 fn minimize(rule: &str, fails: impl Fn(u64) -> bool) -> Option<Minimized<u64>> {
     let run = |size: &u64, mut tape: Tape| {
         let violation = fails(decisive_choice(*size, &mut tape)).then(|| Violation::new(rule, ""));
-        Ok::<_, Infallible>(Outcome {
-            choices: tape.into_choices(),
-            events: *size,
-            messages: 0,
-            virtual_ns: 0,
-            faults: FaultCounts::default(),
-            silent_faults: Vec::new(),
-            hash: 0,
-            violation,
-            unknown: None,
-            timeline: Timeline::default(),
-        })
+        Ok::<_, Infallible>(outcome(tape, *size, violation))
     };
     let halve = |size: &u64| (*size > 1).then_some(size / 2);
     Minimizer::new(run).reduction(halve).minimize(64, SEED).unwrap()
+}
+
+fn outcome(tape: Tape, events: u64, violation: Option<Violation>) -> Outcome {
+    Outcome {
+        choices: tape.into_choices(),
+        events,
+        messages: 0,
+        virtual_ns: 0,
+        faults: FaultCounts::default(),
+        silent_faults: Vec::new(),
+        hash: 0,
+        violation,
+        unknown: None,
+        timeline: Timeline::default(),
+    }
 }
 
 fn decisive_choice(size: u64, tape: &mut Tape) -> u64 {
@@ -52,4 +56,24 @@ fn stall_keeps_its_randomness() {
 #[test]
 fn passing_run_is_not_minimized() {
     assert!(minimize("safety", |_| false).is_none());
+}
+
+#[test]
+fn shrinking_one_kind_shifts_no_other() {
+    // Each fault makes a further choice, so zeroing one moves the last choice on a flat tape.
+    let last_choice = |tape: &mut Tape| {
+        for _ in 0..200 {
+            if tape.choose(2) == 1 {
+                tape.choose(7);
+            }
+        }
+        tape.choose(WIDE)
+    };
+    let mut failing = Tape::seeded(SEED);
+    let needle = last_choice(&mut failing);
+
+    let shrunk = simulator::shrink(failing.choices(), 5, |mut tape| {
+        (last_choice(&mut tape) == needle).then(|| outcome(tape, 1, None))
+    });
+    assert_eq!(shrunk.unwrap().choices_after, 1);
 }

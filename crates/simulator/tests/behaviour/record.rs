@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::common::{Adders, Bug, Counter, CounterConfig, SECOND, count, episodes};
+use crate::common::{
+    Adders, Arrivals, Bug, Counter, CounterConfig, Pinger, PingerConfig, SECOND, count, episodes,
+};
 use simulator::diagram::space_time::SpaceTime;
 use simulator::{FaultPlan, FaultSet, Outcome, Settings, Tape, record};
 use transport::{Describe, Summary};
@@ -16,6 +18,8 @@ impl Describe for Counter {
         Summary { rest: format!("total {}", self.total), ..Summary::default() }
     }
 }
+
+impl Describe for Pinger {}
 
 fn recorded(settings: &Settings, seed: u64) -> (Outcome, SpaceTime) {
     let nodes = settings.nodes;
@@ -80,9 +84,23 @@ fn arrows_start_at_send_time() {
     let delay = simulator::Delay::Uniform { min_ns: 3_000_000, max_ns: 9_000_000 };
     let links = simulator::Links::Reordering;
     let settings = Settings { chaos_ns: SECOND, delay, links, ..Settings::new(3) };
-    let (_, diagram) = recorded(&settings, 1);
-    let delays = delays(&diagram.html());
-    assert!(delays.len() > 100);
-    assert!(delays.iter().all(|delay| (3_000_000..=9_000_000).contains(delay)), "{delays:?}");
-    assert!(Duration::from_nanos(delays[0]) > Duration::ZERO);
+    let gap = Duration::from_millis(1);
+    let configs = [0, 1, 2].map(|node| PingerConfig { node, nodes: 3, gap, sends_max: 30 });
+
+    let mut arrivals = Arrivals::during(Duration::from_secs(1));
+    let diagram = SpaceTime::new("pings", ["n0", "n1", "n2"]);
+    let (_, diagram) = record::<Pinger, _, _>(
+        &settings,
+        &configs,
+        &mut arrivals,
+        &mut (),
+        Tape::seeded(1),
+        diagram,
+    )
+    .expect("valid settings");
+
+    // Messages overtake each other, and each one's number gives the time at which it was sent.
+    let expected = arrivals.seen.iter().map(|(.., number, at_ns)| at_ns - (number + 1) * 1_000_000);
+    assert_eq!(arrivals.seen.len(), 180);
+    assert_eq!(delays(&diagram.html()), Vec::from_iter(expected));
 }
