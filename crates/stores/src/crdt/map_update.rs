@@ -40,7 +40,7 @@ pub enum MapUpdate<K, U> {
 /// which you define the updates yourself.
 ///
 /// **Store a record as an `OrMap<(), Record>`.** The map gives it read contexts and resets, and lets
-/// it [gain fields](::crdt::docs::records). A bare record has neither, so a delete that is
+/// it gain fields: see the guides of `crdt`. A bare record has neither, so a delete that is
 /// concurrent with an update undoes the removes before it.
 ///
 /// ```
