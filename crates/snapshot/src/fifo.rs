@@ -39,7 +39,6 @@ use transport::{
     Token,
 };
 
-use self::frame_limit::FrameLimit;
 use self::session::{Arrival, Outgoing, Position, Session};
 use crate::SnapshotError;
 use crate::config::sorted;
@@ -94,7 +93,7 @@ pub struct Fifo<P: Process, W = Shallow> {
     unacknowledged_max: usize,
     unacknowledged_bytes_max: usize,
     message_bytes_max: usize,
-    frame_limit: FrameLimit<P::Message>,
+    frame_limit: wrapper::MessageLimit<Frame<P::Message>>,
     repeat_ns: u64,
     acknowledges_durable: bool,
     counts: FifoCounts,
@@ -138,7 +137,7 @@ where
             unacknowledged_max: config.unacknowledged_max,
             unacknowledged_bytes_max: config.unacknowledged_bytes_max,
             message_bytes_max: config.message_bytes_max,
-            frame_limit: FrameLimit::NONE,
+            frame_limit: wrapper::MessageLimit::NONE,
             repeat_ns: config.repeat_ns,
             acknowledges_durable: config.acknowledges_durable,
             counts: FifoCounts::default(),
@@ -222,7 +221,8 @@ where
 
         // The network would never deliver an oversized message, and it would block all later ones.
         let bytes = W::weight_bytes(&message);
-        let fitting = self.frame_limit.admit(message, self.incarnation.number, session);
+        let fitting =
+            frame_limit::admit(self.frame_limit, message, self.incarnation.number, session, cx);
         let Some(message) = fitting.filter(|_| bytes <= self.message_bytes_max) else {
             let end = SessionEnd::TooLarge;
             return cx.emit_early(FifoEvent::SessionEnded { peer: to, end, messages_dropped: 1 });

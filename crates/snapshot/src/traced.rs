@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use clocks::VectorClock;
-use transport::wrapper::Verifier;
+use transport::wrapper::{MessageLimit, Verifier};
 use transport::{
     Context, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
 };
@@ -45,11 +45,14 @@ pub struct Traced<P: Process> {
     process: P,
     effects: Effects<P>,
     verifier: VerifierOf<P>,
+    message_limit: MessageLimitOf<P>,
     tracer: Tracer,
 }
 
 /// This alias keeps `derive` from adding trait bounds on the inner record type.
 type VerifierOf<P> = Verifier<StampedRecord<<P as Process>::Record>>;
+/// The same for the inner message type.
+type MessageLimitOf<P> = MessageLimit<Stamped<<P as Process>::Message>>;
 
 /// The configuration of the tracer, and that of the inner process.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -83,6 +86,7 @@ impl<P: Process> Traced<P> {
             process,
             effects: Effects::new(),
             verifier: Verifier::NONE,
+            message_limit: MessageLimit::NONE,
             tracer: Tracer::new(config)?,
         })
     }
@@ -179,8 +183,11 @@ impl<P: Process> Process for Traced<P> {
             number_max: 0,
             record: Some(record),
         };
-        cx.nested_wrapping(&mut self.effects, self.verifier, stored, |cx| {
-            self.process.step(input, cx);
+        let stamp = |message| Stamped { clock: tracer.clock.clone(), message };
+        let fits = self.message_limit.for_inner(cx, stamp);
+        let process = &mut self.process;
+        cx.nested_wrapping(&mut self.effects, self.verifier, stored, move |cx| {
+            process.step(input, &mut cx.with_size_check(&fits));
         });
         for effect in self.effects.drain() {
             cx.forward(tracer.stamped::<P>(effect));
@@ -197,6 +204,7 @@ impl<P: Process> Process for Traced<P> {
     }
 
     fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.message_limit.fit(limits);
         self.process.fit_messages(limits.inside(self.stamp_bytes_max()));
     }
 }
@@ -241,7 +249,13 @@ impl<P: Recover> Traced<P> {
         replayed?;
         tracer.resume_after(number_max)?;
         let process = process.map_err(TraceError::Process)?;
-        Ok(Self { process, effects: Effects::new(), verifier: Verifier::NONE, tracer })
+        Ok(Self {
+            process,
+            effects: Effects::new(),
+            verifier: Verifier::NONE,
+            message_limit: MessageLimit::NONE,
+            tracer,
+        })
     }
 }
 

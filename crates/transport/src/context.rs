@@ -12,6 +12,9 @@ use crate::{Effect, Effects, Limits, NodeId, Process, Time, Token, Warning};
 /// Checks the encoding of a record as it would be stored by all enclosing wrappers.
 type VerifyWrapped<'a, R> = &'a dyn Fn(R) -> Result<(), EncodingError>;
 
+/// Tells whether a message is within the environment's size limit, once it is wrapped.
+type SizeCheck<'a, M> = &'a dyn Fn(M) -> bool;
+
 /// The environment as a process sees it during one step.
 ///
 /// *Persist before send* is the default: messages from [`send`](Self::send) and events from
@@ -58,6 +61,7 @@ pub struct Context<'a, P: Process> {
     monitor: Option<&'a dyn StepMonitor>,
     owner: Owner,
     verify: Option<VerifyWrapped<'a, P::Record>>,
+    pub(crate) size_check: Option<SizeCheck<'a, P::Message>>,
 }
 
 impl<'a, P: Process> Context<'a, P> {
@@ -68,7 +72,17 @@ impl<'a, P: Process> Context<'a, P> {
         choices: &'a mut dyn Choose,
         effects: &'a mut Effects<P>,
     ) -> Self {
-        Self { now, wall, choices, effects, warnings: None, monitor: None, owner: 0, verify: None }
+        Self {
+            now,
+            wall,
+            choices,
+            effects,
+            warnings: None,
+            monitor: None,
+            owner: 0,
+            verify: None,
+            size_check: None,
+        }
     }
 
     /// Collects the [warnings](Self::warn) of this step in `warnings`. Without this call they are
@@ -308,8 +322,28 @@ impl<'a, P: Process> Context<'a, P> {
             monitor: self.monitor,
             owner,
             verify,
+            size_check: None,
         });
         self.effects.adopt_marks(inner);
+    }
+
+    /// Reborrows the context of an inner process, and adds its wrapper's check from
+    /// [`MessageLimit::for_inner`](crate::wrapper::MessageLimit::for_inner).
+    pub fn with_size_check<'b>(
+        &'b mut self,
+        fits: &'b dyn Fn(P::Message) -> bool,
+    ) -> Context<'b, P> {
+        Context {
+            now: self.now,
+            wall: self.wall,
+            choices: &mut *self.choices,
+            effects: self.effects,
+            warnings: self.warnings.as_deref_mut(),
+            monitor: self.monitor,
+            owner: self.owner,
+            verify: self.verify,
+            size_check: Some(fits),
+        }
     }
 
     /// Appends an effect without changing its tokens.

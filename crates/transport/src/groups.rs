@@ -70,7 +70,7 @@ use core::{fmt, mem};
 
 use crate::environment::{ClusterVersions, Disk, INPUTS_PER_WAKE};
 use crate::limits::Verify;
-use crate::wrapper::Verifier;
+use crate::wrapper::{MessageLimit, Verifier};
 use crate::{
     Context, Effect, Effects, Input, LimitError, Limits, NodeId, Process, Recover, Time, Token,
 };
@@ -98,6 +98,7 @@ pub struct Groups<P: Recover> {
     weigh: fn(&P::Record) -> usize,
     verify: Verify<P::Record>,
     verifier: Verifier<Record<P::Record>>,
+    tagged_limit: MessageLimit<Message<P::Message>>,
     /// The latest token of each step in which a group wrote, until the group is notified that it is
     /// durable.
     unsynced: VecDeque<(Token, GroupId)>,
@@ -204,6 +205,7 @@ impl<P: Recover<Record: Clone>> Process for Groups<P> {
     }
 
     fn fit_messages(&mut self, limits: Limits<Self::Message>) {
+        self.tagged_limit.fit(limits);
         let limits = limits.inside(RECORD_BYTES);
         self.message_limits = Some(limits);
         self.members.values_mut().for_each(|member| member.process.fit_messages(limits));
@@ -360,7 +362,9 @@ impl<P: Recover<Record: Clone>> Groups<P> {
         let mut effects = mem::take(&mut self.effects);
         let checks = cx.verifier_chain(self.verifier);
         let verify = |record| checks(Record::Log { group, record });
-        let step = |cx: &mut Context<'_, P>| member.process.step(input, cx);
+        let fits = self.tagged_limit.for_inner(cx, |message| Message { group, message });
+        let step =
+            |cx: &mut Context<'_, P>| member.process.step(input, &mut cx.with_size_check(&fits));
         cx.nested_in_group(&mut effects, group.0, before, Some(&verify), step);
         self.rules = self.rules.max(member.process.rules());
 

@@ -95,6 +95,10 @@ impl<R> Limits<R> {
         self.is_chosen
     }
 
+    pub(crate) const fn can_measure(&self) -> bool {
+        self.measure.is_some()
+    }
+
     /// The size of a record, if the environment can measure it.
     #[must_use]
     pub fn measure(&self, record: &R) -> Option<usize> {

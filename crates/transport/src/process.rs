@@ -154,7 +154,8 @@ pub trait Process: Sized {
     /// Like [`fit`](Self::fit), but with functions that measure and verify messages.
     ///
     /// Implement it if messages carry application values that appear in no record. A wrapper with
-    /// another message type forwards only the size limit.
+    /// another message type forwards the size limit, and keeps the measuring function in a
+    /// [`MessageLimit`](crate::wrapper::MessageLimit).
     fn fit_messages(&mut self, limits: Limits<Self::Message>) {
         let _ = limits;
     }

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | the provided items of `Process` | [`forward_process!`](crate::forward_process) |
 //! | steps, and the encoding check of records | [`Context::nested_sharing`], or [`Context::nested_wrapping`] with a [`Verifier`] |
+//! | the exact size check of messages | [`Context::with_size_check`] with a [`MessageLimit`] |
 //! | a shutdown, if the events differ | [`shut_down`] |
 //! | a streamed log | its own [`Recover::recover_from`](crate::Recover::recover_from) |
 
@@ -20,6 +21,9 @@ pub use alloc::{string::String, vec::Vec};
 
 use crate::limits::Verify;
 use crate::{Context, Effect, Effects, Limits, Process};
+
+mod message_limit;
+pub use message_limit::MessageLimit;
 
 /// Implements the provided items of [`Process`] by forwarding them to a field.
 ///

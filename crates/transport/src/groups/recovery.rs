@@ -7,7 +7,7 @@ use core::error::Error;
 use super::log::{Compactor, Kind, Slot};
 use super::{Config, GroupId, Groups, Member, Record};
 use crate::environment::{ClusterVersions, Disk};
-use crate::wrapper::Verifier;
+use crate::wrapper::{MessageLimit, Verifier};
 use crate::{Effects, Recover, Stored, Token};
 
 /// An error in recovering the groups of a node. `E` is the recovery error of the inner processes.
@@ -119,6 +119,7 @@ where
             weigh: config.weigh,
             verify: config.verify,
             verifier: Verifier::NONE,
+            tagged_limit: MessageLimit::NONE,
             unsynced: VecDeque::new(),
             durable_to,
             due: BTreeMap::new(),
