@@ -9,15 +9,18 @@
 //! | faults | they end | load |
 //! | load | each node has completed each kind of request, and no replica lags | the last operations of [`Clients`] |
 //! | load | [`DURATION_MAX`] has passed | violation of `progress-under-load` |
-//! | idle, with purges | for [`QUIET`], no node has a tombstone or enters a purge | the end of the run |
+//! | idle, with purges | for [`QUIET`], no node has a tombstone, enters a purge or receives one | the end of the run |
 //! | idle, with purges | [`COLLECTION_MAX`] has passed since the faults | violation of `garbage-collection` |
 //!
 //! In one of every [`RUNS_PER_LONG_LOAD`] runs, the load is *long*: it lasts at least [`LONG`], and
-//! also waits for tombstone purges, whose retransmissions may be seconds apart.
+//! also waits for tombstone purges, whose retransmissions may be seconds apart. Its idle cluster
+//! must stay quiet for [`LONG_QUIET`].
 
+use std::cell::Cell;
+use std::rc::Rc;
 use std::time::Duration;
 
-use simulator::{Cluster, Violation, Workload, WorkloadContext};
+use simulator::{Cluster, Observer, Simulated, Violation, Workload, WorkloadContext};
 use transport::{Bytes, FinalEvent, NodeId, Process, Recover, Time};
 
 use super::{Busy, Clients, Dialogue, SETTLED};
@@ -36,6 +39,8 @@ const LONG: Duration = Duration::from_millis(500);
 const RUNS_PER_LONG_LOAD: u64 = 16;
 /// More than two of the longest purge intervals.
 const QUIET: Duration = Duration::from_millis(500);
+/// More than the longest retransmission backoff at the shortest purge interval.
+const LONG_QUIET: Duration = Duration::from_millis(1_500);
 /// The time limit per 25 clients, just before the simulator's own deadline.
 const COLLECTION_MAX: Duration = Duration::from_secs(28);
 
@@ -107,13 +112,44 @@ pub struct LoadedClients<D: Load> {
     positions: Vec<usize>,
     /// The requests that have not completed yet.
     missing: Vec<(NodeId, Kind)>,
-    /// The newest purge at the last inspection of the idle cluster, if that found no tombstone.
-    clean_after: Option<u64>,
+    purge_messages: Rc<Cell<u64>>,
+    /// The activity up to the last inspection of the idle cluster, if that found no tombstone.
+    clean_after: Option<PurgeActivity>,
+}
+
+#[derive(Clone, Copy, Eq, PartialEq)]
+struct PurgeActivity {
+    /// The number of the newest purge. A single node purges without messages.
+    newest: Option<u64>,
+    messages: u64,
+}
+
+/// The observer that counts the messages of purges, including retransmissions.
+pub struct PurgeTraffic<M> {
+    is_purge: fn(&M) -> bool,
+    count: Rc<Cell<u64>>,
+}
+
+impl<P: Simulated> Observer<P> for PurgeTraffic<P::Message> {
+    fn after_step(&mut self, _: NodeId, _: &Cluster<'_, P>) -> Result<(), Violation> {
+        Ok(())
+    }
+
+    fn on_message(
+        &mut self,
+        _: NodeId,
+        _: NodeId,
+        message: &P::Message,
+        _: &Cluster<'_, P>,
+    ) -> Result<(), Violation> {
+        self.count.set(self.count.get() + u64::from((self.is_purge)(message)));
+        Ok(())
+    }
 }
 
 impl<D: Load> LoadedClients<D> {
     /// Wraps `inner` so that it generates load after the last fault.
-    pub const fn new(inner: Clients<D>, expectations: Expectations) -> Self {
+    pub fn new(inner: Clients<D>, expectations: Expectations) -> Self {
         Self {
             inner,
             expectations,
@@ -122,8 +158,14 @@ impl<D: Load> LoadedClients<D> {
             turns: 0,
             positions: Vec::new(),
             missing: Vec::new(),
+            purge_messages: Rc::default(),
             clean_after: None,
         }
+    }
+
+    /// Creates the observer that reports the messages of purges to these clients.
+    pub fn purge_traffic<M>(&self, is_purge: fn(&M) -> bool) -> PurgeTraffic<M> {
+        PurgeTraffic { is_purge, count: Rc::clone(&self.purge_messages) }
     }
 
     fn tick(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
@@ -176,7 +218,8 @@ impl<D: Load> LoadedClients<D> {
     fn await_purges(&mut self, cx: &mut WorkloadContext<'_, D::Process>) -> Result<(), Violation> {
         let tombstone = Self::tombstone(cx, |_| true);
         let newest = cx.nodes().filter_map(|node| cx.process(node)).map(D::last_purge).max();
-        let clean_after = newest.filter(|_| tombstone.is_none());
+        let activity = PurgeActivity { newest, messages: self.purge_messages.get() };
+        let clean_after = tombstone.is_none().then_some(activity);
         if clean_after.is_some() && clean_after == self.clean_after {
             self.inner.on_timer(SETTLED, cx);
             return Ok(());
@@ -186,7 +229,8 @@ impl<D: Load> LoadedClients<D> {
 
         let duration_max = self.scaled(COLLECTION_MAX);
         if is_newly_clean || cx.now().since(self.since) < duration_max {
-            cx.set_timer(QUIET, SETTLED);
+            let is_long = self.is_long && clean_after.is_some();
+            cx.set_timer(if is_long { LONG_QUIET } else { QUIET }, SETTLED);
             return Ok(());
         }
         let obstacle = tombstone.unwrap_or_else(|| "the idle cluster keeps purging".to_owned());

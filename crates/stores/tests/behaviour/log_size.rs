@@ -13,7 +13,7 @@ use transport::{Bytes, NodeId, Recover, RequestId, Stored, Token};
 
 const NODE: NodeId = NodeId(0);
 /// A key and its metadata.
-const ITEM_BYTES: usize = 44;
+const ITEM_BYTES: usize = 40;
 
 /// The encoded size of every record written.
 #[derive(Default)]

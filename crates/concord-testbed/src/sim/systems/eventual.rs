@@ -12,12 +12,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::Case;
-use concord_harness::clients::{Clients, Expectations, Load, LoadedClients};
+use concord_harness::clients::{Clients, Expectations, Load, LoadedClients, PurgeTraffic};
 use concord_harness::limits::{LARGE_VALUE_BYTES, Padding, VALUE_BYTES_MAX, pick, sometimes};
 use concord_harness::log_bound::LogBound;
 use concord_harness::system::{About, SeedRun, System};
 use consistency::eventual::invariants::InvariantChecker;
-use consistency::eventual::{Config, EventualStore};
+use consistency::eventual::{Config, EventualStore, Message};
 use consistency::verdict::Consistency;
 use serde::{Deserialize, Serialize};
 use simulator::diagram::space_time::{Row, SpaceTime};
@@ -95,7 +95,7 @@ impl System for Eventual {
     type Process = EventualStore;
     type Limits = Limits;
     type Clients = LoadedClients<StoreClients>;
-    type Invariants = Invariants;
+    type Invariants = (Invariants, PurgeTraffic<Message>);
 
     const ABOUT: About = About {
         name: "eventual",
@@ -157,11 +157,13 @@ impl System for Eventual {
     }
 
     /// Clients and observer share one invariant checker.
-    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Self::Invariants) {
         let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
         let workload =
             StoreClients::new(Rc::clone(&checker), Padding::new(limits.value_bytes_max()));
-        (limits.clients(case, workload), Invariants::new(checker, limits.log_bound(case)))
+        let clients = limits.clients(case, workload);
+        let purges = clients.purge_traffic(is_purge);
+        (clients, (Invariants::new(checker, limits.log_bound(case)), purges))
     }
 
     fn rows(store: &EventualStore) -> Vec<Row> {
@@ -174,7 +176,11 @@ impl System for Eventual {
         }
     }
 
-    fn verdict(mut outcome: Outcome, clients: Self::Clients, invariants: Invariants) -> SeedRun {
+    fn verdict(
+        mut outcome: Outcome,
+        clients: Self::Clients,
+        (invariants, _): Self::Invariants,
+    ) -> SeedRun {
         let (tally, workload) = clients.inner.finish();
 
         // A paused or busy node, or one with a stalled disk, may respond late.
@@ -211,4 +217,8 @@ impl System for Eventual {
             diagram: None,
         }
     }
+}
+
+pub(super) const fn is_purge(message: &Message) -> bool {
+    matches!(message, Message::Purge { .. } | Message::PurgeHeld { .. } | Message::PurgeEnd { .. })
 }

@@ -8,14 +8,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use concord_harness::case::Case;
-use concord_harness::clients::{Clients, Expectations, LoadedClients};
+use concord_harness::clients::{Clients, Expectations, LoadedClients, PurgeTraffic};
 use concord_harness::limits::{LARGE_VALUE_BYTES, Padding, VALUE_BYTES_MAX, pick, sometimes};
 use concord_harness::log_bound::LogBound;
 use concord_harness::quorums::Quorums;
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System, faults_and_lost_disks};
 use consistency::strong::invariants::InvariantChecker;
-use consistency::strong::{Config, Store};
+use consistency::strong::{Config, Message, Store};
 use serde::{Deserialize, Serialize};
 use simulator::{FaultSet, Outcome};
 use transport::NodeId;
@@ -83,7 +83,7 @@ impl System for Strong {
     type Process = Store;
     type Limits = Limits;
     type Clients = LoadedClients<Registers>;
-    type Invariants = Invariants;
+    type Invariants = (Invariants, PurgeTraffic<Message>);
 
     const ABOUT: About = About {
         name: "strong",
@@ -157,7 +157,7 @@ impl System for Strong {
 
     /// Clients and invariants share one checker, which verifies that the disks hold every
     /// acknowledged write.
-    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Invariants) {
+    fn players(case: &Case, limits: &Limits) -> (Self::Clients, Self::Invariants) {
         let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
         let registers =
             Registers::new(case, Rc::clone(&checker), Padding::new(limits.value_bytes_max()));
@@ -171,10 +171,16 @@ impl System for Strong {
             Some(limits.records_max()),
             Some(limits.checkpoint_bytes_min),
         );
-        (LoadedClients::new(clients, expectations), Invariants::new(checker, log_bound))
+        let clients = LoadedClients::new(clients, expectations);
+        let purges = clients.purge_traffic(is_purge);
+        (clients, (Invariants::new(checker, log_bound), purges))
     }
 
-    fn verdict(outcome: Outcome, clients: Self::Clients, invariants: Invariants) -> SeedRun {
+    fn verdict(
+        outcome: Outcome,
+        clients: Self::Clients,
+        (invariants, _): Self::Invariants,
+    ) -> SeedRun {
         let (tally, registers) = clients.inner.finish();
         let mut situations = Situations::of("deleted key dropped", invariants.keys_dropped());
         situations.add("return refused", registers.disks.returns_refused);
@@ -182,4 +188,8 @@ impl System for Strong {
         situations.add(TIE, registers.ties);
         SeedRun { situations, ..registers.history.check(outcome, tally) }
     }
+}
+
+const fn is_purge(message: &Message) -> bool {
+    matches!(message, Message::Purge { .. } | Message::PurgeHeld { .. } | Message::PurgeEnd { .. })
 }

@@ -9,14 +9,16 @@ use std::time::Duration;
 
 use concord_harness::case::Case;
 use concord_harness::clients::{
-    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, Repetition,
+    Answer, Dialogue, Kind, LOADED_KEY, Load, LoadedClients, PurgeTraffic, Repetition,
 };
 use concord_harness::commands::{Commands, Drawn};
 use concord_harness::limits::{pick, sometimes};
 use concord_harness::situations::Situations;
 use concord_harness::system::{About, SeedRun, System};
 use consistency::eventual::Refusal::ValueTooLong;
-use consistency::eventual::typed::{Action, Config, CrdtStore, Event, Refusal, Request, Session};
+use consistency::eventual::typed::{
+    Action, Config, CrdtStore, Event, Message, Refusal, Request, Session,
+};
 use serde::{Deserialize, Serialize};
 use simulator::{Outcome, Violation, WorkloadContext};
 use transport::environment::Choose;
@@ -26,6 +28,7 @@ use super::document::{Document, Part, Update, operand};
 use super::ledger::{Effect, End, Ledger, Numbers, View};
 use super::{CRDT_BYTES_MAX, Causal, Convergence, KEYS, SEEDS, SETTLING, causal, check_refusal};
 use crate::error::TestbedError;
+use crate::sim::systems::eventual::is_purge;
 
 const RULE: &str = "observed-removal";
 /// Deltas, and merges without a likely conflict, are checked for one response in this many.
@@ -82,7 +85,7 @@ impl<const INDEX: usize> System for Observed<INDEX> {
     type Process = Store;
     type Limits = Limits;
     type Clients = LoadedClients<Editors>;
-    type Invariants = Convergence<Document>;
+    type Invariants = (Convergence<Document>, PurgeTraffic<Message>);
 
     const ABOUT: About = CAMPAIGNS[INDEX].1;
     const SEEDS: u64 = SEEDS;
@@ -111,10 +114,16 @@ impl<const INDEX: usize> System for Observed<INDEX> {
             situations: Situations::default(),
         };
         let limits = &limits.sessions.store;
-        (limits.clients(case, editors), Convergence::new(case, limits))
+        let clients = limits.clients(case, editors);
+        let purges = clients.purge_traffic(|it| matches!(it, Message::Store(it) if is_purge(it)));
+        (clients, (Convergence::new(case, limits), purges))
     }
 
-    fn verdict(mut outcome: Outcome, clients: Self::Clients, end: Self::Invariants) -> SeedRun {
+    fn verdict(
+        mut outcome: Outcome,
+        clients: Self::Clients,
+        (end, _): Self::Invariants,
+    ) -> SeedRun {
         let (tally, Editors { part, mut ledgers, situations, .. }) = clients.inner.finish();
         for (key, document) in end.values.into_iter().flatten() {
             let ledger = ledgers.entry(key).or_default();
