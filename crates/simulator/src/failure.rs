@@ -60,7 +60,7 @@ impl<P: Simulated> Run<'_, P> {
         engine.counts.add(fault, 1);
         engine.mark(Mark::Crash, node, fault as u32);
         engine.hasher.word(lost as u64);
-        let text = match fault {
+        let text = move || match fault {
             Fault::Torn if lost > 0 => format!(
                 "n{node} crashes while writing: {lost} of {unsynced} unsynced records lost, the first of them torn"
             ),
@@ -140,7 +140,8 @@ impl<P: Simulated> Run<'_, P> {
         let records = state.disk.durable().to_vec();
         engine.mark(Mark::Restart, node, 0);
         engine.hasher.word(records.len() as u64);
-        let text = format!("n{node} restarts with {} records", records.len());
+        let count = records.len();
+        let text = move || format!("n{node} restarts with {count} records");
         engine.note_change(node, Condition::Up, text);
 
         // Recovery runs the process's code, so a panic in it is a violation.
@@ -180,7 +181,8 @@ impl<P: Simulated> Run<'_, P> {
 
         let engine = &mut self.sim.engine;
         if is_expected {
-            engine.note_change(node, Condition::Down, format!("n{node} does not start: {error}"));
+            let text = format!("n{node} does not start: {error}");
+            engine.note_change(node, Condition::Down, || text);
             engine.queue.push(engine.now_ns + RETRY_NS, Event::Restart { node, incarnation });
         } else {
             engine.violate("recovery", format!("n{node} cannot recover from its own log: {error}"));

@@ -12,6 +12,7 @@
 
 use crate::network::Block;
 use crate::state::{ArmedCrash, Event, Mark, signed};
+use crate::timeline::Text;
 use crate::trace::Condition;
 use crate::{Episodes, Fault, Simulated, Tape, run::Run};
 
@@ -23,7 +24,7 @@ const STAR_RATIO: u64 = 4;
 type Pairs = Vec<(usize, usize)>;
 
 /// The links that an episode blocks, those that it blocks afterwards, and a description.
-type Shape = (Pairs, Option<Pairs>, String);
+type Shape = (Pairs, Option<Pairs>, Box<dyn Text>);
 
 impl<P: Simulated> Run<'_, P> {
     /// Draws when each kind of episode first begins.
@@ -92,7 +93,8 @@ impl<P: Simulated> Run<'_, P> {
 
         match fault {
             Fault::Pause if state.paused_by == Some(episode) => {
-                let text = format!("n{node} goes on, {} inputs waiting", state.held.len());
+                let queued = state.held.len();
+                let text = move || format!("n{node} goes on, {queued} inputs waiting");
                 engine.note_change(node, Condition::Up, text);
                 self.resume(node);
             }
@@ -119,11 +121,12 @@ impl<P: Simulated> Run<'_, P> {
                 match engine.network.unblock(episode).map(|block| block.next) {
                     Some(Some((pairs, length_ns))) => {
                         engine.network.block(Block { episode, fault, pairs, next: None });
-                        engine.note_links(format!("{fault} {episode}: the other links fail"));
+                        engine
+                            .note_links(move || format!("{fault} {episode}: the other links fail"));
                         let end = Event::EpisodeEnd { fault, node, episode };
                         engine.queue.push(engine.now_ns + length_ns, end);
                     }
-                    Some(None) => engine.note_links(format!("{fault} {episode} ends")),
+                    Some(None) => engine.note_links(move || format!("{fault} {episode} ends")),
                     None => {}
                 }
             }
@@ -171,7 +174,7 @@ impl<P: Simulated> Run<'_, P> {
             Fault::SlowDisk => {
                 state.disk_faults.slow_until_ns = end_ns;
                 state.disk_faults.is_slow_once = true;
-                engine.note(format!("the disk of n{node} is slow for {length_ns} ns"));
+                engine.note(move || format!("the disk of n{node} is slow for {length_ns} ns"));
             }
             Fault::Pause => self.pause(node, length_ns),
             Fault::ClockJump => {
@@ -179,7 +182,7 @@ impl<P: Simulated> Run<'_, P> {
                 state.clock.jump(by_ns);
                 engine.counts.add(fault, u64::from(by_ns != 0));
                 engine.hasher.word(by_ns as u64);
-                engine.note(format!("the wall clock of n{node} jumps by {by_ns} ns"));
+                engine.note(move || format!("the wall clock of n{node} jumps by {by_ns} ns"));
             }
             _ => {
                 let shape = self.draw_block(fault);
@@ -198,7 +201,9 @@ impl<P: Simulated> Run<'_, P> {
         let engine = &mut self.sim.engine;
         engine.counts.add(fault, 1);
         self.sim.nodes[node as usize].resumes_at_ns = engine.now_ns.saturating_add(length_ns);
-        engine.note_change(node, Condition::Paused, format!("n{node} pauses for {length_ns} ns"));
+        engine.note_change(node, Condition::Paused, move || {
+            format!("n{node} pauses for {length_ns} ns")
+        });
         engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node, episode });
     }
 
@@ -210,7 +215,7 @@ impl<P: Simulated> Run<'_, P> {
 
         let engine = &mut self.sim.engine;
         engine.network.block(Block { episode, fault, pairs, next });
-        engine.note_links(format!("{fault} {episode} begins: {description}"));
+        engine.note_links(move || format!("{fault} {episode} begins: {}", description()));
         engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node: 0, episode });
     }
 
@@ -277,13 +282,13 @@ pub(crate) fn separate(cut: &[usize], rest: &[usize], fault: Fault, tape: &mut T
     let mut pairs = Vec::new();
     if fault == Fault::Partition {
         block_both(cut, rest, &mut pairs);
-        return (pairs, None, format!("{} | {}", names(cut), names(rest)));
+        return (pairs, None, between(cut, "|", rest));
     }
 
     let blocks_inbound = tape.draw(2) == 0;
     let (from, to) = if blocks_inbound { (rest, cut) } else { (cut, rest) };
     block(from, to, &mut pairs);
-    (pairs, None, format!("{} -x-> {}", names(from), names(to)))
+    (pairs, None, between(from, "-x->", to))
 }
 
 /// Isolates one node, and then makes it the hub of a star. Only the hub can then become the leader,
@@ -295,13 +300,14 @@ fn lagging_star(order: &[usize]) -> Shape {
     for (index, other) in others.iter().enumerate() {
         block_both(&[*other], &others[index + 1..], &mut then);
     }
-    (first, Some(then), format!("{} is cut off, then a star around it", names(hub)))
+    let hub = hub[0];
+    (first, Some(then), Box::new(move || format!("n{hub} is cut off, then a star around it")))
 }
 
 /// Blocks links so that connectivity is not transitive: a single link (the only shape for two
 /// nodes), a bridge (one node connects two halves), or a ring (each node reaches its neighbours, so
 /// majorities overlap).
-fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
+fn partial(order: &[usize], shape: u64) -> (Pairs, Box<dyn Text>) {
     let count = order.len();
     let mut pairs = Vec::new();
 
@@ -310,8 +316,8 @@ fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
             let (bridge, others) = (order[0], &order[1..]);
             let (left, right) = others.split_at(others.len() / 2);
             block_both(left, right, &mut pairs);
-            let shape = format!("{} | {} with n{bridge} between", names(left), names(right));
-            (pairs, shape)
+            let halves = between(left, "|", right);
+            (pairs, Box::new(move || format!("{} with n{bridge} between", halves())))
         }
         2 if count >= 4 => {
             // Each node is the middle of a majority: it reaches (count / 2) others around the ring.
@@ -324,14 +330,16 @@ fn partial(order: &[usize], shape: u64) -> (Pairs, String) {
                     }
                 }
             }
-            (pairs, format!("a ring of {}", names(order)))
+            let ring = order.to_vec();
+            (pairs, Box::new(move || format!("a ring of {}", names(&ring))))
         }
         _ => {
             let mut cut = order.iter().take(2);
             if let (Some(&one), Some(&two)) = (cut.next(), cut.next()) {
                 block_both(&[one], &[two], &mut pairs);
             }
-            (pairs, format!("the link of {}", names(&order[..count.min(2)])))
+            let ends = order[..count.min(2)].to_vec();
+            (pairs, Box::new(move || format!("the link of {}", names(&ends))))
         }
     }
 }
@@ -345,6 +353,13 @@ fn block(from: &[usize], to: &[usize], pairs: &mut Vec<(usize, usize)>) {
 fn block_both(left: &[usize], right: &[usize], pairs: &mut Vec<(usize, usize)>) {
     block(left, right, pairs);
     block(right, left, pairs);
+}
+
+/// Describes two groups of nodes with a sign between them.
+fn between(left: &[usize], sign: &'static str, right: &[usize]) -> Box<dyn Text> {
+    let nodes = [left, right].concat();
+    let middle = left.len();
+    Box::new(move || format!("{} {sign} {}", names(&nodes[..middle]), names(&nodes[middle..])))
 }
 
 fn names(nodes: &[usize]) -> String {

@@ -50,7 +50,7 @@ impl<T> Queue<T> {
             levels: 0,
             slots: [0; LEVELS],
             lists: Box::new([[empty; SLOTS]; LEVELS]),
-            entries: Vec::new(),
+            entries: Vec::with_capacity(SLOTS),
             free: NIL,
         }
     }
@@ -77,19 +77,20 @@ impl<T> Queue<T> {
     }
 
     /// Removes the earliest event, and returns it with its time.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn pop(&mut self) -> Option<(u64, T)> {
         if self.levels == 0 {
             return None;
         }
 
-        let level = self.levels.trailing_zeros() as usize;
-        let slot = self.slots[level].trailing_zeros() as usize;
+        let mut level = self.levels.trailing_zeros() as usize;
+        let mut slot = self.slots[level].trailing_zeros() as usize;
         let list = self.lists[level][slot];
         if level > 0 && list.head != list.tail {
-            return self.cascade(level, slot, list);
+            slot = self.cascade(level, slot, list);
+            level = 0;
         }
-        Some(self.take(level, slot, list))
+        Some(self.take(level, slot, self.lists[level][slot]))
     }
 
     /// The queued events, in no particular order.
@@ -102,7 +103,7 @@ impl<T> Queue<T> {
         self.len
     }
 
-    #[inline]
+    #[inline(always)]
     fn take(&mut self, level: usize, slot: usize, list: List) -> (u64, T) {
         let entry = &mut self.entries[list.head as usize];
         let next = entry.next;
@@ -128,8 +129,8 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Moves the events of a slot to lower levels and takes the first.
-    fn cascade(&mut self, level: usize, slot: usize, list: List) -> Option<(u64, T)> {
+    /// Moves the events of a slot to lower levels. Returns the slot of the first, on level 0.
+    fn cascade(&mut self, level: usize, slot: usize, list: List) -> usize {
         self.clear(level, slot);
 
         // Advance to the earliest time in the slot.
@@ -156,9 +157,7 @@ impl<T> Queue<T> {
             index = next;
         }
 
-        let slot = (earliest & (SLOTS as u64 - 1)) as usize;
-        let list = self.lists[0][slot];
-        Some(self.take(0, slot, list))
+        (earliest & (SLOTS as u64 - 1)) as usize
     }
 
     #[inline]

@@ -18,6 +18,7 @@ use crate::configs::Configs;
 use crate::queue::Queue;
 use crate::spin::SpinDetector;
 use crate::state::{Event, EventOf, Mark, SimState};
+use crate::timeline::Deferred;
 use crate::trace::{Listener, TraceEvent};
 use crate::triggers::Trigger;
 use crate::{
@@ -67,12 +68,26 @@ pub fn run<P: Simulated, W: Workload<P>, O: Observer<P>>(
 /// Like [`run`], with an optional listener for every step.
 pub(crate) fn run_traced<P: Simulated>(
     listener: Option<Box<dyn Listener<P> + Send + Sync>>,
-    (settings, environment): (&Settings, Environment<P>),
+    setup: (&Settings, Environment<P>),
     configs: &[P::Config],
     workload: &mut dyn Workload<P>,
     observer: &mut dyn Observer<P>,
     tape: Tape,
 ) -> Result<Outcome, SimulatorError> {
+    let (mut outcome, mut rest) = run_deferred(listener, setup, configs, workload, observer, tape)?;
+    rest.flush(&mut outcome.timeline);
+    Ok(outcome)
+}
+
+/// Like [`run_traced`], but leaves it to the caller to format the rest of the timeline.
+pub(crate) fn run_deferred<P: Simulated>(
+    listener: Option<Box<dyn Listener<P> + Send + Sync>>,
+    (settings, environment): (&Settings, Environment<P>),
+    configs: &[P::Config],
+    workload: &mut dyn Workload<P>,
+    observer: &mut dyn Observer<P>,
+    tape: Tape,
+) -> Result<(Outcome, Deferred), SimulatorError> {
     settings.check()?;
     let slow = environment.slow;
     slow.check()?;
@@ -119,7 +134,8 @@ pub(crate) fn run_traced<P: Simulated>(
     }
 
     run.observer.after_run(&Cluster { sim: &run.sim, configs: &run.configs });
-    Ok(run.finish())
+    let deferred = core::mem::take(&mut run.sim.engine.deferred);
+    Ok((run.finish(), deferred))
 }
 
 /// A run in progress. Workload and observer are trait objects, so that the event loop is compiled
@@ -256,7 +272,7 @@ impl<P: Simulated> Run<'_, P> {
         self.reached_chaos_end = engine.now_ns >= self.settings.chaos_ns;
         engine.mark(Mark::Heal, 0, 0);
         if !self.settings.plan.enabled().is_empty() || self.episodes > 0 {
-            engine.note("every fault ends".to_owned());
+            engine.note(|| "every fault ends".to_owned());
         }
 
         let latest_ns = self.expedite_messages();

@@ -205,11 +205,9 @@ impl<P: Simulated> Run<'_, P> {
         (state.timing.busy, state.timing.monitor.is_slow) = (Some(busy), true);
 
         engine.hasher.word(length_ns);
-        engine.note_change(
-            node,
-            Condition::Paused,
-            format!("a step of n{node} takes {length_ns} ns"),
-        );
+        engine.note_change(node, Condition::Paused, move || {
+            format!("a step of n{node} takes {length_ns} ns")
+        });
         engine.queue.push(engine.now_ns, Event::Busy { node, incarnation: state.incarnation });
     }
 
@@ -259,7 +257,7 @@ impl<P: Simulated> Run<'_, P> {
         timing.monitor.busy += clock.monotonic(engine.now_ns).since(began);
         timing.monitor.backlog_since.get_or_insert(began);
         timing.monitor.is_slow = false;
-        engine.note_change(node, Condition::Up, format!("the step of n{node} ends"));
+        engine.note_change(node, Condition::Up, move || format!("the step of n{node} ends"));
         self.end_step(node);
     }
 }

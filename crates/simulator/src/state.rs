@@ -13,6 +13,7 @@ use crate::notes::Misaddressed;
 use crate::queue::Queue;
 use crate::slow_steps::SlowStepState;
 use crate::stored_log::NodeLog;
+use crate::timeline::{Deferred, Text};
 use crate::trace::{Condition, Listener, Loss, TraceEvent};
 use crate::triggers::Detector;
 use crate::{
@@ -159,6 +160,8 @@ pub(crate) struct Engine<P: Process> {
     /// The number of delivered messages.
     pub(crate) messages: u64,
     pub(crate) timeline: Timeline,
+    /// Empty if tracing is on.
+    pub(crate) deferred: Deferred,
     /// Whether steps are reported, to the listener or else to the timeline.
     pub(crate) is_traced: bool,
     /// Whether the timeline has every input and effect.
@@ -248,7 +251,7 @@ impl<P: Simulated> Engine<P> {
         if self.misaddressed.is_none() {
             let misaddressed = Misaddressed { from: NodeId(from), to };
             self.misaddressed = Some(misaddressed);
-            self.note(misaddressed.to_string());
+            self.note(move || misaddressed.to_string());
         }
     }
 
@@ -313,30 +316,39 @@ impl<P: Simulated> Engine<P> {
         self.trace(TraceEvent::Dropped { from, to, message, reason });
     }
 
-    pub(crate) fn note(&mut self, text: String) {
-        self.trace(TraceEvent::Note { text: &text });
-        self.timeline.push(self.now_ns, text);
+    pub(crate) fn note(&mut self, text: impl Text) {
+        self.log(text, |engine, text| engine.trace(TraceEvent::Note { text }));
     }
 
     /// Records that a node crashes, pauses or resumes.
-    pub(crate) fn note_change(&mut self, node: u32, to: Condition, text: String) {
-        self.trace(TraceEvent::ConditionChanged { node, to, text: &text });
-        self.timeline.push(self.now_ns, text);
+    pub(crate) fn note_change(&mut self, node: u32, to: Condition, text: impl Text) {
+        self.log(text, |engine, text| {
+            engine.trace(TraceEvent::ConditionChanged { node, to, text })
+        });
     }
 
     /// Records that links have failed or recovered.
-    pub(crate) fn note_links(&mut self, text: String) {
-        if self.listener.is_some() {
-            let cut = self.network.cut_links();
-            self.trace(TraceEvent::Links { cut, text: &text });
+    pub(crate) fn note_links(&mut self, text: impl Text) {
+        self.log(text, |engine, text| {
+            engine.trace(TraceEvent::Links { cut: engine.network.cut_links(), text });
+        });
+    }
+
+    /// Adds an entry to the timeline, and reports it if tracing is on.
+    fn log(&mut self, text: impl Text, report: impl FnOnce(&mut Self, &str)) {
+        if !self.is_traced {
+            return self.deferred.push(self.now_ns, text, &mut self.timeline);
         }
+        let text = text();
+        report(self, &text);
         self.timeline.push(self.now_ns, text);
     }
 
     /// Records a violation, unless there already is one.
     pub(crate) fn violate(&mut self, rule: &str, detail: String) {
         if self.violation.is_none() {
-            self.note(format!("violation of {rule}: {detail}"));
+            let text = format!("violation of {rule}: {detail}");
+            self.note(|| text);
             self.violation = Some(Violation::new(rule, detail));
         }
     }
@@ -382,6 +394,7 @@ impl<P: Simulated> SimState<P> {
             counts,
             messages: 0,
             timeline: Timeline::new(settings.timeline_max),
+            deferred: Deferred::default(),
             is_traced: is_traced || has_every_step,
             has_every_step,
             listener: None,

@@ -84,3 +84,27 @@ impl fmt::Display for Timeline {
         self.last.iter().try_for_each(|entry| writeln!(f, "{entry}"))
     }
 }
+
+/// Produces the text of an entry.
+pub(crate) trait Text: FnOnce() -> String + Send + Sync + 'static {}
+
+impl<F: FnOnce() -> String + Send + Sync + 'static> Text for F {}
+
+/// The newest entries of a timeline, not yet formatted. A campaign discards those of passing runs.
+#[derive(Default)]
+pub(crate) struct Deferred(Vec<(u64, Box<dyn Text>)>);
+
+impl Deferred {
+    const ENTRIES_MAX: usize = 1_024;
+
+    pub(crate) fn push(&mut self, at_ns: u64, text: impl Text, timeline: &mut Timeline) {
+        self.0.push((at_ns, Box::new(text)));
+        if self.0.len() == Self::ENTRIES_MAX {
+            self.flush(timeline);
+        }
+    }
+
+    pub(crate) fn flush(&mut self, timeline: &mut Timeline) {
+        self.0.drain(..).for_each(|(at_ns, text)| timeline.push(at_ns, text()));
+    }
+}

@@ -216,7 +216,7 @@ impl<P: Simulated> Run<'_, P> {
 
         let name = *name;
         engine.mark(Mark::Episode, node, fault as u32);
-        engine.note(format!("n{node} {name}, which triggers a fault"));
+        engine.note(move || format!("n{node} {name}, which triggers a fault"));
         self.episodes += 1;
         match fault {
             Fault::Pause => self.pause(node, length_ns),

@@ -271,7 +271,7 @@ impl<P: Simulated> WorkloadContext<'_, P> {
 
         let links = links.iter().map(|(from, to)| format!("{from} to {to}"));
         let links: Vec<String> = links.collect();
-        engine.note_links(format!("the workload cuts {}", links.join(", ")));
+        engine.note_links(move || format!("the workload cuts {}", links.join(", ")));
         true
     }
 
@@ -299,7 +299,8 @@ impl<P: Simulated> WorkloadContext<'_, P> {
 
     /// Adds a line to the timeline.
     pub fn note(&mut self, text: impl Into<String>) {
-        self.sim.engine.note(text.into());
+        let text = text.into();
+        self.sim.engine.note(|| text);
     }
 }
 

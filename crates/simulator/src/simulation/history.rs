@@ -8,6 +8,7 @@ use consistency_linearizable::{
 };
 
 use crate::notes::Notes;
+use crate::timeline::Deferred;
 use crate::{Outcome, Violation};
 
 /// The checker's budget for a seed, in polls of its callback (one per 64 steps of the model). It is
@@ -18,6 +19,8 @@ pub(super) const CHECKER_STEPS_MAX: u64 = POLLS_MAX * 64;
 /// A run after all its checks.
 pub(super) struct CheckedRun {
     pub(super) outcome: Outcome,
+    /// The rest of the timeline, while the run holds.
+    deferred: Deferred,
     pub(super) operations: u64,
     pub(super) successes: u64,
     /// The operations that explain the violation.
@@ -31,6 +34,7 @@ impl CheckedRun {
     pub(super) fn violate(&mut self, violation: Violation) {
         let outcome = &mut self.outcome;
         if outcome.violation.is_none() {
+            self.deferred.flush(&mut outcome.timeline);
             outcome.timeline.push(outcome.virtual_ns, format!("violation of {violation}"));
             outcome.violation = Some(violation);
             outcome.unknown = None;
@@ -40,6 +44,7 @@ impl CheckedRun {
 
 pub(super) fn check<M: Model>(
     outcome: Outcome,
+    deferred: Deferred,
     model: &M,
     history: &[Operation<M::Input, M::Output>],
 ) -> CheckedRun {
@@ -47,6 +52,7 @@ pub(super) fn check<M: Model>(
     let mut run = CheckedRun {
         notes: Notes { hash: outcome.hash, ..Notes::default() },
         outcome,
+        deferred,
         operations: history.len() as u64,
         successes: history.iter().filter(is_success).count() as u64,
         evidence: Vec::new(),
@@ -58,6 +64,7 @@ pub(super) fn check<M: Model>(
         run.evidence = last.into_values().filter(|it| !is_success(it)).map(describe).collect();
     }
     if !run.outcome.holds() {
+        run.deferred.flush(&mut run.outcome.timeline);
         return run;
     }
 

@@ -10,6 +10,9 @@ use transport::{NodeId, RequestId, RequestOutcome};
 
 use crate::{StreamHasher, Violation};
 
+/// Enough for a run of the default campaign.
+const REQUESTS_USUAL: usize = 256;
+
 /// The checked requests, indexed by ID. The clients' IDs are dense.
 pub(super) struct Responses<O>(Vec<Option<Request<O>>>);
 
@@ -26,8 +29,8 @@ pub(super) fn fingerprint(event: &impl Hash) -> u64 {
 }
 
 impl<O: Clone + Debug> Responses<O> {
-    pub(super) const fn new() -> Self {
-        Self(Vec::new())
+    pub(super) fn new() -> Self {
+        Self(Vec::with_capacity(REQUESTS_USUAL))
     }
 
     pub(super) fn on_request(&mut self, id: RequestId, node: NodeId) {

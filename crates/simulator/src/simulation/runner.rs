@@ -15,7 +15,7 @@ use super::operator::WithOperator;
 use super::replicas::Replicas;
 use super::scenario::Scenario;
 use super::{Campaign, SimulationReport};
-use crate::run::run_traced;
+use crate::run::run_deferred;
 use crate::trace::Listener;
 use crate::{Simulated, SimulatorError, Tape};
 
@@ -57,10 +57,14 @@ where
         let mut report = SimulationReport::default();
         let mut sample: Option<Sample> = None;
         let mut has_compared = false;
+        let mut choice_bytes = 0;
 
         for seed in seeds.clone() {
             let scenario = Scenario::new(seed, &campaign.trial);
-            let run = self.run(&scenario, stalls, Tape::seeded(seed), None)?;
+            let mut tape = Tape::seeded(seed);
+            tape.reserve(choice_bytes);
+            let run = self.run(&scenario, stalls, tape, None)?;
+            choice_bytes = choice_bytes.max(run.outcome.choices.byte_len());
             if run.outcome.violation.is_some() {
                 report.add(seed, self.with_requests(&scenario, stalls, run)?);
                 return Ok(report);
@@ -151,12 +155,13 @@ where
         let mut observer =
             (Replicas::new(&campaign.comparison), Observers { all, misaddressed: None });
         let setup = (&settings, campaign.environment_of(scenario));
-        let outcome = run_traced(listener, setup, configs, &mut workload, &mut observer, tape)?;
+        let (outcome, deferred) =
+            run_deferred(listener, setup, configs, &mut workload, &mut observer, tape)?;
 
         let (replicas, observers) = observer;
         let unanswered = workload.clients.unanswered.violation();
         let (recorder, stall) = workload.clients.finish();
-        let mut run = history::check(outcome, self.model, &recorder.finish());
+        let mut run = history::check(outcome, deferred, self.model, &recorder.finish());
         run.has_compared = replicas.has_states();
         run.notes.misaddressed = observers.misaddressed;
         match stall {
