@@ -143,7 +143,8 @@ const PAXOS: &[Weakness] = &[
     undetected(
         "own-acceptance-counted-early",
         "a node counts its own acceptance once it is durable",
-        "needs an fsync that covers only some pending records, and here it covers all. The test \
+        "does no harm alone: peers accept only after that record is durable, and a node that is a write \
+         quorum by itself has no earlier record pending. The test \
          `own_votes_count_only_when_durable` of paxos-core shows it",
     ),
 ];
