@@ -8,15 +8,17 @@
 //! 4. Candidates that violate a limit or have an unknown metric are not compared.
 //! 5. A limit that some candidate cannot satisfy is reported in its outcome. A limit that no
 //!    candidate satisfies is an error.
+//! 6. A candidate is not dominated by one that is unavailable on a side of a zone partition where it
+//!    is available.
 
 use strategy::search::{Better, dominators};
 
 use crate::error::PlanError;
-use crate::outcome::{Outcome, Percentiles};
+use crate::outcome::{Answered, Outcome, Percentiles};
 use crate::plan::{Candidate, Kind, Plan};
 
 /// The number of compared metrics.
-const METRIC_COUNT: usize = 19;
+const METRIC_COUNT: usize = 28;
 
 /// The relative error allowed for computed metrics, and (more widely) for latency percentiles.
 const ROUNDING: f64 = 1e-9;
@@ -96,9 +98,12 @@ fn lacks_resilience(candidate: &Candidate, outcome: &Outcome) -> bool {
 /// The compared metrics, with signs such that larger is better.
 fn metrics(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; METRIC_COUNT] {
     let (failure, cost) = (&outcome.failure, outcome.cost.as_ref());
+    let facts = &outcome.facts;
     let timing = outcome.timing.as_ref();
     let holds = |flag: bool| Some([f64::from(u8::from(flag)); 2]);
     let count = |count: Option<usize>| count.map(|count| [count as f64; 2]);
+    // Such a count is absent if the candidate does not even meet its condition.
+    let conditional = |failures: Option<usize>| count(Some(failures.map_or(0, |it| it + 1)));
     let within =
         |metric: f64, tolerance: f64| [metric * (1.0 - tolerance), metric * (1.0 + tolerance)];
     let maximize = |metric: Option<f64>| metric.map(|metric| within(metric, ROUNDING));
@@ -137,6 +142,10 @@ fn metrics(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; METRIC_C
         holds(candidate.quorums_intersect()),
         holds(candidate.kind.is_linearizable()),
         holds(candidate.kind != Kind::Lease),
+        holds(facts.fresh_reads == "yes"),
+        holds(facts.fresh_reads != "no"),
+        count(facts.write_durability),
+        count(facts.write_zone_durability),
         // The number of failures that the strategy must tolerate.
         count(Some(candidate.options.failures)),
         minimize(maximize(costs.map(|(load, ..)| load))),
@@ -145,9 +154,14 @@ fn metrics(candidate: &Candidate, outcome: &Outcome) -> [Option<Range>; METRIC_C
         minimize(maximize(cost.map(|cost| cost.latency))),
         count(failure.read_resilience),
         count(failure.write_resilience),
-        count(outcome.facts.write_resilience_of_leader),
+        count(facts.write_resilience_of_leader),
+        count(facts.election_resilience),
         count(failure.read_zone_resilience),
         count(failure.write_zone_resilience),
+        conditional(facts.read_resilience_beside_zone),
+        conditional(facts.write_resilience_beside_zone),
+        conditional(facts.resilience_within_zone),
+        minimize(maximize(outcome.lost_ranges.as_ref().map(|lost| lost.share))),
         minimize(maximize(failure.read_unavailability)),
         minimize(maximize(failure.write_unavailability)),
         minimize(timing.map(|timing| p99(&timing.read_latency))),
@@ -202,13 +216,27 @@ fn mark_dominated(plan: &Plan, outcomes: &mut [Outcome]) {
 
     let better = [Better::Larger; METRIC_COUNT];
     let above = dominators(&better, &ranked).into_iter().enumerate();
-    for (outcome, (below, above)) in outcomes.iter_mut().zip(above) {
-        outcome.dominated_by = above
+    for (below, above) in above {
+        outcomes[below].dominated_by = above
             .into_iter()
             .filter(|index| is_comparable(*index, below))
+            .filter(|index| serves_same_zones(&outcomes[*index], &outcomes[below]))
             .filter_map(|index| names.get(index).cloned())
             .collect();
     }
+}
+
+/// Whether `one` is available on each side of a zone partition on which `other` is.
+fn serves_same_zones(one: &Outcome, other: &Outcome) -> bool {
+    const NOWHERE: Answered = Answered { inside: false, outside: false };
+    let covers =
+        |one: Answered, other: Answered| one.inside >= other.inside && one.outside >= other.outside;
+
+    other.facts.zone_cuts.iter().all(|cut| {
+        let own = one.facts.zone_cuts.iter().find(|own| own.zone == cut.zone);
+        covers(own.map_or(NOWHERE, |own| own.reads), cut.reads)
+            && covers(own.map_or(NOWHERE, |own| own.writes), cut.writes)
+    })
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! `concord plan`: results, error positions, and the examples of the reference.
 
 mod answers;
+mod dominance;
 mod errors;
 mod examples;
 mod figures;
