@@ -108,8 +108,15 @@ impl ModelMap {
     /// holds. The [`Consistency::REAL_TIME_FORMS`] are not considered.
     #[must_use]
     pub fn strongest(&self) -> Vec<Consistency> {
+        // With equal timestamps, a real-time model can hold for each key while a weaker one fails.
+        let is_refuted = |level: Consistency| {
+            self.rows
+                .iter()
+                .any(|row| row.judgement.anomaly().is_some() && level.implies(row.level))
+        };
         let holding = || {
-            let rows = self.rows.iter().filter(|row| row.judgement.holds());
+            let rows =
+                self.rows.iter().filter(|row| row.judgement.holds() && !is_refuted(row.level));
             rows.map(|row| row.level).filter(|level| !Consistency::REAL_TIME_FORMS.contains(level))
         };
         let is_implied = |level: Consistency| holding().any(|it| it != level && it.implies(level));

@@ -203,7 +203,7 @@ pub fn visibility_in_history(
     history: &History,
     operations: &[Operation<SetInput, SetOutput>],
 ) -> Result<Visibility, NotCheckable> {
-    check(operations, &history.final_operations(), history.keeps_ties())
+    check(operations, &history.final_operations(), history.is_sorted_by_time())
 }
 
 fn check(

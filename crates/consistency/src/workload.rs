@@ -113,12 +113,14 @@ impl Workload {
             Self::PnCounter => counter::last_reads(
                 &operations,
                 &history.final_operations(),
-                history.keeps_ties(),
+                history.is_sorted_by_time(),
                 &mut found,
             ),
-            Self::CounterBounds => counter::bounds(&operations, history.keeps_ties(), &mut found),
+            Self::CounterBounds => {
+                counter::bounds(&operations, history.is_sorted_by_time(), &mut found)
+            }
             Self::CausalReverse => {
-                causal_reverse::check(&operations, history.keeps_ties(), &mut found)
+                causal_reverse::check(&operations, history.is_sorted_by_time(), &mut found)
             }
             Self::Kafka => kafka::check(&operations, &history.unrecorded_operations(), &mut found),
         }

@@ -1,12 +1,16 @@
 //! Format detection from the first bytes of a file.
 
+use alloc::vec::Vec;
+
 use super::{Format, jepsen_log};
 
-/// The number of bytes examined.
+/// The number of bytes in which the first event is expected.
 const HEAD_BYTES: usize = 4096;
+/// The number of bytes that are searched for a read of the initial value.
+const SAMPLE_BYTES: usize = 64 << 10;
 
 impl Format {
-    /// The format of these bytes, detected from their first 4096; `None` when it is unknown.
+    /// The format of these bytes, detected from their beginning; `None` when it is unknown.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -23,9 +27,9 @@ impl Format {
             head.iter().copied().filter(|byte| !byte.is_ascii_whitespace() && *byte != b',');
 
         match (significant.next()?, significant.next()) {
-            (b'{', Some(b'"')) => Some(object_format(head)),
+            (b'{', Some(b'"')) => Some(object_format(bytes)),
             (b'{', Some(b'}')) => Some(Self::JsonLines),
-            (b'{', _) if is_key_value_log(head) => Some(Self::KeyValueLog),
+            (b'{', _) if is_key_value_log(bytes) => Some(Self::KeyValueLog),
             // A heading such as `# Results` is not an EDN tag.
             (b'#', _) if !has_tag(head) => None,
             (b'{' | b'#' | b';' | b'(', _) => Some(Self::JepsenEdn),
@@ -54,37 +58,105 @@ fn is_json_array(head: &[u8]) -> bool {
     significant.nth(2) == Some(&b'"')
 }
 
-/// Distinguishes DBCop's JSON from JSON Lines by the first field name. The formats use different
-/// fields.
-fn object_format(head: &[u8]) -> Format {
-    let name = head.split(|byte| *byte == b'"').nth(1);
-    match name {
-        Some(b"params" | b"info" | b"start" | b"end" | b"data") => Format::DbcopJson,
-        _ => Format::JsonLines,
+/// Distinguishes DBCop's JSON from JSON Lines by the fields of the first object, in any order.
+fn object_format(bytes: &[u8]) -> Format {
+    let mut format = Format::JsonLines;
+    for field in Tokens::json(bytes).fields() {
+        match field {
+            (br#""process""# | br#""client""# | br#""f""# | br#""value""#, _) => {
+                return Format::JsonLines;
+            }
+            (br#""data""#, b"[") | (br#""params""#, _) => format = Format::DbcopJson,
+            _ => {}
+        }
+    }
+    format
+}
+
+/// Whether the first map has exactly a process, a type, one of three functions, a text key and a
+/// value. Keys of that format start as empty text, so a `get` that returns nil rules it out.
+fn is_key_value_log(bytes: &[u8]) -> bool {
+    let mut tokens = Tokens::edn(bytes.get(..SAMPLE_BYTES).unwrap_or(bytes));
+    let mut maps = core::iter::repeat_with(|| tokens.fields().collect::<Vec<_>>());
+    let is_expected = |field: &Field<'_>| match *field {
+        (b":process", number) => number.iter().all(u8::is_ascii_digit),
+        (b":type", [b':', ..]) | (b":key", [b'"', ..]) | (b":value", _) => true,
+        (b":f", function) => matches!(function, b":get" | b":put" | b":append"),
+        _ => false,
+    };
+    let nil_read: [Field<'_>; 3] = [(b":type", b":ok"), (b":f", b":get"), (b":value", b"nil")];
+
+    maps.next().is_some_and(|first| first.len() == 5 && first.iter().all(is_expected))
+        && !maps
+            .take_while(|map| !map.is_empty())
+            .any(|map| nil_read.iter().all(|it| map.contains(it)))
+}
+
+/// The name of a field, and the first token of its value.
+type Field<'a> = (&'a [u8], &'a [u8]);
+
+/// The brackets, strings and words of JSON or EDN. Unlike the parsers, it accepts truncated input.
+struct Tokens<'a> {
+    rest: &'a [u8],
+    separators: &'static [u8],
+}
+
+impl<'a> Tokens<'a> {
+    const fn json(rest: &'a [u8]) -> Self {
+        Self { rest, separators: b" \t\r\n,:" }
+    }
+
+    const fn edn(rest: &'a [u8]) -> Self {
+        Self { rest, separators: b" \t\r\n,#" }
+    }
+
+    /// The fields of the map that the next token opens.
+    fn fields(&mut self) -> impl Iterator<Item = Field<'a>> {
+        self.token();
+        core::iter::from_fn(|| {
+            let name = self.token().filter(|name| *name != b"}")?;
+            let value = self.token()?;
+
+            let mut depth = nesting(value);
+            while depth > 0
+                && let Some(token) = self.token()
+            {
+                depth = depth.saturating_add(nesting(token));
+            }
+            Some((name, value))
+        })
+    }
+
+    fn token(&mut self) -> Option<&'a [u8]> {
+        let is_separator = |byte: &u8| self.separators.contains(byte);
+        let rest = self.rest.get(self.rest.iter().position(|byte| !is_separator(byte))?..)?;
+        let length = if rest.starts_with(b"\"") {
+            // The opening quote is skipped like an escaped one.
+            let mut is_escaped = true;
+            let end = rest.iter().position(|byte| {
+                let is_end = *byte == b'"' && !is_escaped;
+                is_escaped = *byte == b'\\' && !is_escaped;
+                is_end
+            });
+            end.map(|end| end.saturating_add(1))
+        } else {
+            let end = rest.iter().position(|it| is_separator(it) || b"\"{}[]()".contains(it));
+            end.map(|end| end.max(1))
+        };
+
+        let (token, rest) = rest.split_at(length.unwrap_or(rest.len()));
+        self.rest = rest;
+        Some(token)
     }
 }
 
-/// Whether the map consists of process, type, function, key and value, in this order and without
-/// other fields, with a text key and one of three functions.
-fn is_key_value_log(head: &[u8]) -> bool {
-    let mut words = head
-        .split(|byte| byte.is_ascii_whitespace() || matches!(byte, b',' | b'{'))
-        .filter(|word| !word.is_empty());
-    let mut next = || words.next().unwrap_or_default();
-
-    next() == b":process"
-        && next().iter().all(u8::is_ascii_digit)
-        && next() == b":type"
-        && next().starts_with(b":")
-        && next() == b":f"
-        && matches!(next(), b":get" | b":put" | b":append")
-        && next() == b":key"
-        && next().starts_with(b"\"")
-        && words.next() == Some(b":value")
-        && {
-            let event = head.split(|byte| *byte == b'}').next().unwrap_or_default();
-            ![&b":time"[..], b":index", b":error"].into_iter().any(|name| has(event, name))
-        }
+/// The change in depth that a token causes.
+const fn nesting(token: &[u8]) -> isize {
+    match token {
+        b"{" | b"[" | b"(" => 1,
+        b"}" | b"]" | b")" => -1,
+        _ => 0,
+    }
 }
 
 /// Whether the first line that is not a separator is a step: `r` or `w` and two words.
@@ -96,8 +168,4 @@ fn has_steps(head: &[u8]) -> bool {
     let mut words =
         step.unwrap_or_default().split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
     matches!(words.next(), Some(b"r" | b"w")) && words.count() == 2
-}
-
-fn has(head: &[u8], part: &[u8]) -> bool {
-    head.windows(part.len()).any(|window| window == part)
 }

@@ -184,7 +184,7 @@ impl Assembler {
         let mut history = self.builder.finish();
         history.check_key_kinds()?;
         if needs_sorting {
-            history.sort_by_time(layout);
+            history.sort_by_time();
         }
         Ok(history)
     }

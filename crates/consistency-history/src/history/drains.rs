@@ -8,7 +8,6 @@ use super::{
     calls::{RankedEvent, sorted_table},
     keys::takes_no_argument,
     positions::{Positions, Section},
-    time_order::Layout,
 };
 use crate::{Error, ProcessId, Value};
 
@@ -42,7 +41,7 @@ impl History {
 
         let mut drained: BTreeSet<usize> = BTreeSet::new();
         let mut ranked: Vec<RankedEvent> = Vec::new();
-        let ticks = if self.keeps_ties() { Ticks::of(&self) } else { Ticks::default() };
+        let ticks = if self.is_sorted_by_time() { Ticks::of(&self) } else { Ticks::default() };
         for [call, end] in &self.pairs {
             let (call, end) = (*call as usize, *end as usize);
             if !self.table.function_of(call).is_some_and(is_drain) {
@@ -118,17 +117,11 @@ impl History {
             }
         }
 
-        let positions = self.keeps_ties().then(|| ticks.positions(&self, &ranked));
+        let positions = self.is_sorted_by_time().then(|| ticks.positions(&self, &ranked));
         let (table, lines) = sorted_table(ranked)?;
-        if positions.is_some() {
-            let mut history = Self::from_lines(table, lines, self.skipped())?;
-            history.sorted = positions;
-            Ok(history)
-        } else if self.is_sorted_by_time() {
-            Self::sorted_by_time(&table, lines, self.skipped(), Layout::Events)
-        } else {
-            Self::from_lines(table, lines, self.skipped())
-        }
+        let mut history = Self::from_lines(table, lines, self.skipped())?;
+        history.sorted = positions;
+        Ok(history)
     }
 
     /// The number of invoked insertions, and the number of values removed.
@@ -153,7 +146,7 @@ impl History {
     }
 }
 
-/// Records the events that share a timestamp (a *tick*), in a history with one operation per line.
+/// Records the events that share a timestamp (a *tick*), in a history that is sorted by time.
 #[derive(Default)]
 struct Ticks {
     /// The timestamps with events of several processes.
@@ -211,7 +204,7 @@ impl Ticks {
                 _ => (tick, Section::Last, position),
             }
         });
-        Positions::of(events, Layout::WholeOperations)
+        Positions::of(events)
     }
 }
 

@@ -93,6 +93,44 @@ impl History {
         true
     }
 
+    /// The number of compare-and-sets that returned `false`. They count as having had no effect, and
+    /// say nothing about the value. O(n).
+    #[must_use]
+    pub fn false_cas_count(&self) -> usize {
+        self.false_cas().count()
+    }
+
+    /// Treats each compare-and-set that returned `false` as a mismatch: it observed another value
+    /// than the expected one. O(n).
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// use consistency::{Format, parse};
+    ///
+    /// let text = br#"{"process":0,"f":"cas","value":[1,2],"result":false,"start":1,"end":2}"#;
+    /// let history = parse(text, Format::JsonLines)?;
+    /// assert_eq!(history.false_cas_count(), 1);
+    /// assert_eq!(history.with_false_cas_as_mismatch().false_cas_count(), 0);
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn with_false_cas_as_mismatch(mut self) -> Self {
+        let completions: Vec<u32> = self.false_cas().collect();
+        self.table.fail(&completions, Value::map([("mismatch".into(), true.into())]));
+        self.event_cache = OnceBox::new();
+        self
+    }
+
+    /// The indices of those completions, ascending.
+    fn false_cas(&self) -> impl Iterator<Item = u32> {
+        (0..self.table.len() as u32).filter(|index| {
+            let index = *index as usize;
+            matches!(self.table.key_and_value(index), Some([_, Code::FALSE]))
+                && self.table.kind(index) == Some(EventKind::Ok)
+                && self.table.function_of(index) == Some(&Function::Cas)
+        })
+    }
+
     /// Restores file order in a history that was sorted by timestamp, for clients with skewed
     /// clocks. `None` if file order is invalid, because an operation occupies a single line or
     /// completes before its invocation.

@@ -1,9 +1,7 @@
 //! The positions of events that are ordered by timestamp.
 //!
 //! A *tick* is the set of events with one timestamp. Within a tick, the operations of different
-//! processes are concurrent. In concatenated event logs, the operations of one process are
-//! concurrent too: all invocations precede all completions. In a file with one operation per line,
-//! each process keeps its program order, and a tick has three sections:
+//! processes are concurrent. Each process keeps its program order, and a tick has three sections:
 //!
 //! 1. the first event of each process, if that is an invocation;
 //! 2. the *ties*: a completion, and the next invocation of the same process;
@@ -17,9 +15,8 @@
 
 use alloc::{vec, vec::Vec};
 
-use super::time_order::Layout;
 use crate::ProcessId;
-use crate::order::{Arrange, set_of};
+use crate::order::Arrange;
 
 /// An event with a timestamp.
 #[derive(Clone, Copy, Debug)]
@@ -39,9 +36,6 @@ pub(crate) struct Positions {
     of_event: Vec<u64>,
     /// The event at each position.
     events: Vec<u32>,
-    pub(super) layout: Layout,
-    /// In concatenated logs, the completions that overlap their process's next call, ascending.
-    overlapping: Vec<u32>,
 }
 
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -54,21 +48,13 @@ pub(super) enum Section {
 impl Positions {
     /// Sorts the events of a file, so that those of each process are in their own order. The result
     /// refers to them by their new indices. O(n log n).
-    pub(crate) fn sort(timed: &mut [TimedEvent], layout: Layout) -> Self {
+    pub(crate) fn sort(timed: &mut [TimedEvent]) -> Self {
         timed.sort_unstable_by_key(|event| (event.time_ns, event.process, event.number));
 
         let mut events: Vec<u32> = Vec::with_capacity(timed.len());
-        let mut overlapping = Vec::new();
         for tick in timed.chunk_by_mut(|one, other| one.time_ns == other.time_ns) {
             let indices = events.len() as u32..;
-            let are_calls_first = match layout {
-                _ if tick.len() == 1 => false,
-                Layout::WholeOperations => sort_tick(tick) > 1,
-                Layout::Events | Layout::Indexed => {
-                    overlapping.extend(sort_logs(tick).map(|index| indices.start + index));
-                    true
-                }
-            };
+            let are_calls_first = tick.len() > 1 && sort_tick(tick) > 1;
             if are_calls_first {
                 for is_end in [false, true] {
                     let all = tick.iter().zip(indices.clone());
@@ -79,21 +65,16 @@ impl Positions {
             }
         }
 
-        Self { overlapping, ..Self::of(events, layout) }
+        Self::of(events)
     }
 
     /// Creates the mapping from a list of the event at each position.
-    pub(super) fn of(events: Vec<u32>, layout: Layout) -> Self {
+    pub(super) fn of(events: Vec<u32>) -> Self {
         let mut of_event = vec![0; events.len()];
         for (position, event) in (0..).zip(&events) {
             of_event[*event as usize] = position;
         }
-        Self { of_event, events, layout, overlapping: Vec::new() }
-    }
-
-    /// Whether this completion is concurrent with the next call of its process.
-    pub(super) fn overlaps_next_call(&self, event: usize) -> bool {
-        self.overlapping.binary_search(&(event as u32)).is_ok()
+        Self { of_event, events }
     }
 
     pub(crate) fn position(&self, event: usize) -> u64 {
@@ -104,15 +85,6 @@ impl Positions {
         let event = self.events.get(usize::try_from(position).ok()?);
         event.map(|event| *event as usize)
     }
-}
-
-/// Sorts a tick, which is grouped by process, into the order of the file. Returns the indices of
-/// the completions that another event of their process follows.
-fn sort_logs(tick: &mut [TimedEvent]) -> impl Iterator<Item = u32> {
-    let pairs = tick.windows(2).filter(|pair| pair[0].is_end && pair[0].process == pair[1].process);
-    let followed = set_of(pairs.map(|pair| pair[0].number));
-    tick.arrange_by_key(|event| event.number);
-    (0..).zip(tick).filter_map(move |(index, it)| followed.contains(&it.number).then_some(index))
 }
 
 /// Sorts a tick, which is grouped by process, into its sections. Each section stays in file order,
@@ -165,7 +137,7 @@ mod tests {
             spans_ticks: false,
         });
         let mut timed: Vec<TimedEvent> = timed.collect();
-        let positions = Positions::sort(&mut timed, Layout::WholeOperations);
+        let positions = Positions::sort(&mut timed);
         positions.events.iter().map(|event| timed[*event as usize].number).collect()
     }
 

@@ -100,7 +100,7 @@ impl History {
         let mut puts: IndexedMap<KeyedValue, Puts> = IndexedMap::new();
         let mut taken = Vec::new();
         for position in 0..self.table.len() {
-            let sorted = self.sorted.as_ref().filter(|_| self.keeps_ties());
+            let sorted = self.sorted.as_ref();
             let index = sorted.and_then(|it| it.event(position as u64)).unwrap_or(position);
             let Some(event) = self.table.event(index) else { continue };
             match event.kind {

@@ -15,7 +15,7 @@ use core::fmt;
 
 use once_cell::race::OnceBox;
 
-use super::{Lines, open::Open, positions::Positions, table::EventTable, time_order::Layout};
+use super::{Lines, open::Open, positions::Positions, table::EventTable};
 use crate::order::Arrange;
 use crate::{
     Completion, Error, Event, EventKind, Function, Model, Moment, Notation, Operation, OperationId,
@@ -166,9 +166,6 @@ impl History {
     /// The operations in the order of their calls, as `model` reads them. The argument is that of
     /// the invocation, and the result that of the `ok`. O(n).
     ///
-    /// In concatenated logs, an operation that returns at the timestamp of its process's next call
-    /// is concurrent with it, and is extended by one nanosecond to show that.
-    ///
     /// # Errors
     /// [`Error::Notation`] for a function that the model does not have, or a value of the wrong
     /// shape.
@@ -306,13 +303,6 @@ impl History {
         self.sorted.is_some()
     }
 
-    /// Whether each process keeps its own order at equal timestamps, even where the positions of
-    /// its operations overlap. This applies to files with one operation per line.
-    #[doc(hidden)]
-    pub fn keeps_ties(&self) -> bool {
-        self.sorted.as_ref().is_some_and(|sorted| sorted.layout == Layout::WholeOperations)
-    }
-
     /// The number of events or lines that the reader skipped: those of named processes (a nemesis),
     /// and lines of other loggers.
     #[must_use]
@@ -376,11 +366,7 @@ impl History {
     }
 
     fn moment(&self, index: usize, event: &Event) -> Moment {
-        // Checkers see only operations, and would assume that two operations of a process with
-        // equal timestamps ran one after the other.
-        let overlaps = self.sorted.as_ref().is_some_and(|it| it.overlaps_next_call(index));
-        let time_ns = event.time_ns.map(|time_ns| time_ns.saturating_add(overlaps.into()));
-        Moment { position: self.position(index), time_ns }
+        Moment { position: self.position(index), time_ns: event.time_ns }
     }
 
     pub(super) fn notation_error(

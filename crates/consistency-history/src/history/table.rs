@@ -317,7 +317,7 @@ impl EventTable {
     }
 
     /// Turns the events at these ascending indices into failures with this error.
-    pub(crate) fn fail(&mut self, indices: &[u32], error: &str) {
+    pub(crate) fn fail(&mut self, indices: &[u32], error: impl Into<Value>) {
         let error = self.values.add(error.into());
         for index in indices {
             if let Some(row) = self.rows.get_mut(*index as usize) {

@@ -60,7 +60,35 @@ impl TimestampCheck {
     }
 }
 
+/// Whether these timestamps are complete and never decrease, and two of them are equal.
+pub(crate) fn ascend_with_ties(times: impl Iterator<Item = Option<u64>> + Clone) -> bool {
+    times.clone().all(|time| time.is_some())
+        && times.clone().is_sorted()
+        && !times.is_sorted_by(|earlier, later| earlier < later)
+}
+
 impl History {
+    /// Whether line order decides between equal timestamps, and agrees with all others. O(n).
+    #[doc(hidden)]
+    pub fn has_ties_in_line_order(&self) -> bool {
+        let times = (0..self.table.len()).map(|index| self.table.time_ns(index));
+        !self.is_sorted_by_time() && ascend_with_ties(times)
+    }
+
+    /// Sorts the events by timestamp, so that those of different processes with equal timestamps
+    /// are concurrent. Use it for logs that were merged by time. O(n log n).
+    ///
+    /// Returns `None` if a timestamp is missing, or if those of one process contradict its order.
+    #[must_use]
+    pub fn in_order_of_times(self) -> Option<Self> {
+        if self.is_sorted_by_time() {
+            return Some(self);
+        }
+        (0..self.table.len()).try_for_each(|index| self.table.time_ns(index).map(drop))?;
+        let skipped = self.skipped();
+        Self::sorted_by_time(&self.table, self.lines, skipped, Layout::Events).ok()
+    }
+
     /// Builds a history from the events of a file, sorting them if necessary.
     pub(crate) fn from_file(
         table: EventTable,
@@ -99,7 +127,7 @@ impl History {
     }
 
     /// Builds a history sorted by timestamp. Every event must have one.
-    pub(super) fn sorted_by_time(
+    fn sorted_by_time(
         table: &EventTable,
         lines: Lines,
         skipped: u64,
@@ -114,7 +142,7 @@ impl History {
             TimedEvent { time_ns, process, number: index as u32, is_end, spans_ticks }
         });
         let mut timed: Vec<TimedEvent> = timed.collect();
-        let positions = Positions::sort(&mut timed, layout);
+        let positions = Positions::sort(&mut timed);
         let indices: Vec<usize> = timed.iter().map(|event| event.number as usize).collect();
         drop(timed);
 

@@ -11,7 +11,7 @@ use crate::{
         Lines,
         positions::{Positions, TimedEvent},
         table::EventTable,
-        time_order::Layout,
+        time_order::{Layout, ascend_with_ties},
     },
 };
 
@@ -110,7 +110,8 @@ impl Transactions {
             events.push((end.position, true, line, event(kind, end.time_ns)));
         }
 
-        let layout = self.layout;
+        // Each invocation is directly followed by its completion, whatever the file's layout was.
+        let layout = if self.is_sorted_by_time { Layout::WholeOperations } else { Layout::Indexed };
         if layout == Layout::Indexed {
             events.arrange_by_key(|(position, is_end, ..)| (*position, *is_end));
         }
@@ -129,9 +130,42 @@ impl Transactions {
         split
     }
 
+    /// Whether line order decides between equal timestamps, and agrees with all others.
+    #[doc(hidden)]
+    pub fn has_ties_in_line_order(&self) -> bool {
+        if self.is_sorted_by_time || !self.has_valid_times() {
+            return false;
+        }
+
+        let headers = self.headers().iter();
+        let calls = headers.clone().map(|it| (it.call.position, it.call.time_ns));
+        let ended = headers.filter(|it| it.ending == TransactionOutcome::Committed);
+        let mut events: Vec<_> =
+            calls.chain(ended.map(|it| (it.end_position, it.end_time_ns))).collect();
+        events.arrange_by_key(|(position, _)| *position);
+        ascend_with_ties(events.iter().map(|(_, time_ns)| *time_ns))
+    }
+
+    /// Like [`History::in_order_of_times`].
+    #[must_use]
+    pub fn in_order_of_times(mut self) -> Option<Self> {
+        if !self.is_sorted_by_time {
+            self.has_valid_times().then(|| self.sort_by_time())?;
+        }
+        Some(self)
+    }
+
+    /// Whether each transaction has the time of its call and, if it committed, a later or equal one.
+    fn has_valid_times(&self) -> bool {
+        self.headers().iter().all(|it| {
+            it.call.time_ns.is_some()
+                && (it.ending != TransactionOutcome::Committed || it.call.time_ns <= it.end_time_ns)
+        })
+    }
+
     /// Sorts the transactions by timestamp. Every event must have one.
-    pub(crate) fn sort_by_time(&mut self, layout: Layout) {
-        self.layout = layout;
+    pub(crate) fn sort_by_time(&mut self) {
+        self.is_sorted_by_time = true;
         let mut timed: Vec<TimedEvent> = Vec::new();
         for header in self.headers() {
             let process = self.process(header.session);
@@ -144,7 +178,7 @@ impl Transactions {
             }
         }
 
-        let positions = Positions::sort(&mut timed, layout);
+        let positions = Positions::sort(&mut timed);
         let mut by_number = vec![0; timed.len()];
         for (index, event) in timed.into_iter().enumerate() {
             by_number[event.number as usize] = positions.position(index);

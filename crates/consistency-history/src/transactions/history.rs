@@ -10,7 +10,6 @@ mod recorded;
 
 use alloc::{collections::BTreeMap, string::ToString, vec::Vec};
 
-use crate::history::time_order::Layout;
 use crate::order::Arrange;
 use crate::{Error, Moment, OperationId, ProcessId, Value, history::Lines, intern::Interner};
 
@@ -188,7 +187,7 @@ pub struct Transactions {
     /// The line on which each transaction begins; empty for a history that was not read from a
     /// file.
     lines: Lines,
-    pub(super) layout: Layout,
+    pub(super) is_sorted_by_time: bool,
     /// For each key, whether the reads leave its initial value undetermined. Empty unless initial
     /// values were declared unknown.
     is_initial_ambiguous: Vec<bool>,
@@ -266,15 +265,14 @@ impl Transactions {
     /// is a concatenation of several logs.
     #[must_use]
     pub const fn is_sorted_by_time(&self) -> bool {
-        !matches!(self.layout, Layout::Indexed)
+        self.is_sorted_by_time
     }
 
     /// Whether `earlier` precedes `later` although their positions overlap: the same session called
-    /// `later` at the timestamp at which `earlier` committed. Always false for concatenated logs.
+    /// `later` at the timestamp at which `earlier` committed.
     #[doc(hidden)]
     pub fn is_tie(&self, earlier: &Header, later: &Header) -> bool {
-        self.layout != Layout::Events
-            && earlier.session == later.session
+        earlier.session == later.session
             && earlier.ending == TransactionOutcome::Committed
             && earlier.end_time_ns.is_some()
             && earlier.end_time_ns == later.call.time_ns
@@ -525,7 +523,7 @@ impl Builder {
                 spines: Vec::new(),
                 non_prefix_lists: Vec::new(),
                 lines: Lines::new(),
-                layout: Layout::Indexed,
+                is_sorted_by_time: false,
                 is_initial_ambiguous: Vec::new(),
                 originals: recorded::Originals::default(),
             },

@@ -1,4 +1,4 @@
-//! Tests of coarse timestamps in files with one record per operation. At equal timestamps,
+//! Tests of coarse timestamps in files that are sorted by time. At equal timestamps,
 //! different clients are concurrent, and each client keeps its program order (Porcupine #40).
 
 use consistency::history::generate::{self, Settings};
@@ -273,11 +273,16 @@ fn coarse_verdicts_agree_with_brute_force() {
         };
 
         for (model, exact) in generated(&settings) {
-            let coarse = coarsened(&exact, random.pick(&[3, 8, 100]), SortedBy::Client);
+            let tick_events = random.pick(&[3, 8, 100]);
+            let coarse = coarsened(&exact, tick_events, SortedBy::Client);
             let object = Object::named(model, Value::Nil).unwrap();
             let operations = coarse.operations(&object).unwrap();
             let expected = has_order(&object, &object.initial(&None), &operations);
             assert_eq!(is_linearizable(model, &coarse), expected, "{model}, seed {seed}");
+            for clients in [[0, 1, 2], [2, 1, 0], [1, 0, 2]] {
+                let logs = concatenated(&exact, tick_events, clients);
+                assert_eq!(is_linearizable(model, &logs), expected, "{model} {seed} {clients:?}");
+            }
             violated_count += usize::from(!expected);
         }
     }
@@ -292,13 +297,30 @@ fn indeterminate_write_follows_own_read() {
 }
 
 #[test]
-fn concatenated_logs_have_no_ties() {
+fn concatenated_logs_keep_program_order() {
     let text = r#"{"process":0,"type":"invoke","f":"write","value":1,"time":1}
         {"process":0,"type":"ok","f":"write","value":1,"time":2}
         {"process":0,"type":"invoke","f":"read","time":2}
         {"process":0,"type":"ok","f":"read","value":null,"time":3}
         {"process":1,"type":"invoke","f":"read","time":0}"#;
-    assert!(is_linearizable("register", &read(text)));
+    assert!(!is_linearizable("register", &read(text)));
+}
+
+/// One log of separate events for each client, concatenated in this order.
+fn concatenated(history: &History, tick_events: usize, clients: [u64; 3]) -> History {
+    let mut lines = Vec::new();
+    for client in clients {
+        for (index, event) in history.iter().enumerate().filter(|it| it.1.process.0 % 3 == client) {
+            let Event { process, kind, function, value, .. } = event;
+            lines.push(format!(
+                r#"{{"process":{process},"type":"{}","f":"{function}","value":{value},"time":{}}}"#,
+                kind.name(),
+                index / tick_events,
+            ));
+        }
+    }
+    // By chance, the timestamps of a concatenation may never decrease.
+    read(&lines.join("\n")).in_order_of_times().unwrap()
 }
 
 fn holds_with_drains(model: &str, text: &str) -> bool {
