@@ -25,4 +25,6 @@ pub mod exit;
 #[doc(hidden)]
 pub mod say;
 #[doc(hidden)]
+pub mod terminal;
+#[doc(hidden)]
 pub mod version;

@@ -17,6 +17,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
+use crate::terminal::{HAS_COLOURS, escaped};
+
 /// The capacity of a queue, in lines.
 const LINES_MAX: usize = 1_024;
 /// How long an exiting server waits for its last lines to be written.
@@ -84,6 +86,7 @@ pub(crate) fn end_server() {
 /// Writes a line to standard output. After a closed pipe the command continues, so that its exit
 /// code is meaningful. Any other error exits with code 2.
 pub fn line(text: fmt::Arguments<'_>) {
+    let text = escaped(&text.to_string(), *HAS_COLOURS);
     match writeln!(std::io::stdout(), "{text}") {
         Ok(()) => {}
         Err(error) if error.kind() == ErrorKind::BrokenPipe => {}
@@ -106,6 +109,7 @@ pub fn log_line(text: fmt::Arguments<'_>) {
 /// Writes a line in one call, so that the lines of two threads do not interleave. Counts it as lost
 /// on an error.
 fn write_or_count(mut out: impl Write, lost: &AtomicU64, text: fmt::Arguments<'_>) {
+    let text = escaped(&text.to_string(), false);
     let before = lost.swap(0, Ordering::Relaxed);
     let lines = match before {
         0 => format!("{text}\n"),

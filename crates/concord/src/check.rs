@@ -6,7 +6,7 @@
 //! | `directory`, `input`, `encoding` | the histories in a directory; files and format detection; UTF-16 |
 //! | `models` | object models by name, and their detection |
 //! | `budget`, `memory`, `footprint` | limits on time, memory and threads; estimates of memory |
-//! | `interpretation`, `initial_state`, `isolation_hints` | ambiguous notation, unknown initial values, hints |
+//! | `interpretation`, `initial_state`, `isolation_hints`, `ties` | ambiguous notation, unknown initial values, hints, equal timestamps |
 //! | `file`, `job`, `objects` | the check of one file; histories of single operations |
 //! | `set_full`, `workload` | eventually consistent sets; workloads with checkers of their own |
 //! | `map` | the check against every consistency model |
@@ -41,6 +41,7 @@ mod shard;
 mod show;
 mod staleness;
 mod successes;
+mod ties;
 mod vacuity;
 mod workload;
 

@@ -12,7 +12,6 @@ mod explore;
 mod manual;
 mod memory;
 mod merge;
-mod paint;
 mod plan;
 mod progress;
 mod replay;
@@ -23,4 +22,4 @@ mod sim;
 mod cli;
 pub use cli::main;
 
-use concord_server::{exit, say};
+use concord_server::{exit, say, terminal};

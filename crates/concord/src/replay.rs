@@ -7,10 +7,10 @@ use serde_json::json;
 use concord_testbed::sim::{Artefact, final_states, outline, replay_of};
 
 use crate::exit::{BadInput, Ending};
-use crate::paint::{Tone, paint};
 use crate::report_file::ReportFile;
 use crate::say::say;
 use crate::sim::TraceOutput;
+use crate::terminal::{Tone, paint};
 
 /// Reproduces a failing run from the file that `concord sim` wrote.
 ///

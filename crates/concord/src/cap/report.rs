@@ -10,8 +10,8 @@ use concord_models::cap::{CaseRow, CellRow, ControlRow, Family, Found, Results};
 use serde_json::{Value, json};
 
 use crate::exit::{Ending, name_of};
-use crate::paint::{Tone, paint};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 /// The results of one protocol.
 pub(super) struct Report {

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use consistency::Format;
 use consistency::verdict::Consistency;
 
-use super::choices::{Keys, NilReads, Order};
+use super::choices::{FalseCas, Keys, NilReads, Order};
 use super::models::ModelName;
 use super::options::{Options, Property};
 use crate::share::ShardSpec;
@@ -27,11 +27,11 @@ A history has two lines for each operation, in real-time order:
   {\"process\":1,\"type\":\"ok\",\"f\":\"get\",\"key\":\"x\",\"value\":3}
 
   invoke  a client invoked the operation
-  ok      it returned; value is the result of a read, and false means that a
-          compare-and-set, a lock or a transfer had no effect. Without value, the
-          result is in the field result or output, or is unknown. null is a
-          result
-  fail    it certainly had no effect
+  ok      it returned; value is the result of a read, and false means that an
+          update had no effect. Without value, the result is in the field
+          result or output, or is unknown. null is a result
+  fail    it certainly had no effect. If a compare-and-set found another value,
+          add \"error\":{\"mismatch\":true}, so that this is checked too
   info    its outcome is unknown: a timeout, a lost connection. It may still
           take effect. The client may continue as the same or a new process
 
@@ -46,9 +46,17 @@ examples/record.py in the sources records a history of a Redis server.
 Each file gets a verdict: holds, violated or unknown. Unknown means that time or
 memory ran out, that the model is not defined for such a history, that every
 write failed, or that no read has a recorded result. A violation comes with a
-minimal set of operations that no order explains. For holds, separate code
-verifies the order that was found.")]
+minimal counterexample. For holds, separate code verifies the order that was
+found.")]
 #[command(after_help = "\
+Examples:
+  concord check run.jsonl --model kv --explain
+  concord check txns.edn --consistency all
+
+--help describes the history formats, the consistency models and the JSON fields.
+
+Exit codes: 0 all hold, 1 violated, 2 bad usage or input, 3 unknown.")]
+#[command(after_long_help = "\
 Examples:
   concord check store/ --consistency all --timeout 60
   concord check run1.jsonl run2.jsonl --model kv --json
@@ -167,13 +175,16 @@ pub(crate) struct Check {
     /// as in Jepsen's independent workloads.
     #[arg(long, value_name = "PLACE", value_enum, default_value_t = Keys::Auto)]
     keys: Keys,
-    /// How to order events: by line, unless timestamps decrease, while whole operations are always
-    /// sorted by time (auto); or always by line, for clients with unsynchronized clocks (lines).
+    /// The source of the real-time order of events.
     #[arg(long, value_name = "ORDER", value_enum, default_value_t = Order::Auto)]
     order: Order,
     /// Whether a read that returned nil found no value (value) or has no known result (unknown).
     #[arg(long, value_name = "MEANING", value_enum, default_value_t = NilReads::Value)]
     nil_reads: NilReads,
+    /// Whether a compare-and-set that returned false only had no effect (fail), or also found
+    /// another value (mismatch).
+    #[arg(long, value_name = "MEANING", value_enum, default_value_t = FalseCas::Fail)]
+    false_cas: FalseCas,
     /// Time limit for each file. When it is exceeded, the verdict is unknown.
     #[arg(long, value_name = "SECONDS", default_value_t = 300.0, value_parser = positive_seconds)]
     timeout: f64,
@@ -213,6 +224,7 @@ impl Check {
             keys: self.keys,
             order: self.order,
             nil_reads: self.nil_reads,
+            false_cas: self.false_cas,
             timeout: self.timeout,
             memory: self.memory,
             jobs: self.jobs,
@@ -247,11 +259,28 @@ fn parse_property(name: &str) -> Result<Property, String> {
     }
     let level = Consistency::from_name(name).map(Property::One);
     level.ok_or_else(|| {
-        let names = Consistency::every().map(Consistency::name);
-        let names: Vec<&str> =
-            names.chain([Property::Convergence, Property::Staleness].map(Property::name)).collect();
-        format!("the consistency models are all, {}", names.join(", "))
+        let suggestion = nearest_property(name).map(|name| format!("did you mean `{name}`? "));
+        format!("{}--help lists the consistency models", suggestion.unwrap_or_default())
     })
+}
+
+fn nearest_property(name: &str) -> Option<&'static str> {
+    /// The least Jaro-Winkler similarity of a suggestion.
+    const SIMILARITY_MIN: f64 = 0.8;
+
+    let name = name.to_lowercase();
+    if name.starts_with("eventual") {
+        return Some(Property::Convergence.name());
+    }
+    if name == "strong" {
+        return Some(Consistency::Linearizable.name());
+    }
+
+    let others = [Property::All, Property::Convergence, Property::Staleness].map(Property::name);
+    let known = Consistency::every().map(Consistency::name).chain(others);
+    let scored = known.map(|known| (strsim::jaro_winkler(&name, known), known));
+    let (similarity, nearest) = scored.max_by(|one, other| one.0.total_cmp(&other.0))?;
+    (similarity >= SIMILARITY_MIN).then_some(nearest)
 }
 
 fn parse_format(name: &str) -> Result<Format, String> {

@@ -25,6 +25,15 @@ pub(super) enum NilReads {
     Unknown,
 }
 
+/// The meaning of a compare-and-set that returned `false`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+pub(super) enum FalseCas {
+    /// It had no effect, for any reason.
+    Fail,
+    /// It had no effect, because the value was not the expected one.
+    Mismatch,
+}
+
 /// How the event order is determined.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
 pub(super) enum Order {
@@ -33,6 +42,9 @@ pub(super) enum Order {
     Auto,
     /// The lines, because the clients' clocks are not synchronized.
     Lines,
+    /// The timestamps, because several logs were merged by time. At equal timestamps, different
+    /// clients are concurrent.
+    Times,
 }
 
 impl Keys {

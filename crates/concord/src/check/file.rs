@@ -11,7 +11,7 @@ use consistency::verdict::{Consistency, Judgement, UnknownReason};
 use consistency::{Format, History};
 
 use super::budget::Budget;
-use super::choices::NilReads;
+use super::choices::{NilReads, Order};
 use super::finding::{Finding, invalid_witness_reason};
 use super::input::Input;
 use super::job::Job;
@@ -22,7 +22,7 @@ use super::options::{Options, Property};
 use super::part::Part;
 use super::successes::{Functions, Successes};
 use super::{
-    footprint, initial_state, interpretation, isolation_hints, set_full, vacuity, workload,
+    footprint, initial_state, interpretation, isolation_hints, set_full, ties, vacuity, workload,
 };
 use crate::exit::{BadInput, Ending};
 
@@ -54,11 +54,16 @@ pub(super) fn decide(
     // The report shows `node`, which the checks ignore.
     let ignored: Vec<String> =
         input.other_fields.iter().filter(|name| *name != "node").cloned().collect();
-    let assumed = input.assumed.clone();
-    let has_whole_operations = input.has_whole_operations;
+    let Input { recorded, format, bytes, assumed, has_whole_operations, .. } = input;
 
-    let mut finding = decide_content(options, title, input, memory, part)?;
-    if has_whole_operations {
+    let check = |options: &Options, recorded| {
+        let budget = &Budget::new(options.timeout, memory, options.jobs)?;
+        let context = Context { options, title, format, budget, history_bytes: bytes, part };
+        decide_content(context, recorded, memory)
+    };
+    let mut finding =
+        ties::check_in_order(options, recorded, memory.bytes_max / bytes.max(1), &check)?;
+    if has_whole_operations || options.order == Order::Times {
         finding.assumed.retain(|assumed| assumed != interpretation::SORTED);
     }
     finding.assumed.splice(0..0, assumed);
@@ -80,17 +85,12 @@ fn ignored_fields_note(fields: &[String], finding: &Finding) -> Option<String> {
 }
 
 fn decide_content(
-    options: &Options,
-    title: &str,
-    input: Input,
+    context: Context<'_>,
+    recorded: Recorded,
     memory: Memory,
-    part: Option<&Part>,
 ) -> Result<Finding, BadInput> {
-    let budget = Budget::new(options.timeout, memory, options.jobs)?;
-    let history_bytes = input.bytes;
-    let context =
-        Context { options, title, format: input.format, budget: &budget, history_bytes, part };
-    let history = match input.recorded {
+    let Context { options, title, format, budget, history_bytes, part } = context;
+    let history = match recorded {
         Recorded::Operations(history) => {
             if part.map_or_else(|| history.operations_count(), Part::operations) == 0 {
                 let reason = "It contains no operation, so there is nothing to check.";
@@ -107,7 +107,7 @@ fn decide_content(
         _ => return Err(BadInput::new("this kind of history is not supported")),
     };
 
-    let is_converted = options.model == Some(ModelName::MultiRegister) && input.format.has_times();
+    let is_converted = options.model == Some(ModelName::MultiRegister) && format.has_times();
     let needed = if is_converted {
         footprint::of_conversion(&history)
     } else {
@@ -115,7 +115,7 @@ fn decide_content(
         history_bytes + of_check.max(footprint::of_report(history.len()))
     };
     let Some(budget) = &budget.reserve(needed) else {
-        let level = Property::One(strongest(input.format));
+        let level = Property::One(strongest(format));
         let consistency = options.consistency.unwrap_or(level).name();
         let finding = Finding::unchecked(title, None, consistency, history.len(), &memory.reason());
         return Ok(Finding { noun: "transaction", ..finding });
@@ -253,6 +253,9 @@ fn check_operations(context: Context<'_>, mut history: History) -> Result<Findin
         finding.functions = Some(functions);
     } else {
         vacuity::of_functions(&mut finding, &functions);
+        finding
+            .notes
+            .extend(interpretation::false_cas_note(finding.false_cas_count, finding.verdict));
     }
     Ok(finding)
 }
@@ -285,6 +288,7 @@ fn check_object(
     let mut model = name.with_initial_value(initial, options.overdraft)?;
     let key_position = part.map(Part::key_place);
     let (mut history, assumed) = interpretation::normalize(options, name, history, key_position)?;
+    let false_cas_count = history.false_cas_count();
     let whole = (is_unknown && model.in_use().is_some()).then(|| history.clone());
     if is_unknown {
         (model, history) = initial_state::infer(name, model, history)?;
@@ -300,6 +304,7 @@ fn check_object(
         job.decide(&model)?
     };
     finding.assumed = assumed;
+    finding.false_cas_count = false_cas_count;
 
     // A hint is tried on a copy of the history.
     let copy_bytes = history_bytes + history.operations_count() * footprint::REWRITE_BYTES;
@@ -326,9 +331,7 @@ fn hint(
     job: Job<'_>,
     finding: &Finding,
 ) -> Option<String> {
-    // Limit the time, so that the hint hardly delays the verdict.
-    let seconds = (2.0 * finding.seconds).clamp(0.5, 5.0).min(options.timeout);
-    let budget = &job.budget.restarted(seconds);
+    let budget = &job.budget.restarted(options.hint_timeout(finding.seconds));
     for other in interpretation::alternatives(options, name, job.history, &finding.core) {
         let Some((model, history)) = other.apply(name, model, job.history) else {
             continue;

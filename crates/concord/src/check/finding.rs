@@ -31,6 +31,8 @@ pub(super) struct Finding {
     pub(super) shown: Successes,
     /// Whether an operation completed without a recorded result.
     pub(super) lacks_a_result: bool,
+    /// The number of compare-and-sets that returned `false`, and were not checked.
+    pub(super) false_cas_count: usize,
     /// For a shard: the outcomes of each function.
     pub(super) functions: Option<Functions>,
     /// The lower and the upper bound of k-atomicity.
@@ -96,6 +98,7 @@ impl Finding {
             assumed: Vec::new(),
             shown: Successes::default(),
             lacks_a_result: false,
+            false_cas_count: 0,
             functions: None,
             staleness: None,
             notes: Vec::new(),

@@ -6,10 +6,10 @@ use consistency::history::{Event, EventKind, Function, KeyPlace, OperationId, Pr
 use consistency::model::Object;
 use consistency::{History, Value};
 
-use super::choices::{Keys, NilReads};
+use super::choices::{FalseCas, Keys, NilReads};
 use super::models::ModelName;
 use super::options::Options;
-use crate::exit::BadInput;
+use crate::exit::{BadInput, Ending};
 
 /// Normalizes the history for its model, and returns the assumptions made. For a shard, `position`
 /// is the key position in the whole history.
@@ -46,7 +46,18 @@ pub(super) fn normalize(
     if options.nil_reads == NilReads::Unknown {
         history = history.with_nil_reads_unknown();
     }
+    if options.false_cas == FalseCas::Mismatch {
+        history = history.with_false_cas_as_mismatch();
+    }
     Ok((history, assumed))
+}
+
+/// The note on compare-and-sets whose result was not checked, unless the history is violated anyway.
+pub(super) fn false_cas_note(count: usize, verdict: Ending) -> Option<String> {
+    let noun = if count == 1 { "compare-and-set" } else { "compare-and-sets" };
+    (count > 0 && verdict != Ending::Violated).then(|| {
+        format!("not checked: {count} {noun} that returned false; to check that the value differed, use --false-cas mismatch")
+    })
 }
 
 /// The note on a file whose timestamps decrease.

@@ -3,12 +3,12 @@
 use consistency::Format;
 use consistency::verdict::Consistency;
 
-use super::choices::{Keys, NilReads, Order};
+use super::choices::{FalseCas, Keys, NilReads, Order};
 use super::models::ModelName;
 use crate::share::ShardSpec;
 
 /// How each file is read, checked and printed. The flag of the same name documents each field.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Options {
     pub(super) model: Option<ModelName>,
     pub(super) consistency: Option<Property>,
@@ -18,6 +18,7 @@ pub(super) struct Options {
     pub(super) keys: Keys,
     pub(super) order: Order,
     pub(super) nil_reads: NilReads,
+    pub(super) false_cas: FalseCas,
     /// In seconds.
     pub(super) timeout: f64,
     /// In megabytes.
@@ -28,6 +29,13 @@ pub(super) struct Options {
     pub(super) json: bool,
     /// Whether an HTML report is written.
     pub(super) has_report: bool,
+}
+
+impl Options {
+    /// The time limit of a hint, which should hardly delay a verdict that took `seconds`.
+    pub(super) fn hint_timeout(&self, seconds: f64) -> f64 {
+        (2.0 * seconds).clamp(0.5, 5.0).min(self.timeout)
+    }
 }
 
 /// The consistency models to check.

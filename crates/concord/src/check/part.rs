@@ -11,7 +11,7 @@ use consistency::verdict::Consistency;
 use consistency::{Error, Format, Value};
 use flate2::Crc;
 
-use super::choices::Keys;
+use super::choices::{FalseCas, Keys, Order};
 use super::models::ModelName;
 use super::options::{Options, Property};
 use crate::exit::BadInput;
@@ -125,6 +125,14 @@ impl Part {
         let keys = name(options.keys.to_possible_value());
         let nil_reads = name(options.nil_reads.to_possible_value());
         let _ = write!(text, " --keys {keys} --nil-reads {nil_reads}");
+
+        // The defaults are omitted, so that the shards of earlier releases still match.
+        if options.false_cas == FalseCas::Mismatch {
+            text += " --false-cas mismatch";
+        }
+        if options.order == Order::Times {
+            text += " --order times";
+        }
         text
     }
 

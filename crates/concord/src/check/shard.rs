@@ -12,6 +12,7 @@ use serde_json::{Map, json};
 
 use super::budget::{Attempt, is_violated};
 use super::finding::{Finding, KeyOutcome};
+use super::interpretation::false_cas_note;
 use super::options::Options;
 use super::part::Part;
 use super::successes::{Functions, Successes};
@@ -55,6 +56,8 @@ pub(super) struct Field {
     /// `None` if an earlier version wrote the shard.
     #[serde(default)]
     functions: Option<Functions>,
+    #[serde(default)]
+    false_cas: usize,
 }
 
 impl Field {
@@ -69,6 +72,7 @@ impl Field {
             keys: finding.keys.clone(),
             shown: finding.shown,
             functions: finding.functions.clone(),
+            false_cas: finding.false_cas_count,
         }
     }
 }
@@ -140,7 +144,8 @@ impl Shards {
     ///
     /// Another version of this program wrote the shard.
     pub(crate) fn of(shard: Shard) -> Result<Self, String> {
-        let first = Field { keys: Vec::new(), functions: None, ..shard.shard.clone() };
+        let first =
+            Field { keys: Vec::new(), functions: None, false_cas: 0, ..shard.shard.clone() };
         let mut shards = Self { parts: BTreeMap::new(), first };
         shards.add(shard)?;
         Ok(shards)
@@ -261,7 +266,8 @@ impl Shards {
         }
 
         let notes = shown.and_then(Successes::note).map(str::to_owned).into_iter();
-        let notes: Vec<String> = notes.chain(functions.notes(ending)).collect();
+        let unchecked = false_cas_note(fields().map(|field| field.false_cas).sum(), ending);
+        let notes: Vec<String> = notes.chain(functions.notes(ending)).chain(unchecked).collect();
         if !notes.is_empty() {
             object.insert("notes".to_owned(), json!(notes));
         }

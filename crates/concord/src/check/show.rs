@@ -8,8 +8,8 @@ use super::options::Options;
 use super::part::Part;
 use super::shard::{Field, Merged};
 use crate::exit::{BadInput, Ending, name_of};
-use crate::paint::{Tone, paint};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 /// Prints the verdict on one file.
 pub(super) fn finding(

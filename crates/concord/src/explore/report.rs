@@ -4,8 +4,8 @@ use concord_models::explore::{Found, Run, System, Verdict, wrap};
 use serde_json::{Value, json};
 
 use crate::exit::{Ending, name_of};
-use crate::paint::{Tone, paint};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 /// The runs of one protocol.
 #[derive(Debug)]

@@ -5,8 +5,8 @@
 use planner::text::cut;
 use unicode_width::UnicodeWidthStr;
 
-use crate::paint::{Tone, paint};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 /// The maximum width of a line.
 pub(super) const WIDTH_MAX: usize = 100;

@@ -4,8 +4,8 @@ use concord_models::plan::{Simulated, timers};
 use planner::Outcome;
 
 use super::table::wrapped;
-use crate::paint::{Tone, paint};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 /// Prints what was compared, and every difference.
 pub(super) fn show(outcomes: &[Outcome], simulated: &[Option<Simulated>]) {

@@ -11,9 +11,9 @@ use super::campaign::Campaign;
 use super::shard::{Options, Shard, Shards};
 use crate::check::name_of;
 use crate::exit::{BadInput, Ending};
-use crate::paint::{Tone, paint};
 use crate::say::{log, say};
 use crate::share::ShardSpec;
+use crate::terminal::{Tone, paint};
 
 /// A campaign, and the replay file of its first failure.
 pub(crate) struct Report {

@@ -8,8 +8,8 @@ use simulator::FaultSet;
 
 use super::report::{Report, print_verbose_header};
 use crate::exit::Ending;
-use crate::paint::{Tone, paint};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 const WIDTH_MAX: usize = 80;
 

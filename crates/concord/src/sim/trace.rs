@@ -5,9 +5,9 @@ use simulator::Tape;
 use simulator::diagram::space_time::SpaceTime;
 
 use crate::exit::{BadInput, Ending};
-use crate::paint::{Tone, paint};
 use crate::report_file::ReportFile;
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 
 /// The notation of a trace.
 const LEGEND: &str = "-> is a delivered message, and -x a lost one.\n";

@@ -1,4 +1,4 @@
-//! `concord check` on whole operations with equal timestamps.
+//! `concord check` on operations with equal timestamps.
 
 use crate::common::{RunOutput, concord, temp_dir};
 
@@ -50,6 +50,7 @@ fn cross_key_violation_is_explained() {
     let history = ["0 write x 1 1 2", "0 read y null 2 3", "1 write y 1 1 2", "1 read x null 2 3"];
     let output = check("ties-all", &history, "--model register --consistency all");
     assert!(output.out.contains("linearizable holds for each key"), "{output:?}");
+    assert!(output.out.contains("strongest: causal"), "{output:?}");
 }
 
 #[test]
@@ -63,5 +64,52 @@ fn dequeue_before_enqueue_takes_preexisting_value() {
     let history =
         ["0 dequeue x 1 1 2", "0 enqueue x 1 2 3", "1 enqueue x 2 1 2", "1 enqueue x 3 2 3"];
     let output = check("ties-queue", &history, "--model queue --initial unknown");
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
+/// Each event is a process, a type, a function, a value and a timestamp.
+fn check_events(events: &str, flags: &str) -> RunOutput {
+    let line = |event: &str| {
+        let fields: Vec<_> = event.split(' ').collect();
+        let [process, kind, f, value, time] = fields[..] else { panic!("{event}") };
+        format!(
+            r#"{{"process":{process},"type":"{kind}","f":"{f}","value":{value},"time":{time}}}"#
+        )
+    };
+    let dir = temp_dir("ties-events");
+    let lines: Vec<_> = events.split("; ").map(line).collect();
+    std::fs::write(dir.join("h.jsonl"), lines.join("\n")).expect("a test file");
+    let flags = flags.split_whitespace();
+    concord(&dir, &["check", "h.jsonl"].into_iter().chain(flags).collect::<Vec<_>>())
+}
+
+#[test]
+fn merged_logs_get_hint_only_if_ties_matter() {
+    let [write, read] = [r#"txn [["w","x",1]]"#, r#"txn [["r","x",null]]"#];
+    for (write, call, result, flags) in [
+        ("write 1", "read null", "read null", ""),
+        ("add 1", "read null", "read 0", "--model counter-bounds"),
+        (write, read, read, ""),
+        (write, read, read, "--model multi-register"),
+    ] {
+        for (start, is_tie) in [(2, true), (3, false)] {
+            let events = format!(
+                "0 invoke {write} 2; 0 ok {write} 2; 1 invoke {call} {start}; 1 ok {result} 4"
+            );
+            let output = check_events(&events, flags);
+            let has_hint = output.out.contains("holds with --order times");
+            assert_eq!((output.code, has_hint), (1, is_tie), "{output:?}");
+
+            let sorted = check_events(&events, &format!("{flags} --order times"));
+            assert_eq!(sorted.code, i32::from(!is_tie), "{sorted:?}");
+        }
+    }
+}
+
+#[test]
+fn multi_register_keeps_order_of_sorted_logs() {
+    let events = "0 invoke R 1; 0 ok R 1; 0 invoke R 2; 0 ok R 2; 1 invoke W 1; 1 ok W 1";
+    let events = events.replace('R', r#"txn [["r","y",1]]"#).replace('W', r#"txn [["w","y",1]]"#);
+    let output = check_events(&events, "--model multi-register");
     assert_eq!(output.code, 0, "{output:?}");
 }

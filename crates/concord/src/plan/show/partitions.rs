@@ -1,8 +1,8 @@
 //! Table of availability under partitions. Sides with equal results share a line.
 
-use crate::paint::{Tone, paint};
 use crate::plan::table::{Column, lines, print, wrapped};
 use crate::say::say;
+use crate::terminal::{Tone, paint};
 use planner::outcome::{Claim, PartitionRow};
 use planner::text::rounded;
 
