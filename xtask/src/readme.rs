@@ -33,7 +33,7 @@ pub(crate) fn differs_from_campaigns(readme: &str, campaigns: &[Campaign]) -> Ve
 
 /// Reports the quoted lines that `concord cap` did not print.
 pub(crate) fn differs_from_cap(readme: &str, printed: &str) -> Vec<String> {
-    let lines = block(readme, "availability");
+    let lines = block(readme, "PACELC");
     if lines.is_empty() {
         return vec![format!("{CAP_PAGE} shows no table of `concord cap`")];
     }
@@ -69,8 +69,8 @@ mod tests {
     use super::*;
     use crate::campaign::parse;
 
-    const README: &str = "The availability of `raft`:\n```text\nprotocol nodes\nraft  5  40  9  1  2  700  123456  3 s  holds\n```\n\
-        ```text\nprotocol availability\nraft none\n```\n";
+    const README: &str = "The PACELC of `raft`:\n```text\nprotocol nodes\nraft  5  40  9  1  2  700  123456  3 s  holds\n```\n\
+        ```text\nprotocol PACELC\nraft none\n```\n";
 
     fn sample_run() -> Vec<Campaign> {
         parse(
@@ -95,9 +95,9 @@ mod tests {
 
     #[test]
     fn cap_output_mismatch_is_reported() {
-        let printed = "protocol availability\nraft none\nraft side\n";
+        let printed = "protocol PACELC\nraft none\nraft side\n";
         assert_eq!(differs_from_cap(README, printed), [""; 0]);
-        assert_eq!(differs_from_cap(README, "protocol availability\n").len(), 1);
+        assert_eq!(differs_from_cap(README, "protocol PACELC\n").len(), 1);
         assert_eq!(differs_from_cap("no table", printed).len(), 1);
     }
 

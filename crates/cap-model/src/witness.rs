@@ -39,7 +39,7 @@ pub enum Witness<M: Model> {
 /// # let Some(Witness::Unavailable(unanswered)) = refutation.cases[0].finding.witness() else { panic!() };
 /// assert_eq!(
 ///     unanswered.to_string(),
-///     "update by the client of n0 within {n0}: n0 was silent; the cluster is quiescent, so no answer can arrive",
+///     "update by the client of n0 within {n0}: n0 was silent; the cluster is quiescent, so no response can arrive",
 /// );
 /// # Ok::<(), cap_model::CapError>(())
 /// ```
@@ -75,7 +75,7 @@ pub struct Unanswered {
 /// use cap_model::transport::NodeId;
 /// let outcome = Outcome::Refused("not the leader".into());
 /// let attempts = NodeAttempts { node: NodeId(1), times: 3, outcome };
-/// assert_eq!(attempts.to_string(), "n1 (asked 3 times) rejected it: not the leader");
+/// assert_eq!(attempts.to_string(), "n1 (3 attempts) rejected it: not the leader");
 /// ```
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NodeAttempts {
@@ -186,7 +186,7 @@ impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Silent => f.write_str("was silent"),
-            Self::Refused(reason) => write!(f, "refused: {reason}"),
+            Self::Refused(reason) => write!(f, "rejected it: {reason}"),
             Self::Unknown(reason) => write!(f, "reported an unknown outcome: {reason}"),
         }
     }
@@ -196,9 +196,9 @@ impl fmt::Display for NodeAttempts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { node, times, outcome } = self;
         match (times, outcome) {
-            (0, _) => write!(f, "{node} was not asked"),
+            (0, _) => write!(f, "{node} received no request"),
             (2.., Outcome::Refused(reason)) => {
-                write!(f, "{node} (asked {times} times) rejected it: {reason}")
+                write!(f, "{node} ({times} attempts) rejected it: {reason}")
             }
             _ => write!(f, "{node} {outcome}"),
         }
@@ -213,9 +213,9 @@ impl fmt::Display for Unanswered {
             write!(f, "{comma}{asked}")?;
         }
         if self.is_quiescent {
-            f.write_str("; the cluster is quiescent, so no answer can arrive")
+            f.write_str("; the cluster is quiescent, so no response can arrive")
         } else {
-            write!(f, "; no answer within {} ms", self.waited_ns / 1_000_000)
+            write!(f, "; no response within {} ms", self.waited_ns / 1_000_000)
         }
     }
 }
@@ -224,7 +224,7 @@ impl<O: Debug> fmt::Display for Answered<O> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} by the client of {}, asked at {}, answered by {} at {}: {:?}",
+            "{} by the client of {}, sent at {}, completed by {} at {}: {:?}",
             self.operation,
             self.client,
             Milliseconds(self.from),

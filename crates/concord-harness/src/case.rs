@@ -5,6 +5,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use simulator::{EnvironmentPlan, FaultPlan, FaultSet, SlowSteps};
 
+/// The longest phase of a short run. It leaves time for an election.
+const SHORT_PHASE: Duration = Duration::from_millis(300);
+
 /// The size of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Case {
@@ -14,9 +17,16 @@ pub struct Case {
     pub clients: u32,
     /// The total number of client operations during fault injection.
     pub operations: u64,
+    /// See [`Setup::is_short`].
+    pub is_short: bool,
 }
 
 impl Case {
+    /// The duration of a phase that takes `usual` unless the run is short.
+    pub fn phase(&self, usual: Duration) -> Duration {
+        if self.is_short { usual.min(SHORT_PHASE) } else { usual }
+    }
+
     /// How many of the operations each client begins. The first clients take the remainder.
     pub fn shares(&self) -> impl Iterator<Item = u64> + use<> {
         let clients = u64::from(self.clients.max(1));
@@ -27,7 +37,7 @@ impl Case {
     /// A client's mean pause between two operations, if fault injection lasts for `chaos`.
     pub fn pause_ns(&self, chaos: Duration) -> u64 {
         let clients = u64::from(self.clients.max(1));
-        nanos(chaos) / self.operations.div_ceil(clients).max(1)
+        nanos(self.phase(chaos)) / self.operations.div_ceil(clients).max(1)
     }
 }
 
@@ -74,6 +84,10 @@ pub struct Setup {
     /// Whether records also pass through the runtime's write-ahead log, on a simulated disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stores_log: bool,
+    /// Whether the run has few operations and no faults, so that it needs little time to issue them
+    /// and to settle.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_short: bool,
     /// Records a diagram of the run, without affecting it.
     #[serde(skip)]
     pub drawn: Option<Drawn>,

@@ -188,6 +188,7 @@ pub struct Clients<D: Dialogue> {
     pending: Answers,
     tally: Tally,
     pause_ns: u64,
+    settling: Option<Duration>,
     /// Whether the post-fault load is still running, which delays the clients' final operations.
     is_under_load: bool,
     /// Whether all operations after the last fault have completed.
@@ -250,6 +251,7 @@ impl<D: Dialogue> Clients<D> {
             pending: Answers::default(),
             tally: Tally::default(),
             pause_ns: case.pause_ns(chaos),
+            settling: D::SETTLING.map(|usual| case.phase(usual)),
             is_under_load: false,
             is_complete: false,
             is_settled: false,
@@ -289,7 +291,7 @@ impl<D: Dialogue> Clients<D> {
         let is_ending = cx.is_healed() && !self.is_under_load;
         if is_ending && !self.is_complete && self.clients.iter().all(is_idle) {
             self.is_complete = true;
-            if let Some(settling) = D::SETTLING {
+            if let Some(settling) = self.settling {
                 cx.set_timer(settling, SETTLED);
             }
         }
@@ -520,7 +522,7 @@ impl<D: Dialogue> Workload<D::Process> for Clients<D> {
     }
 }
 
-/// Abbreviates the request IDs in `text`. `r4.3` is the third attempt or pause of client 4. `ro.3`
+/// Abbreviates the request IDs in `text`. `r4.3` is the third attempt or pause of client 4. `admin-3`
 /// is the third request of the operator, whose IDs have the highest bit set.
 pub fn short_names(text: &str) -> String {
     let short = |word: &str| {
@@ -530,7 +532,7 @@ pub fn short_names(text: &str) -> String {
         let id: u64 = number.parse().ok().filter(|id| *id >= 1 << 40)?;
         let attempt = id & ((1 << 40) - 1);
         Some(match id >> 63 {
-            1 => format!("ro.{attempt}{rest}"),
+            1 => format!("admin-{attempt}{rest}"),
             _ => format!("r{}.{attempt}{rest}", id >> 40),
         })
     };
@@ -556,8 +558,8 @@ mod tests {
     #[test]
     fn short_names_abbreviates_request_ids() {
         let id = (4_u64 << 40) | 3;
-        assert_eq!(short_names(&format!("answers r{id}: written")), "answers r4.3: written");
-        assert_eq!(short_names(&format!("r{}: read x", (1_u64 << 63) + 7)), "ro.7: read x");
+        assert_eq!(short_names(&format!("response r{id}: written")), "response r4.3: written");
+        assert_eq!(short_names(&format!("r{}: read x", (1_u64 << 63) + 7)), "admin-7: read x");
         assert_eq!(short_names("r12: put r = ring r"), "r12: put r = ring r");
     }
 }

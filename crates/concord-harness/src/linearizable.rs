@@ -134,7 +134,7 @@ fn check(model: &Object, history: &[KvOperation], outcome: &mut Outcome) -> Vec<
                 format!("at {at_ms} ms {}", describe(model, operation))
             }));
             let detail = format!(
-                "no order explains these operations on key {}: {}",
+                "the history of key {} is not linearizable: {}",
                 violation.key.unwrap_or_default(),
                 evidence.join("; "),
             );

@@ -13,7 +13,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simulator::diagram::space_time::{Row, SpaceTime};
 use simulator::{
-    Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape, Workload,
+    Choices, Environment, Fault, FaultSet, Inspector, Observer, Outcome, Settings, Simulated, Tape,
+    Workload,
 };
 use transport::environment::Choose;
 use transport::{Describe, Effect, NodeId, Process, Recover};
@@ -75,6 +76,11 @@ pub trait System {
 
     /// Draws the limits of the nodes. Choices of zero select the normal limits.
     fn limits(choices: &mut impl Choose) -> Self::Limits;
+
+    /// The normal limits, without an operator or any extra load.
+    fn plain_limits() -> Self::Limits {
+        Self::limits(&mut Tape::replay(Choices::new()))
+    }
 
     /// Draws the faults that the workload injects itself. Not called for an explicit fault list.
     fn draw_own_faults(_: &mut Self::Limits, _: &mut impl Choose) {}
@@ -200,6 +206,8 @@ pub struct Entry {
     pub faults: fn() -> FaultSet,
     /// Draws the limits of the nodes.
     pub limits: fn(&mut Tape, &Faults) -> serde_json::Result<serde_json::Value>,
+    /// The normal limits, without an operator or any extra load.
+    pub plain_limits: fn() -> serde_json::Result<serde_json::Value>,
     /// Runs one seed.
     pub run: fn(&Case, &Setup, Tape) -> Result<SeedRun, TestbedError>,
 }
@@ -220,6 +228,7 @@ impl Entry {
                 }
                 serde_json::to_value(limits)
             },
+            plain_limits: || serde_json::to_value(S::plain_limits()),
             run: run_system::<S>,
         }
     }
@@ -282,10 +291,20 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     // The client history is checked after the run, so its violation is not yet in the diagram.
     if let Some(violation) = &run.outcome.violation {
         diagram.end(Finding::Violated, violation.to_string());
+open_at_counterexample(&mut diagram, &run);
     } else if let Some(reason) = &run.outcome.unknown {
         diagram.end(Finding::Unknown, reason);
     }
     Ok(SeedRun { diagram: Some(diagram), ..run })
+}
+
+/// Opens the report of a violated history at the first response after its last relevant call.
+fn open_at_counterexample(diagram: &mut SpaceTime, run: &SeedRun) {
+    if let Some(call_ms) = crate::outline::calls_ms(run).into_iter().max()
+        && let Some(event) = diagram.find(None, &|event| event.at_ns() / 1_000_000 >= call_ms && is_response(event.text()))
+    {
+        diagram.open_at(event);
+    }
 }
 
 /// Skips the idle start of a run: opens its report at the first election, or else at the first
@@ -301,7 +320,7 @@ fn open_at_first_activity(diagram: &mut SpaceTime) {
 fn settings(case: &Case, setup: &Setup, chaos: Duration) -> Settings {
     Settings {
         plan: setup.plan.clone(),
-        chaos_ns: nanos(chaos),
+        chaos_ns: nanos(case.phase(chaos)),
         progress_ns: nanos(PROGRESS * case.clients.div_ceil(25)),
         events_max: EVENTS_MAX,
         ..Settings::new(case.nodes)

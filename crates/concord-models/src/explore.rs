@@ -13,6 +13,6 @@ mod systems;
 pub use systems::System;
 
 mod text;
-pub use text::wrap;
+pub use text::{hanging, wrap};
 
 pub mod weaknesses;

@@ -5,11 +5,14 @@
 //! every chapter finds an event after that of the previous chapter, so the output is deterministic
 //! and the text describes the run. If no seed qualifies, the error names the chapter.
 
+mod cap;
+mod clocks;
 mod eventual;
 mod paxos;
 mod raft;
 mod raft_driver;
 mod snapshot;
+mod two_stores;
 
 use consistency::report::Finding;
 use simulator::diagram::space_time::{Event, EventId, SpaceTime};
@@ -40,6 +43,10 @@ pub enum Lesson {
     Snapshot,
     /// The eventually consistent store: siblings and vector clocks.
     Eventual,
+    /// Lamport and vector timestamps of the same events.
+    Clocks,
+    /// The strong and the eventual store in the same partition.
+    Cap,
 }
 
 /// The definition of a scenario.
@@ -70,7 +77,7 @@ struct Chapter {
 
 impl Lesson {
     /// All scenarios, in the order of `--help`.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 10] = [
         Self::Election,
         Self::SplitVote,
         Self::Partition,
@@ -79,6 +86,8 @@ impl Lesson {
         Self::Paxos,
         Self::Snapshot,
         Self::Eventual,
+        Self::Clocks,
+        Self::Cap,
     ];
 
     /// Returns the name on the command line, and a summary for `--help`.
@@ -105,6 +114,8 @@ impl Lesson {
             Self::Paxos => &paxos::SCRIPT,
             Self::Snapshot => &snapshot::SCRIPT,
             Self::Eventual => &eventual::SCRIPT,
+            Self::Clocks => &clocks::SCRIPT,
+            Self::Cap => &cap::SCRIPT,
         }
     }
 }
@@ -220,7 +231,8 @@ mod tests {
             let chapters = text.matches("\nChapter ").count();
             assert_eq!(chapters, lesson.script().chapters.len(), "{lesson:?}");
             assert!((5..=6).contains(&chapters), "{lesson:?}");
-            assert!(!text.contains('{'), "{lesson:?} has a placeholder without a node");
+            let prose = text.lines().filter(|line| !line.contains(" ms  ")).collect::<String>();
+            assert!(!prose.contains('{'), "{lesson:?} has a placeholder without a node");
         }
     }
 

@@ -16,7 +16,7 @@ const BYTES_MAX: usize = 12;
 
 /// Whether the event text describes a response, which is drawn in the client lane.
 pub fn is_response(text: &str) -> bool {
-    ["answers ", "refuses ", "rejects "].iter().any(|verb| text.starts_with(verb))
+    ["response ", "rejects "].iter().any(|verb| text.starts_with(verb))
 }
 
 /// The log, with a box for each entry in the colour of its term. `name` labels a command.

@@ -51,7 +51,7 @@ fn base64_matches_rfc_test_vectors() {
 
 #[test]
 fn lost_leader_picture_is_up_to_date() {
-    let omitted = &["heartbeat", "matched", "pre-vote"];
+    let omitted = &["Heartbeat", "AppendReply", "PreVote", "PreVoteGranted", "PreVoteDenied"];
     let excerpt = Excerpt { skipped: 1, chapters: &[1, 3, 5], omitted };
     check(Lesson::LostLeader, &excerpt, &["raft-core"]);
 }
@@ -70,7 +70,7 @@ fn snapshot_picture_is_up_to_date() {
 
 #[test]
 fn siblings_picture_is_up_to_date() {
-    let excerpt = Excerpt { skipped: 0, chapters: &[2, 3, 5], omitted: &["compare"] };
+    let excerpt = Excerpt { skipped: 0, chapters: &[2, 3, 5], omitted: &["digest"] };
     check(Lesson::Eventual, &excerpt, &["consistency", "clocks"]);
 }
 

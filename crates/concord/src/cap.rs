@@ -1,6 +1,7 @@
 //! `concord cap`: measures the consistency and availability of each protocol in partitions.
 
 mod report;
+mod summary;
 mod table;
 
 use clap::ValueEnum;
@@ -19,26 +20,28 @@ use report::Report;
 /// or a history that is not linearizable. The control experiments must yield none: they have no
 /// partition, a single node, or both clients on a side that the protocol guarantees to serve.
 ///
-/// It then sends every operation to every node in every kind of partition, and prints the results
-/// as a table. Time is virtual, so the results are the same on every machine.
+/// It then sends every operation to every node in every kind of partition, and classifies each
+/// protocol as CP, AP or neither.
+///
+/// Time is virtual, so the results are the same on every machine.
 #[derive(clap::Args, Debug)]
 #[command(after_help = "\
 Examples:
-  concord cap                                every protocol, 3 nodes
-  concord cap --protocol raft --nodes 5
-  concord cap --protocol eventual --explain  the witness behind every cell
+  concord cap                                one row per protocol, 3 nodes
+  concord cap --protocol raft --table        every partition, side and operation
+  concord cap --protocol eventual --explain  the witness of every split
   concord cap --json                         one object per protocol
+  concord sim --scenario cap                 one partition, in chapters
 
-In the table, each client uses one node. A side is available:
-  total         at any node of any side
-  sticky        the same, but a client that changes nodes may miss its updates
-  side          at any node of this side, but not of every side
-  partly        at some nodes of this side
-  leader-bound  at one node only, although others have the same links
-  none          at no node
-Latency is in link delays unless a timer was involved. The column `sees` says
-when an observer sees a completed update: at once (linearizable), later
-(lagging), or only after the partition heals (stale).
+With --table, each client uses one node. An operation is available at:
+  all nodes       any node of any side
+  all, sticky     the same, but a client that moves may miss its own updates
+  this side only  any node of this side, but not of every side
+  some nodes      some nodes of this side
+  leader only     one node, although others have the same links
+  no node         no node of this side
+Visibility says when a read sees a completed write: immediate, delayed, or only
+after the partition heals (stale).
 
 Exit codes: 0 every split has a witness and no control has one, as the theorem
 predicts, 1 otherwise, 2 bad usage, 3 a run had no verdict.")]
@@ -52,10 +55,13 @@ pub(crate) struct Cap {
     /// Seed of all random choices. Another seed may elect another leader.
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
+    /// Also print availability, latency and visibility for every partition, side and operation.
+    #[arg(long)]
+    table: bool,
     /// Print one JSON object per protocol.
     #[arg(long)]
     json: bool,
-    /// Print the witness of every case, and the responses behind every cell.
+    /// Print the witness of every case; with --table or --json, also the responses behind every cell.
     #[arg(long)]
     explain: bool,
 }
@@ -104,12 +110,17 @@ impl Cap {
                 say!("{}", report.json(self.explain));
             }
         } else {
-            table::print_table(&reports, self.nodes);
-            for report in &reports {
-                report.print_verdict();
-                if self.explain {
-                    report.print_evidence();
-                }
+            summary::print(&reports, self.nodes);
+            reports.iter().for_each(Report::print_failures);
+            if self.table {
+                table::print_table(&reports, self.nodes);
+            }
+            if self.explain {
+                reports.iter().for_each(Report::print_verdict);
+                reports.iter().for_each(Report::print_evidence);
+if self.table { reports.iter().for_each(Report::print_cell_evidence); }
+            } else if !self.table {
+                say!("More: --table, --explain, or `concord sim --scenario cap`.");
             }
         }
 

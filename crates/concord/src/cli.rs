@@ -13,6 +13,7 @@ use crate::{cap, check, explore, manual, merge, plan, replay, sim};
 #[command(after_help = "\
 Examples:
   concord sim                          simulate the protocols with faults
+  concord sim --scenario election      a protocol, explained in chapters
   concord sim --protocol raft --seed 7 --history run.jsonl
                                        one run, and its client history
   concord check run.jsonl --model kv   check a recorded history

@@ -31,7 +31,7 @@ use search::Search;
 #[command(after_help = "\
 Examples:
   concord explore                            every protocol, in seconds
-  concord explore --protocol raft --wakes 1 --crashes 2
+  concord explore --protocol raft --timeouts 1 --crashes 2
   concord explore --protocol paxos --crashes 1 --disks fast --seconds 60
   concord explore --weaken                   which injected bugs are detected
   concord explore --weaken votes-twice-in-a-term --report run.html

@@ -73,7 +73,7 @@ impl Replay {
                 None => outline(&run).iter().for_each(|line| say!("  {line}")),
             }
             if !run.evidence.is_empty() {
-                say!("Operations that no order explains:");
+                say!("Minimal counterexample:");
                 run.evidence.iter().for_each(|line| say!("  {line}"));
             }
             say!("State of each node at the end:");

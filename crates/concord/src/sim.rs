@@ -61,7 +61,7 @@ Examples:
   concord sim --nodes 3 --seeds 500 --faults crash,partition
   concord sim --protocol raft --seed 7 --history run.jsonl
                                 one run, and its client history
-  concord sim --protocol raft --nodes 3 --ops 3 --faults crash --seed 7 --trace
+  concord sim --protocol raft --nodes 3 --ops 3 --faults none --seed 7 --trace
                                 every event of one run
   concord sim --protocol raft --seed 7 --report run.html
                                 the same as an interactive HTML report
@@ -98,7 +98,7 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "N", default_value_t = CLIENTS, value_parser = clap::value_parser!(u32).range(1..=1000))]
     clients: u32,
     /// Maximum number of operations per seed while faults are injected. A client waits for each
-    /// response.
+    /// response. With at most 20 and `--faults none`, the run is short and has default limits.
     #[arg(long, value_name = "N", default_value_t = OPERATIONS, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     ops: u64,
     /// Number of seeds per protocol. The default depends on the protocol; --list shows it.
@@ -130,7 +130,7 @@ pub(crate) struct Sim {
     history: Option<PathBuf>,
     /// Replay file for the first failing run. Default: concord-PROTOCOL-SEED.json in the current
     /// directory.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long = "replay-file", alias = "artefact", value_name = "FILE")]
     artefact: Option<PathBuf>,
     /// Print every event of the run: messages, requests, responses, role changes and faults.
     #[arg(long, requires = "one-run", conflicts_with_all = ["json", "history", "artefact"])]
@@ -361,7 +361,7 @@ impl Sim {
         }
         for (flag, is_given) in [
             ("--history", self.history.is_some()),
-            ("--artefact", self.artefact.is_some()),
+            ("--replay-file", self.artefact.is_some()),
             ("--trace", self.trace),
             ("--report", self.report.is_some()),
         ] {

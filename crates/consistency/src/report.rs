@@ -35,6 +35,7 @@ pub use object::describe;
 #[doc(hidden)]
 pub use ::diagram::{page, space_time};
 
+use self::text::counterexample_heading;
 use crate::history::{Annotations, OperationId};
 use crate::verdict::{Anomaly, Consistency};
 use diagram::{Arrow, Bar, Order};
@@ -254,13 +255,9 @@ impl Report {
         let rule = format!("{}: {}.", anomaly.rule.name, anomaly.rule.about);
         self.section("Violated rule", [rule], Vec::new());
 
-        let smallest = if anomaly.is_minimal {
-            "Without any one of these, the rest would hold."
-        } else {
-            "These suffice, but the set may not be minimal."
-        };
+        let heading = counterexample_heading(anomaly.is_minimal);
         let lines = anomaly.operations.iter().map(|id| line(*id)).collect();
-        self.section(EVIDENCE, [smallest.into()], lines);
+        self.section(EVIDENCE, [heading.into()], lines);
         if anomaly.edges.is_empty() {
             return;
         }

@@ -61,7 +61,7 @@ where
     ///     .always("one seat is sold", |view| view.nodes().all(|(_, office)| office.sold <= 1))
     ///     .run()?;
     /// let diagram = explored.diagram("the last seat");
-    /// assert!(diagram.text().ends_with("  2.  n0         is asked sell a seat\n      n0         sells seat 2\n"));
+    /// assert!(diagram.text().ends_with("  2.  n0         request sell a seat\n      n0         sells seat 2\n"));
     /// let page = diagram.html(); // write it to a file, and open that in a browser
     /// # assert!(page.contains("one seat is sold"));
     /// # Ok::<(), explorer::ExploreError>(())
@@ -112,7 +112,7 @@ where
     fn verdict(&self) -> (Finding, String) {
         if let Some(violation) = &self.violation {
             let (steps, rule) = (violation.way.len(), &violation.rule);
-            return (Finding::Violated, format!("broken after {steps} steps: {rule}"));
+            return (Finding::Violated, format!("invariant broken after {steps} steps: {rule}"));
         }
         let states = self.counts.states;
         match self.ended {
@@ -187,7 +187,7 @@ where
         let others =
             trace_step.others.iter().map(|other| self.describe_alternative(other)).collect();
         if trace_step.is_late {
-            self.run.acts(step, node, "waits for a long time");
+            self.run.acts(step, node, "resumes after a long pause");
         }
 
         match &trace_step.cause {
@@ -195,15 +195,15 @@ where
             Cause::Message(it) | Cause::Repeated(it) => {
                 let is_duplicated = matches!(trace_step.cause, Cause::Repeated(_));
                 let (link, from) = (self.link(it), self.sent(it, is_duplicated));
-                let copy = if is_duplicated { " (and again later)" } else { "" };
+                let copy = if is_duplicated { " (duplicated)" } else { "" };
                 self.run.received(step, link, from, P::message(&it.message) + copy);
             }
             Cause::Lost(it) => {
                 let (link, from) = (self.link(it), self.sent(it, false));
                 self.run.lost(step, link, from, P::message(&it.message), "lost");
             }
-            Cause::Synced { .. } => self.run.acts(step, node, "has its records on disk"),
-            Cause::Woke { .. } => self.run.acts(step, node, "wakes: its timer ran out"),
+            Cause::Synced { .. } => self.run.acts(step, node, "fsync completes"),
+            Cause::Woke { .. } => self.run.acts(step, node, "timeout"),
             Cause::Crashed { node: name, lost } => {
                 let lost = lost_text(*lost);
                 self.run.condition(step, node, Condition::Down, format!("{name} crashes{lost}"));
@@ -237,12 +237,12 @@ where
             format!("{} {arrow} {}  {}", it.source, it.target, P::message(&it.message))
         };
         let cause = match &other.cause {
-            Cause::Request { node, request } => format!("{node} is asked {}", P::request(request)),
+            Cause::Request { node, request } => format!("{node} request {}", P::request(request)),
             Cause::Message(it) => message(it, "→"),
-            Cause::Repeated(it) => message(it, "→") + " (and again later)",
+            Cause::Repeated(it) => message(it, "→") + " (duplicated)",
             Cause::Lost(it) => message(it, "✕") + " (lost)",
-            Cause::Synced { node } => format!("{node} has its records on disk"),
-            Cause::Woke { node } => format!("{node} wakes: its timer ran out"),
+            Cause::Synced { node } => format!("{node} fsync completes"),
+            Cause::Woke { node } => format!("{node} timeout"),
             Cause::Crashed { node, lost } => format!("{node} crashes{}", lost_text(*lost)),
         };
 

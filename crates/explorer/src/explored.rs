@@ -153,7 +153,7 @@ where
     P: Explorable<Message: Debug, Request: Debug, Event: Debug>,
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "broken after {} steps: {}", self.way.len(), self.rule)?;
+        write!(f, "invariant broken after {} steps: {}", self.way.len(), self.rule)?;
         for (number, step) in (1..).zip(&self.way) {
             write!(f, "\n{number:>3}. {step}")?;
         }

@@ -228,9 +228,11 @@ where
 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (envelope, verb) = match self {
-            Self::Request { node, request } => return write!(f, "{node} is asked {request:?}"),
-            Self::Synced { node } => return write!(f, "{node} has its records on disk"),
-            Self::Woke { node } => return write!(f, "{node} wakes: its timer ran out"),
+            Self::Request { node, request } => {
+                return write!(f, "{node} receives request {request:?}");
+            }
+            Self::Synced { node } => return write!(f, "{node} completes its fsync"),
+            Self::Woke { node } => return write!(f, "{node} times out"),
             Self::Crashed { node, lost: 0 } => return write!(f, "{node} crashes and recovers"),
             Self::Crashed { node, lost } => {
                 return write!(f, "{node} crashes, loses {lost} records and recovers");
@@ -260,7 +262,7 @@ where
             write!(f, "\n    sends {target} {message:?}")?;
         }
         for event in &self.events {
-            write!(f, "\n    tells its client {event:?}")?;
+            write!(f, "\n    emits {event:?}")?;
         }
         Ok(())
     }

@@ -18,20 +18,20 @@ impl Describe for Kv {
             Ask::Open => format!("{id}: open a session"),
             Ask::Execute { operation, .. } => format!("{id}: {}", operation_text(operation)),
             Ask::Get { key } => format!("{id}: get {}", key.escape_ascii()),
-            Ask::Change { members } => format!("{id}: change the members to {members}"),
-            Ask::Transfer { to: None } => format!("{id}: hand over the leadership"),
-            Ask::Transfer { to: Some(to) } => format!("{id}: hand the leadership to {to}"),
+            Ask::Change { members } => format!("{id}: change membership to {members}"),
+            Ask::Transfer { to: None } => format!("{id}: transfer leadership"),
+            Ask::Transfer { to: Some(to) } => format!("{id}: transfer leadership to {to}"),
         }
     }
 
     fn event(event: &Event) -> Option<String> {
         Some(match event {
-            Event::Done { id, reply } => format!("answers {id}: {}", reply_text(reply)),
+            Event::Done { id, reply } => format!("response {id}: {}", reply_text(reply)),
             Event::Rejected { id, rejection } => format!("rejects {id}: {rejection}"),
-            Event::Refused { request, refusal, .. } => format!("refuses {}: {refusal}", request.id),
-            Event::Lost { id } => format!("answers {id}: not executed"),
-            Event::Unknown { id } => format!("answers {id}: unknown"),
-            Event::Members { members, .. } => format!("has the members {members}"),
+            Event::Refused { request, refusal, .. } => format!("rejects {}: {refusal}", request.id),
+            Event::Lost { id } => format!("response {id}: not executed"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } => return None,
         })
     }
@@ -44,11 +44,11 @@ impl Describe for Kv {
 fn operation_text(operation: &Operation) -> String {
     let key = operation.key().escape_ascii();
     match operation {
-        Operation::Put { value, .. } => format!("put {key} = {}", value.escape_ascii()),
-        Operation::Append { value, .. } => format!("append {} to {key}", value.escape_ascii()),
+        Operation::Put { value, .. } => format!("put {key} = {}", value.abbreviated()),
+        Operation::Append { value, .. } => format!("append {} to {key}", value.abbreviated()),
         Operation::CompareAndSet { expected, value, .. } => {
             let expected = value_text(expected.as_ref());
-            format!("put {key} = {} if it is {expected}", value.escape_ascii())
+            format!("put {key} = {} if it is {expected}", value.abbreviated())
         }
         Operation::Delete { .. } => format!("delete {key}"),
     }
@@ -58,15 +58,15 @@ fn reply_text(reply: &Reply) -> String {
     match reply {
         Reply::Opened { session } => format!("session {session}"),
         Reply::Written => "written".into(),
-        Reply::Mismatch { actual } => format!("it is {}", value_text(actual.as_ref())),
+        Reply::Mismatch { actual } => format!("mismatch, found {}", value_text(actual.as_ref())),
         Reply::Deleted { existed: true } => "deleted".into(),
-        Reply::Deleted { existed: false } => "there was none".into(),
+        Reply::Deleted { existed: false } => "not found".into(),
         Reply::Value { value } => value_text(value.as_ref()),
         Reply::Changed => "changed".into(),
-        Reply::HandedOver => "handed over".into(),
+        Reply::HandedOver => "transferred".into(),
     }
 }
 
 fn value_text(value: Option<&Bytes>) -> String {
-    value.map_or_else(|| "nothing".into(), |value| format!("{}", value.escape_ascii()))
+    value.map_or_else(|| "nil".into(), Bytes::abbreviated)
 }

@@ -1,4 +1,6 @@
 //! Text descriptions of Paxos messages, events and states, for traces and diagrams.
+//!
+//! `2.n0` is the ballot of n0 in round 2, and `7@2.n0` the value 7, accepted in that ballot.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -6,34 +8,33 @@ use core::fmt::Debug;
 
 use transport::{Describe, Summary};
 
-use crate::{Event, Message, Paxos, Phase, Proposal, Request, Value};
+use crate::{Ballot, Event, Message, Paxos, Phase, Proposal, Request, Value};
 
 impl<V: Value + Debug> Describe for Paxos<V> {
     fn message(message: &Message<V>) -> String {
         match message {
-            Message::Prepare { ballot } => format!("prepare   {ballot}"),
+            Message::Prepare { ballot } => format!("Prepare {}", short(*ballot)),
             Message::Promise { ballot, accepted } => {
-                format!("promise   {ballot}, accepted {}", accepted_text(accepted.as_ref()))
+                format!("Promise {} {}", short(*ballot), accepted_field(accepted.as_ref()))
             }
             Message::Accept(Proposal { ballot, value }) => {
-                format!("accept    {value:?} in {ballot}")
+                format!("Accept {} value={value:?}", short(*ballot))
             }
-            Message::Accepted { ballot } => format!("accepted  {ballot}"),
+            Message::Accepted { ballot } => format!("Accepted {}", short(*ballot)),
             Message::Refused { ballot, promised } => {
-                format!("refused   {ballot}, promised {promised}")
+                format!("Nack {} promised={}", short(*ballot), short(*promised))
             }
-            Message::Decided { value } => format!("decided   {value:?}"),
-            Message::Ask => "ask       for the decision".into(),
-            Message::Question { number } => format!("question  {number}: accepted any value?"),
+            Message::Decided { value } => format!("Decided {value:?}"),
+            Message::Ask => "Poll".into(),
+            Message::Question { number } => format!("Query id={number}"),
             Message::Answer { number, has_accepted } => {
-                format!("answer    {number}: {}", if *has_accepted { "yes" } else { "no" })
+                format!("QueryReply id={number} accepted={has_accepted}")
             }
-            Message::Rejoin { number } => format!("rejoin    {number}: promised and accepted?"),
+            Message::Rejoin { number } => format!("Rejoin id={number}"),
             Message::State { number, promised, accepted } => {
-                let promised =
-                    promised.map_or_else(|| "nothing".into(), |ballot| ballot.to_string());
-                let accepted = accepted_text(accepted.as_ref());
-                format!("state     {number}: promised {promised}, accepted {accepted}")
+                let promised = promised.map_or_else(|| "none".into(), short);
+                let accepted = accepted_field(accepted.as_ref());
+                format!("RejoinReply id={number} promised={promised} {accepted}")
             }
         }
     }
@@ -48,21 +49,21 @@ impl<V: Value + Debug> Describe for Paxos<V> {
     fn event(event: &Event<V>) -> Option<String> {
         Some(match event {
             Event::Learned { value } => format!("learns {value:?}"),
-            Event::Decided { id, value, .. } => format!("answers {id}: decided {value:?}"),
-            Event::Undecided { id } => format!("answers {id}: undecided"),
-            Event::Unknown { id } => format!("answers {id}: unknown"),
-            Event::Refused { request, refusal } => format!("refuses {}: {refusal}", request.id()),
+            Event::Decided { id, value, .. } => format!("response {id}: decided {value:?}"),
+            Event::Undecided { id } => format!("response {id}: undecided"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
             Event::RecordsLost { ballot } => format!("has lost records of {ballot}, and stops"),
         })
     }
 
     fn summary(&self) -> Summary {
         let (role, rank) = match self.phase() {
-            Phase::Quiet => ("quiet", 0),
+            Phase::Quiet => ("idle", 0),
             Phase::BackingOff => ("backing off", 1),
             Phase::Preparing => ("preparing", 2),
             Phase::Accepting => ("proposing", Summary::LEADS),
-            Phase::Decided => ("done", 0),
+            Phase::Decided => ("decided", 0),
             Phase::Rejoining => ("rejoining", 0),
             Phase::Stopped => ("stopped", 0),
         };
@@ -91,4 +92,15 @@ fn accepted_text<V: Debug>(accepted: Option<&Proposal<V>>) -> String {
         || "nothing".into(),
         |Proposal { ballot, value }| format!("{value:?} in {ballot}"),
     )
+}
+
+fn accepted_field<V: Debug>(accepted: Option<&Proposal<V>>) -> String {
+    match accepted {
+        Some(Proposal { ballot, value }) => format!("accepted={value:?}@{}", short(*ballot)),
+        None => "accepted=none".into(),
+    }
+}
+
+fn short(ballot: Ballot) -> String {
+    format!("{}.{}", ballot.round, ballot.node)
 }

@@ -1,6 +1,7 @@
 //! Text descriptions of Raft messages, events and states, for transcripts, traces and diagrams.
 //!
-//! `3@4` is the entry with index 3 and term 4.
+//! Messages have the names of the Raft paper and dissertation. `Heartbeat` is an `AppendEntries`
+//! without entries, and `3@4` is the entry with index 3 and term 4.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -19,23 +20,22 @@ const ENTRIES_SHOWN: u64 = 24;
 
 impl<T: Command> Describe for Raft<T> {
     fn message(message: &Message<T>) -> String {
-        let yes_or_no = |granted: &bool| if *granted { "yes" } else { "no" };
+        let term = message.term().0;
+        let decision = |granted: &bool| if *granted { "Granted" } else { "Denied" };
         match message {
-            Message::PreVote { term, last } => format!("pre-vote  in {term}, log ends {last}?"),
-            Message::PreVoteReply { term, granted } => {
-                format!("pre-vote  {term}: {}", yes_or_no(granted))
+            Message::PreVote { last, .. } => format!("PreVote term={term} last={last}"),
+            Message::PreVoteReply { granted, .. } => {
+                format!("PreVote{} term={term}", decision(granted))
             }
-            Message::Vote { term, last } => format!("vote      in {term}, log ends {last}?"),
-            Message::VoteReply { term, granted } => {
-                format!("vote      {term}: {}", yes_or_no(granted))
+            Message::Vote { last, .. } => format!("RequestVote term={term} last={last}"),
+            Message::VoteReply { granted, .. } => format!("Vote{} term={term}", decision(granted)),
+            Message::TransferVote { last, .. } => {
+                format!("RequestVote term={term} last={last} (leadership transfer)")
             }
-            Message::TransferVote { term, last } => {
-                format!("vote      in {term}, log ends {last}? The leader wants it")
-            }
-            Message::TimeoutNow { term } => format!("campaign  {term}, at once"),
-            Message::ReadIndex { term, number } => format!("read      {term}, question {number}"),
-            Message::ReadIndexReply { term, number, index } => {
-                format!("read      {term}, question {number}: see {index}")
+            Message::TimeoutNow { .. } => format!("TimeoutNow term={term}"),
+            Message::ReadIndex { number, .. } => format!("ReadIndex term={term} id={number}"),
+            Message::ReadIndexReply { number, index, .. } => {
+                format!("ReadIndexReply term={term} id={number} index={index}")
             }
             _ => replication(message),
         }
@@ -47,9 +47,9 @@ impl<T: Command> Describe for Raft<T> {
             Request::Propose { .. } => format!("{id}: propose a command"),
             Request::Read { .. } => format!("{id}: read"),
             Request::Snapshot { index, .. } => format!("{id}: store a snapshot at {index}"),
-            Request::Change { members, .. } => format!("{id}: change the members to {members}"),
-            Request::Transfer { to: None, .. } => format!("{id}: hand over the leadership"),
-            Request::Transfer { to: Some(to), .. } => format!("{id}: hand the leadership to {to}"),
+            Request::Change { members, .. } => format!("{id}: change membership to {members}"),
+            Request::Transfer { to: None, .. } => format!("{id}: transfer leadership"),
+            Request::Transfer { to: Some(to), .. } => format!("{id}: transfer leadership to {to}"),
         }
     }
 
@@ -61,21 +61,21 @@ impl<T: Command> Describe for Raft<T> {
             Event::Committed(batch) => format!("commits {}..{}", batch.first(), batch.last()),
             Event::Proposed { id, outcome } => match outcome {
                 Outcome::Committed { index: Index(index), .. } => {
-                    format!("answers {id}: committed at {index}")
+                    format!("response {id}: committed at {index}")
                 }
-                Outcome::Lost { term } => format!("answers {id}: lost to {term}"),
-                Outcome::Unknown { .. } => format!("answers {id}: unknown"),
+                Outcome::Lost { term } => format!("response {id}: lost to {term}"),
+                Outcome::Unknown { .. } => format!("response {id}: unknown"),
             },
-            Event::Readable { id, index } => format!("answers {id}: readable at {index}"),
+            Event::Readable { id, index } => format!("response {id}: readable at {index}"),
             Event::Refused { request, refusal, .. } => {
-                format!("refuses {}: {refusal}", request.id())
+                format!("rejects {}: {refusal}", request.id())
             }
             Event::Restore { position, is_last: true, .. } => {
                 format!("restores the snapshot at {position}")
             }
-            Event::Snapshotted { id } => format!("answers {id}: stored"),
-            Event::Transferred { id } => format!("answers {id}: handed over"),
-            Event::Members { members, .. } => format!("has the members {members}"),
+            Event::Snapshotted { id } => format!("response {id}: stored"),
+            Event::Transferred { id } => format!("response {id}: transferred"),
+            Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } | Event::Restore { .. } => return None,
         })
     }
@@ -104,73 +104,90 @@ impl<T: Command> Describe for Raft<T> {
 
 /// Describes the messages that carry entries, and their responses.
 fn replication<T>(message: &Message<T>) -> String {
+    let term = message.term().0;
     let is_loan = message.is_loan();
     match message {
         Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. } if is_loan => {
-            format!("asks for the log after {hint}")
+            format!("CatchUp after={hint}")
         }
-        Message::Append { term, previous, entries, .. } if is_loan => {
-            format!("lends     {term}, after {previous}{}", ranges(entries))
+        Message::Append { previous, entries, .. } if is_loan => {
+            format!("CatchUpReply term={term} prev={previous}{}", ranges(entries, term))
         }
-        Message::Append { term, previous, entries, commit, round } => {
-            let kind = if entries.is_empty() { "heartbeat" } else { "append   " };
-            let entries = ranges(entries);
-            format!(
-                "{kind} {term}, after {previous}{entries}, commit {commit}{}",
-                round_suffix(*round)
-            )
+        Message::Append { previous, entries, commit, round, .. } => {
+            let kind = if entries.is_empty() { "Heartbeat" } else { "AppendEntries" };
+            let entries = ranges(entries, term);
+            let round = round_suffix(*round);
+            format!("{kind} term={term} prev={previous}{entries} commit={commit}{round}")
         }
-        Message::AppendReply { term, round, verdict } => {
-            let text = match verdict {
-                AppendResult::Matched { index } => format!("matched   {term}, up to {index}"),
+        Message::AppendReply { round, verdict, .. } => {
+            let result = match verdict {
+                AppendResult::Matched { index } => format!("match={index}"),
                 AppendResult::Conflict { previous, hint } => {
-                    format!("conflict  {term}, at {previous}, try {hint}")
+                    format!("conflict={previous} hint={hint}")
                 }
             };
-            text + &round_suffix(*round)
+            format!("AppendReply term={term} {result}{}", round_suffix(*round))
         }
-        Message::AppendMembers { term, previous, entry, members, commit, .. } => {
-            let entry = entry.0;
-            format!("members   {term}, after {previous}, @{entry}: {members}, commit {commit}")
+        Message::AppendMembers { previous, entry, members, commit, .. } => {
+            let index = previous.index.next();
+            let entries = range(index, index, entry.0, term);
+            let config = configuration(members);
+            format!(
+                "AppendEntries term={term} prev={previous} entries={entries} {config} commit={commit}"
+            )
         }
-        Message::InstallSnapshot { term, snapshot, previous, commands, is_last, .. } => {
+        Message::InstallSnapshot { snapshot, previous, commands, is_last, .. } => {
             let position = snapshot.position;
-            let end = if *is_last { ", the last" } else { "" };
-            if let Some(Offset { parts, .. }) = Offset::decode(*previous) {
-                let count = commands.len();
-                return format!("snapshot  {term}, at {position}, {count} after part {parts}{end}");
-            }
-
-            let from = previous.next();
-            let to = previous.plus(commands.len() as u64);
-            format!("snapshot  {term}, at {position}, commands {from}..{to}{end}")
+            let offset = offset(*previous);
+            let count = commands.len();
+            let done = if *is_last { " done" } else { "" };
+            format!(
+                "InstallSnapshot term={term} last={position} offset={offset} count={count}{done}"
+            )
         }
-        Message::SnapshotReply { term, position, held, .. } => match Offset::decode(*held) {
-            Some(Offset { parts, .. }) => format!("holds     {term}, at {position}, {parts} parts"),
-            None => format!("holds     {term}, at {position}, {held} commands"),
-        },
+        Message::SnapshotReply { position, held, .. } => {
+            format!("SnapshotReply term={term} last={position} offset={}", offset(*held))
+        }
         _ => String::new(),
     }
 }
 
-/// The index range of each batch, preceded by a comma.
-fn ranges<T>(entries: &Entries<T>) -> String {
+/// The progress of a snapshot transfer: in parts if the snapshot is external, and else in commands.
+fn offset(index: Index) -> String {
+    Offset::decode(index).map_or_else(|| index.to_string(), |offset| offset.parts.to_string())
+}
+
+/// The field with the index range of each batch, if there is one.
+fn ranges<T>(entries: &Entries<T>, current_term: u64) -> String {
     let mut text = String::new();
     for batch in entries.batches() {
-        let first = batch.first();
-        let last = batch.last();
-        let term = batch.term().0;
-        let _ = if first == last {
-            write!(text, ", {first}@{term}")
-        } else {
-            write!(text, ", {first}..{last}@{term}")
-        };
+        text += if text.is_empty() { " entries=" } else { "," };
+        text += &range(batch.first(), batch.last(), batch.term().0, current_term);
     }
     text
 }
 
+/// The indexes of some entries, with their term unless it is that of the message.
+fn range(first: Index, last: Index, term: u64, current_term: u64) -> String {
+    let indexes = if first == last { first.to_string() } else { format!("{first}..{last}") };
+    if term == current_term { indexes } else { format!("{indexes}@{term}") }
+}
+
+/// The fields of a membership. `+` joins the two halves of a joint one.
+fn configuration(members: &Members) -> String {
+    let set = |names: String| format!("{{{}}}", names.replace(' ', ","));
+    let halves = members.outgoing().into_iter().chain([members.voters()]);
+    let halves: Vec<String> = halves.map(|voters| set(joined(voters.members()))).collect();
+    match members.learners() {
+        [] => format!("config={}", halves.join("+")),
+        learners => {
+            format!("config={} learners={}", halves.join("+"), set(joined(learners.iter())))
+        }
+    }
+}
+
 fn round_suffix(round: u64) -> String {
-    if round == 0 { String::new() } else { format!(", round {round}") }
+    if round == 0 { String::new() } else { format!(" round={round}") }
 }
 
 /// The terms of the entries in the log.

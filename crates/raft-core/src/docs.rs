@@ -29,6 +29,9 @@ pub mod guarantees {}
 #[doc = include_str!("../docs/guide.md")]
 pub mod guide {}
 
+#[doc = include_str!("../docs/how-raft-works.md")]
+pub mod how_raft_works {}
+
 #[doc = include_str!("../docs/leadership.md")]
 pub mod leadership {}
 

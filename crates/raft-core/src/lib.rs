@@ -7,6 +7,7 @@
 //! [glossary]: crate::docs::glossary
 //! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide
+//! [how-raft-works]: crate::docs::how_raft_works
 //! [quorums]: crate::docs::quorums
 //! [tuning]: crate::docs::tuning
 //!

@@ -19,17 +19,17 @@ where
         match message.clone().receive() {
             Message::Raft(raft_core::Message::ReadIndexReply { term: Term(0), index, .. }) => {
                 match index.0 {
-                    0 => "clock     what is your wall clock?".into(),
-                    wall => format!("clock     {}", Time::from_nanos(wall)),
+                    0 => "ClockQuery".into(),
+                    wall => format!("ClockReply {}", Time::from_nanos(wall)),
                 }
             }
             Message::Raft(message) => Raft::message(&message),
             Message::Forward(forward) => match forward.noted() {
-                Some(note) => format!("note      {note:?}"),
-                None => format!("forward   {} {:?}", attempt_id(forward.attempt), forward.ask),
+                Some(note) => format!("Note {note:?}"),
+                None => format!("Forward {} {:?}", attempt_id(forward.attempt), forward.ask),
             },
             Message::Answer(answer) => {
-                format!("answer    {} {:?}", attempt_id(answer.attempt), answer.outcome)
+                format!("ForwardReply {} {:?}", attempt_id(answer.attempt), answer.outcome)
             }
         }
     }
@@ -40,11 +40,11 @@ where
 
     fn event(event: &EventOf<M>) -> Option<String> {
         Some(match event {
-            Event::Done { id, reply } => format!("answers {id}: {reply:?}"),
-            Event::Refused { request, refusal, .. } => format!("refuses {}: {refusal}", request.id),
-            Event::Lost { id } => format!("answers {id}: not executed"),
-            Event::Unknown { id } => format!("answers {id}: unknown"),
-            Event::Members { members, .. } => format!("has the members {members}"),
+            Event::Done { id, reply } => format!("response {id}: {reply:?}"),
+            Event::Refused { request, refusal, .. } => format!("rejects {}: {refusal}", request.id),
+            Event::Lost { id } => format!("response {id}: not executed"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
+            Event::Members { members, .. } => format!("applies membership {members}"),
             Event::Leader { .. } => return None,
         })
     }
@@ -59,7 +59,7 @@ where
     }
 }
 
-/// The fields that match a response to its request. `life` is the sender's incarnation.
+/// The fields that match a response to its request.
 fn attempt_id(Attempt { term, incarnation, number, ticket }: Attempt) -> String {
-    format!("#{number}@{term} (life {incarnation:x}, ticket {ticket})")
+    format!("#{number}@{term} (incarnation {incarnation:x}, ticket {ticket})")
 }

@@ -15,6 +15,7 @@ use transport::{Effects, Input, NodeId};
 
 use crate::state::{DiskFaults, Event, Mark, NEVER};
 use crate::stored_log::NodeLog;
+use crate::timeline::counted;
 use crate::trace::{Condition, Loss, TraceEvent};
 use crate::triggers::RESTARTS;
 use crate::{Cluster, Fault, Simulated, WorkloadContext, run::Run};
@@ -65,9 +66,11 @@ impl<P: Simulated> Run<'_, P> {
                 "n{node} crashes while writing: {lost} of {unsynced} unsynced records lost, the first of them torn"
             ),
             Fault::DiskFailure => format!(
-                "a sync of n{node} fails, so it stops: {lost} of {unsynced} unsynced records lost"
+                "an fsync of n{node} fails, so it stops: {lost} of {unsynced} unsynced records lost"
             ),
-            Fault::LostDisk => format!("n{node} stops and loses its disk with {lost} records"),
+            Fault::LostDisk => {
+                format!("n{node} stops and loses its disk with {}", counted(lost, "record"))
+            }
             _ => format!("n{node} crashes: {lost} of {unsynced} unsynced records lost"),
         };
         engine.note_change(node, Condition::Down, text);
@@ -141,7 +144,7 @@ impl<P: Simulated> Run<'_, P> {
         engine.mark(Mark::Restart, node, 0);
         engine.hasher.word(records.len() as u64);
         let count = records.len();
-        let text = move || format!("n{node} restarts with {count} records");
+        let text = move || format!("n{node} restarts with {}", counted(count, "record"));
         engine.note_change(node, Condition::Up, text);
 
         // Recovery runs the process's code, so a panic in it is a violation.
@@ -197,7 +200,7 @@ impl<P: Simulated> Run<'_, P> {
             let incarnation = state.incarnation;
             self.restart(node, incarnation);
         } else if state.paused_by.is_some() {
-            let (to, text) = (Condition::Up, &format!("n{node} goes on"));
+            let (to, text) = (Condition::Up, &format!("n{node} resumes"));
             self.sim.engine.trace(TraceEvent::ConditionChanged { node, to, text });
             self.resume(node);
         }

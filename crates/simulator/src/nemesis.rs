@@ -12,7 +12,7 @@
 
 use crate::network::Block;
 use crate::state::{ArmedCrash, Event, Mark, signed};
-use crate::timeline::Text;
+use crate::timeline::{Text, counted, duration};
 use crate::trace::Condition;
 use crate::{Episodes, Fault, Simulated, Tape, run::Run};
 
@@ -94,7 +94,8 @@ impl<P: Simulated> Run<'_, P> {
         match fault {
             Fault::Pause if state.paused_by == Some(episode) => {
                 let queued = state.held.len();
-                let text = move || format!("n{node} goes on, {queued} inputs waiting");
+                let text =
+                    move || format!("n{node} resumes with {}", counted(queued, "queued input"));
                 engine.note_change(node, Condition::Up, text);
                 self.resume(node);
             }
@@ -174,7 +175,9 @@ impl<P: Simulated> Run<'_, P> {
             Fault::SlowDisk => {
                 state.disk_faults.slow_until_ns = end_ns;
                 state.disk_faults.is_slow_once = true;
-                engine.note(move || format!("the disk of n{node} is slow for {length_ns} ns"));
+                engine.note(move || {
+                    format!("the disk of n{node} is slow for {}", duration(length_ns))
+                });
             }
             Fault::Pause => self.pause(node, length_ns),
             Fault::ClockJump => {
@@ -182,7 +185,11 @@ impl<P: Simulated> Run<'_, P> {
                 state.clock.jump(by_ns);
                 engine.counts.add(fault, u64::from(by_ns != 0));
                 engine.hasher.word(by_ns as u64);
-                engine.note(move || format!("the wall clock of n{node} jumps by {by_ns} ns"));
+                engine.note(move || {
+                    let direction = if by_ns < 0 { "back" } else { "forward" };
+                    let by = duration(by_ns.unsigned_abs());
+                    format!("the wall clock of n{node} jumps {direction} by {by}")
+                });
             }
             _ => {
                 let shape = self.draw_block(fault);
@@ -202,7 +209,7 @@ impl<P: Simulated> Run<'_, P> {
         engine.counts.add(fault, 1);
         self.sim.nodes[node as usize].resumes_at_ns = engine.now_ns.saturating_add(length_ns);
         engine.note_change(node, Condition::Paused, move || {
-            format!("n{node} pauses for {length_ns} ns")
+            format!("n{node} pauses for {}", duration(length_ns))
         });
         engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node, episode });
     }
@@ -355,6 +362,23 @@ fn block_both(left: &[usize], right: &[usize], pairs: &mut Vec<(usize, usize)>) 
     block(right, left, pairs);
 }
 
+/// Describes links that a workload cuts among `count` nodes: as a partition, if they are one.
+pub(crate) fn describe_cut(mut cut: Pairs, count: usize) -> String {
+    cut.sort_unstable();
+    cut.dedup();
+    let (far, near): (Vec<usize>, Vec<usize>) =
+        (0..count).partition(|node| cut.contains(&(0, *node)));
+    let mut partition = Vec::new();
+    block_both(&near, &far, &mut partition);
+    partition.sort_unstable();
+
+    if !cut.is_empty() && cut == partition {
+        return format!("partition {{{}}} {{{}}}", names(&near), names(&far));
+    }
+    let links: Vec<String> = cut.iter().map(|(from, to)| format!("n{from} -x-> n{to}")).collect();
+    format!("links cut: {}", links.join(", "))
+}
+
 /// Describes two groups of nodes with a sign between them.
 fn between(left: &[usize], sign: &'static str, right: &[usize]) -> Box<dyn Text> {
     let nodes = [left, right].concat();
@@ -410,6 +434,12 @@ mod tests {
         assert!(first.len() == 6 && first.iter().all(|&(from, to)| from == 2 || to == 2));
         let then = then.unwrap_or_default();
         assert!(then.len() == 6 && then.iter().all(|&(from, to)| from != 2 && to != 2));
+    }
+
+    #[test]
+    fn only_complete_cut_is_called_partition() {
+        assert_eq!(describe_cut(vec![(2, 0), (0, 2), (1, 2), (2, 1)], 3), "partition {n0 n1} {n2}");
+        assert_eq!(describe_cut(vec![(2, 0), (0, 2)], 3), "links cut: n0 -x-> n2, n2 -x-> n0");
     }
 
     #[test]

@@ -238,7 +238,7 @@ impl<P: Simulated + Describe> Listener<P> for Shared {
                 let sent = recorder.arrive((from, to), at_ns, is_held);
                 let reason = match reason {
                     Loss::Fault(fault) => drop_reason(fault),
-                    Loss::Backpressure => "too much waits for the disk",
+                    Loss::Backpressure => "backpressure from the disk",
                     Loss::Down => "the node is down",
                     Loss::Crash => "the node crashes",
                 };

@@ -272,7 +272,7 @@ impl<P: Simulated> Run<'_, P> {
         self.reached_chaos_end = engine.now_ns >= self.settings.chaos_ns;
         engine.mark(Mark::Heal, 0, 0);
         if !self.settings.plan.enabled().is_empty() || self.episodes > 0 {
-            engine.note(|| "every fault ends".to_owned());
+            engine.note(|| "all faults healed".to_owned());
         }
 
         let latest_ns = self.expedite_messages();
@@ -281,7 +281,7 @@ impl<P: Simulated> Run<'_, P> {
         let had_cut = !engine.network.cut_links().is_empty();
         engine.network.heal(self.settings, latest_ns);
         if had_cut {
-            let text = "every link works again";
+            let text = "partition healed";
             engine.trace(TraceEvent::Links { cut: Vec::new(), text });
         }
 

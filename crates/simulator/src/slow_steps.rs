@@ -18,6 +18,7 @@ use transport::{NodeId, Time};
 
 use crate::run::Run;
 use crate::state::{Event, NEVER, Node};
+use crate::timeline::duration;
 use crate::trace::Condition;
 use crate::{Delay, Simulated, SimulatorError, Tape, WorkloadContext};
 
@@ -206,7 +207,7 @@ impl<P: Simulated> Run<'_, P> {
 
         engine.hasher.word(length_ns);
         engine.note_change(node, Condition::Paused, move || {
-            format!("a step of n{node} takes {length_ns} ns")
+            format!("a step of n{node} takes {}", duration(length_ns))
         });
         engine.queue.push(engine.now_ns, Event::Busy { node, incarnation: state.incarnation });
     }

@@ -39,6 +39,9 @@ impl<P: Simulated> Run<'_, P> {
         let cluster = Cluster { sim: &self.sim, configs: &self.configs };
         let checked = self.observer.on_message(NodeId(from), NodeId(to), &message, &cluster);
         if let Err(violation) = checked {
+            // The node never handles this message, but a report must show it.
+            let input = &Input::Message { from: NodeId(from), message };
+            self.sim.engine.trace(TraceEvent::Received { node: to, input });
             return self.sim.engine.violate(&violation.rule, violation.detail);
         }
 

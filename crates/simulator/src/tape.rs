@@ -179,7 +179,7 @@ impl Tape {
     /// let tape = Tape::seeded(1).with_clients();
     /// let outcome = run::<Echo, _, _>(&Settings::new(1), &[()], &mut Client(false), &mut (), tape)?;
     /// let timeline = outcome.timeline.to_string();
-    /// assert!(timeline.contains("n0 is asked 7") && timeline.contains("n0 tells its client: 7"));
+    /// assert!(timeline.contains("n0 receives request 7") && timeline.contains("n0 emits 7"));
     /// # Ok::<(), SimulatorError>(())
     /// ```
     #[must_use]

@@ -108,3 +108,13 @@ impl Deferred {
         self.0.drain(..).for_each(|(at_ns, text)| timeline.push(at_ns, text()));
     }
 }
+
+/// A duration with its unit, such as `1.5ms`.
+pub(crate) fn duration(ns: u64) -> String {
+    format!("{:.1?}", std::time::Duration::from_nanos(ns))
+}
+
+/// A count with its noun, such as `1 record`.
+pub(crate) fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}

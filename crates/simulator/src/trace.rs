@@ -56,11 +56,9 @@ impl<P: Simulated> TraceEvent<'_, P> {
     /// responses have entries.
     pub(crate) fn lines(&self, has_every_step: bool) -> [Option<String>; 2] {
         match self {
-            Self::Emitted { node, event } => {
-                [Some(format!("n{node} tells its client: {event:?}")), None]
-            }
+            Self::Emitted { node, event } => [Some(format!("n{node} emits {event:?}")), None],
             Self::Received { node, input: Input::Request(request) } if !has_every_step => {
-                [Some(format!("n{node} is asked {request:?}")), None]
+                [Some(format!("n{node} receives request {request:?}")), None]
             }
             _ if !has_every_step => [None, None],
             Self::Received { node, input } => [Some(format!("n{node} takes {input:?}")), None],

@@ -6,6 +6,7 @@ use core::time::Duration;
 use transport::environment::Choose;
 use transport::{NodeId, Process, Time};
 
+use crate::nemesis::describe_cut;
 use crate::state::{Event, SimState};
 use crate::{Cluster, Simulated, Violation};
 
@@ -269,9 +270,9 @@ impl<P: Simulated> WorkloadContext<'_, P> {
             engine.network.cut(from.0 as usize, to.0 as usize);
         }
 
-        let links = links.iter().map(|(from, to)| format!("{from} to {to}"));
-        let links: Vec<String> = links.collect();
-        engine.note_links(move || format!("the workload cuts {}", links.join(", ")));
+        let pairs = links.iter().map(|(from, to)| (from.0 as usize, to.0 as usize)).collect();
+        let count = engine.node_count as usize;
+        engine.note_links(move || describe_cut(pairs, count));
         true
     }
 

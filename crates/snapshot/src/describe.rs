@@ -11,7 +11,7 @@ use crate::fifo::{Fifo, FifoEvent, Frame, FrameBody, SessionEnd, Weigh};
 use crate::restore::{CheckedRestore, Restored};
 use crate::trace::Traced;
 use crate::verify::Journaled;
-use crate::{Recorder, SnapshotEvent, SnapshotMessage, SnapshotRequest, Snapshotting};
+use crate::{Recorder, SnapshotEvent, SnapshotId, SnapshotMessage, SnapshotRequest, Snapshotting};
 
 impl Describe for Bank {
     fn message(amount: &u64) -> String {
@@ -24,8 +24,8 @@ impl Describe for Bank {
 
     fn event(event: &BankEvent) -> Option<String> {
         Some(match event {
-            BankEvent::Sent { id } => format!("answers {id}: sent"),
-            BankEvent::Refused { id, balance } => format!("refuses {id}: the balance is {balance}"),
+            BankEvent::Sent { id } => format!("response {id}: sent"),
+            BankEvent::Refused { id, balance } => format!("rejects {id}: the balance is {balance}"),
         })
     }
 
@@ -94,15 +94,15 @@ where
     fn message(message: &Self::Message) -> String {
         match message {
             SnapshotMessage::Process(message) => P::message(message),
-            SnapshotMessage::Marker { id, .. } => format!("marker    of snapshot {id}"),
+            SnapshotMessage::Marker { id, .. } => format!("marker    for {}", name(*id)),
             SnapshotMessage::Report(report) => match &report.outcome {
-                Ok(_) => format!("report    for snapshot {}", report.id),
-                Err(reason) => format!("report    for snapshot {}: {reason}", report.id),
+                Ok(_) => format!("report    for {}", name(report.id)),
+                Err(reason) => format!("report    for {}: {reason}", name(report.id)),
             },
-            SnapshotMessage::Join { id } => format!("join      snapshot {id}"),
+            SnapshotMessage::Join { id } => format!("join      {}", name(*id)),
             SnapshotMessage::Outcome { id, outcome } => match &**outcome {
-                Ok(_) => format!("outcome   of snapshot {id}: complete"),
-                Err(reason) => format!("outcome   of snapshot {id}: {reason}"),
+                Ok(_) => format!("outcome   of {}: complete", name(*id)),
+                Err(reason) => format!("outcome   of {}: {reason}", name(*id)),
             },
             SnapshotMessage::Outdated { newest } => format!("outdated  the newest is {newest}"),
         }
@@ -122,11 +122,11 @@ where
                 let in_transit = snapshot.messages().count();
                 let messages = if in_transit == 1 { "message" } else { "messages" };
                 Some(format!(
-                    "answers {id}: snapshot {}, {in_transit} {messages} on links",
-                    snapshot.id
+                    "response {id}: {}, {in_transit} {messages} in transit",
+                    name(snapshot.id)
                 ))
             }
-            SnapshotEvent::Aborted { id, reason, .. } => Some(format!("refuses {id}: {reason}")),
+            SnapshotEvent::Aborted { id, reason, .. } => Some(format!("rejects {id}: {reason}")),
         }
     }
 
@@ -146,7 +146,7 @@ where
             FrameBody::Message { sequence, message, .. } => {
                 format!("{} (message {sequence})", P::message(message))
             }
-            FrameBody::Acknowledge { sequence, .. } => format!("received  up to {sequence}"),
+            FrameBody::Acknowledge { sequence, .. } => format!("ack       up to {sequence}"),
             FrameBody::Outdated => "outdated".into(),
         }
     }
@@ -164,17 +164,24 @@ where
             FifoEvent::SessionEnded { peer, messages_dropped, .. } => {
                 let messages = if *messages_dropped == 1 { "message" } else { "messages" };
                 Some(format!(
-                    "begins its link to {peer} again, {messages_dropped} {messages} dropped"
+                    "resets its session with {peer}, {messages_dropped} {messages} dropped"
                 ))
             }
             FifoEvent::LinkStalled { peer, messages_waiting } => {
                 Some(format!("has {messages_waiting} messages waiting for {peer}"))
             }
-            FifoEvent::LinkResumed { peer } => Some(format!("hears {peer} again")),
+            FifoEvent::LinkResumed { peer } => Some(format!("reaches {peer} again")),
         }
     }
 
     fn summary(&self) -> Summary {
         self.process().summary()
+    }
+}
+
+fn name(SnapshotId { initiator, incarnation, number }: SnapshotId) -> String {
+    match incarnation {
+        1 => format!("snapshot {number} of {initiator}"),
+        _ => format!("snapshot {number} of {initiator} in incarnation {incarnation}"),
     }
 }

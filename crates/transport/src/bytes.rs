@@ -97,6 +97,32 @@ impl From<String> for Bytes {
     }
 }
 
+impl Bytes {
+    /// The text of a value in a trace. Padding and the end of a long value are replaced by its size.
+    ///
+    /// ```
+    /// use transport::Bytes;
+    /// assert_eq!(Bytes::from("1000000000").abbreviated(), "1000000000");
+    /// assert_eq!(Bytes::from(format!("{:.<64}", 8)).abbreviated(), "8 (64 bytes)");
+    /// assert!(Bytes::from("a".repeat(99)).abbreviated().ends_with("a… (99 bytes)"));
+    /// ```
+    #[doc(hidden)]
+    #[must_use]
+    pub fn abbreviated(&self) -> String {
+        const SHOWN_MAX: usize = 48;
+        const PADDING_MIN: usize = 4;
+
+        let len = self.len();
+        let padding = self.iter().rev().take_while(|byte| **byte == b'.').count();
+        let (text, _) = self.split_at(if padding < PADDING_MIN { len } else { len - padding });
+        match text.split_at_checked(SHOWN_MAX) {
+            Some((head, [_, ..])) => alloc::format!("{}… ({len} bytes)", head.escape_ascii()),
+            _ if text.len() < len => alloc::format!("{} ({len} bytes)", text.escape_ascii()),
+            _ => alloc::format!("{}", text.escape_ascii()),
+        }
+    }
+}
+
 impl fmt::Debug for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "b\"{}\"", self.escape_ascii())

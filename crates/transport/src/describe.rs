@@ -54,7 +54,7 @@ pub trait Describe: Process {
         format!("{request:?}")
     }
 
-    /// Formats an event as a phrase that follows the node's name, such as `answers r7: written`.
+    /// Formats an event as a phrase that follows the node's name, such as `response r7: written`.
     ///
     /// Returns `None` if the event adds nothing to the [`summary`](Self::summary).
     #[must_use]

@@ -297,7 +297,7 @@ fn witness_distinguishes_rejection_from_silence() {
 
     // The client alternates between two nodes for one second, and pauses after each rejection.
     let text = witnesses[2].to_string();
-    let expected = "n1 (asked 26 times) rejected it: no, n2 (asked 25 times) rejected it: no";
+    let expected = "n1 (26 attempts) rejected it: no, n2 (25 attempts) rejected it: no";
     assert!(text.contains(expected), "{text}");
 }
 

@@ -176,10 +176,10 @@ impl Leaders {
         if is_transfer || is_election_quorum(members, node, &granted) {
             return Ok(());
         }
-        let granted = names(&granted);
+        let granted = names(&[&[node], &granted[..]].concat());
         let detail = format!(
-            "{node} campaigns in {term} with pre-votes from {granted}, \
-             which is not a quorum of {members}"
+            "{node} campaigns in {term} with pre-votes only from {granted}, \
+             which is not a quorum of the members {members}"
         );
         Err(Violation::new("pre-vote", detail))
     }
@@ -189,10 +189,10 @@ impl Leaders {
         if is_election_quorum(members, node, &granted) {
             return Ok(());
         }
-        let granted = names(&granted);
+        let granted = names(&[&[node], &granted[..]].concat());
         let detail = format!(
-            "{node} leads {term} with votes from {granted}, \
-             which is not a quorum of {members}"
+            "{node} leads {term} with votes only from {granted}, \
+             which is not a quorum of the members {members}"
         );
         Err(Violation::new("election-quorum", detail))
     }
@@ -251,13 +251,17 @@ impl LeaderState {
         };
 
         let detail = if raft.log().term_at(index) != Some(self.term) {
-            format!("{node} commits entry {index}, which is not of its {}", self.term)
+            let older = raft.log().term_at(index).unwrap_or_default();
+            format!(
+                "{node} leads {}, and commits entry {index} of {older} by counting replicas",
+                self.term
+            )
         } else if !halves(&self.members).all(|voters| voters.is_write_quorum(holds)) {
             let holders: Vec<NodeId> = self.members.ids().into_iter().filter(holds).collect();
             let (holders, members) = (names(&holders), &self.members);
             format!(
-                "{node} commits entry {index}, stored by {holders}, \
-                 which is not a quorum of {members}"
+                "{node} commits entry {index}, durable only on {holders}, \
+                 which is not a quorum of the members {members}"
             )
         } else {
             return Ok(());

@@ -126,13 +126,13 @@ impl Found {
 impl std::fmt::Display for CaseRow {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { side, update_at, observe_at, found } = self;
-        write!(f, "split at {side}, {update_at} then {observe_at}: {}", found.text())
+        write!(f, "{side} is cut off; clients at {update_at} and {observe_at}: {}", found.text())
     }
 }
 
 impl std::fmt::Display for ControlRow {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { kind, update_at, observe_at, found } = self;
-        write!(f, "{kind}, {update_at} then {observe_at}: {}", found.text())
+        write!(f, "{kind}; clients at {update_at} and {observe_at}: {}", found.text())
     }
 }

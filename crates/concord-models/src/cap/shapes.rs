@@ -47,7 +47,7 @@ impl fmt::Display for Family {
         match self {
             Self::Split(less, more) => write!(f, "split {less}|{more}"),
             Self::Bridge(less, more) => write!(f, "bridge {less}|{more}"),
-            Self::OneWay => f.write_str("one deaf"),
+            Self::Whole => f.write_str("none"),
             Self::StarLost => f.write_str("star + one"),
             Self::StarLags => f.write_str("late star"),
             other => f.write_str(other.name()),

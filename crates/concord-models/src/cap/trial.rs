@@ -159,10 +159,10 @@ fn found(subject: &AnySubject, finding: &Finding<AnyObject>) -> Found {
         },
         Finding::Witness(Witness::NotLinearizable(splice)) => Found::NotLinearizable {
             text: format!(
-                "not linearizable: {}; then {}; the observer's side repeated {} steps of its run alone",
+                "not linearizable: {}; then {}; to that side, this is indistinguishable from a run without the {}",
                 format_operation(subject, Operation::Update, &splice.update),
                 format_operation(subject, Operation::Observe, &splice.observe),
-                splice.steps_repeated,
+                subject.operation_name(Operation::Update),
             ),
         },
         Finding::Clear { update, observe } => Found::Nothing {

@@ -91,7 +91,7 @@ pub(super) fn explore(
             coverage.record([rounds.max().unwrap_or_default(), decided as u64]);
             check.holds(agreement(nodes()).and_then(|()| one_value_a_ballot(nodes())))
         })
-        .always("clients hear of one decision", |view| !view.clients().has_conflict);
+        .always("clients receive different decisions", |view| !view.clients().has_conflict);
 
     let explorer = explorer.with_states_max(states_max);
     search(explorer, bounds, &reached, &reason, rows::paxos, keep_going)

@@ -152,7 +152,7 @@ pub(super) fn explore(
             ]);
             check.holds(agreement(nodes()))
         })
-        .always("a later leader has every acknowledged write", |view| {
+        .always("a later leader lacks an acknowledged write", |view| {
             let Some((index, term)) = view.clients().acknowledged else {
                 return true;
             };
@@ -162,7 +162,7 @@ pub(super) fn explore(
                 .filter(|raft| raft.role() == Role::Leader && raft.term() > term);
             leaders.all(|raft| raft.log().term_at(index) == Some(term))
         })
-        .always("a read sees every write that was acknowledged before", |view| {
+        .always("a read misses a write that was acknowledged before it", |view| {
             !view.clients().has_stale_read
         });
 

@@ -78,7 +78,7 @@ impl Clients<Store> for RegisterClients {
             let (id, key) = (RequestId(client), "x".into());
             let node = NodeId(client as u32 % self.nodes);
             let request = if client < self.writers {
-                Request::Write { id, key, value: Some(vec![client as u8].into()) }
+                Request::Write { id, key, value: Some(client.to_string().into()) }
             } else {
                 Request::Read { id, key }
             };
@@ -97,7 +97,7 @@ impl Clients<Store> for RegisterClients {
             Event::Written { id, .. } => (id, Response::Written),
             Event::Read { id, version, .. } => {
                 let value = version.value.as_ref();
-                (id, Response::Value(value.and_then(|value| value.first().copied())))
+                (id, Response::Value(value.and_then(|value| value.first()?.checked_sub(b'0'))))
             }
             Event::Refused { request, .. } => (&request.id(), Response::Failed),
             // The operation remains pending.
@@ -201,7 +201,7 @@ pub(super) fn explore(
     let (verified, reached) = (VerifiedHistories::default(), Coverage::new(["answered requests"]));
     let coverage = reached.clone();
     let explorer = Explorer::<Store, _>::new(node_ids(bounds), config, workload).always(
-        "the clients' history is linearizable",
+        "the clients' history is not linearizable",
         move |view| {
             let workload = view.clients();
             let ended = workload.history.iter().filter(|it| matches!(it, HistoryEvent::Return(..)));

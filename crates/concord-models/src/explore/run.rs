@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use explorer::{Clients, Counts, Ended, Explorable, ExploreError, Explorer};
+use simulator::diagram::Finding;
 use simulator::diagram::space_time::{Row, SpaceTime};
 use transport::{Describe, NodeId};
 
@@ -73,8 +74,17 @@ pub struct Run {
 }
 
 impl Run {
-    /// Describes the cluster size and the faults.
+    /// Describes the cluster size, the faults and the workload.
+    pub fn configuration(&self) -> String {
+        format!("{}; {}", self.bounds_text("timeout", "duplicate"), self.requests)
+    }
+
+    /// The cluster size and the faults, as the JSON field `faults` has them.
     pub fn faults(&self) -> String {
+        self.bounds_text("timer", "repeated message")
+    }
+
+    fn bounds_text(&self, timeout: &str, duplicate: &str) -> String {
         let Bounds { nodes, wakes, pauses, losses, repeats, crashes, crashing, has_slow_disks } =
             self.bounds;
         let count = |count: u8, one: &str, more: &str| match count {
@@ -89,10 +99,10 @@ impl Run {
         });
         let faults = [
             Some(format!("{nodes} node{}", if nodes == 1 { "" } else { "s" })),
-            count(wakes, "timer", "timers"),
+            count(wakes, timeout, &format!("{timeout}s")),
             count(pauses, "pause", "pauses"),
             count(losses, "lost message", "lost messages"),
-            count(repeats, "repeated message", "repeated messages"),
+            count(repeats, duplicate, &format!("{duplicate}s")),
             crashed,
             (crashes > 0).then(|| disks.to_owned()),
         ];
@@ -183,6 +193,8 @@ impl Reason {
 pub type KeepGoing<'a> = &'a mut dyn FnMut(&Counts) -> bool;
 
 /// Model-checks a cluster within these bounds.
+///
+/// Models name each invariant after its violation, because that name is the headline of a trace.
 pub(super) fn search<P, C>(
     explorer: Explorer<P, C>,
     bounds: &Bounds,
@@ -215,6 +227,12 @@ where
 
     let mut diagram = explored.diagram_with_rows("", rows);
     diagram.separate_responses(is_response);
+    let story = explored.violation.as_ref().map(|violation| {
+        let headline = format!("violated after {} steps: {}", violation.way.len(), violation.rule);
+        diagram.end(Finding::Violated, &headline);
+        format_trace(&headline, &diagram)
+    });
+
     Ok(Found {
         counts: explored.counts,
         ended: explored.ended,
@@ -225,12 +243,7 @@ where
         },
         steps_held: explored.steps_held,
         doubts: explored.doubts(),
-        story: explored.violation.as_ref().map(|violation| {
-            format_trace(
-                &format!("violated after {} steps: {}", violation.way.len(), violation.rule),
-                &diagram,
-            )
-        }),
+        story,
         diagram,
         reached: reached.list(),
     })
@@ -239,7 +252,7 @@ where
 /// Formats a trace and the final node states. Undelivered messages appear only in the HTML report.
 fn format_trace(head: &str, diagram: &SpaceTime) -> String {
     let (text, states) = (diagram.text(), diagram.last_states());
-    let steps = text.lines().filter(|line| !line.ends_with("(under way)")).map(str::to_owned);
+    let steps = text.lines().filter(|line| !line.ends_with("(in flight)")).map(str::to_owned);
     let sentences = diagram.sentences().iter().cloned();
     let states = states.map(|line| format!("  {line}"));
     let lines = wrap(head, 80).into_iter().chain(steps).chain(sentences);

@@ -53,6 +53,8 @@ pub(super) fn explore(
         Explorer::<Snapshotting<Bank>, _>::new(node_ids(bounds), config, Requests::new(requests));
     let reached = Coverage::new(["snapshots at once"]);
     let coverage = reached.clone();
+    let reason = Reason::default();
+    let check = reason.clone();
     let explorer = explorer
         .with_network(Network::Fifo)
         .always("snapshots are counted", move |view| {
@@ -61,10 +63,13 @@ pub(super) fn explore(
             true
         })
         .every_event("a snapshot has all money", move |_, _, event| match event {
-            SnapshotEvent::Taken { snapshot, .. } => total(snapshot) == expected_total,
+            SnapshotEvent::Taken { snapshot, .. } => check.holds(match total(snapshot) {
+                sum if sum == expected_total => Ok(()),
+                sum => Err(format!("the snapshot sums to {sum}, expected {expected_total}")),
+            }),
             _ => true,
         });
 
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &Reason::default(), |_| Vec::new(), keep_going)
+    search(explorer, bounds, &reached, &reason, |_| Vec::new(), keep_going)
 }

@@ -14,3 +14,10 @@ pub fn wrap(text: &str, width: usize) -> Vec<String> {
     }
     lines
 }
+
+/// Wraps each line of a text to 100 columns, and indents its continuation by `indent` spaces.
+pub fn hanging(text: &str, indent: usize) -> String {
+    let line_break = format!("\n{:indent$}", "");
+    let lines = text.lines().map(|line| wrap(line, 100 - indent).join(&line_break));
+    lines.collect::<Vec<_>>().join("\n")
+}

@@ -17,14 +17,14 @@ pub(super) const SCRIPT: Script = Script {
     summary: "Paxos: two competing proposers",
     title: "Two Paxos proposers compete",
     about: "The higher ballot wins, but it must carry any value that may already have been chosen.",
-    notation: "Every node is an acceptor. Ballot 2.n0 is round 2 of proposer n0.",
+    notation: "Every node is an acceptor. Ballot 2.n0 is round 2 of proposer n0, and 7@1.n2 is the value 7, accepted in ballot 1.n2.",
     run,
-    counts: &[("is preparing", 2), ("refused", 2)],
+    counts: &[("is preparing", 2), ("Nack", 2)],
     chapters: &[
         Chapter {
             title: "n2 proposes 7",
             when: |event| text_contains_at(event, 2, "is preparing in ballot 1.n2"),
-            text: "Phase 1: n2 sends prepare with ballot 1.n2, and no value yet. An acceptor responds with a promise to reject all lower ballots, and reports the last value that it accepted.",
+            text: "Phase 1: n2 sends Prepare with ballot 1.n2, and no value yet. An acceptor responds with a promise to reject all lower ballots, and reports the last value that it accepted.",
         },
         Chapter {
             title: "n0 proposes 9",
@@ -36,15 +36,15 @@ pub(super) const SCRIPT: Script = Script {
             when: |event| {
                 text_contains_at(event, 2, "is proposing") && state_contains(event, "accepted 7")
             },
-            text: "Phase 2: a majority has promised ballot 1.n2 and reported no value, so n2 is free to choose. It accepts 7 and sends accept to the others. One acceptor of three is not a majority: 7 is not chosen yet.",
+            text: "Phase 2: a majority has promised ballot 1.n2 and reported no value, so n2 is free to choose. It accepts 7 and sends Accept to the others. One acceptor of three is not a majority: 7 is not chosen yet.",
         },
         Chapter {
             title: "The lower ballot is rejected",
             when: |event| {
-                text_contains_at(event, 1, "7 in ballot 1.n2")
+                text_contains_at(event, 1, "Accept 1.n2 value=7")
                     && state_contains(event, "promised ballot 2.n0")
             },
-            text: "The prepare of n0 reached n1 first, and n1 promised ballot 2.n0. It keeps that promise and rejects the accept of ballot 1.n2, as does n0. Ballot 1.n2 can no longer reach a majority.",
+            text: "The Prepare of n0 reached n1 first, and n1 promised ballot 2.n0. It keeps that promise and rejects the Accept of ballot 1.n2, as does n0. Ballot 1.n2 can no longer reach a majority.",
         },
         Chapter {
             title: "n0 must adopt 7",

@@ -5,7 +5,7 @@ use super::raft_driver::Action::{Change, CutOff, Elected, Heal, Propose, Wait};
 use super::raft_driver::run;
 use super::{Chapter, Script, all_states_end_with, state_contains, text_contains};
 
-const NOTATION: &str = "In messages, 3@2 is the log entry with index 3 and term 2. Section numbers refer to the Raft paper.";
+const NOTATION: &str = "In messages, 3@2 is the log entry with index 3 and term 2. A Heartbeat is an AppendEntries without entries. Section numbers refer to the Raft paper.";
 
 pub(super) const ELECTION: Script = Script {
     name: "election",
@@ -34,7 +34,7 @@ pub(super) const ELECTION: Script = Script {
         Chapter {
             title: "The leader appends commands",
             when: |event| text_contains(event, "r2: propose"),
-            text: "A client proposes the commands r1 and r2. {3} appends them to its log and will send them to the followers. The entries are dashed because they are uncommitted: they could still be lost, so the client gets no response yet.",
+            text: "A client proposes the commands r1 and r2. {3} appends them to its log and will send them to the followers. The entries are uncommitted: they could still be lost, so the client gets no response yet.",
         },
         Chapter {
             title: "A majority commits them",
@@ -79,7 +79,7 @@ pub(super) const SPLIT_VOTE: Script = Script {
         },
         Chapter {
             title: "No candidate has a majority",
-            when: |event| text_contains(event, "term 1: no"),
+            when: |event| event.text() == "VoteDenied term=1",
             text: "All four votes of term 1 are cast, so every further request is rejected. Each candidate has two votes. The term has no leader, and the cluster cannot accept commands: a split vote costs availability, but not safety.",
         },
         Chapter {
@@ -213,7 +213,7 @@ pub(super) const MEMBERS: Script = Script {
         Chapter {
             title: "The learner catches up",
             when: |event| event.node() == Some(3) && state_contains(event, "commit 4"),
-            text: "n3 rejected the first append because it lacked the preceding entry. The leader went back to the start of the log and sent everything. n3 is ready to vote.",
+            text: "n3 rejected the first AppendEntries because it lacked the preceding entry. The leader went back to the start of the log and sent everything. n3 is ready to vote.",
         },
         Chapter {
             title: "The joint configuration",
@@ -222,7 +222,7 @@ pub(super) const MEMBERS: Script = Script {
         },
         Chapter {
             title: "Both majorities commit it",
-            when: |event| text_contains(event, "has the members 0 1 2 and 1 2 3"),
+            when: |event| text_contains(event, "applies membership 0 1 2 and 1 2 3"),
             text: "A majority of n0, n1, n2 and a majority of n1, n2, n3 have stored the joint entry. The old voters can no longer decide alone, so {1} appends the final configuration.",
         },
         Chapter {

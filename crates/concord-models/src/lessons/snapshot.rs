@@ -28,7 +28,7 @@ pub(super) const SCRIPT: Script = Script {
     summary: "Chandy-Lamport snapshot: markers, and a message in transit",
     title: "A Chandy-Lamport snapshot captures a message in transit",
     about: "Three banks hold 100 each. A consistent snapshot must add up to 300, although they keep transferring money.",
-    notation: "Channels are FIFO. A lane changes colour when its node records its state.",
+    notation: "Channels are FIFO. The cut consists of the points at which the nodes record their states.",
     run,
     counts: &[],
     chapters: &[
@@ -60,10 +60,10 @@ pub(super) const SCRIPT: Script = Script {
         Chapter {
             title: "The snapshot adds up to 300",
             when: |event| {
-                text_contains(event, "answers r2")
+                text_contains(event, "response r2")
                     && event.states().any(|it| it.rest == "balance 120")
             },
-            text: "The recorded balances are 100, 70 and 100, with 30 in transit. No message is received before the dashed cut and sent after it, so the cut is consistent. The banks never stopped: n0 sent 20 to n2 after its marker, and the snapshot includes neither end of that transfer.",
+            text: "The recorded balances are 100, 70 and 100, with 30 in transit. No message is received before the cut and sent after it, so the cut is consistent. The banks never stopped: n0 sent 20 to n2 after its marker, and the snapshot includes neither end of that transfer.",
         },
     ],
 };
@@ -89,7 +89,7 @@ fn run(title: &str, seed: u64) -> Result<SpaceTime, TestbedError> {
 
     // The handshakes and acknowledgements of the FIFO layer are not part of the algorithm.
     diagram.hide_messages("hello");
-    diagram.hide_messages("received");
+    diagram.hide_messages("ack");
     Ok(diagram)
 }
 

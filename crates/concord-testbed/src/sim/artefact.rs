@@ -1,6 +1,5 @@
 //! Replay files: a minimized failing run, with all that is needed to reproduce it.
 
-use std::fmt;
 use std::path::Path;
 
 use concord_harness::case::{Drawn, Setup};
@@ -37,7 +36,7 @@ pub struct Artefact {
     shown: Size,
     /// The operations that violate the consistency model, if any.
     pub operations: Vec<String>,
-    /// The client requests and responses, the faults, the restarts and the violation.
+    /// The events that lead to the violation.
     pub timeline: Vec<String>,
     /// The state of each node at the violation.
     #[serde(default)]
@@ -87,24 +86,13 @@ impl Size {
     }
 }
 
-impl fmt::Display for Size {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, clients, operations, faults, events, choices } = self;
-        write!(
-            f,
-            "nodes {nodes}, clients {clients}, operations {operations}, kinds of faults {faults}, \
-             events {events}, choices {choices}"
-        )
-    }
-}
-
 impl Artefact {
     /// Reruns a failing seed and minimizes it. Returns `None` if the seed does not fail.
     pub fn of_seed(scenario: &Scenario, seed: u64) -> Result<Option<Self>, TestbedError> {
         let setup = scenario.setup(seed)?;
         let first = scenario.run(&setup, Tape::seeded(seed))?;
         let found = Case { scenario: scenario.clone(), setup: setup.clone() };
-        let Some(Minimized { scenario: simple, choices, .. }) = found.minimize(seed)? else {
+        let Some(Minimized { scenario: simple, choices, .. }) = found.minimize(seed, first.outcome.events)? else {
             return Ok(None);
         };
 
@@ -180,7 +168,15 @@ impl Artefact {
 
     /// Describes the size of the run before and after minimization.
     pub fn shrinking(&self) -> String {
-        format!("from {}\n  to {}", self.found, self.shown)
+        let Self { found, shown, .. } = self;
+        let sizes = [
+            (found.nodes.into(), shown.nodes.into(), "node"),
+            (found.clients.into(), shown.clients.into(), "client"),
+            (found.faults as u64, shown.faults as u64, "fault type"),
+            (found.events, shown.events, "event"),
+        ];
+        let plural = |count| if count == 1 { "" } else { "s" };
+        sizes.map(|(from, to, noun)| format!("{from} → {to} {noun}{}", plural(to))).join(", ")
     }
 }
 
@@ -199,8 +195,9 @@ pub struct Replayed {
 pub fn replay_of(artefact: &Artefact, drawn: Drawn) -> Result<Replayed, TestbedError> {
     let run = artefact.replay(drawn)?;
     let hash = hash_text(run.outcome.hash);
-    let is_same =
-        hash == artefact.hash && run.outcome.violation.as_ref() == Some(&artefact.violation);
+    // The text of a violation may be reworded without a change to the run.
+    let rule = run.outcome.violation.as_ref().map(|violation| &violation.rule);
+    let is_same = hash == artefact.hash && rule == Some(&artefact.violation.rule);
     Ok(Replayed { run, hash, is_same })
 }
 

@@ -70,8 +70,15 @@ impl Scenario {
             }
         };
 
-        let limits = (system.limits)(&mut Tape::seeded_stream(seed, 2), &self.faults)
-            .map_err(TestbedError::new)?;
+        let is_short =
+            enabled.is_empty() && !self.slow_steps && self.operations <= SHORT_OPERATIONS_MAX;
+        let limits = if is_short {
+            (system.plain_limits)()
+        } else {
+            (system.limits)(&mut Tape::seeded_stream(seed, 2), &self.faults)
+        };
+        let limits = limits.map_err(TestbedError::new)?;
+
         // Some slow steps deliberately exceed the step limit.
         let slow = SlowSteps::new(system.chaos / 5).random(system.chaos / 2, system.chaos / 4);
         let mut choices = Tape::seeded_stream(seed, ENVIRONMENT_STREAM);
@@ -89,13 +96,19 @@ impl Scenario {
             is_thorough: false,
             stores_log: matches!(self.protocol, Protocol::Raft | Protocol::Redis)
                 && Tape::seeded_stream(seed, STORED_LOG_STREAM).choose(SEEDS_PER_STORED_LOG) == 0,
+            is_short,
             drawn: None,
         })
     }
 
     /// Runs one seed with these faults and limits, its choices taken from `tape`.
     pub fn run(&self, setup: &Setup, tape: Tape) -> Result<SeedRun, TestbedError> {
-        let case = Case { nodes: self.nodes, clients: self.clients, operations: self.operations };
+        let case = Case {
+            nodes: self.nodes,
+            clients: self.clients,
+            operations: self.operations,
+            is_short: setup.is_short,
+        };
         let run = || match &setup.life_cycle {
             Some(plan) => life_cycle::run(plan, &case, setup, tape),
             None => (self.protocol.entry().run)(&case, setup, tape),
@@ -143,6 +156,9 @@ impl Scenario {
         }
     }
 }
+
+/// A run without faults is meant to be read if it has at most this many operations.
+const SHORT_OPERATIONS_MAX: u64 = 20;
 
 const LINK_FAULTS: [Fault; 6] =
     [Fault::Loss, Fault::Duplicate, Fault::Reorder, Fault::Delay, Fault::Partition, Fault::OneWay];

@@ -1,11 +1,14 @@
 //! The reductions by which a failing scenario is minimized: fewer faults, nodes, operations and
-//! clients.
+//! clients, and normal limits.
 
 use concord_harness::case::Setup;
-use simulator::{EnvironmentPlan, Minimized, Minimizer};
+use simulator::{EnvironmentPlan, Minimized, Minimizer, Tape};
 
 use super::seed::Scenario;
 use crate::error::TestbedError;
+
+/// Up to this length, a simpler scenario is worth a longer run.
+const EVENTS_READABLE: u64 = 100;
 
 /// All that determines a run besides its tape.
 #[derive(Clone)]
@@ -17,9 +20,28 @@ pub(crate) struct Case {
 type CaseMinimizer = Minimizer<'static, Case, TestbedError>;
 
 impl Case {
-    /// Minimizes the run of `seed`. Returns `None` if it does not fail.
-    pub(crate) fn minimize(self, seed: u64) -> Result<Option<Minimized<Self>>, TestbedError> {
-        let run = |case: &Self, tape| Ok(case.scenario.run(&case.setup, tape)?.outcome);
+    /// Minimizes the run of `seed`, which has this many events. Returns `None` if it does not fail.
+    pub(crate) fn minimize(self, seed: u64, events: u64) -> Result<Option<Minimized<Self>>, TestbedError> {
+        let Some(best) = self.clone().search(seed, u64::MAX)? else {
+            return Ok(None);
+        };
+
+        // A simpler scenario may need far longer to fail, which makes it harder to read.
+        let events_max = events.max(EVENTS_READABLE);
+        let Self { scenario, setup } = &best.scenario;
+        if scenario.run(setup, Tape::replay(best.choices.clone()))?.outcome.events <= events_max {
+            return Ok(Some(best));
+        }
+        Ok(self.search(seed, events_max)?.or(Some(best)))
+    }
+
+    /// Searches among the runs that fail within `events_max` events.
+    fn search(self, seed: u64, events_max: u64) -> Result<Option<Minimized<Self>>, TestbedError> {
+        let run = move |case: &Self, tape| {
+            let mut outcome = case.scenario.run(&case.setup, tape)?.outcome;
+            outcome.violation.take_if(|_| outcome.events > events_max);
+            Ok(outcome)
+        };
         let mut minimizer = Minimizer::new(run).thorough(|case| case.setup.is_thorough = true);
         for fault in self.setup.plan.enabled().iter() {
             minimizer = minimizer.reduction(move |case| {
@@ -55,6 +77,10 @@ impl Case {
 }
 
 fn with_size_reductions(mut minimizer: CaseMinimizer) -> CaseMinimizer {
+    minimizer = minimizer.reduction(|case| {
+        let plain = (case.scenario.protocol.entry().plain_limits)().ok()?;
+        case.with_setup(|setup| setup.limits = plain)
+    });
     for turn_off in EnvironmentPlan::SIMPLIFICATIONS {
         minimizer = minimizer.reduction(|case| case.with_setup(|it| turn_off(&mut it.environment)));
     }

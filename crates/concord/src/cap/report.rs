@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cap_model::evidence::ControlKind;
-use cap_model::measure::{Availability, Consistency, Latency};
+use cap_model::measure::{Availability, Latency};
 use cap_model::{Operation, Settings, Side};
-use concord_models::cap::{CaseRow, CellRow, ControlRow, Family, Found, Results};
+use concord_models::cap::{CaseRow, CellRow, ControlRow, Found, Results};
+use concord_models::explore::hanging;
 use serde_json::{Value, json};
 
 use crate::exit::{Ending, name_of};
@@ -48,15 +49,15 @@ impl Tally {
             let seconds = Duration::from_nanos(Settings::default().horizon_ns).as_secs();
             let proved = match self.proofs {
                 0 => String::new(),
-                proofs => format!("; {proofs} of them can never be answered"),
+                proofs => format!("; {proofs} of them can never complete"),
             };
             let unanswered = unanswered.join(", ");
-            reasons.push(format!("no answer within {seconds} s: {unanswered}{proved}"));
+            reasons.push(format!("no response within {seconds} s: {unanswered}{proved}"));
         }
 
         if self.not_linearizable > 0 {
             let count = self.not_linearizable;
-            reasons.push(format!("both answered, not linearizable: in {count}"));
+            reasons.push(format!("both completed, not linearizable: in {count}"));
         }
         reasons
     }
@@ -157,15 +158,18 @@ impl Report {
         object
     }
 
-    /// Prints the verdict, the counts of witnesses, and the PACELC classes.
+    /// Prints the verdict, one witness, and the counts of witnesses and controls.
     pub(super) fn print_verdict(&self) {
         let tally = self.tally();
         say!("\n{}: {}", self.name, self.verdict());
+        if let Some(case) = self.results.cases.first() {
+            say!("  example   {}", hanging(&case.to_string(), 12));
+        }
 
         let refuted = self.results.cases.iter().filter(|case| case.found.is_witness());
         say!(
-            "  {:<9} {} of {} splits, {} of {} placements of two clients",
-            "refuted",
+            "  {:<9} {} of {} splits, {} of {} pairs of nodes across them",
+            "witnesses",
             tally.splits_refuted,
             self.results.splits,
             refuted.count(),
@@ -177,23 +181,27 @@ impl Report {
 
         let witnesses = self.results.controls.iter().filter(|row| row.found.is_witness());
         say!(
-            "  {:<9} {}, witnesses {}",
+            "  {:<9} {}, of which {} have a witness",
             "controls",
             self.results.controls.len(),
             witnesses.count()
         );
         say!("  {:<9} {}", "", self.control_kinds());
-        for operation in Operation::BOTH {
-            say!("  {}", self.pacelc(operation));
+    }
+
+    /// Prints the experiments that contradict the theorem, or that have no verdict.
+    pub(super) fn print_failures(&self) {
+        if self.ending() != Ending::Holds {
+            say!("\n{}: {}", self.name, self.verdict());
         }
 
         let bad_cases = self.results.cases.iter().filter(|case| !case.found.is_witness());
         for case in bad_cases {
-            say!("  {} {case}", paint(Tone::Bad, "unrefuted"));
+            say!("  {} {case}", paint(Tone::Bad, "no witness"));
         }
         let bad_controls = self.results.controls.iter().filter(|row| row.found.is_witness());
         for control in bad_controls {
-            say!("  {} {control}", paint(Tone::Bad, "control refuted"));
+            say!("  {} {control}", paint(Tone::Bad, "control failed"));
         }
         for failure in &self.results.failures {
             say!("  {} {failure}", paint(Tone::Doubtful, "no verdict"));
@@ -201,25 +209,28 @@ impl Report {
     }
 
     pub(super) fn print_evidence(&self) {
-        say!("\n{}: a witness for every placement", self.name);
+        say!("\n{}: a witness for every pair of nodes", self.name);
         for case in &self.results.cases {
-            say!("  {case}");
+            say!("  {}", hanging(&case.to_string(), 4));
         }
         say!("\n{}: the controls", self.name);
         for control in &self.results.controls {
-            say!("  {control}");
+            say!("  {}", hanging(&control.to_string(), 4));
         }
+    }
+
+    pub(super) fn print_cell_evidence(&self) {
         say!("\n{}: the responses behind each table cell", self.name);
         for trial in &self.results.trials {
-            say!("  {}: {}", trial.shape, trial.text);
+            say!("  {}", hanging(&format!("{}: {}", trial.shape, trial.text), 4));
         }
     }
 
     fn verdict(&self) -> String {
         match self.ending() {
-            Ending::Holds => paint(Tone::Good, "as the theorem says"),
+            Ending::Holds => paint(Tone::Good, "every split costs consistency or availability"),
             Ending::Unknown => paint(Tone::Doubtful, "unknown"),
-            Ending::Violated => paint(Tone::Bad, "not as the theorem says"),
+            Ending::Violated => paint(Tone::Bad, "the results contradict the CAP theorem"),
         }
     }
 
@@ -229,7 +240,7 @@ impl Report {
             let (rank, kind) = match control.kind {
                 ControlKind::OneNode => (0, "with one node"),
                 ControlKind::NoPartition => (1, "without a partition"),
-                ControlKind::ServedSide(_) => (2, "on a served side"),
+                ControlKind::ServedSide(_) => (2, "within an available side"),
                 ControlKind::BoundedDelay(_) => (3, "with bounded delays"),
             };
             kinds.entry(rank).or_insert((0, kind)).0 += 1;
@@ -237,39 +248,10 @@ impl Report {
         let kinds = kinds.values().map(|(count, kind)| format!("{count} {kind}"));
         kinds.collect::<Vec<_>>().join(", ")
     }
-
-    /// The PACELC class of one operation (Abadi 2012): its trade-offs with and without a partition.
-    fn pacelc(&self, operation: Operation) -> String {
-        let cells = || {
-            let rows = self.results.cells.iter();
-            rows.filter(move |row| row.cell.operation == operation)
-        };
-        let splits = || cells().filter(|row| matches!(row.family, Family::Split(..)));
-        let is_none = |row: &CellRow| row.cell.availability == Availability::None;
-        let is_stale = |row: &CellRow| row.cell.consistency == Some(Consistency::Stale);
-        let partition = if splits().next().is_none() {
-            "no split is possible"
-        } else if splits().any(is_none) {
-            "unanswered on some side of a split (PC)"
-        } else if splits().any(is_stale) {
-            "answered on both sides, may be stale (PA)"
-        } else {
-            "answered on both sides of every split (PA)"
-        };
-
-        let whole = cells().find(|row| row.family == Family::Whole);
-        let latency = whole.and_then(|row| row.cell.latency);
-        let otherwise = match latency.map(|(_, slowest)| slowest) {
-            None => "otherwise unanswered too".to_owned(),
-            Some(Latency { link_delays: Some(0), .. }) => "otherwise local (EL)".to_owned(),
-            Some(slowest) => format!("otherwise {slowest} (EC)"),
-        };
-        format!("{:<9} {partition}; {otherwise}", self.operation_name(operation))
-    }
 }
 
-/// The name of an availability class, without its nodes.
-pub(super) const fn availability_name(availability: Availability) -> &'static str {
+/// The name of an availability class in JSON.
+const fn availability_name(availability: Availability) -> &'static str {
     match availability {
         Availability::None => "none",
         Availability::LeaderBound(_) => "leader-bound",
@@ -371,14 +353,14 @@ mod tests {
         let mut tally = Tally::default();
         assert_eq!(tally.reasons(["write", "read"]), [""; 0]);
         (tally.updates_unavailable, tally.observes_unavailable) = (6, 5);
-        let bound = "no answer within 5 s: write in 6, read in 5";
+        let bound = "no response within 5 s: write in 6, read in 5";
         assert_eq!(tally.reasons(["write", "read"]), [bound]);
         (tally.proofs, tally.not_linearizable) = (4, 1);
         assert_eq!(
             tally.reasons(["write", "read"]),
             [
-                format!("{bound}; 4 of them can never be answered"),
-                "both answered, not linearizable: in 1".to_owned(),
+                format!("{bound}; 4 of them can never complete"),
+                "both completed, not linearizable: in 1".to_owned(),
             ]
         );
     }

@@ -1,12 +1,12 @@
-//! The table of `concord cap`. Equal rows are merged.
+//! The table of `concord cap --table`. Equal rows are merged.
 
 use std::collections::BTreeMap;
 
 use cap_model::Operation;
-use cap_model::measure::{Consistency, Latency};
+use cap_model::measure::{Availability, Consistency, Latency};
 use concord_models::cap::Family;
 
-use super::report::{Report, availability_name};
+use super::report::Report;
 use crate::say::say;
 
 /// Cells with equal keys share a row.
@@ -19,14 +19,16 @@ struct RowKey {
     consistency: Option<Consistency>,
 }
 
-/// The legend of the last column.
-const LEGEND: &str = "sees -: no update and observation were both answered\n\
-                      lagging: updates are seen late\n\
-                      stale: they are missed for as long as the partition lasts";
+const LEGEND: &str = "\
+visibility: a read sees a completed write at once (immediate), later (delayed),
+or only after the partition heals (stale). -: not measured.
+Milliseconds include a timeout, such as that of a failover.";
 
 /// Prints all protocols in one table, with a row per operation, partition type and partition side.
 pub(super) fn print_table(reports: &[Report], nodes: u32) {
-    let head = ["protocol", "operation", "shape", "clients", "availability", "latency", "sees"];
+    let head =
+        ["protocol", "operation", "partition", "side", "available at", "visibility", "latency"];
+    say!("");
     print_row(head);
 
     for report in reports {
@@ -36,7 +38,7 @@ pub(super) fn print_table(reports: &[Report], nodes: u32) {
                 operation: row.cell.operation,
                 family: row.family,
                 side: format!("{} of {nodes}", row.cell.side.len()),
-                availability: availability_name(row.cell.availability),
+                availability: availability_text(row.cell.availability),
                 consistency: row.cell.consistency,
             };
             let latency = rows.entry(key).or_default();
@@ -44,21 +46,51 @@ pub(super) fn print_table(reports: &[Report], nodes: u32) {
         }
 
         for (key, latency) in rows {
-            let sees = key.consistency.map_or("-".to_owned(), |seen| seen.to_string());
-            let (family, latency) = (key.family.to_string(), latency_text(latency));
+            let visibility = visibility_text(key.consistency);
+            let family = key.family.to_string();
+            let latency = latency_text(latency);
             let (name, operation) = (report.name, report.operation_name(key.operation));
-            print_row([name, operation, &family, &key.side, key.availability, &latency, &sees]);
+            print_row([
+                name,
+                operation,
+                &family,
+                &key.side,
+                key.availability,
+                visibility,
+                &latency,
+            ]);
         }
     }
 
     say!("\n{LEGEND}");
 }
 
-/// Prints a row within 80 columns.
-fn print_row([protocol, operation, shape, clients, availability, latency, sees]: [&str; 7]) {
+/// Prints a row within 100 columns.
+fn print_row([protocol, operation, partition, side, availability, visibility, latency]: [&str; 7]) {
     say!(
-        "{protocol:<8} {operation:<9} {shape:<10} {clients:<7} {availability:<12} {latency:<16} {sees}"
+        "{protocol:<8} {operation:<9} {partition:<10} {side:<6} {availability:<14} {visibility:<10} {latency}"
     );
+}
+
+const fn availability_text(availability: Availability) -> &'static str {
+    match availability {
+        Availability::None => "no node",
+        Availability::LeaderBound(_) => "leader only",
+        Availability::Partly(_) => "some nodes",
+        Availability::Side(_) => "this side only",
+        Availability::Sticky => "all, sticky",
+        Availability::Total => "all nodes",
+    }
+}
+
+/// One read after one write does not establish linearizability, so the table does not use that word.
+const fn visibility_text(consistency: Option<Consistency>) -> &'static str {
+    match consistency {
+        Some(Consistency::Linearizable) => "immediate",
+        Some(Consistency::Lagging) => "delayed",
+        Some(Consistency::Stale) => "stale",
+        None => "-",
+    }
 }
 
 type Range = Option<(Latency, Latency)>;
@@ -72,13 +104,15 @@ fn widest(left: Range, right: Range) -> Range {
 
 fn latency_text(range: Range) -> String {
     let short = |latency: Latency| match latency.link_delays {
-        Some(_) => latency.to_string(),
+        Some(0) => "local".to_owned(),
+        Some(2) => "1 round trip".to_owned(),
+        Some(delays) => format!("{} round trips", delays as f64 / 2.0),
         None => format!("{} ms", latency.ns.div_ceil(1_000_000)),
     };
     match range {
         None => "-".to_owned(),
         Some((fastest, slowest)) if fastest == slowest => short(fastest),
-        Some((fastest, slowest)) => format!("{}..{}", short(fastest), short(slowest)),
+        Some((fastest, slowest)) => format!("{}; up to {}", short(fastest), short(slowest)),
     }
 }
 
@@ -91,10 +125,10 @@ mod tests {
         let settings = cap_model::Settings::default();
         let delays = |count| Latency::new(count * settings.link_delay_ns, &settings);
         let range = widest(Some((delays(2), delays(2))), Some((delays(0), delays(1))));
-        assert_eq!(latency_text(range), "local..2 delays");
-        assert_eq!(latency_text(widest(None, Some((delays(4), delays(4))))), "4 delays");
+        assert_eq!(latency_text(range), "local; up to 1 round trip");
+        assert_eq!(latency_text(widest(None, Some((delays(4), delays(4))))), "2 round trips");
         let late = Latency::new(242_753_000, &settings);
-        assert_eq!(latency_text(Some((delays(2), late))), "2 delays..243 ms");
+        assert_eq!(latency_text(Some((delays(2), late))), "1 round trip; up to 243 ms");
         assert_eq!(latency_text(widest(None, None)), "-");
     }
 }

@@ -182,7 +182,7 @@ pub(crate) struct Check {
     #[arg(long, value_name = "MEANING", value_enum, default_value_t = NilReads::Value)]
     nil_reads: NilReads,
     /// Whether a compare-and-set that returned false only had no effect (fail), or also found
-    /// another value (mismatch).
+    /// another value (mismatch). Only linearizable and sequential check a mismatch.
     #[arg(long, value_name = "MEANING", value_enum, default_value_t = FalseCas::Fail)]
     false_cas: FalseCas,
     /// Time limit for each file. When it is exceeded, the verdict is unknown.

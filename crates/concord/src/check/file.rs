@@ -283,7 +283,8 @@ fn check_object(
     let is_unknown = options.initial.as_deref() == Some(interpretation::UNKNOWN);
     let initial = match &options.initial {
         Some(text) if !is_unknown => Some(models::value_of(text)),
-        _ => format.initial_value(),
+        _ if options.format.is_some() => format.initial_value(),
+_ => format.initial_value().filter(|initial| interpretation::may_start_as(initial, &history)),
     };
     let mut model = name.with_initial_value(initial, options.overdraft)?;
     let key_position = part.map(Part::key_place);

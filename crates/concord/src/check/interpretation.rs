@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use consistency::history::{Event, EventKind, Function, KeyPlace, OperationId, ProcessId};
 use consistency::model::Object;
+use consistency::verdict::Consistency;
 use consistency::{History, Value};
 
 use super::choices::{FalseCas, Keys, NilReads};
 use super::models::ModelName;
-use super::options::Options;
+use super::options::{Options, Property};
 use crate::exit::{BadInput, Ending};
 
 /// Normalizes the history for its model, and returns the assumptions made. For a shard, `position`
@@ -46,18 +47,32 @@ pub(super) fn normalize(
     if options.nil_reads == NilReads::Unknown {
         history = history.with_nil_reads_unknown();
     }
-    if options.false_cas == FalseCas::Mismatch {
+    if options.false_cas == FalseCas::Mismatch && checks_mismatches(options) {
         history = history.with_false_cas_as_mismatch();
     }
     Ok((history, assumed))
+}
+
+/// Whether the selected model can use a mismatch. The others need the write that each read saw.
+const fn checks_mismatches(options: &Options) -> bool {
+    use Consistency::{Linearizable, Sequential};
+    matches!(options.consistency, None | Some(Property::All | Property::One(Linearizable | Sequential)))
 }
 
 /// The note on compare-and-sets whose result was not checked, unless the history is violated anyway.
 pub(super) fn false_cas_note(count: usize, verdict: Ending) -> Option<String> {
     let noun = if count == 1 { "compare-and-set" } else { "compare-and-sets" };
     (count > 0 && verdict != Ending::Violated).then(|| {
-        format!("not checked: {count} {noun} that returned false; to check that the value differed, use --false-cas mismatch")
+        format!("not checked: {count} {noun} that returned false; linearizable and sequential check that the value differed with --false-cas mismatch")
     })
+}
+
+/// Whether the whole history fits the initial value of a format that was detected from its beginning:
+/// a read returns that value, or no operation can have observed nil.
+pub(super) fn may_start_as(initial: &Value, history: &History) -> bool {
+    let reads_it = |event: Event| event.kind == EventKind::Ok && event.function == Function::Get && event.value == *initial;
+    let may_see_nil = |function: &Function| matches!(function, Function::Cas | Function::Delete);
+    history.iter().any(reads_it) || !(history.has_nil_reads() || history.has_success(may_see_nil))
 }
 
 /// The note on a file whose timestamps decrease.

@@ -258,9 +258,7 @@ pub(super) fn suggested(history: &History) -> Result<(ModelName, String), BadInp
                 [] => format!("{}. {any}", equivalent_model_hint(&used).unwrap_or_default()),
                 several => format!(", which fit {}. Name it with --model", named(several)),
             };
-            Err(BadInput::new(format!(
-                "which object is this history about? Its functions are {names}{advice}"
-            )))
+            Err(BadInput::new(format!("cannot infer the model: the functions are {names}{advice}")))
         }
     }
 }

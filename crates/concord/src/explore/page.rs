@@ -29,7 +29,7 @@ impl Page {
         });
         if is_better {
             let mut diagram = found.diagram.clone();
-            diagram.call(format!("{}, {}: {}", system.name(), run.requests, run.faults()));
+            diagram.call(format!("{}: {}", system.name(), run.configuration()));
             diagram.about(format!("Invariants: {}.", system.promise()));
             self.shown = Some((ending_of(found), diagram));
         }

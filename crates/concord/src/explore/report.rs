@@ -85,7 +85,7 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     if report.is_empty() {
         let heading = format!("{}: {}", report.system.name(), report.system.promise());
         wrap(&heading, 80).iter().for_each(|line| say!("{line}"));
-        say!("      states  depth  verdict   run");
+        say!("      states  depth  verdict   configuration");
     }
 
     let tone = match ending_of(found) {
@@ -94,8 +94,9 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
         Ending::Violated => Tone::Bad,
     };
     let (counts, verdict) = (&found.counts, format!("{:<8}", name_of(ending_of(found))));
-    let reached = found.reached.iter().map(|(name, value)| format!("{name} {value}"));
-    let mut lines = wrap(&format!("{}: {}", run.requests, run.faults()), 49);
+    let reached =
+        found.reached.iter().map(|(name, value)| coverage_text(name, *value, found.verdict));
+    let mut lines = wrap(&run.configuration(), 49);
     lines.extend(wrap(&format!("reached: {}", reached.collect::<Vec<_>>().join(", ")), 49));
     for doubt in found.doubts.iter().filter(|_| ending_of(found) == Ending::Unknown) {
         lines.extend(wrap(doubt, 49));
@@ -109,4 +110,17 @@ pub(super) fn print(report: &mut Report, run: &Run, found: &Found) {
     if let Some(trace) = &found.story {
         say!("{trace}");
     }
+}
+
+/// The maximum of a tracked quantity. `name` is its key in JSON, and a plural.
+fn coverage_text(name: &str, value: u64, verdict: Verdict) -> String {
+    let noun = match (name, value) {
+        ("leaders at once", 1) => "leader",
+        ("leaders at once", 2..) if verdict != Verdict::Violated => "leaders in different terms",
+        ("snapshots at once", 1) => "snapshot",
+        ("committed entries", 1) => "committed entry",
+        (_, 1) => name.trim_end_matches('s'),
+        _ => name,
+    };
+    format!("{value} {noun}")
 }

@@ -112,10 +112,10 @@ fn describe(weakness: &Weakness, detection: Option<&Detection>) -> String {
     match (detection, weakness.unnoticed) {
         (Some(Detection { run, found }), _) => {
             let (steps, states) = (found.steps_held + 1, found.counts.states);
-            let own = if weakness.own_run.is_some() { "a run of its own, " } else { "" };
-            let (requests, faults) = (run.requests, run.faults());
+            let own = if weakness.own_run.is_some() { "its own configuration: " } else { "" };
             format!(
-                "violated after {steps} steps, in {states} states, by {own}{requests}: {faults}"
+                "violated after {steps} steps, in {states} states, with {own}{}",
+                run.configuration()
             )
         }
         (None, Some(reason)) => format!("not detected: it {reason}"),

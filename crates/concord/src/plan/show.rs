@@ -23,6 +23,8 @@ const QUORUMS_MAX: usize = 24;
 /// The maximum width of a summary line.
 const SUMMARY_WIDTH_MAX: usize = 80;
 
+const TOLERANCE_LEGEND: &str = "durability, reads, writes: failures tolerated, in the worst case";
+
 /// The level of detail for each candidate.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Verbosity {
@@ -42,8 +44,7 @@ pub(super) enum Verbosity {
 pub(super) fn show(about: &str, outcomes: &[Outcome], given: Given, verbosity: Verbosity) {
     if verbosity == Verbosity::Table {
         print(&fault_tolerance(outcomes));
-        let legend = "after: the number of nodes that may fail, whichever they are";
-        return say!("{}", paint(Tone::Quiet, legend));
+        return say!("{}", paint(Tone::Quiet, TOLERANCE_LEGEND));
     }
 
     say!("{}", wrapped(about, 0));
@@ -78,13 +79,16 @@ const fn width(verbosity: Verbosity) -> usize {
 fn tables(outcomes: &[Outcome]) {
     say!("");
     print(&fault_tolerance(outcomes));
-    say!("");
+    say!("{}\n", paint(Tone::Quiet, TOLERANCE_LEGEND));
     print(&costs(outcomes));
     let mut legend = "terms: concord plan --format-help".to_owned();
     if outcomes.iter().any(|outcome| outcome.timing.is_some()) {
         say!("");
         print(&times(outcomes));
         legend.insert_str(0, "±: error in probability, not in milliseconds; ");
+        if outcomes.iter().any(|outcome| !outcome.dominated_by.is_empty()) {
+            legend.insert_str(0, "dominated by: latency is compared at p99\n");
+        }
     }
     say!("");
     say!("{}", paint(Tone::Quiet, &legend));

@@ -1,5 +1,6 @@
 //! `concord sim --list`: each protocol with its guarantees and checks.
 
+use concord_models::explore::hanging;
 use concord_testbed::sim::Protocol;
 
 use crate::say::say;
@@ -9,10 +10,10 @@ pub(super) fn print() {
     for protocol in Protocol::ALL {
         let about = protocol.entry().about;
         say!("{}: {}", about.name, about.what);
-        say!("  guarantees: {}", about.promise);
-        say!("  checked:    {}", about.checked);
+        say!("  guarantees: {}", hanging(about.promise, 14));
+        say!("  checked:    {}", hanging(about.checked, 14));
         if !about.assumes.is_empty() {
-            say!("  assumes:    {}", about.assumes);
+            say!("  assumes:    {}", hanging(about.assumes, 14));
         }
         say!("  seeds:      {}", protocol.entry().seeds);
         say!("  crates:     {}", about.crates.join(", "));

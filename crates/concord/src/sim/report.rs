@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use concord_models::explore::hanging;
 use concord_testbed::sim::{Artefact, Scenario, hash_text};
 use consistency::verdict::Consistency;
 use serde_json::{Value, json};
@@ -208,11 +209,11 @@ impl Report {
         );
     }
 
-    /// Prints the faults delivered, the coverage counters and the hash.
+    /// Prints the faults injected, the coverage counters and the hash.
     pub(super) fn print_counters(&self) {
         let campaign = &self.campaign;
         let name = self.scenario.protocol.name();
-        say!("\n{name}: faults delivered");
+        say!("\n{name}: faults injected");
         self.print_faults();
         let hash = match campaign.hash {
             Some(hash) => format!("{name}: trace hash {}", hash_text(hash)),
@@ -239,8 +240,8 @@ impl Report {
         print_seeds(Tone::Doubtful, "unknown", unknowns, campaign.unknowns_more);
 
         if let Some((file, artefact)) = &self.artefact {
-            say!("\nMinimized seed {} {}", artefact.seed, artefact.shrinking());
-            say!("That run violates {}", artefact.violation);
+            say!("\nMinimized seed {}: {}", artefact.seed, artefact.shrinking());
+            say!("{}", hanging(&format!("That run violates {}", artefact.violation), 2));
             artefact.states.iter().for_each(|line| say!("  {line}"));
             say!("Run it again: concord replay {}", file.display());
         }
@@ -259,10 +260,10 @@ impl Report {
         }
 
         if !campaign.situations.is_empty() {
-            let (text, mut line) = (campaign.situations.to_string(), "  besides:".to_owned());
+            let (text, mut line) = (campaign.situations.to_string(), "  coverage:".to_owned());
             for situation in text.split_inclusive(',').map(str::trim_start) {
                 if line.len() + situation.len() > 120 {
-                    say!("{}", std::mem::replace(&mut line, " ".repeat(10)));
+                    say!("{}", std::mem::replace(&mut line, " ".repeat(11)));
                 }
                 line = format!("{line} {situation}");
             }
@@ -344,7 +345,7 @@ fn print_seeds<'a>(
     const SHOWN: usize = 5;
     let more = seeds.len().saturating_sub(SHOWN) as u64 + unlisted;
     for (seed, reason) in seeds.take(SHOWN) {
-        say!("{} seed {seed}: {reason}", paint(tone, ending));
+        say!("{}", hanging(&format!("{} seed {seed}: {reason}", paint(tone, ending)), 2));
     }
     if more > 0 {
         say!("… and {more} more seeds");

@@ -2,7 +2,7 @@
 //!
 //! Without `--verbose`, a default campaign that holds fits a terminal of 80 by 24 characters.
 
-use concord_models::explore::{weaknesses, wrap};
+use concord_models::explore::{hanging, weaknesses, wrap};
 use concord_testbed::sim::{Protocol, Scenario};
 use simulator::FaultSet;
 
@@ -98,7 +98,10 @@ pub(super) fn print_closing(reports: &[Report]) {
         say!("\n{}", paint(Tone::Good, &format!("{runs}, no violation.")));
         match reports.iter().find_map(|report| report.scenario().weaken.as_ref()) {
             Some(name) => {
-                say!("Try more --seeds, other --nodes, or: concord explore --weaken {name}")
+                say!("Try more --seeds, other --nodes, or: concord explore --weaken {name}");
+                if let Some(reason) = weaknesses::find(name).and_then(|(_, it)| it.unnoticed) {
+                    say!("{}", hanging(&format!("This bug {reason}."), 0));
+                }
             }
             None => say!("Watch it find a bug: concord sim --weaken {SUGGESTED_BUG}"),
         }

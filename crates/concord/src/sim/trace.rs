@@ -1,5 +1,6 @@
 //! Output of a single run: a text trace, and an HTML report with its space-time diagram.
 
+use concord_models::explore::wrap;
 use concord_testbed::sim::{Drawn, Lesson, Scenario, SeedRun};
 use simulator::Tape;
 use simulator::diagram::space_time::SpaceTime;
@@ -69,9 +70,9 @@ impl TraceOutput {
     pub(super) fn lesson(&self, lesson: Lesson) -> Result<Ending, BadInput> {
         let diagram = lesson.play()?;
         if self.is_printed {
-            let about = format!("{}. {}", diagram.title(), diagram.sentences().join(" "));
-            // One line per sentence.
-            print(&diagram, &format!("{}\n{LEGEND}", about.replace(". ", ".\n")));
+            let sentences = diagram.sentences().iter().flat_map(|text| wrap(text, 80));
+            let about = sentences.collect::<Vec<_>>().join("\n");
+            print(&diagram, &format!("{}.\n{about}\n{LEGEND}", diagram.title()));
         }
         if let Some(page) = &self.page {
             page.write(&diagram.html())?;

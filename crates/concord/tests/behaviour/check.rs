@@ -184,7 +184,7 @@ fn model_is_detected_only_if_unambiguous() {
     for (text, hint) in [
         (queue, "which fit queue, unordered-queue"),
         (set, "which fit set, set-full"),
-        (HOLDS.replace("read", "ponder"), "Its functions are write, ponder. Name it"),
+        (HOLDS.replace("read", "ponder"), "the functions are write, ponder. Name it"),
         (HOLDS.replace("read", "cas"), "the object is a cas-register"),
     ] {
         let output = check(&dir, "h.jsonl", &text, &[]);

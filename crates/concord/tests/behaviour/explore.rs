@@ -44,7 +44,7 @@ fn state_limit_reports_unknown_and_verified_depth() {
 #[test]
 fn output_lists_invariants_bounds_and_coverage() {
     let output = explore(&["--protocol", "raft", "--nodes", "2"]);
-    for expected in ["(figure 3 of the", "a command: 2 nodes, 2 timers", "terms 2"] {
+    for expected in ["(figure 3 of the", "2 nodes, 2 timeouts; a command", "terms 2"] {
         assert!(output.out.contains(expected), "{expected}: {output:?}");
     }
     let output = explore(&["--protocol", "raft", "--nodes", "2", "--json"]);
@@ -57,7 +57,7 @@ fn output_lists_invariants_bounds_and_coverage() {
 #[test]
 fn ineffective_flags_print_warning() {
     let output = explore(&["--protocol", "raft", "--nodes", "1", "--repeats", "1"]);
-    assert!(output.code == 0 && output.err.contains("--repeats changes nothing"), "{output:?}");
+    assert!(output.code == 0 && output.err.contains("--duplicates changes nothing"), "{output:?}");
     let output = explore(&["--protocol", "paxos", "--nodes", "1", "--losses", "1"]);
     assert!(output.code == 0 && output.err.contains("--losses changes nothing"), "{output:?}");
 }
@@ -80,7 +80,7 @@ fn injected_bug_causes_violation() {
 #[test]
 fn counterexample_has_no_debug_formatting() {
     let output = explore(&["--nodes", "2", "--weaken", "half-the-voters-elect"]);
-    for expected in ["  1.  n0         wakes: its timer ran out", "At the end:\n  n0 the leader"] {
+    for expected in ["  1.  n0         timeout", "At the end:\n  n0 the leader"] {
         assert!(output.out.contains(expected), "{expected}: {output:?}");
     }
     for debug in ["Term(", "NodeId(", "{ ", "under way"] {
@@ -99,7 +99,7 @@ fn report_shows_counterexample_or_longest_trace() {
     };
 
     let held = page(&[], 0);
-    assert!(held.contains("<title>holds: raft, a command: 2 nodes, 2 timers</title>"));
+    assert!(held.contains("<title>holds: raft: 2 nodes, 2 timeouts; a command</title>"));
     assert!(held.contains("{\"others\":["), "the report lacks the alternative steps");
 
     let broken = page(&["--weaken", "half-the-voters-elect"], 1);

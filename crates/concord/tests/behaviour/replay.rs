@@ -35,7 +35,7 @@ fn format_2_files_remain_readable() {
         // That invariant no longer exists, and the protocols have changed, so the replay reports a
         // different run.
         assert_eq!(output.code, 3, "{protocol}: {output:?}");
-        for part in ["every fault ends", "Not the recorded run", "planted"] {
+        for part in ["all faults healed", "Not the recorded run", "planted"] {
             assert!(output.out.contains(part), "{}", output.out);
         }
     }
@@ -55,7 +55,7 @@ fn replay_writes_report_without_overwriting_input() {
     );
     // The timeline includes client requests and responses.
     assert!(
-        output.out.contains(" is asked r") && output.out.contains(" answers r"),
+        output.out.contains(" request r") && output.out.contains(" response r"),
         "{}",
         output.out
     );
@@ -63,4 +63,20 @@ fn replay_writes_report_without_overwriting_input() {
     let rejected = concord(&dir, &["replay", "raft.json", "--report", "raft.json"]);
     assert_eq!(rejected.code, 2, "{rejected:?}");
     assert!(rejected.err.contains("would replace this file"));
+}
+
+#[test]
+fn timeline_ends_with_decisive_message() {
+    for (bug, message, cause) in [
+        ("votes-twice-in-a-term", "RequestVote", " and then for n"),
+        ("promise-not-recorded", "Promise", "on disk"),
+    ] {
+        let dir = temp_dir("replay-cause");
+        concord(&dir, &["sim", "--weaken", bug, "--replay-file", "bug.json"]);
+        let text = concord(&dir, &["replay", "bug.json"]).out;
+        let (timeline, violation) = text.split_once("violation of").expect("a violation");
+        let last = timeline.lines().rfind(|line| line.contains(" -> "));
+        assert!(last.is_some_and(|line| line.contains(message)), "{text}");
+        assert!(violation.contains(cause), "{text}");
+    }
 }

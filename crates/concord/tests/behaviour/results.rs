@@ -82,3 +82,18 @@ fn history_without_reads_holds_with_note() {
     let json = check(&events, &["--model", "register", "--json"]).json();
     assert!(json[0]["notes"][0].to_string().contains("no read"), "{json:?}");
 }
+
+#[test]
+fn late_read_decides_initial_value_of_edn_keys() {
+    let operation = |f: &str, key: &str, value: &str| {
+        let event = |kind| format!("{{:type :{kind} :f :{f} :key \"{key}\" :value {value} :process 0}}\n");
+        event("invoke") + &event("ok")
+    };
+    let dir = temp_dir("edn-initial");
+    for (f, value) in [("get", "nil"), ("get", "\"\""), ("cas", "[nil \"2\"]")] {
+        let text = operation("put", "a", "\"1\"").repeat(1_000) + &operation(f, "b", value);
+        std::fs::write(dir.join("h.edn"), text).expect("a test file");
+        let output = concord(&dir, &["check", "h.edn"]);
+        assert_eq!(output.code, 0, "{output:?}");
+    }
+}

@@ -36,7 +36,7 @@ fn check_trace(protocol: &str) {
     let text = trace(protocol);
     assert!(text.starts_with(&format!("{protocol}, 3 nodes, seed 7, faults: loss,crash\n")));
     assert!(text.ends_with("holds\n"));
-    for part in [" -> ", " -x ", "is asked r", " crashes: ", " restarts with "] {
+    for part in [" -> ", " -x ", "request r", " crashes: ", " restarts with "] {
         assert!(text.contains(part), "{protocol}: {part}");
     }
 
@@ -46,7 +46,7 @@ fn check_trace(protocol: &str) {
         assert_eq!(found, None, "{protocol}: {debug}");
     }
 
-    let start = text.lines().position(|line| line.contains("is asked r")).expect("a request");
+    let start = text.lines().position(|line| line.contains("request r")).expect("a request");
     let start = if protocol == "raft" { 1 } else { start };
     let lines = text.lines().take(1).chain(text.lines().skip(start).take(LINES));
     let part: String = lines.flat_map(|line| [line, "\n"]).collect();
@@ -125,7 +125,7 @@ fn deposed_leader_discards_uncommitted_entries() {
 #[test]
 fn learner_replaces_voter_through_joint_consensus() {
     let text = scenario("members");
-    for part in ["0 1 2, learning: 3", "0 1 2 and 1 2 3", "has the members 1 2 3\n"] {
+    for part in ["0 1 2, learning: 3", "0 1 2 and 1 2 3", "applies membership 1 2 3\n"] {
         assert!(text.contains(part), "{part}");
     }
 }
@@ -133,8 +133,8 @@ fn learner_replaces_voter_through_joint_consensus() {
 #[test]
 fn second_paxos_proposer_adopts_accepted_value() {
     let text = scenario("paxos");
-    assert_eq!(count(&text, "accept    7 in ballot 2.n0"), 2);
-    assert_eq!(count(&text, "accept    9"), 0);
+    assert_eq!(count(&text, "Accept 2.n0 value=7"), 2);
+    assert_eq!(count(&text, "value=9"), 0);
     assert_eq!(count(&text, ": decided 7"), 2);
     let (_, end) = text.split_once("At the end").expect("the final states");
     assert_eq!(count(end, "accepted nothing"), 0);
@@ -143,15 +143,42 @@ fn second_paxos_proposer_adopts_accepted_value() {
 #[test]
 fn snapshot_sends_markers_and_captures_message() {
     let text = scenario("snapshot");
-    assert_eq!(count(&text, "marker    of snapshot"), 6);
-    assert_eq!(count(&text, ", 1 message on links"), 1);
+    assert_eq!(count(&text, "marker    for snapshot"), 6);
+    assert_eq!(count(&text, ", 1 message in transit"), 1);
 }
 
 #[test]
 fn concurrent_writes_become_siblings_then_merge() {
     let text = scenario("eventual");
-    assert_eq!(count(&text, "answers r4: tea+jam | tea+rye"), 1);
+    assert_eq!(count(&text, "response r4: tea+jam | tea+rye"), 1);
     assert_eq!(count(&text, "a replica         cart = tea+jam+rye"), 3);
+}
+
+#[test]
+fn each_event_has_both_timestamps() {
+    let text = scenario("clocks");
+    assert_eq!(text.lines().filter(|it| it.contains("is at ") && it.contains(" V=[")).count(), 6);
+}
+
+#[test]
+fn minority_read_is_stale_or_unavailable() {
+    let text = scenario("cap");
+    assert_eq!(count(&text, "response r5: old (eventual)"), 1);
+    assert_eq!(count(&text, "response r6"), 0);
+}
+
+#[test]
+fn few_operations_without_faults_give_short_run() {
+    for (protocol, seed) in [("raft", 1), ("raft", 5), ("redis", 1), ("eventual", 0), ("groups", 1)]
+    {
+        let line = format!(
+            "sim --protocol {protocol} --nodes 3 --clients 2 --ops 4 --faults none --seed {seed} --trace"
+        );
+        let output = concord(&temp_dir("short"), &line.split(' ').collect::<Vec<_>>());
+        assert_eq!(output.code, 0, "{output:?}");
+        assert!(count(&output.out, "is the leader") <= 1, "{}", output.out);
+        assert!(output.out.lines().count() < 600, "{}", output.out);
+    }
 }
 
 #[test]

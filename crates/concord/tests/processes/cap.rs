@@ -169,11 +169,11 @@ fn timeouts_and_rejections_do_not_prove_unavailability() {
         assert_eq!(witnesses["proofs"], 0, "{name}");
     }
 
-    let stdout = cap(&["--protocol", "strong"]).out;
-    let reason = "no answer within 5 s: write in 6, read in 6\n";
+    let stdout = cap(&["--protocol", "strong", "--explain"]).out;
+    let reason = "no response within 5 s: write in 6, read in 6\n";
     assert!(stdout.contains(reason), "{stdout}");
-    let stdout = cap(&["--protocol", "eventual"]).out;
-    let reason = "both answered, not linearizable: in 12\n";
+    let stdout = cap(&["--protocol", "eventual", "--explain"]).out;
+    let reason = "both completed, not linearizable: in 12\n";
     assert!(stdout.contains(reason), "{stdout}");
 }
 
@@ -189,7 +189,7 @@ fn explain_prints_evidence_for_cases_and_cells() {
         let text = case["evidence"].as_str().expect("a string");
         assert!(text.starts_with("not linearizable: write by the client of n"), "{text}");
         assert!(text.contains("; then read by the client of n"), "{text}");
-        assert!(text.contains(", asked at 2000.000 ms, answered by n"), "{text}");
+        assert!(text.contains(", sent at 2000.000 ms, completed by n"), "{text}");
     }
 
     assert_eq!(evidence("control_evidence").len(), 25);
@@ -203,15 +203,30 @@ fn explain_prints_evidence_for_cases_and_cells() {
 }
 
 #[test]
+fn summary_classifies_each_protocol_on_one_screen() {
+    for (nodes, expected) in
+        [("1", "- - - - - -"), ("3", "CP CP CP neither AP CP"), ("4", "CP CP CP neither AP CP")]
+    {
+        let text = cap(&["--nodes", nodes]).out;
+        let class =
+            |name| text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next());
+        assert_eq!(PROTOCOLS.map(|name| class(name).expect("a row")).join(" "), expected, "{text}");
+        assert!(text.lines().count() <= 24 && text.lines().all(|line| line.len() <= 80), "{text}");
+    }
+}
+
+#[test]
 fn table_covers_protocols_operations_and_shapes() {
-    let output = cap(&[]);
+    let output = cap(&["--table"]);
     assert_eq!(output.code, 0, "{}", output.err);
-    let head = output.out.lines().next().expect("a head");
-    for column in ["protocol", "operation", "shape", "clients", "availability", "latency", "sees"] {
+    let head = output.out.lines().rfind(|line| line.starts_with("protocol")).expect("a head");
+    for column in
+        ["protocol", "operation", "partition", "side", "available", "latency", "visibility"]
+    {
         assert!(head.contains(column), "{head}");
     }
-    assert!(output.out.lines().all(|line| line.chars().count() <= 80), "{}", output.out);
-    for word in ["\nsees -: ", "lagging: ", "\nstale: "] {
+    assert!(output.out.lines().all(|line| line.chars().count() <= 100), "{}", output.out);
+    for word in ["-: not measured", "(delayed)", "(stale)"] {
         assert_eq!(output.out.matches(word).count(), 1, "{word}");
     }
 
@@ -225,7 +240,6 @@ fn table_covers_protocols_operations_and_shapes() {
     ] {
         let row = format!("{protocol:<8} {operation:<9} split 1|2");
         assert!(output.out.contains(&row), "{}", output.out);
-        assert!(output.out.contains(&format!("{protocol}: as the theorem says")));
     }
 }
 

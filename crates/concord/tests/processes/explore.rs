@@ -93,7 +93,7 @@ fn report_steps_through_counterexample_and_alternatives() {
         text(&found["first"]["others"]).contains("Other steps that were possible here"),
         "{found}"
     );
-    assert!(text(&found["start"]["others"]).contains("wakes: its timer ran out"), "{found}");
+    assert!(text(&found["start"]["others"]).contains("timeout"), "{found}");
     let leaders = found["rows"].as_array().expect("rows").iter();
     assert_eq!(leaders.filter(|row| text(row).contains("the leader, term 1")).count(), 2);
     let followers = found["startRows"].as_array().expect("rows").iter();

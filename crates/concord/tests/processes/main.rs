@@ -6,6 +6,7 @@ mod common;
 mod cap;
 mod eventual;
 mod explore;
+mod learn;
 mod page;
 mod paxos;
 mod plan;

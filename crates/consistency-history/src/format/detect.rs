@@ -74,7 +74,8 @@ fn object_format(bytes: &[u8]) -> Format {
 }
 
 /// Whether the first map has exactly a process, a type, one of three functions, a text key and a
-/// value. Keys of that format start as empty text, so a `get` that returns nil rules it out.
+/// value. Keys of that format start as empty text, so a `get` of nil or a further function rules it
+/// out, unless a `get` returns empty text.
 fn is_key_value_log(bytes: &[u8]) -> bool {
     let mut tokens = Tokens::edn(bytes.get(..SAMPLE_BYTES).unwrap_or(bytes));
     let mut maps = core::iter::repeat_with(|| tokens.fields().collect::<Vec<_>>());
@@ -84,12 +85,20 @@ fn is_key_value_log(bytes: &[u8]) -> bool {
         (b":f", function) => matches!(function, b":get" | b":put" | b":append"),
         _ => false,
     };
-    let nil_read: [Field<'_>; 3] = [(b":type", b":ok"), (b":f", b":get"), (b":value", b"nil")];
+    if !maps.next().is_some_and(|first| first.len() == 5 && first.iter().all(is_expected)) {
+        return false;
+    }
 
-    maps.next().is_some_and(|first| first.len() == 5 && first.iter().all(is_expected))
-        && !maps
-            .take_while(|map| !map.is_empty())
-            .any(|map| nil_read.iter().all(|it| map.contains(it)))
+    let mut may_start_as_nil = false;
+    for map in maps.take_while(|map| !map.is_empty()) {
+        let is_read = map.contains(&(b":type", b":ok")) && map.contains(&(b":f", b":get"));
+        if is_read && map.contains(&(b":value", b"\"\"")) {
+            return true;
+        }
+        may_start_as_nil |= is_read && map.contains(&(b":value", b"nil"));
+        may_start_as_nil |= map.contains(&(b":f", b":cas")) || map.contains(&(b":f", b":delete"));
+    }
+    !may_start_as_nil
 }
 
 /// The name of a field, and the first token of its value.

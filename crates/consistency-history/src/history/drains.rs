@@ -151,7 +151,7 @@ impl History {
 struct Ticks {
     /// The timestamps with events of several processes.
     shared: BTreeSet<Option<u64>>,
-    /// For each timestamp, the first process that has a *tie* there between a drain and another
+    /// For each timestamp, the lowest process that has a *tie* there between a drain and another
     /// operation: one completes at the timestamp at which the other is invoked.
     drainers: BTreeMap<Option<u64>, ProcessId>,
 }
@@ -171,7 +171,8 @@ impl Ticks {
             let drains = is_drain(&event.function);
             let drained = processes.insert(event.process, drains);
             if event.kind == EventKind::Invoke && drained.is_some_and(|drained| drained || drains) {
-                ticks.drainers.entry(tick).or_insert(event.process);
+                let drainer = ticks.drainers.entry(tick).or_insert(event.process);
+*drainer = event.process.min(*drainer);
             }
             if processes.len() > 1 {
                 ticks.shared.insert(tick);

@@ -78,7 +78,7 @@ impl History {
     /// Sorts the events by timestamp, so that those of different processes with equal timestamps
     /// are concurrent. Use it for logs that were merged by time. O(n log n).
     ///
-    /// Returns `None` if a timestamp is missing, or if those of one process contradict its order.
+    /// Returns `None` if a timestamp is missing, or if the operations of one process would overlap.
     #[must_use]
     pub fn in_order_of_times(self) -> Option<Self> {
         if self.is_sorted_by_time() {

@@ -1,7 +1,6 @@
 //! Formatting of a `ModelMap` as an ASCII table.
 
 use alloc::{
-    collections::BTreeSet,
     format,
     string::{String, ToString},
     vec::Vec,
@@ -9,6 +8,7 @@ use alloc::{
 use core::fmt;
 
 use super::{MapRow, ModelMap, Proof, Source};
+use crate::Value;
 use crate::causal::Certificate;
 use crate::history::OperationId;
 use crate::properties::Staleness;
@@ -66,7 +66,7 @@ impl ModelMap {
             lines.push(["convergence".into(), verdict, explanation]);
         }
 
-        let head = ["model", "answer", "because"].map(String::from);
+        let head = ["model", "verdict", "because"].map(String::from);
         let width = |column: usize| {
             let cells = lines.iter().chain([&head]);
             cells.filter_map(|it| Some(it.get(column)?.len())).max().unwrap_or(0)
@@ -117,7 +117,8 @@ fn verdict<W>(
         }
         (Judgement::Violated(anomaly), Source::Check) => {
             let name = anomaly.rule.name;
-            ("violated", format!("{name}: {}", format_operations(&anomaly.operations)))
+            let meaning = meaning(name).map(|it| format!(" ({it})")).unwrap_or_default();
+            ("violated", format!("{name}: {}{meaning}", format_operations(&anomaly.operations)))
         }
         (Judgement::Unknown(reason), _) => ("unknown", reason.to_string()),
         (Judgement::NotCheckable(reason), _) => ("not checkable", reason.to_string()),
@@ -125,9 +126,25 @@ fn verdict<W>(
     [verdict.into(), explanation]
 }
 
+/// Explains the rules that are named after the patterns of Bouajjani et al. (2017).
+fn meaning(rule: &str) -> Option<&'static str> {
+    Some(match rule {
+        "write-co-init-read" => "read of the initial value after a causally earlier write",
+        "write-co-read" => "read of a causally overwritten value",
+        "write-hb-init-read" | "write-pram-init-read" => {
+            "read of the initial value after an observed write"
+        }
+        "cyclic-co" => "read of a causally later write",
+        "cyclic-cf" => "no common order of concurrent writes",
+        "cyclic-hb" | "cyclic-pram" => "one reader orders the same writes in two ways",
+        _ => return None,
+    })
+}
+
 fn proof(proof: &Proof, level: Consistency) -> String {
     match proof {
-        Proof::OrderOfEachKey(orders) => one_order_each(orders.len(), "object"),
+        Proof::OrderOfEachKey(orders) if orders.len() == 1 => "a valid order".into(),
+        Proof::OrderOfEachKey(orders) => format!("a valid order for each of {} keys", orders.len()),
         Proof::Order(order) => {
             let noun = if level.is_transactional() { "committed transaction" } else { "operation" };
             format!("one order of {}", pluralize(order.len(), noun))
@@ -135,10 +152,7 @@ fn proof(proof: &Proof, level: Consistency) -> String {
         Proof::Causal(Certificate::Order(order)) => {
             format!("one order of {}", pluralize(order.len(), "operation"))
         }
-        Proof::Causal(Certificate::Views(views)) => {
-            let processes: BTreeSet<_> = views.iter().map(|(process, _)| process).collect();
-            one_order_each(processes.len(), "process")
-        }
+        Proof::Causal(Certificate::Views(_)) => "a valid order for each reader".into(),
         Proof::Causal(_) => "no read violates it".into(),
         Proof::Stronger => "a stronger model holds".into(),
     }
@@ -153,6 +167,9 @@ fn staleness_line(
             .iter()
             .max_by_key(|key| (key.lower, key.upper))
         {
+            Some(worst) if worst.key == Value::Nil || worst.upper == 1 => {
+                "each read returns one of the k latest writes".into()
+            }
             Some(worst) => format!("the worst key is {}", worst.key),
             None => "nothing was read or written".into(),
         });
@@ -175,17 +192,6 @@ fn format_list(noun: &str, mut names: Vec<String>) -> String {
     format!("{noun} {}", names.join(", "))
 }
 
-fn one_order_each(count: usize, noun: &str) -> String {
-    match count {
-        1 => format!("an order for the only {noun}"),
-        _ => format!("an order for each of {}", pluralize(count, noun)),
-    }
-}
-
 fn pluralize(count: usize, noun: &str) -> String {
-    match (count, noun) {
-        (1, _) => format!("1 {noun}"),
-        (_, "process") => format!("{count} processes"),
-        _ => format!("{count} {noun}s"),
-    }
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

@@ -132,8 +132,8 @@ fn describe_divergence<M: Notation>(answers: &[FinalAnswer], view: &View<'_, M>)
     let since = since.map_or_else(String::new, |line| format!(" since line {line}"));
 
     let key = answers.first().map_or_else(String::new, |answer| match &answer.key {
-        crate::Value::Nil => "The answers".into(),
-        key => format!("The answers for {}", in_words(key)),
+        crate::Value::Nil => "The responses".into(),
+        key => format!("The responses for {}", in_words(key)),
     });
     format!("{key} differ{since}: {}.", groups.join("; "))
 }

@@ -9,7 +9,7 @@ use alloc::{
 use core::fmt::Write as _;
 
 use super::diagram::{Bar, Mark, Order, Outcome, shown};
-use super::text::{format_count, headline_subject, letter};
+use super::text::{counterexample_heading, format_count, letter};
 use super::{EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis};
 use crate::history::{Completion, Operation, OperationId};
 use crate::model::{Notation, Shape};
@@ -61,6 +61,8 @@ impl Description {
         let end = match &operation.completion {
             Completion::Ok { output, .. } => {
                 let (kind, value) = model.write_output(&operation.input, output);
+                // The error of a failed operation is what it observed, such as a mismatch.
+                let value = model.write_error(&operation.input, output).unwrap_or(value);
                 format!("{} {}", kind.name(), shortened(in_words(&value)))
             }
             Completion::Fail { .. } => "did not happen".into(),
@@ -291,14 +293,13 @@ impl Report {
         lines: &dyn Fn(u64) -> Option<u64>,
     ) -> Self {
         let view = View::new(model, &history, lines);
-        let headline_subject = headline_subject(history.len(), "operation");
         let (finding, headline) = match judgement {
             Judgement::Holds(_) => {
-                let headline = format!("{headline_subject} {level}.");
+                let headline = format!("The history satisfies {level}.");
                 (Finding::Holds, headline)
             }
             Judgement::Violated(_) => {
-                let headline = format!("{headline_subject} not {level}.");
+                let headline = format!("The history violates {level}.");
                 (Finding::Violated, headline)
             }
             Judgement::Unknown(reason) => {
@@ -363,11 +364,7 @@ impl<M: Notation> View<'_, M> {
         violation: &Violation<M::Key>,
         members: &dyn Fn() -> Vec<usize>,
     ) -> Vec<OperationId> {
-        let smallest = if violation.is_minimal { "A smallest set" } else { "A set" };
-        let set = format!(
-            "{smallest} of operations that no order explains, even if every other operation happened at any time after \
-             its call, or never."
-        );
+        let set = String::from(counterexample_heading(violation.is_minimal));
 
         let mut core = violation.operations.clone();
         let mut sentences = Vec::new();

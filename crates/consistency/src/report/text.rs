@@ -2,12 +2,9 @@
 
 use alloc::{format, string::String, vec};
 
-/// The subject and verb of a headline: "The 3 operations are".
-pub(super) fn headline_subject(count: usize, noun: &str) -> String {
-    match count {
-        1 => format!("The {noun} is"),
-        count => format!("The {} {noun}s are", format_count(count)),
-    }
+/// The sentence above the operations of a violation.
+pub(super) const fn counterexample_heading(is_minimal: bool) -> &'static str {
+    if is_minimal { "Minimal counterexample:" } else { "Counterexample, which may not be minimal:" }
 }
 
 /// The label for an index: A, B, … Z, AA, AB, …

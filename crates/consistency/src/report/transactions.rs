@@ -5,7 +5,6 @@ use alloc::{collections::BTreeMap, format, vec::Vec};
 use super::argument::for_display;
 use super::diagram::{Bar, Mark, Outcome, shown};
 use super::steps::{ending, line, name, steps, used_steps};
-use super::text::headline_subject;
 use super::{Finding, Report};
 use crate::history::OperationId;
 use crate::order::set_of;
@@ -32,15 +31,14 @@ impl Report {
         level: Consistency,
         judgement: &Judgement<Vec<OperationId>>,
     ) -> Self {
-        let headline_subject = headline_subject(history.len(), "transaction");
         let (finding, headline) = match judgement {
             Judgement::Holds(_) => {
-                let headline = format!("{headline_subject} {level}.");
+                let headline = format!("The history satisfies {level}.");
                 (Finding::Holds, headline)
             }
             Judgement::Violated(anomaly) => {
                 let rule = anomaly.rule.name;
-                let headline = format!("{headline_subject} not {level}: {rule}.");
+                let headline = format!("The history violates {level}: {rule}.");
                 (Finding::Violated, headline)
             }
             Judgement::Unknown(reason) => {

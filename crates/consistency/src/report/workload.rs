@@ -39,7 +39,7 @@ impl Report {
             Some(false) => {
                 let counts = found.counts.iter();
                 let counts = counts.map(|(name, count)| format!("{} {name}", format_count(*count)));
-                let headline = format!("Faults: {}.", counts.collect::<Vec<_>>().join(", "));
+                let headline = format!("Anomalies: {}.", counts.collect::<Vec<_>>().join(", "));
                 (Finding::Violated, headline)
             }
         };

@@ -208,7 +208,7 @@ fn transaction_cycle_is_explained_and_drawn() {
 
     let text = report.explain();
     for part in [
-        "The 2 transactions are not snapshot-isolation: G-single.",
+        "The history violates snapshot-isolation: G-single.",
         "G-single: a cycle with exactly one missed write.",
         "1. T0 wrote 1 to \"x\", which T1 read, so T0 comes before T1.",
         "So T0 would come before itself, which no order allows.",

@@ -39,16 +39,16 @@ fn text_uses_transcript_format() {
     run.lost(1_000_000, (0, 1), sent, "vote      in term 1?", "loss");
     run.received(2_500_000, (0, 1), sent, "vote      in term 1?");
     run.state(2_500_000, 1, leader_state(1));
-    run.told(3_000_000, 1, "answers r1: done");
+    run.told(3_000_000, 1, "response r1: done");
     run.condition(4_000_000, 1, Condition::Down, "n1 crashes");
     run.under_way(5_000_000, (1, 0), sent, "beat");
 
     let expected = "      1.000 ms  n0 -x n1   vote      in term 1? (loss)
       2.500 ms  n0 -> n1   vote      in term 1?
       2.500 ms  n1         is the leader in term 1
-      3.000 ms  n1         answers r1: done
+      3.000 ms  n1         response r1: done
       4.000 ms  n1 crashes
-      5.000 ms  n1 .. n0   beat (under way)
+      5.000 ms  n1 .. n0   beat (in flight)
 ";
     assert_eq!(run.text(), expected);
     let states: Vec<String> = run.last_states().collect();
@@ -62,7 +62,7 @@ fn untimed_run_numbers_its_events() {
     run.others(vec!["a crash of n0".into()]);
     run.note(0, "the end");
 
-    assert_eq!(run.text(), "  1.  n0         is asked x\n  2.  the end\n");
+    assert_eq!(run.text(), "  1.  n0         request x\n  2.  the end\n");
     assert_eq!(data(&run)["isTimed"], json!(false));
     let others = data(&run)["moments"][0].as_array().and_then(|it| it.last().cloned());
     let index = others.expect("the others")["others"][0].as_u64().expect("an index") as usize;
@@ -97,11 +97,11 @@ fn window_moves_to_end_on_violation() {
     let mut run = run_with_terms(100, 10);
     run.end(Finding::Holds, "fine");
     assert_eq!(run.omitted(), (0, 90));
-    assert!(run.text().starts_with("      0.000 ms  a        is asked question 1\n"));
+    assert!(run.text().starts_with("      0.000 ms  a        request question 1\n"));
 
     run.end(Finding::Violated, "two leaders");
     assert_eq!(run.omitted(), (90, 0));
-    assert!(run.text().ends_with("is asked question 100\n"));
+    assert!(run.text().ends_with("request question 100\n"));
 
     // The window starts with the state that the omitted events produced.
     let found = data(&run);

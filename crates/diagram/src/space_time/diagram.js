@@ -80,7 +80,7 @@ const drawLane = (pen, node) => {
     }
     // The name of the phase, where it begins or where the picture does, and only if it is another one.
     const before = list[at - 1], isNew = !before || from === gutter || before.condition === DOWN || before.state.role !== phase.state.role || before.state.round !== phase.state.round;
-    const label = [phase.state.role.replace(/^(a|an|the) /, ""), phase.state.round].filter(Boolean).join(", ");
+    const label = [phase.state.role.replace(/^(a|an|at|the) /, ""), phase.state.round].filter(Boolean).join(", ");
     if (!isNew || !label || from < free) return;
     const end = list.slice(at + 1).find((it) => it.state.role !== phase.state.role || it.state.round !== phase.state.round || it.condition === DOWN);
     const room = Math.min(width, end ? toX(valueOf(end)) : width) - from - 6;
@@ -142,13 +142,20 @@ const drawLines = (pen, arrows) => {
   }
   pen.globalAlpha = 1;
 };
+/** The last message that was delivered before a violation. */
+const finalMessage = document.querySelector(".finding.violated") && moments.findLast((moment) => moment.kind === RECEIVED && moment.place <= (data.opensAt ?? Infinity));
+/** The message that is highlighted, and labelled in full. */
+const focusedMessage = () => finalMessage && view.now > finalMessage.place && !isArrow(moments[view.now]) ? finalMessage : moments[view.now];
 /** The kind of a message beside its arrival, where no other word stands. */
 const drawWord = (pen, moment) => {
   const [, from, x, y] = endsOf(moment), isLost = moment.kind === LOST, isBelow = y < from;
   if (x < gutter + 4) return;
-  const brief = moment.text.split(" (")[0].replace(/\s+/g, " "), text = brief.length <= 14 ? brief : moment.word + (/: (yes|no)$/.exec(brief)?.[0] ?? "");
-  pen.fillStyle = isLost ? colours.bad : colours.ink;
-  (isLost ? [0] : isBelow ? [19, 31] : [-17, -29]).some((by) => drawLabel(pen, text, x + (isLost ? 8 : 3), y + by));
+  const brief = moment.text.split(" (")[0].replace(/\s+/g, " "), head = brief.replace(/ \w+=.*/, "");
+  const text = moment === focusedMessage() ? shorten(pen, brief, width - gutter - 12) : head.length <= 14 ? head : moment.word + (/: (yes|no)$/.exec(brief)?.[0] ?? "");
+  const left = Math.min(x + (isLost ? 8 : 3), x > width ? x : width - pen.measureText(text).width - 4);
+  pen.fillStyle = moment === focusedMessage() ? colours.accent : isLost ? colours.bad : colours.ink;
+  const offsets = isLost ? [0] : isBelow ? [19, 31] : [-17, -29];
+  (moment === focusedMessage() ? [...offsets, 19, 0] : offsets).some((by) => drawLabel(pen, text, left, y + by));
 };
 
 const drawCut = (pen) => {
@@ -199,7 +206,7 @@ const drawAbove = (pen, seen) => {
       pen.lineTo(x, toY(moment.node));
       pen.stroke();
     }
-    texts[moment.kind === TOLD ? 2 : +isClient].push({ x, moment, text: isClient ? (moment.kind === ASKED ? "▼ " : "▲ ") + moment.text.replace(/^(answers )?r[\w.]+: |^answers /, "") : moment.text });
+    texts[moment.kind === TOLD ? 2 : +isClient].push({ x, moment, text: isClient ? (moment.kind === ASKED ? "▼ " : "▲ ") + moment.text.replace(/^(answers |response )?(r|admin-)[\d.]+: |^answers /, "") : moment.text });
   }
   texts.forEach((list, isClient) => {
     list.forEach(({ x, moment, text }, at) => {
@@ -241,12 +248,12 @@ const draw = () => {
   drawAbove(pen, seen);
   const arrows = seen.filter(isArrow), now = moments[view.now];
   if (arrows.length > MANY) drawLines(pen, arrows);
-  else arrows.forEach((moment) => { if (moment !== now) drawArrow(pen, moment, false); });
+  else arrows.forEach((moment) => { if (moment !== now) drawArrow(pen, moment, moment === focusedMessage()); });
   pen.font = "10.5px system-ui, sans-serif";
   drawCut(pen);
   // The current message gets its label first, and lost ones last.
-  const priority = (moment) => moment === now ? -1 : moment.kind;
-  if (arrows.length < (width - gutter) / 9) arrows.filter((moment) => moment.kind !== UNDER_WAY).sort((a, b) => priority(a) - priority(b)).forEach((moment) => drawWord(pen, moment));
+  const priority = (moment) => moment === focusedMessage() ? -1 : moment.kind;
+  if (arrows.length < (width - gutter) / 9) arrows.filter((moment) => moment.kind !== UNDER_WAY).sort((a, b) => priority(a) - priority(b) || (finalMessage ? b.place - a.place : 0)).forEach((moment) => drawWord(pen, moment));
   if (now && chapters.length > 0) drawChapters(pen, toX(valueOf(now)));
   flushLabels(pen);
   if (now) {

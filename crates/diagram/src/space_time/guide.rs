@@ -88,6 +88,14 @@ pub(super) struct Chapter {
 }
 
 impl Guide {
+    pub(super) fn hides(&self, moment: &Moment) -> bool {
+        use EventKind::{InFlight, Lost, Received};
+
+        let kind = moment.text.split(' ').next().unwrap_or_default();
+        matches!(moment.kind, Received { .. } | Lost { .. } | InFlight { .. })
+            && self.hidden_kinds.iter().any(|hidden| hidden == kind)
+    }
+
     /// The chapters within the window, each with the position of its event there.
     pub(super) fn chapters(&self, window: &Window<'_>) -> Vec<(usize, &Chapter)> {
         self.chapters.iter().filter_map(|it| Some((window.position(it.event)?, it))).collect()

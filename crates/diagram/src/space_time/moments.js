@@ -69,5 +69,5 @@ const who = (moment) => {
   if (isArrow(moment)) return `${names[moment.from]} ${["→", "✕", "⋯"][moment.kind]} ${names[moment.node]}`;
   return moment.kind === CONDITION || moment.node === null ? "" : names[moment.node];
 };
-const sentence = (moment) => [who(moment), (moment.kind === ASKED ? "is asked " : "") + moment.text].filter(Boolean).join("  ")
+const sentence = (moment) => [who(moment), (moment.kind === ASKED ? "request " : "") + moment.text].filter(Boolean).join("  ")
   + (moment.kind === LOST ? ` (${moment.why})` : moment.kind === UNDER_WAY ? " (in flight)" : "");

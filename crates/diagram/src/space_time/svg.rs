@@ -78,7 +78,7 @@ impl SpaceTime {
 
         let is_shown = |moment: &Moment| {
             let kind = moment.text.split(' ').next().unwrap_or_default();
-            !excerpt.omitted.contains(&kind) && !self.guide.hidden_kinds.iter().any(|it| it == kind)
+            !excerpt.omitted.contains(&kind) && !self.guide.hides(moment)
         };
         let events = window.moments.iter().copied().enumerate().take(panels.last()?.0 + 1);
         let events: Vec<_> = events.skip(first).filter(|(_, moment)| is_shown(moment)).collect();
@@ -165,7 +165,9 @@ fn sent(window: &Window<'_>, moment: &Moment) -> Option<(usize, i64)> {
 
 /// The text of a message if it is short, and otherwise its first word.
 fn message_label(text: &str) -> String {
-    let words: Vec<&str> = text.split(" (").next().unwrap_or(text).split_whitespace().collect();
+    let mut words: Vec<&str> = text.split(" (").next().unwrap_or(text).split_whitespace().collect();
+    let is_field = |word: &&&str| word.len() > 1 && word.contains('=');
+    words.truncate(1 + words.iter().skip(1).take_while(|word| !is_field(word)).count());
     let whole = words.join(" ");
     if whole.len() <= 14 { whole } else { words.first().copied().unwrap_or_default().into() }
 }

@@ -9,7 +9,8 @@ use super::{EventKind, Moment, SpaceTime};
 const COLUMNS: usize = 78;
 
 impl SpaceTime {
-    /// Returns the events of the window, one per line, with the chapters.
+    /// Returns the events of the window, one per line, with the chapters. It omits
+    /// [hidden](Self::hide_messages) messages.
     #[must_use]
     pub fn text(&self) -> String {
         self.text_of(|_| true)
@@ -36,6 +37,7 @@ impl SpaceTime {
         let window = self.window();
         let shown = window.moments.iter().enumerate();
         let shown = shown.filter(|(_, moment)| !moment.text.is_empty() && is_wanted(&moment.kind));
+        let shown = shown.filter(|(_, moment)| !self.guide.hides(moment));
 
         let mut chapters = (1..).zip(self.guide.chapters(&window)).peekable();
         let (mut text, mut step) = (String::new(), 0);
@@ -82,10 +84,10 @@ impl SpaceTime {
             }
             EventKind::InFlight { link, .. } => {
                 let prefix = format!("{} .. {}", name(&link.0), name(&link.1));
-                return format!("{prefix:<column$}{text} (under way)");
+                return format!("{prefix:<column$}{text} (in flight)");
             }
             EventKind::Request { node } => {
-                return format!("{:<column$}is asked {text}", name(node));
+                return format!("{:<column$}request {text}", name(node));
             }
             EventKind::Response { node }
             | EventKind::Action { node }

@@ -86,10 +86,10 @@ fn explore(crashes: u8) -> Explored<Station> {
 fn counterexample_uses_describe_labels() {
     let explored = explore(1);
     let diagram = explored.diagram("a ring");
-    let expected = "  1.  n0         is asked begin
+    let expected = "  1.  n0         request begin
       n0         is at work
       n0         rings its bell
-  2.  n0         wakes: its timer ran out
+  2.  n0         timeout
       n0         is idle
   3.  n0 -> n1   token
       n1         is at work

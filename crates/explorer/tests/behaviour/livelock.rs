@@ -66,8 +66,8 @@ fn explore(has_timer: bool, wakes: u8, losses: u8) -> Explored<PingPong> {
 fn livelock_violates_at_rest_property() {
     let violation = explore(false, 0, 0).violation.unwrap();
     assert_eq!(violation.repeats_from, Some(1));
-    let expected = "broken after 3 steps: the game ends
-  1. n0 is asked ()
+    let expected = "invariant broken after 3 steps: the game ends
+  1. n0 receives request ()
     sends n1 ()
   2. n1 receives () from n0
     sends n0 ()

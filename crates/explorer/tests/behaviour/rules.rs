@@ -76,11 +76,11 @@ fn lost_message_yields_shortest_counterexample() {
     let explored = converging(2, &[2]).with_losses(1).run().unwrap();
     assert!(!explored.holds() && !explored.is_complete);
     let violation = explored.violation.unwrap();
-    let expected = "broken after 2 steps: all nodes have the greatest number
-  1. n0 is asked 2
+    let expected = "invariant broken after 2 steps: all nodes have the greatest number
+  1. n0 receives request 2
     sends n0 2
     sends n1 2
-    tells its client 2
+    emits 2
   2. n1 never receives 2 from n0";
     assert_eq!(violation.to_string(), expected);
 }

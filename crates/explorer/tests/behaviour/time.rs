@@ -148,7 +148,10 @@ fn choosing(draw: Draw) -> Explorer<Chooser, Requests<()>> {
 fn small_choices_are_enumerated() {
     let violation = choosing(Draw::Coin).run().unwrap().violation.unwrap();
     assert_eq!(violation.way[0].choices, [1]);
-    assert!(violation.to_string().ends_with("n0 is asked ()\n    chooses [1]"), "{violation}");
+    assert!(
+        violation.to_string().ends_with("n0 receives request ()\n    chooses [1]"),
+        "{violation}"
+    );
     assert!(choosing(Draw::CoinAtStart).run().unwrap().violation.unwrap().way.is_empty());
 }
 

@@ -15,9 +15,11 @@ impl Describe for Node {
 
     fn event(event: &Event) -> Option<String> {
         Some(match event {
-            Event::Done { id, replies } => format!("answers {id}: {:.200}", format!("{replies:?}")),
+            Event::Done { id, replies } => {
+                format!("response {id}: {:.200}", format!("{replies:?}"))
+            }
             Event::Refused { id, refusal } => format!("rejects {id}: {refusal}"),
-            Event::Unknown { id } => format!("answers {id}: unknown"),
+            Event::Unknown { id } => format!("response {id}: unknown"),
             Event::Missed => "has loaded a snapshot".to_owned(),
             _ => return None,
         })

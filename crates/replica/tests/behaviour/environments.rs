@@ -91,9 +91,9 @@ fn describe_formats_requests_events_and_messages() {
     let push = request(3, Op::Push(7));
     assert_eq!(Replica::<Queue>::request(&push), "r3: Push(7)");
     let done = Event::Done { id: RequestId(3), reply: 1 };
-    assert_eq!(Routed::<Queue>::event(&done).as_deref(), Some("answers r3: 1"));
+    assert_eq!(Routed::<Queue>::event(&done).as_deref(), Some("response r3: 1"));
     let vote = raft_core::Message::VoteReply { term: raft_core::Term(2), granted: true };
-    assert_eq!(Replica::<Queue>::message(&vote), "vote      term 2: yes");
+    assert_eq!(Replica::<Queue>::message(&vote), "VoteGranted term=2");
 }
 
 /// Model-checks three nodes with one election and one push.

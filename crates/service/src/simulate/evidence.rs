@@ -86,7 +86,8 @@ pub(super) fn fold(timeline: &Timeline) -> String {
 
 /// Normalizes a request or event line by removing all digits outside its node name and payload.
 fn client_pattern(text: &str) -> Option<String> {
-    let (node, rest) = text.split_once(" is asked ").or_else(|| text.split_once(" tells its "))?;
+    let (node, rest) =
+        text.split_once(" receives request ").or_else(|| text.split_once(" emits "))?;
     let (head, payload) = match rest.split_once('"') {
         Some(parts) if rest.contains("RequestId") => parts,
         _ => (rest, ""),

@@ -455,8 +455,8 @@ fn timeline_lists_injected_faults() {
         "partition",
         "ends",
         "pauses for",
-        "goes on",
-        "every fault ends",
+        "resumes",
+        "all faults healed",
     ] {
         assert!(text.contains(word), "no {word:?} in\n{text}");
     }

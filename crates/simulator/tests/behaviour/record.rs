@@ -65,7 +65,7 @@ fn diagram_shows_deliveries_and_drop_reasons() {
         assert!(count(part) > 0, "{part}");
     }
     assert_eq!(count("(loss)"), outcome.faults.get(simulator::Fault::Loss));
-    assert!(text.contains("n1         is asked 1"), "{text}");
+    assert!(text.contains("n1         request 1"), "{text}");
 }
 
 /// The latency of each message, parsed from the data in the HTML report.

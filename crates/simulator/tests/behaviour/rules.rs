@@ -374,9 +374,7 @@ fn traced_timeline_includes_inputs_and_effects() {
     let (outcome, _) =
         ping(&settings, Duration::from_millis(1), 2, Duration::from_millis(9), Tape::seeded(1));
     let text = outcome.timeline.to_string();
-    for expected in
-        ["n0 takes Start", "n0 sends to n1: 1", "n1 takes Message(n0, 1)", "n1 tells its client"]
-    {
+    for expected in ["n0 takes Start", "n0 sends to n1: 1", "n1 takes Message(n0, 1)", "n1 emits"] {
         assert!(text.contains(expected), "no {expected:?} in\n{text}");
     }
 }

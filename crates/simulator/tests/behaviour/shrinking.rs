@@ -98,7 +98,7 @@ fn long_run_shrinks_within_60_attempts() {
 fn shrunk_timeline_includes_requests_and_responses() {
     let (settings, failed) = failing(Bug::RespondsEarly, 0);
     let timeline = shrunk(&settings, Bug::RespondsEarly, &failed).outcome.timeline.to_string();
-    for part in [" is asked 1", " tells its client: Added", " crashes", "violation of durability"] {
+    for part in [" receives request 1", " emits Added", " crashes", "violation of durability"] {
         assert!(timeline.contains(part), "{part}: {timeline}");
     }
     assert!(!timeline.contains(" sends to "));

@@ -18,22 +18,23 @@ impl Describe for EventualStore {
         match message {
             Message::Versions { items, is_answer_wanted }
             | Message::VersionsSince { items, is_answer_wanted, .. } => {
-                let suffix = if *is_answer_wanted { ". And yours?" } else { "" };
+                let kind = if *is_answer_wanted { "push-pull" } else { "push" };
+                let purpose = if *is_answer_wanted { " (anti-entropy)" } else { "" };
                 let items = items.iter().map(|KeyVersions { key, versions }| (key, versions));
-                format!("versions  {}{suffix}", keys_text(items))
+                format!("{kind:<9} {}{purpose}", keys_text(items))
             }
             Message::Compare { parts } => match parts.len() {
-                1 => "compare   1 part of the keys".into(),
-                count => format!("compare   {count} parts of the keys"),
+                1 => "digest    of 1 range".into(),
+                count => format!("digest    of {count} ranges"),
             },
             Message::Purge { purge, items } => {
-                format!("purge     {purge}: who holds these {} deleted keys?", items.len())
+                format!("purge     {purge}: {} tombstones", items.len())
             }
             Message::PurgeHeld { purge, places } => {
-                format!("held      {purge}: {} deleted keys", places.len())
+                format!("purge-ack {purge}: {} tombstones", places.len())
             }
             Message::PurgeEnd { purge, places } => {
-                format!("drop      {purge}: {} deleted keys", places.len())
+                format!("purge-end {purge}: {} tombstones", places.len())
             }
         }
     }
@@ -42,7 +43,7 @@ impl Describe for EventualStore {
         let (id, key) = (request.id(), request.key().escape_ascii());
         match request {
             Request::Get { .. } => format!("{id}: get {key}"),
-            Request::Put { value, .. } => format!("{id}: put {key} = {}", value.escape_ascii()),
+            Request::Put { value, .. } => format!("{id}: put {key} = {}", value.abbreviated()),
             Request::Delete { .. } => format!("{id}: delete {key}"),
         }
     }
@@ -50,15 +51,15 @@ impl Describe for EventualStore {
     fn event(event: &Event) -> Option<String> {
         Some(match event {
             Event::Done { id, reply } => match reply {
-                Reply::Found { item } => format!("answers {id}: {}", values_text(&item.versions)),
+                Reply::Found { item } => format!("response {id}: {}", values_text(&item.versions)),
                 Reply::Written { item, .. } => {
-                    format!("answers {id}: written, now {}", values_text(&item.versions))
+                    format!("response {id}: written, now {}", values_text(&item.versions))
                 }
                 Reply::Deleted { item } => {
-                    format!("answers {id}: deleted, now {}", values_text(&item.versions))
+                    format!("response {id}: deleted, now {}", values_text(&item.versions))
                 }
             },
-            Event::Refused { request, refusal } => format!("refuses {}: {refusal}", request.id()),
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
             Event::LimitsDiffer { peer, key } => {
                 format!("cannot hold {} of {peer}: their limits differ", key.escape_ascii())
             }
@@ -86,7 +87,6 @@ fn values_text(versions: &Versions) -> String {
     if versions.is_tombstone() {
         return "deleted".into();
     }
-    let values: Vec<String> =
-        versions.values().map(|value| value.escape_ascii().to_string()).collect();
-    if values.is_empty() { "nothing".into() } else { values.join(" | ") }
+    let values: Vec<String> = versions.values().map(Bytes::abbreviated).collect();
+    if values.is_empty() { "nil".into() } else { values.join(" | ") }
 }

@@ -34,7 +34,7 @@ pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
 #[non_exhaustive]
 pub enum InvariantViolation {
     /// A replica forgot a write that it had seen: its clock for a key decreased.
-    #[error("the clock of {key:?} decreased at {node}")]
+    #[error("the clock of {} decreased at {node}", .key.escape_ascii())]
     ClockWentBack {
         /// The replica.
         node: NodeId,
@@ -42,7 +42,7 @@ pub enum InvariantViolation {
         key: Bytes,
     },
     /// Two different values have the same dot.
-    #[error("dot {dot} of {key:?} has a different value at {node}")]
+    #[error("dot {dot} of {} has a different value at {node}", .key.escape_ascii())]
     DotNamesTwo {
         /// The replica that shows the second value.
         node: NodeId,
@@ -52,7 +52,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// A value that was replaced or deleted at a replica is present again.
-    #[error("removed write {dot} of {key:?} reappeared at {node}")]
+    #[error("removed write {dot} of {} reappeared at {node}", .key.escape_ascii())]
     Resurrected {
         /// The replica.
         node: NodeId,
@@ -62,7 +62,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// A replica removed a value that no put or delete had replaced.
-    #[error("{node} lost write {dot} of {key:?}, which no request had replaced")]
+    #[error("{node} lost write {dot} of {}, which no request had replaced", .key.escape_ascii())]
     Dropped {
         /// The replica.
         node: NodeId,
@@ -72,7 +72,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// A replica has seen a write and still shows a value that this write replaced.
-    #[error("{node} still has write {dot} of {key:?} after seeing its replacement {by}")]
+    #[error("{node} still has write {dot} of {} after seeing its replacement {by}", .key.escape_ascii())]
     NotReplaced {
         /// The replica.
         node: NodeId,
@@ -85,7 +85,7 @@ pub enum InvariantViolation {
     },
     /// A write that was acknowledged, or shown to a client, would be lost if every node crashed
     /// now.
-    #[error("acknowledged write {dot} of {key:?} is not durable on any node")]
+    #[error("acknowledged write {dot} of {} is not durable on any node", .key.escape_ascii())]
     WriteNotDurable {
         /// The key.
         key: Bytes,
@@ -93,7 +93,7 @@ pub enum InvariantViolation {
         dot: Dot<usize>,
     },
     /// An acknowledged delete would be lost if every node crashed now.
-    #[error("acknowledged delete {context} of {key:?} is not durable on any node")]
+    #[error("acknowledged delete {context} of {} is not durable on any node", .key.escape_ascii())]
     DeleteNotDurable {
         /// The key.
         key: Bytes,
@@ -101,7 +101,7 @@ pub enum InvariantViolation {
         context: VectorClock,
     },
     /// Two replicas that should be equal hold different states.
-    #[error("convergence: {first} and {second} differ in {key:?}")]
+    #[error("convergence: {first} and {second} differ in {}", .key.escape_ascii())]
     Diverged {
         /// One replica.
         first: NodeId,

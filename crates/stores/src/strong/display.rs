@@ -1,6 +1,6 @@
 //! Text descriptions of the strong store's messages, events and states, for traces and diagrams.
 //!
-//! `5@n1` is a timestamp, and `for 1.7` is the ID of an operation.
+//! `5@n1` is a timestamp: a counter, and the node that wrote.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -22,35 +22,35 @@ impl Describe for Store {
                     Wanted::Timestamp => "the timestamp of ",
                     Wanted::Version => "",
                 };
-                format!("query     {wanted}{key}, for {operation}")
+                format!("query     {wanted}{key} (operation {operation})")
             }
             Message::Update { operation, key, version }
             | Message::UpdateSince { operation, key, version, .. } => {
                 let (key, version) = (key.escape_ascii(), version_text(version));
-                format!("update    {key} = {version}, for {operation}")
+                format!("update    {key} = {version} (operation {operation})")
             }
             Message::Reply { operation, answer } => match answer {
                 Answer::Timestamp { timestamp, has_room } => {
                     let room = if *has_room { "" } else { ", no room for the key" };
-                    format!("timestamp {timestamp}, for {operation}{room}")
+                    format!("timestamp {timestamp}{room} (operation {operation})")
                 }
                 Answer::Version(version) => {
-                    format!("version   {}, for {operation}", version_text(version))
+                    format!("version   {} (operation {operation})", version_text(version))
                 }
-                Answer::Stored => format!("stored    for {operation}"),
-                Answer::Full => format!("full      for {operation}"),
+                Answer::Stored => format!("ack       (operation {operation})"),
+                Answer::Full => format!("full      (operation {operation})"),
             },
             Message::Purge { purge, items } => {
-                format!("purge     {purge}: who holds these {} deleted keys?", items.len())
+                format!("purge     {purge}: {} tombstones", items.len())
             }
             Message::PurgeHeld { purge, places } => {
-                format!("held      {purge}: {} deleted keys", places.len())
+                format!("purge-ack {purge}: {} tombstones", places.len())
             }
             Message::PurgeEnd { purge, places } => {
-                format!("drop      {purge}: {} deleted keys", places.len())
+                format!("purge-end {purge}: {} tombstones", places.len())
             }
-            Message::DiskLost { number } => format!("returns   without its disk, {number}"),
-            Message::DiskLostHeard { number } => format!("heard     of the lost disk, {number}"),
+            Message::DiskLost { number } => format!("rejoin    {number}, after a disk loss"),
+            Message::DiskLostHeard { number } => format!("ack       of rejoin {number}"),
             Message::Copy { number, after } => {
                 let after = after.as_ref().map(|key| format!(" after {}", key.escape_ascii()));
                 format!("copy      the versions{}, {number}", after.unwrap_or_default())
@@ -67,7 +67,7 @@ impl Describe for Store {
         match request {
             Request::Read { .. } => format!("{id}: read {key}"),
             Request::Write { value: Some(value), .. } => {
-                format!("{id}: write {key} = {}", value.escape_ascii())
+                format!("{id}: write {key} = {}", value.abbreviated())
             }
             Request::Write { value: None, .. } => format!("{id}: delete {key}"),
         }
@@ -75,10 +75,12 @@ impl Describe for Store {
 
     fn event(event: &Event) -> Option<String> {
         Some(match event {
-            Event::Read { id, version, .. } => format!("answers {id}: {}", version_text(version)),
-            Event::Written { id, timestamp, .. } => format!("answers {id}: written at {timestamp}"),
-            Event::Refused { request, refusal } => format!("refuses {}: {refusal}", request.id()),
-            Event::Unknown { id } => format!("answers {id}: unknown"),
+            Event::Read { id, version, .. } => format!("response {id}: {}", version_text(version)),
+            Event::Written { id, timestamp, .. } => {
+                format!("response {id}: written at {timestamp}")
+            }
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id()),
+            Event::Unknown { id } => format!("response {id}: unknown"),
             Event::DiskLost { peer, key } => {
                 format!("lacks its own version of {} that {peer} has", key.escape_ascii())
             }
@@ -106,8 +108,8 @@ impl Describe for Store {
 fn version_text(version: &Version) -> String {
     let timestamp = version.timestamp;
     match &version.value {
-        Some(value) => format!("{} at {timestamp}", value.escape_ascii()),
-        None if timestamp.counter == 0 => "nothing".into(),
+        Some(value) => format!("{} at {timestamp}", value.abbreviated()),
+        None if timestamp.counter == 0 => "nil".into(),
         None => format!("deleted at {timestamp}"),
     }
 }

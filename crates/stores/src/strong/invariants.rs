@@ -35,7 +35,7 @@ pub use self::{InvariantChecker as Ledger, InvariantViolation as Broken};
 #[non_exhaustive]
 pub enum InvariantViolation {
     /// A replica replaced a version by a lower one, or forgot it.
-    #[error("{node} regressed from {held} to {timestamp} on key {key:?}")]
+    #[error("{node} regressed from {held} to {timestamp} on key {}", .key.escape_ascii())]
     WentBack {
         /// The replica.
         node: NodeId,
@@ -47,7 +47,7 @@ pub enum InvariantViolation {
         timestamp: Timestamp,
     },
     /// Two values have the same timestamp.
-    #[error("key {key:?} has two values for timestamp {timestamp}, one of them at {node}")]
+    #[error("key {} has two values for timestamp {timestamp}, one of them at {node}", .key.escape_ascii())]
     TwoValues {
         /// The key.
         key: Bytes,
@@ -57,7 +57,7 @@ pub enum InvariantViolation {
         node: NodeId,
     },
     /// An acknowledged version might be lost if every node crashed now.
-    #[error("acknowledged version {timestamp} of key {key:?} is not durable on a write quorum")]
+    #[error("acknowledged version {timestamp} of key {} is not durable on a write quorum", .key.escape_ascii())]
     NotDurable {
         /// The key.
         key: Bytes,
@@ -65,7 +65,7 @@ pub enum InvariantViolation {
         timestamp: Timestamp,
     },
     /// Two writes were acknowledged under one timestamp.
-    #[error("two writes of key {key:?} completed with timestamp {timestamp}")]
+    #[error("two writes of key {} completed with timestamp {timestamp}", .key.escape_ascii())]
     WrittenTwice {
         /// The key.
         key: Bytes,

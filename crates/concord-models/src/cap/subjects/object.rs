@@ -34,7 +34,7 @@ pub(crate) enum AnyInput {
     Coins(bank::BankInput),
 }
 
-/// An output of any model. `Debug` prints only the inner value.
+/// An output of any model. `cap-model` prints it with `Debug`, so that is written for readers.
 #[derive(Clone)]
 pub(crate) enum AnyOutput {
     Object(ObjectOutput),
@@ -45,9 +45,19 @@ pub(crate) enum AnyOutput {
 impl Debug for AnyOutput {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Object(ObjectOutput::Register(RegisterOutput::Value(value))) => match value {
+                Value::Nil => f.write_str("nil"),
+                value => write!(f, "{value}"),
+            },
+            Self::Object(ObjectOutput::Register(RegisterOutput::Done)) => f.write_str("ok"),
             Self::Object(output) => output.fmt(f),
-            Self::Decision(output) => output.fmt(f),
-            Self::Coins(output) => output.fmt(f),
+            Self::Decision(Some(value)) => write!(f, "decided {value}"),
+            Self::Decision(None) => f.write_str("undecided"),
+            Self::Coins(bank::BankOutput::Sent) => f.write_str("ok"),
+            Self::Coins(bank::BankOutput::Cut { sent, is_conserved }) => {
+                let total = if *is_conserved { "correct" } else { "wrong" };
+                write!(f, "{sent} sent, and a {total} total")
+            }
         }
     }
 }

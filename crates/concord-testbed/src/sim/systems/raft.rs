@@ -29,7 +29,7 @@ use concord_harness::system::{About, SeedRun, System};
 use raft_core::Members;
 use serde::{Deserialize, Serialize};
 use simulator::diagram::space_time::Row;
-use simulator::{Environment, OperatorPlan, Outcome, Settings};
+use simulator::{Choices, Environment, OperatorPlan, Outcome, Settings, Tape};
 use transport::NodeId;
 use transport::environment::Choose;
 
@@ -154,6 +154,10 @@ impl System for Raft {
             limits.snapshot_entries < ordinary_snapshots() && choices.choose(8) == 7;
         limits.small = SmallLimits::draw(choices);
         limits
+    }
+
+    fn plain_limits() -> Limits {
+        Limits { is_operated: false, ..Self::limits(&mut Tape::replay(Choices::new())) }
     }
 
     fn draw_own_faults(limits: &mut Limits, choices: &mut impl Choose) {

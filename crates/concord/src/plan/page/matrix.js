@@ -1,11 +1,11 @@
 // The partition matrix: shapes by operation and side, a candidate a column; and every state of the links, counted.
 const WORDS = [
-  ["total", "T", "every client via any node, and whoever moves still sees what they did"],
-  ["sticky", "St", "every client via any node, as long as it keeps to its node"],
-  ["side", "S", "every client on this side, via any of its nodes"],
-  ["partly", "P", "only via some nodes of this side"],
-  ["leader-bound", "L", "only via one node of this side, for a role that it keeps"],
-  ["none", "–", "nobody on this side is answered"],
+  ["total", "T", "available at every node; a client that moves still sees its own writes"],
+  ["sticky", "St", "available at every node, if each client stays at one node"],
+  ["side", "S", "available at every node of this side"],
+  ["partly", "P", "available only at some nodes of this side"],
+  ["leader-bound", "L", "available only at the leader"],
+  ["none", "–", "unavailable on this side"],
 ];
 const wordOf = (text) => WORDS.find(([word]) => text === word || text.startsWith(word + " "));
 
@@ -55,11 +55,11 @@ const outage = (times) => times && [`p50 ${ms(times.p50)}, p99 ${ms(times.p99)},
   interval(times.intervals?.[1]) && ` (p99 within ${interval(times.intervals[1])} ms)`].filter(Boolean).join("");
 const tellCell = (row, candidate, cell) => {
   const heading = el("h4", {}, `${candidate.name}: ${row.operation}, clients on ${row.side.join(" ") || "no node"}`);
-  if (!cell) return [heading, el("p", {}, `Not asked of this candidate: ${row.kind} ${withoutKind(row)}`)];
+  if (!cell) return [heading, el("p", {}, `Not analyzed for this candidate: ${row.kind} ${withoutKind(row)}`)];
   const word = wordOf(cell.availability);
   return [heading, pairs(
     ["shape", `${row.kind} ${withoutKind(row)}`], ["available", cell.availability + (word ? `: ${word[2]}` : "")],
-    ["keeps", cell.model ?? (cell.availability === "none" ? "nothing: nobody is answered" : "none of the models that are known")], ["attainable", cell.attainable], ["because", cell.because],
+    ["keeps", cell.model ?? (cell.availability === "none" ? "none: no request completes" : "none of the known models")], ["attainable", cell.attainable], ["because", cell.because],
     ["outage", outage(cell.outage_ms)], ["witness", cell.witness ?? (cell.as_in ? `as in ${cell.as_in}: only names differ` : "none was recorded"), "mono"], ["the same for", sidesOf(row)])];
 };
 
@@ -77,7 +77,7 @@ const drawMatrix = () => {
 
   const head = el("tr", {}, el("th", { class: "where", scope: "col" }, "operation, clients on"),
     candidates.map((it) => el("th", { class: "column", scope: "col", title: it.name, "data-place": it.place }, el("span", {}, it.name))));
-  const table = el("table", { role: "grid", "aria-label": "What each operation still can do, in each shape" }, el("thead", {}, head));
+  const table = el("table", { role: "grid", "aria-label": "Availability under partitions" }, el("thead", {}, head));
   const kept = el("div", { id: "kept", "aria-live": "polite" }, "Point at a cell for its reasons and its witness; click, tap or press Enter to keep them here. Arrow keys move.");
   const cells = new Map();
   for (const shape of shapes) {
@@ -87,7 +87,7 @@ const drawMatrix = () => {
       const line = el("tr", { "data-operation": row.operation }, el("th", { class: "where", scope: "row" }, row.operation + " ", whereOf(row)));
       for (const candidate of candidates) {
         const cell = row.cells[candidate.place], word = cell && wordOf(cell.availability);
-        const label = cell ? cell.availability : "not asked";
+        const label = cell ? cell.availability : "not analyzed";
         const node = el("td", { class: "cell " + (word ? "a-" + word[0] : "unasked"), role: "gridcell", tabindex: -1, "data-place": candidate.place, "aria-label": `${candidate.name}: ${label}${cell?.model ? ", " + cell.model : ""}` },
           el("span", { class: "word" }, cell ? cell.availability : "·"), el("span", { class: "letter" }, word ? word[1] : cell ? "?" : "·"), cell?.model && el("small", {}, cell.model));
         cells.set(node, { row, candidate, cell });

@@ -19,21 +19,22 @@ const errorOf = (candidate) => isNumber(candidate.error) ? `± ${errorText(100 *
 /** Of the nodes; without any all are 0, which says nothing. */
 const areNodesSlow = candidates.some((it) => it.latency > 0);
 const MEASURES = [
-  measure("load", "What a strategy costs", "load", "", (it) => it.load, plain, "less", gapOf),
-  measure("capacity", "What a strategy costs", "capacity", "op/s", (it) => it.capacity, whole, "more"),
-  measure("network_load", "What a strategy costs", "network", "nodes/op", (it) => it.network_load, plain),
-  measure("latency", "What a strategy costs", "latency", "ms", (it) => areNodesSlow ? it.latency : undefined, plain),
-  measure("resilience", "What survives", "nodes lost", "reads / writes", (it) => it.resilience ?? least(it.read_resilience, it.write_resilience), bothOf("resilience"), "more"),
-  measure("zone_resilience", "What survives", "zones lost", "reads / writes", (it) => least(it.read_zone_resilience, it.write_zone_resilience), bothOf("zone_resilience"), "more"),
-  measure("read_unavailability", "What survives", "no reads", "probability", (it) => it.read_unavailability, plain),
-  measure("write_unavailability", "What survives", "no writes", "probability", (it) => it.write_unavailability, plain),
-  measure("consistent_at_0", "How fresh", "seen at once", "", (it) => it.consistent_at?.["0"], share, "more", (it) => it.consistency_curve ? errorOf(it) : null),
-  measure("t_visibility_999_ms", "How fresh", "99.9 % see it", "ms later", (it) => it.t_visibility_999_ms, plain, "less", (it) => interval(it.t_visibility_999_interval_ms)),
+  measure("load", "Cost", "load", "", (it) => it.load, plain, "less", gapOf),
+  measure("capacity", "Cost", "capacity", "op/s", (it) => it.capacity, whole, "more"),
+  measure("network_load", "Cost", "network", "nodes/op", (it) => it.network_load, plain),
+  measure("latency", "Cost", "latency", "ms", (it) => areNodesSlow ? it.latency : undefined, plain),
+  measure("resilience", "Fault tolerance", "node failures", "reads / writes", (it) => it.resilience ?? least(it.read_resilience, it.write_resilience), bothOf("resilience"), "more"),
+  measure("write_durability", "Fault tolerance", "durability", "nodes", (it) => it.write_durability, whole, "more"),
+  measure("zone_resilience", "Fault tolerance", "zone failures", "reads / writes", (it) => least(it.read_zone_resilience, it.write_zone_resilience), bothOf("zone_resilience"), "more"),
+  measure("read_unavailability", "Fault tolerance", "reads unavailable", "probability", (it) => it.read_unavailability, plain),
+  measure("write_unavailability", "Fault tolerance", "writes unavailable", "probability", (it) => it.write_unavailability, plain),
+  measure("consistent_at_0", "Staleness", "seen at once", "", (it) => it.consistent_at?.["0"], share, "more", (it) => it.consistency_curve ? errorOf(it) : null),
+  measure("t_visibility_999_ms", "Staleness", "99.9 % see it", "ms later", (it) => it.t_visibility_999_ms, plain, "less", (it) => interval(it.t_visibility_999_interval_ms)),
   ...["read", "write"].flatMap((operation) => [["p50", "p50"], ["p99", "p99"], ["p999", "p99.9"]].map(([key, name]) =>
-    measure(`${operation}_${key}`, operation === "read" ? "Reads take" : "Writes take", name, "ms", percentile(operation + "_latency", key), plain, "less", percentileInterval(operation + "_latency", key)))),
+    measure(`${operation}_${key}`, operation === "read" ? "Read latency" : "Write latency", name, "ms", percentile(operation + "_latency", key), plain, "less", percentileInterval(operation + "_latency", key)))),
 ];
 /** With its operation, where the name alone does not say it. */
-const fullName = (it) => (it.key.endsWith("resilience") ? it.name : undefined) ?? (it.group.endsWith("take") ? it.key.split("_")[0] + " latency " : it.key === "latency" ? "strategy's " : "") + it.name + (it.unit ? `, ${it.unit}` : "");
+const fullName = (it) => (it.key.endsWith("resilience") ? it.name : undefined) ?? (it.group.endsWith("latency") ? it.key.split("_")[0] + " latency " : it.key === "latency" ? "strategy's " : "") + it.name + (it.unit ? `, ${it.unit}` : "");
 const known = (it) => candidates.filter((candidate) => isNumber(it.of(candidate)));
 const measures = MEASURES.filter((it) => known(it).length > 0);
 /** Whether the candidates differ in this. */

@@ -34,7 +34,7 @@ const drawFront = () => {
     const options = telling.map((it) => el("option", { value: it.key, selected: it === axes[axis] }, fullName(it)));
     return el("label", {}, axis, el("select", { id: "front-" + axis, onchange: (event) => { axes[axis] = measures.find((it) => it.key === event.target.value); changed(); } }, options));
   };
-  const { plot, missing } = figure("front", "The front", "Filled: no other candidate is as good in everything and better in something; hollow: dominated. The stairs join those that none beats on these two axes.", select("x"), select("y"));
+  const { plot, missing } = figure("front", "Pareto frontier", "Filled marks are Pareto-optimal over all metrics, and hollow ones are dominated. The line is the frontier of these two axes.", select("x"), select("y"));
   const axis = (it, points) => {
     const values = points.map((candidate) => it.of(candidate));
     const [low, high] = range(values, [0, 1]);
@@ -72,7 +72,7 @@ const drawLoad = () => {
   if (!drawn.some((it) => heights(it) > 1)) return;
   let kind = "load";
   const buttons = choice("what is drawn", [["load", "load"], ["capacity", "capacity"]], kind, (value) => { kind = value; changed(); });
-  const { plot, missing } = figure("load", "Load by read fraction", "The least load of the busiest node that a strategy made for this read fraction comes to. Capacity is its inverse.", buttons);
+  const { plot, missing } = figure("load", "Optimal load by read fraction", "The load of the busiest node under the best strategy for each read fraction. Capacity is its inverse.", buttons);
   lineChart(plot, () => {
     const of = (it) => kind === "load" ? points(it) : points(it).filter(([, load]) => load > 0).map(([x, load]) => [x, 1 / load]);
     const high = range(candidates.flatMap((it) => of(it).map(([, y]) => y)), [0, 1])[1];
@@ -98,11 +98,11 @@ const ninesOf = (shares) => {
 const tailButtons = (state) => choice("share axis", [["nines", "tail"], ["linear", "linear"]], state.kind, (value) => { state.kind = value; changed(); });
 
 const drawLatency = (operation) => {
-  const key = operation + "_cdf", title = operation === "read" ? "How long reads take" : "How long writes take";
+  const key = operation + "_cdf", title = operation === "read" ? "Read latency" : "Write latency";
   const points = (it) => shown(it[key]);
   if (!candidates.some((it) => points(it).length > 1)) return;
   const state = { kind: "nines" };
-  const { plot, missing } = figure(key, title, `The share of ${operation}s that are done by then. Marks: p50, p99 and p99.9, with their interval where they are sampled.`, tailButtons(state));
+  const { plot, missing } = figure(key, title, `The share of ${operation}s that complete within this time. Marks: p50, p99 and p99.9, with their interval where they are sampled.`, tailButtons(state));
   // The same axis for reads and writes, so that they compare.
   const times = candidates.flatMap((it) => [...shown(it.read_cdf), ...shown(it.write_cdf)]).filter(([x, y]) => x > 0 && y > 0.002 && y < 0.9999).map(([x]) => x);
   const [low, high] = range(times, [1, 10]);
@@ -129,7 +129,7 @@ const drawStaleness = () => {
   const isSure = (it) => it.t_visibility_999_ms === 0;
   if (!candidates.some((it) => curve(it).length > 1)) return;
   const state = { kind: "nines" };
-  const { plot, missing } = figure("staleness", "How stale reads are", "The share of reads that see a write which returned so long before. Shaded: the interval in which it lies. Marks: when 99.9 % see it.", tailButtons(state));
+  const { plot, missing } = figure("staleness", "Staleness of reads", "The probability that a read sees a write, by the time since that write returned. Shaded: its error interval. Marks: when 99.9 % see it.", tailButtons(state));
   const times = candidates.flatMap((it) => curve(it).map(([t]) => t)).filter((t) => t > 0);
   const high = range(times, [1, 1])[1], knee = Math.max(range(times, [1, 1])[0], high / 2000);
   lineChart(plot, () => {

@@ -65,15 +65,15 @@ const drawSummary = () => {
   const unknown = candidates.filter((it) => it.unknown.length > 0), noted = candidates.filter((it) => it.notes.length > 0);
   const lines = (them, what) => el("ul", {}, them.flatMap((it) => it[what].map((text) => el("li", {}, el("b", {}, it.name), ": " + text))));
   const infeasible = candidates.filter((it) => it.infeasible);
-  if (infeasible.length) host.append(el("div", { class: "warnings", role: "note" }, el("h3", {}, "Limits that no strategy keeps"), el("ul", {}, infeasible.map((it) => el("li", {}, el("b", {}, it.name), ": " + it.infeasible)))));
-  if (unknown.length) host.append(el("div", { class: "warnings", role: "note" }, el("h3", {}, "What could not be found out"), lines(unknown, "unknown")));
+  if (infeasible.length) host.append(el("div", { class: "warnings", role: "note" }, el("h3", {}, "Infeasible limits"), el("ul", {}, infeasible.map((it) => el("li", {}, el("b", {}, it.name), ": " + it.infeasible)))));
+  if (unknown.length) host.append(el("div", { class: "warnings", role: "note" }, el("h3", {}, "Unknown results"), lines(unknown, "unknown")));
   if (noted.length) host.append(el("details", { class: "notes" }, el("summary", {}, "Notes (" + noted.reduce((sum, it) => sum + it.notes.length, 0) + ")"), lines(noted, "notes")));
 };
 
 /** From how much longer an operation takes for each millisecond between zones. */
 const sensitivityWord = (value) => !isNumber(value) ? "" : Math.abs(value) < 0.05 ? "the median client waits for no other zone" : `the median client waits ${number(value, 2)} ms for each`;
 const PAIR = {
-  PA: "in a partition it goes on answering", PC: "in a partition it stays consistent", EL: "else it does not wait", EC: "else it waits for consistency",
+  PA: "in a partition it stays available", PC: "in a partition it stays consistent", EL: "else it does not wait", EC: "else it waits for consistency",
 };
 const drawClaims = () => {
   const host = byId("claims");
@@ -84,9 +84,9 @@ const drawClaims = () => {
     el("td", { class: "left" }, claim.operation),
     el("td", { class: "left" }, el("span", { class: "pair", title: `${PAIR[claim.in_partition] ?? ""}; ${PAIR[claim.else] ?? ""}` }, `${claim.in_partition}/${[claim.else, claim.else_of_most_hurt].filter(Boolean).join("–")}`),
       el("small", {}, claim.gives_up?.length ? "gives up " + claim.gives_up.join(", ") : Array.isArray(claim.gives_up) ? "the other operation pays" : null)),
-    el("td", { class: "wrap" }, isNumber(claim.delay_sensitivity) ? number(claim.delay_sensitivity) : "–", el("small", {}, [sensitivityWord(claim.delay_sensitivity), claim.delay_sensitivity_max > claim.delay_sensitivity && `the most hurt ${number(claim.delay_sensitivity_max)}`, claim.delay_order].filter(Boolean).join(", "))),
+    el("td", { class: "wrap" }, isNumber(claim.delay_sensitivity) ? number(claim.delay_sensitivity) : "–", el("small", {}, [sensitivityWord(claim.delay_sensitivity), claim.delay_sensitivity_max > claim.delay_sensitivity && `the most affected ${number(claim.delay_sensitivity_max)}`, claim.delay_order].filter(Boolean).join(", "))),
     el("td", { class: "left" }, el("span", { class: claim.is_confirmed ? "confirmed" : "unconfirmed" }, claim.is_confirmed ? "✓ confirmed" : "✗ not confirmed"), el("small", {}, claim.machine)),
-    el("td", { class: "left wrap mono witness" }, claim.witness, claim.else_witness && el("div", {}, el("span", { class: "about" }, "nothing cut: "), claim.else_witness)))));
+    el("td", { class: "left wrap mono witness" }, claim.witness, claim.else_witness && el("div", {}, el("span", { class: "about" }, "no partition: "), claim.else_witness)))));
   host.append(el("div", { class: "box" }, el("table", {}, el("thead", {}, el("tr", {},
     el("th", { class: "left", scope: "col" }, "candidate"), el("th", { class: "left", scope: "col" }, "operation"), el("th", { class: "left", scope: "col" }, "PACELC"),
     el("th", { scope: "col" }, "delay sensitivity", el("small", {}, "ms per ms between zones")), el("th", { class: "left", scope: "col" }, "by the checker"), el("th", { class: "left", scope: "col" }, "witness"))), body)));
@@ -110,12 +110,12 @@ const drawDetails = () => {
   if (candidates.length === 0) return omit("details");
   const said = (latency) => latency && `p50 ${ms(latency.p50)}, p99 ${ms(latency.p99)}, p99.9 ${ms(latency.p999)}`;
   host.append(...candidates.map((it) => el("details", { id: "candidate-" + it.place }, el("summary", {}, nameOf(it)), el("div", { class: "inside" },
-    el("div", {}, el("h3", {}, "What it is"), pairs(
+    el("div", {}, el("h3", {}, "Definition"), pairs(
       ["nodes", it.nodes.join(" "), "mono"], ["a read contacts", it.reads, "mono"], ["a write contacts", it.writes, "mono"], ["load, exactly", it.load_exact, "mono"],
       ["certificate", it.certificate && `value ${number(it.certificate.value, 6)}, no strategy below ${number(it.certificate.bound, 6)}, gap ${errorText(it.certificate.gap)}`],
-      ["times", it.method && [it.method, errorOf(it) && "shares " + errorOf(it)].filter(Boolean).join(", ")], ["reads take", said(it.read_latency)], ["writes take", said(it.write_latency)],
+      ["times", it.method && [it.method, errorOf(it) && "shares " + errorOf(it)].filter(Boolean).join(", ")], ["read latency", said(it.read_latency)], ["write latency", said(it.write_latency)],
       ["99.9 % see it", isNumber(it.t_visibility_999_ms) ? "after " + ms(it.t_visibility_999_ms) : null], ["dominated by", it.dominated_by.join(", ")])),
-    quorumRows("Quorums of reads", it.strategy?.reads), quorumRows("Quorums of writes", it.strategy?.writes),
+    quorumRows("Read quorums", it.strategy?.reads), quorumRows("Write quorums", it.strategy?.writes),
     shareRows("Reads that see a write after", it.consistent_at, (at) => at + " ms"), shareRows("Reads that see one of the last", it.consistent_within_versions, (at) => plural(+at, "version")),
-    [["unknown", "What could not be found out"], ["notes", "Notes"]].map(([what, heading]) => it[what].length > 0 && el("div", {}, el("h3", {}, heading), el("ul", {}, it[what].map((text) => el("li", {}, text)))))))));
+    [["unknown", "Unknown results"], ["notes", "Notes"]].map(([what, heading]) => it[what].length > 0 && el("div", {}, el("h3", {}, heading), el("ul", {}, it[what].map((text) => el("li", {}, text)))))))));
 };

@@ -142,10 +142,10 @@ pub(super) fn describe_split(rows: &[PartitionRow]) -> Option<String> {
         };
         match (nodes(false).max(), nodes(true).min()) {
             (None, None) => None,
-            (None, Some(_)) => Some("every side answers".to_owned()),
-            (Some(_), None) => Some("no side answers".to_owned()),
+            (None, Some(_)) => Some("every side serves".to_owned()),
+            (Some(_), None) => Some("no side serves".to_owned()),
             (Some(too_few), Some(enough)) => (too_few + 1 == enough)
-                .then(|| format!("a side with at least {enough} nodes answers")),
+                .then(|| format!("a side with at least {enough} nodes serves")),
         }
     };
 

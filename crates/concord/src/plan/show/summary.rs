@@ -20,7 +20,10 @@ pub(in crate::plan) fn summary(outcome: &Outcome, given: Given) -> Vec<String> {
     }
     if let Some(nodes) = facts.write_durability {
         let kept = tolerated(nodes, facts.write_zone_durability, None, "a zone");
-        lines.push(format!("keeps an acknowledged write through {kept}"));
+        lines.push(match nodes {
+            0 => "one failure can lose an acknowledged write".to_owned(),
+            _ => format!("acknowledged writes survive {kept}"),
+        });
     }
     lines.extend(fault_tolerance(outcome));
     lines.extend(outcome.lost_ranges.iter().flat_map(lost_ranges));
@@ -42,19 +45,35 @@ pub(in crate::plan) fn summary(outcome: &Outcome, given: Given) -> Vec<String> {
     let failure = &outcome.failure;
     if let (Some(read), Some(write)) = (failure.read_unavailability, failure.write_unavailability) {
         lines.push(if read == write {
-            format!("unavailable: {} of the time", rounded(read))
+            format!("availability: {}", availability(read))
         } else {
-            let (read, write) = (rounded(read), rounded(write));
-            format!("unavailable: reads {read} of the time, writes {write}")
+            format!("availability: reads {}, writes {}", availability(read), availability(write))
         });
     }
     if !outcome.dominated_by.is_empty() {
+        let latency = if outcome.timing.is_some() { "; latency is compared at p99" } else { "" };
         lines.push(format!(
-            "dominated by {}: better in no metric, worse in at least one",
+            "dominated by {}: better in no metric{latency}",
             outcome.dominated_by.join(", ")
         ));
     }
     lines
+}
+
+/// Formats an availability as a percentage, with two significant digits of its complement.
+fn availability(unavailability: f64) -> String {
+    /// Smaller values would be lost in the subtraction.
+    const UNAVAILABILITY_MIN: f64 = 1e-12;
+
+    if unavailability <= 0.0 {
+        return "100 %".to_owned();
+    }
+    if unavailability < UNAVAILABILITY_MIN {
+        return "above 99.9999999999 %".to_owned();
+    }
+    let percent = 100.0 * unavailability;
+    let decimals = (1.0 - percent.log10().floor()).max(1.0) as usize;
+    format!("{:.decimals$} %", 100.0 - percent)
 }
 
 /// Describes the probability that a read sees a write, unless the quorums guarantee it.
@@ -88,7 +107,7 @@ fn fault_tolerance(outcome: &Outcome) -> Vec<String> {
     let (failure, facts) = (&outcome.failure, &outcome.facts);
     if let Some(nodes) = facts.resilience_within_zone {
         let after = count(nodes, "failure");
-        return vec![format!("answers reads and writes in each zone after {after} there")];
+        return vec![format!("reads and writes in each zone tolerate {after} there")];
     }
 
     let reads = failure.read_resilience.map(|nodes| {
@@ -106,28 +125,23 @@ fn fault_tolerance(outcome: &Outcome) -> Vec<String> {
 
     let mut lines = match (reads, writes) {
         (Some(reads), Some(writes)) if reads == writes => {
-            vec![format!("answers reads and writes after {reads}")]
+            vec![format!("reads and writes tolerate {reads}")]
         }
         (reads, writes) => {
             let each = [("reads", reads), ("writes", writes)].into_iter();
-            each.filter_map(|(operation, after)| {
-                Some(format!("answers {operation} after {}", after?))
-            })
-            .collect()
+            each.filter_map(|(operation, after)| Some(format!("{operation} tolerate {}", after?)))
+                .collect()
         }
     };
 
     let elected = facts.election_resilience;
     if let Some(elected) = elected.filter(|elected| Some(*elected) > failure.read_resilience) {
         let after = count(elected, "failure");
-        lines.push(format!("still elects a leader after {after}"));
+        lines.push(format!("elections tolerate {after}"));
     }
     let alive = facts.write_resilience_of_leader;
     if let Some(alive) = alive.filter(|alive| Some(*alive) > failure.write_resilience) {
-        lines.push(format!(
-            "while its leader is up, commits writes after {}",
-            count(alive, "failure")
-        ));
+        lines.push(format!("while the leader is up, writes tolerate {}", count(alive, "failure")));
     }
     lines
 }
@@ -200,7 +214,7 @@ fn tolerated(nodes: usize, zones: Option<usize>, beside: Option<usize>, fatal: &
     });
     match zones {
         None => nodes,
-        Some(0) => format!("{nodes}, not after the loss of {fatal}"),
+        Some(0) => format!("{nodes}, and not the loss of {fatal}"),
         Some(1) => format!("{nodes}, or the loss of a zone{}", more.unwrap_or_default()),
         Some(zones) => format!("{nodes}, or the loss of {zones} zones"),
     }
@@ -208,6 +222,7 @@ fn tolerated(nodes: usize, zones: Option<usize>, beside: Option<usize>, fatal: &
 
 fn count(count: usize, noun: &str) -> String {
     match count {
+        0 => format!("no {noun}"),
         1 => format!("1 {noun}"),
         _ => format!("{count} {noun}s"),
     }
@@ -331,4 +346,15 @@ fn latency(timing: &Timing, outcome: &Outcome) -> Vec<String> {
         _ => (String::new(), String::new()),
     };
     vec![format!("{from}reads {}, writes {}{stale}", format_latency(read), format_latency(write))]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::availability;
+
+    #[test]
+    fn availability_is_never_rounded_up_to_100() {
+        let texts = [7.269e-5, 0.028, 1.0, 0.0, 1e-30].map(availability);
+        assert_eq!(texts, ["99.9927 %", "97.2 %", "0.0 %", "100 %", "above 99.9999999999 %"]);
+    }
 }

@@ -54,7 +54,7 @@ pub(super) fn costs(outcomes: &[Outcome]) -> Vec<String> {
     ])
 }
 
-/// The failures that each candidate survives, and whether its reads are fresh.
+/// The failures that each candidate survives, and whether its quorums intersect.
 pub(super) fn fault_tolerance(outcomes: &[Outcome]) -> Vec<String> {
     let each = || outcomes.iter();
     let cell = |nodes: Option<usize>, zones: Option<usize>| {
@@ -68,20 +68,16 @@ pub(super) fn fault_tolerance(outcomes: &[Outcome]) -> Vec<String> {
             None => nodes,
         })
     };
-    let fresh = each().map(|outcome| {
-        match outcome.facts.fresh_reads.as_str() {
-            // The candidate's summary states the condition.
-            fresh if fresh.contains(", unless") => Some("conditional".to_owned()),
-            fresh => fresh.split([',', ';']).next().map(str::to_owned),
-        }
-    });
+    // The candidate's summary states the further conditions for fresh reads.
+    let intersect =
+        each().map(|outcome| outcome.facts.fresh_reads.split([',', ';']).next().map(str::to_owned));
     let name = each().map(|outcome| Some(outcome.name.clone()));
 
     lines(&[
         Column::new("candidate", NAME_MAX, name),
-        Column::new("fresh reads", 14, fresh),
+        Column::new("quorums intersect", 17, intersect),
         Column::new(
-            "writes kept after",
+            "durability",
             20,
             each().map(|outcome| {
                 let facts = &outcome.facts;
@@ -89,7 +85,7 @@ pub(super) fn fault_tolerance(outcomes: &[Outcome]) -> Vec<String> {
             }),
         ),
         Column::new(
-            "reads after",
+            "reads",
             20,
             each().map(|outcome| {
                 let failure = &outcome.failure;
@@ -97,7 +93,7 @@ pub(super) fn fault_tolerance(outcomes: &[Outcome]) -> Vec<String> {
             }),
         ),
         Column::new(
-            "writes after",
+            "writes",
             20,
             each().map(|outcome| {
                 let failure = &outcome.failure;

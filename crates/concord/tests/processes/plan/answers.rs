@@ -35,8 +35,8 @@ fn quorum_is_fresh_and_durable_unlike_one() {
         one,
         &[
             "fresh reads: no",
-            "keeps an acknowledged write through 0 failures",
-            "answers reads and writes after 2 failures",
+            "one failure can lose an acknowledged write",
+            "reads and writes tolerate 2 failures",
         ],
     );
 
@@ -45,8 +45,8 @@ fn quorum_is_fresh_and_durable_unlike_one() {
         &quorum,
         &[
             "fresh reads: yes, unless the clocks of writers disagree",
-            "keeps an acknowledged write through 1 failure",
-            "answers reads and writes after 1 failure",
+            "acknowledged writes survive 1 failure",
+            "reads and writes tolerate 1 failure",
         ],
     );
 
@@ -68,7 +68,7 @@ fn data_centre_partition_summary_fits_one_screen() {
         &[
             "no link between a and b: reads and writes in neither",
             "no link between a and b: reads in both, writes in neither",
-            "answers reads and writes after 2 failures, not after the loss of a zone",
+            "reads and writes tolerate 2 failures, and not the loss of a zone",
         ],
     );
     assert!(out.lines().count() <= 20, "{out}");
@@ -85,8 +85,8 @@ fn local_quorum_is_fresh_and_available_per_zone() {
         &out,
         &[
             "fresh reads: within a zone; writes of other zones arrive later",
-            "keeps an acknowledged write through 1 failure, not after the loss of a zone",
-            "answers reads and writes in each zone after 1 failure there",
+            "acknowledged writes survive 1 failure, and not the loss of a zone",
+            "reads and writes in each zone tolerate 1 failure there",
             "no link between a and b: reads and writes in both",
         ],
     );
@@ -105,7 +105,7 @@ fn local_quorum_is_fresh_and_available_per_zone() {
     ));
     assert_lines(
         &out,
-        &["fresh reads: no", "answers reads and writes after 2 failures, or the loss of 2 zones"],
+        &["fresh reads: no", "reads and writes tolerate 2 failures, or the loss of 2 zones"],
     );
 }
 
@@ -118,9 +118,9 @@ fn six_replicas_tolerate_zone_loss() {
     assert_lines(
         &out,
         &[
-            "keeps an acknowledged write through 3 failures, or the loss of a zone",
-            "answers reads after 3 failures, or the loss of a zone and a node",
-            "answers writes after 2 failures, or the loss of a zone",
+            "acknowledged writes survive 3 failures, or the loss of a zone",
+            "reads tolerate 3 failures, or the loss of a zone and a node",
+            "writes tolerate 2 failures, or the loss of a zone",
             "any one zone cut off: reads and writes everywhere else",
         ],
     );
@@ -134,7 +134,7 @@ fn majority_does_not_dominate_small_write_quorum() {
         [[candidate]]\nname = 'majority'\nprotocol = 'leader'\n\
         [[candidate]]\nname = 'two'\nprotocol = 'leader'\nw = 2\n";
     let out = summary(text);
-    assert_lines(&out, &["while its leader is up, commits writes after 3 failures"]);
+    assert_lines(&out, &["while the leader is up, writes tolerate 3 failures"]);
     assert!(!out.contains("dominated"), "{out}");
 }
 
@@ -202,7 +202,7 @@ fn cluster_sizes_default_to_majority_quorums() {
     let dir = temp_dir("plan-sizes");
     let output = concord(&dir, &["plan", "--n", "5"]);
     assert_eq!((output.code, output.err.as_str()), (0, ""), "{output:?}");
-    assert_lines(&output.out, &["answers reads and writes after 2 failures"]);
+    assert_lines(&output.out, &["reads and writes tolerate 2 failures"]);
 
     let output = concord(&dir, &["plan", "--n", "2,3,4,5,6,7"]);
     assert_eq!((output.code, output.err.as_str()), (0, ""), "{output:?}");
@@ -222,7 +222,7 @@ fn leader_accepts_grid_quorums() {
     let out = summary(&format!(
         "{nodes}[[candidate]]\nname = 'grid'\nprotocol = 'leader'\nreads = 'a1*a2 + b1*b2'\n"
     ));
-    assert_lines(&out, &["fresh reads: yes", "answers reads and writes after 1 failure"]);
+    assert_lines(&out, &["fresh reads: yes", "reads and writes tolerate 1 failure"]);
     assert!(out.contains("Paxos allows that"), "{out}");
 }
 
@@ -233,7 +233,7 @@ fn expressions_accept_common_notations() {
     for text in ["majority(a, b, c)", "2 of (a, b, c)", "2 of ('a:1', \"b:1\", c)"] {
         let output = run(text);
         assert_eq!((output.code, output.err.as_str()), (0, ""), "{output:?}");
-        assert_lines(&output.out, &["answers reads and writes after 1 failure"]);
+        assert_lines(&output.out, &["reads and writes tolerate 1 failure"]);
     }
 
     let weight = run("2*a + b + c");
@@ -255,9 +255,9 @@ fn in_sync_reads_tolerate_two_failures() {
     assert_lines(
         &out,
         &[
-            "keeps an acknowledged write through 1 failure",
-            "answers reads after 2 failures",
-            "answers writes after 1 failure",
+            "acknowledged writes survive 1 failure",
+            "reads tolerate 2 failures",
+            "writes tolerate 1 failure",
             "reads 2 ms, writes 4 ms",
         ],
     );
@@ -275,9 +275,9 @@ fn in_sync_reads_tolerate_two_failures() {
 fn min_insync_replicas_implies_protocol() {
     let topic = |lines: &str| format!("{THREE_NODES}[[candidate]]\nname = 'topic'\n{lines}\n");
     let sentences = [
-        "keeps an acknowledged write through 1 failure",
-        "answers reads after 2 failures",
-        "answers writes after 1 failure",
+        "acknowledged writes survive 1 failure",
+        "reads tolerate 2 failures",
+        "writes tolerate 1 failure",
     ];
     assert_lines(&summary(&topic("min_insync_replicas = 2")), &sentences);
 
@@ -304,9 +304,9 @@ fn arbiter_votes_but_stores_no_data() {
         &out,
         &[
             "fresh reads: yes",
-            "keeps an acknowledged write through 1 failure",
-            "answers reads after 1 failure",
-            "answers writes after 0 failures: they need primary and secondary",
+            "acknowledged writes survive 1 failure",
+            "reads tolerate 1 failure",
+            "writes tolerate no failure: they need primary and secondary",
         ],
     );
     assert!(out.contains("note: arbiter belongs to no write quorum"), "{out}");
@@ -333,8 +333,8 @@ fn learners_serve_stale_reads_without_adding_resilience() {
     assert_lines(
         &out,
         &[
-            "keeps an acknowledged write through 1 failure, not after the loss of a zone",
-            "answers reads and writes after 1 failure, not after the loss of a zone",
+            "acknowledged writes survive 1 failure, and not the loss of a zone",
+            "reads and writes tolerate 1 failure, and not the loss of a zone",
             "from us: reads 1 ms, writes 2 ms",
             "from eu: reads 81 ms, writes 82 ms; stale reads 1 ms",
             "learners (b1) never vote: they add no fault tolerance for writes",
@@ -365,7 +365,7 @@ fn witness_votes_but_serves_no_reads() {
     assert_lines(
         &summary(&format!("{text}witnesses = ['w']\n")),
         &[
-            "answers reads and writes after 2 failures, or the loss of a zone",
+            "reads and writes tolerate 2 failures, or the loss of a zone",
             "from a: reads 0 ms, writes 12 ms",
             "from b: reads 12 ms, writes 24 ms; stale reads 0 ms",
             "from c: reads 16 ms, writes 28 ms",
@@ -398,7 +398,7 @@ fn summary_names_critical_zone() {
     assert_lines(
         &out,
         &[
-            "answers reads and writes after 1 failure, not after the loss of near",
+            "reads and writes tolerate 1 failure, and not the loss of near",
             "no link between near and far: reads and writes only in near",
         ],
     );
@@ -408,7 +408,7 @@ fn summary_names_critical_zone() {
         "{THREE_NODES}[[candidate]]\nname = 'x'\nprotocol = 'leader'\nconstruction = 'weighted'\n\
          weights = {{ n1 = 2, n2 = 1, n3 = 0 }}\n"
     ));
-    assert_lines(&out, &["answers reads and writes after 0 failures: they need n1"]);
+    assert_lines(&out, &["reads and writes tolerate no failure: they need n1"]);
 }
 
 /// Five servers and three replicas: the second failure stops some of the ranges.

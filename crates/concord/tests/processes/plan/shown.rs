@@ -49,9 +49,9 @@ fn shared_notes_are_printed_once() {
 fn split_summary_states_required_node_count() {
     let dir = temp_dir("split");
     for (flags, sentence) in [
-        (["3", "2", "2"], "a side with at least 2 nodes answers reads and writes"),
-        (["3", "1", "1"], "every side answers reads and writes"),
-        (["3", "1", "3"], "every side answers reads, and no side answers writes"),
+        (["3", "2", "2"], "a side with at least 2 nodes serves reads and writes"),
+        (["3", "1", "1"], "every side serves reads and writes"),
+        (["3", "1", "3"], "every side serves reads, and no side serves writes"),
     ] {
         let [n, r, w] = flags;
         let output = concord(&dir, &["plan", "--n", n, "--r", r, "--w", w, "--all"]);

@@ -91,7 +91,7 @@ fn table_shows_source_of_each_result() {
     let history = serial(&[(0, "x", Ok(1)), (1, "x", Err(0))]);
     let text = map(&history).to_string();
     let lines: Vec<&str> = text.lines().map(str::trim_end).collect();
-    assert_eq!(lines[0], "model                answer    because");
+    assert_eq!(lines[0], "model                verdict   because");
     assert_eq!(lines[2], "linearizable         violated  not-linearizable: operations 0, 1");
     assert_eq!(lines[3], "sequential           holds     one order of 2 operations");
     assert!(lines[6].starts_with("causal               holds     follows from causal-memory"));

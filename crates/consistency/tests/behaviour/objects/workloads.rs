@@ -208,7 +208,7 @@ fn report_lists_operations_of_violation() {
     let found = Workload::Kafka.check(&history).expect("valid notation");
     let report = Report::workload("a log", &history, Workload::Kafka, &found);
     assert_eq!(report.finding(), Finding::Violated);
-    assert_eq!(report.headline(), "Faults: 1 unseen.");
+    assert_eq!(report.headline(), "Anomalies: 1 unseen.");
     let text = report.explain();
     assert!(text.contains("unseen: message 4 of key 9"), "{text}");
     assert!(text.contains("line 7"), "{text}");

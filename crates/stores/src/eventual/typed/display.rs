@@ -32,7 +32,7 @@ where
                 | eventual::Message::VersionsSince { items, .. },
             ) => {
                 let items = items.iter().map(|item| (&*item.key, &item.versions));
-                format!("versions  {}", keys_text::<T>(items))
+                format!("push      {}", keys_text::<T>(items))
             }
             Message::Store(message) => EventualStore::message(message),
             Message::Fetch { key, missing } => {
@@ -61,9 +61,9 @@ where
 
     fn event(event: &Event<T, T::Update>) -> Option<String> {
         Some(match event {
-            Event::Done { id, value: Some(value), .. } => format!("answers {id}: {value}"),
-            Event::Done { id, value: None, .. } => format!("answers {id}: nothing"),
-            Event::Refused { request, refusal } => format!("refuses {}: {refusal}", request.id),
+            Event::Done { id, value: Some(value), .. } => format!("response {id}: {value}"),
+            Event::Done { id, value: None, .. } => format!("response {id}: nil"),
+            Event::Refused { request, refusal } => format!("rejects {}: {refusal}", request.id),
             Event::Changed { .. } => return None,
             Event::Warning(event) => return EventualStore::event(event),
         })
@@ -82,7 +82,7 @@ where
     shortened(items.map(|(key, versions)| {
         match Value::<T>::of(Some(versions)).map(|value| value?.into_visible()) {
             Ok(Some(state)) => format!("{} = {state}", key.escape_ascii()),
-            Ok(None) => format!("{} = nothing", key.escape_ascii()),
+            Ok(None) => format!("{} = nil", key.escape_ascii()),
             Err(_) => format!("{} = undecodable", key.escape_ascii()),
         }
     }))

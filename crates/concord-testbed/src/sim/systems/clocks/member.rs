@@ -202,26 +202,26 @@ impl Describe for Member {
     fn message(message: &Message) -> String {
         match message {
             Message::Stamped { timestamps, .. } => match Timestamps::from_bytes(timestamps) {
-                Ok(timestamps) => format!("timestamps of {:?}", timestamps.past),
+                Ok(timestamps) => format!("message   {timestamps}"),
                 Err(error) => error.to_string(),
             },
             Message::Item(item) => item.to_string(),
-            Message::Status(status) => format!("has delivered {:?}", status.delivered),
-            Message::Transfer(counts) => format!("state transfer of {counts:?}"),
+            Message::Status(status) => format!("status    delivered {:?}", status.delivered),
+            Message::Transfer(counts) => format!("state     {counts:?}"),
         }
     }
 
     fn request(request: &Request) -> String {
         match request {
-            Request::Send { to, is_blind: false } => format!("write, and tell {to}"),
-            Request::Send { to, is_blind: true } => format!("write blindly, and tell {to}"),
+            Request::Send { to, is_blind: false } => format!("write, and send to {to}"),
+            Request::Send { to, is_blind: true } => format!("write blindly, and send to {to}"),
             Request::Broadcast => "broadcast".to_owned(),
         }
     }
 
     fn event(event: &Event) -> Option<String> {
         Some(match event {
-            Event::Stamped(timestamps) => format!("has an event at {:?}", timestamps.past),
+            Event::Stamped(timestamps) => format!("has an event at {timestamps}"),
             Event::Hybrid(reading) => format!("issues the hybrid timestamp {}", reading.issued?),
             Event::Delivered(item) => format!("delivers {item}"),
             Event::Advanced(counts) => format!("continues from {counts:?}"),

@@ -36,6 +36,12 @@ pub(crate) struct Timestamps {
     siblings: DvvSet<u32, u64>,
 }
 
+impl std::fmt::Display for Timestamps {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Lamport time {}, vector {}", self.lamport.time(), self.vector)
+    }
+}
+
 impl Timestamps {
     /// The clocks of a node before its first event.
     pub(super) fn new(slot: usize, slots: usize) -> Result<Self, ClockError> {

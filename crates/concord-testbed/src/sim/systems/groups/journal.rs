@@ -137,6 +137,26 @@ impl Describe for Node {
         }
     }
 
+    fn event(event: &Self::Event) -> Option<String> {
+        use groups::Event;
+
+        Some(match event {
+            Event::Told { group, event } => match event {
+                Report::Recovered(values) if values.len() == 1 => {
+                    format!("{group} recovers 1 record")
+                }
+                Report::Recovered(values) => format!("{group} recovers {} records", values.len()),
+                Report::Appended(value) => format!("{group} has appended {value}"),
+                Report::Copied(value) => format!("{group} has stored a copy of {value}"),
+            },
+            Event::Absent { group, request } => format!("rejects {request}: {group} is not open"),
+            Event::Opened { group } => format!("opens {group}"),
+            Event::Refused { group, refusal } => format!("rejects {group}: {refusal}"),
+            Event::Closed { group } => format!("closes {group}"),
+            _ => return None,
+        })
+    }
+
     fn summary(&self) -> Summary {
         let sizes = self.0.iter().map(|(group, it)| format!("{group} has {}", it.values.len()));
         Summary { rest: sizes.collect::<Vec<_>>().join("  "), ..Summary::default() }

@@ -18,9 +18,10 @@ use concord_harness::violations;
 use paxos_core::invariants::{
     InvariantChecker, InvariantViolation, decided_is_durable, nothing_forgotten,
 };
-use paxos_core::{Message, Paxos, Phase};
+use paxos_core::{Ballot, Message, Paxos, Phase};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
+use transport::sorted::SortedMap;
 
 use super::step_checks::{StepChecks, describe};
 
@@ -29,6 +30,8 @@ pub(crate) struct Invariants {
     /// Shared with the clients, which record their proposals.
     checker: Rc<RefCell<InvariantChecker<u64>>>,
     is_decided: bool,
+    /// The promise of each node after its previous step.
+    promises: SortedMap<NodeId, Option<Ballot>>,
     disk_checks: DiskChecks<Paxos<u64>>,
     pub(super) step_checks: StepChecks,
 }
@@ -38,6 +41,7 @@ impl Invariants {
         Self {
             checker,
             is_decided: false,
+            promises: SortedMap::new(),
             disk_checks: DiskChecks::new(),
             step_checks: StepChecks::default(),
         }
@@ -73,6 +77,14 @@ fn to_violation(error: &InvariantViolation, evidence: &str) -> Violation {
     violations::of_rule(error.rule(), &format_args!("{error}: {evidence}"))
 }
 
+/// Describes a node whose promise is below its earlier one, or below its accepted ballot.
+fn broken_promise(paxos: &Paxos<u64>, earlier: Option<Ballot>) -> String {
+    match earlier.filter(|earlier| Some(*earlier) > paxos.acceptor().promised()) {
+        Some(earlier) => format!("{}, although it had promised {earlier}", describe(paxos)),
+        None => format!("{}, without raising its promise to that ballot", describe(paxos)),
+    }
+}
+
 fn list<'a>(nodes: impl IntoIterator<Item = &'a Paxos<u64>>) -> String {
     nodes.into_iter().map(describe).collect::<Vec<_>>().join("; ")
 }
@@ -85,7 +97,13 @@ impl Observer<Paxos<u64>> for Invariants {
     ) -> Result<(), Violation> {
         if let Some(paxos) = cluster.process(node) {
             let observed = self.checker.borrow_mut().observe(paxos);
-            observed.map_err(|error| to_violation(&error, &self.states(cluster)))?;
+            let promised = self.promises.insert(node, paxos.acceptor().promised()).flatten();
+            observed.map_err(|error| match error {
+                InvariantViolation::WentBack { what: "promise", .. } => {
+                    Violation::new(error.rule(), broken_promise(paxos, promised))
+                }
+                _ => to_violation(&error, &self.states(cluster)),
+            })?;
             self.step_checks.after_step(paxos, cluster)?;
         }
 

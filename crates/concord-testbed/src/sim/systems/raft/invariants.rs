@@ -17,8 +17,10 @@ use std::rc::Rc;
 use concord_harness::raft_checks::{RaftChecks, broken};
 use concord_harness::situations::Situations;
 use kv::{Command, Kv, Machine};
-use raft_core::invariants::{InvariantChecker, last_batch_matches, log_matching};
-use raft_core::{Log, Message, Position};
+use raft_core::invariants::{
+    InvariantChecker, InvariantViolation, last_batch_matches, log_matching,
+};
+use raft_core::{Log, Message, Position, Raft};
 use simulator::{Cluster, Observer, Violation};
 use transport::NodeId;
 use transport::sorted::SortedMap;
@@ -31,6 +33,8 @@ use super::{KvConfig, KvNode};
 /// Feeds leaders and committed entries to the invariant checker, and compares disks and stores.
 pub(crate) struct Invariants {
     checker: InvariantChecker<Command>,
+    /// The vote of each node after its previous step.
+    votes: SortedMap<NodeId, Option<NodeId>>,
     /// The last log position of each node at its previous log matching check.
     last_positions: SortedMap<NodeId, Position>,
     /// How many snapshots each node has taken and loaded since its last restart.
@@ -60,6 +64,7 @@ impl Invariants {
     ) -> Self {
         Self {
             checker: InvariantChecker::new(),
+            votes: SortedMap::new(),
             last_positions: SortedMap::new(),
             snapshots: SortedMap::new(),
             transfers: Transfers::default(),
@@ -133,6 +138,33 @@ impl Invariants {
         }
         Ok(())
     }
+
+    /// Runs the checks of `raft-core`, and adds the votes and entries that its violations lack.
+    fn observe(&mut self, raft: &Raft<Command>) -> Result<(), Violation> {
+        let earlier_vote = self.votes.insert(raft.config().id(), raft.vote()).flatten();
+        let Err(error) = self.checker.observe(raft) else {
+            return Ok(());
+        };
+
+        let detail = match error {
+            InvariantViolation::WentBack { node, what: "vote" } => {
+                earlier_vote.zip(raft.vote()).map(|(first, second)| {
+                    format!("{node} voted for {first} and then for {second} in {}", raft.term())
+                })
+            }
+            InvariantViolation::StateMachineSafety { node, index } => {
+                let terms = raft.log().term_at(index).zip(self.committed().term_at(index));
+                terms.map(|(own, other)| {
+                    format!("{node} committed an entry of {own} at index {index}, where another of {other} was committed")
+                })
+            }
+            _ => None,
+        };
+        Err(match detail {
+            Some(detail) => Violation::new(error.rule(), detail),
+            None => broken(error),
+        })
+    }
 }
 
 impl Observer<KvNode> for Invariants {
@@ -145,7 +177,7 @@ impl Observer<KvNode> for Invariants {
         }
 
         if let Some(kv) = cluster.process(node) {
-            self.checker.observe(kv.raft()).map_err(broken)?;
+            self.observe(kv.raft())?;
             self.check_growth(node, kv, cluster)?;
             self.contacts.borrow_mut().after_step(kv.raft(), cluster.now())?;
             match kv {

@@ -134,9 +134,9 @@ impl Reader {
                 if *term == raft.term()
                     && !raft.members().into_iter().chain([before]).any(is_confirmed) =>
             {
-                let since_ms = since.as_nanos() / 1_000_000;
+                let since_ms = since.as_nanos() as f64 / 1e6;
                 let detail = format!(
-                    "{node} serves a read, but no quorum has heard from it since {since_ms} ms"
+                    "{node} serves a read, but no quorum has heard from it since {since_ms:.3} ms"
                 );
                 Err(Violation::new("read-quorum", detail))
             }

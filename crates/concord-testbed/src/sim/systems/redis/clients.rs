@@ -340,7 +340,7 @@ impl Clients {
         let count = self.burst(cx);
         self.operations_left = self.operations_left.saturating_sub(count);
 
-        let chaos_ns = nanos(Redis::CHAOS);
+        let chaos_ns = nanos(self.case.phase(Redis::CHAOS));
         let pause_ns = cx.choose(2 * count * chaos_ns / self.case.operations + 1);
         let pause = self.skip_quiet_period(pause_ns, cx);
         if self.features.expiry && nanos(pause) > pause_ns {
@@ -476,7 +476,7 @@ impl Clients {
 
         let pause = match self.phase {
             Phase::Load { .. } => LOAD_TICK,
-            Phase::Recovery { .. } => RECOVERY,
+            Phase::Recovery { .. } => self.case.phase(RECOVERY),
             Phase::Calm { rounds_left: 1.. } => {
                 self.burst(cx);
                 self.burst(cx);
@@ -523,7 +523,7 @@ impl Clients {
         match self.phase {
             Phase::Faults => {}
             Phase::Load { .. } => return Timer::Operator.set(LOAD_TICK, cx),
-            Phase::Recovery { since } if cx.now() <= since + RECOVERY / 2 => {}
+            Phase::Recovery { since } if cx.now() <= since + self.case.phase(RECOVERY) / 2 => {}
             _ => return,
         }
 

@@ -185,7 +185,12 @@ impl Clients {
             return Ok(());
         }
 
-        let detail = format!("{} holds {money} of {expected}: {}", cut.id, describe(cut));
+        let detail = format!(
+            "snapshot {} of {} sums to {money}, expected {expected}: {}",
+            cut.id.number,
+            cut.id.initiator,
+            describe(cut)
+        );
         Err(Violation::new("conservation", detail))
     }
 

@@ -1,5 +1,6 @@
 //! The simulated bank node, and the constants that its workload and invariants share.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use snapshot::bank::Bank;
@@ -24,11 +25,15 @@ pub(super) const UNACKNOWLEDGED_MAX: usize = 65_536;
 /// A limit that a partitioned link reaches, but a healthy link does not.
 pub(super) const UNACKNOWLEDGED_FEW: usize = 8;
 
-/// The balances of a cut, and its money in transit.
+/// The balances of a cut, and the money in transit on each channel.
 pub(super) fn describe(cut: &Cut) -> String {
     let states = cut.states.iter();
     let balances = states.map(|(node, page)| format!("{} at {node}", page.state.state.balance()));
-    let transfers =
-        cut.messages().map(|(from, to, money)| format!("{} from {from} to {to}", money.message));
+
+    let mut channels = BTreeMap::<_, u64>::new();
+    for (from, to, money) in cut.messages() {
+        *channels.entry((from, to)).or_default() += money.message;
+    }
+    let transfers = channels.iter().map(|((from, to), sum)| format!("{sum} from {from} to {to}"));
     format!("it records {}", balances.chain(transfers).collect::<Vec<_>>().join(", "))
 }

@@ -204,8 +204,10 @@ impl Dialogue for Registers {
 
     fn heard(&mut self, node: NodeId, event: &Event) -> Result<(), Violation> {
         if let Event::DiskLost { peer, key } = event {
-            let detail =
-                format!("{peer} has a version of {key:?} that {node} wrote, above its floor");
+            let key = key.escape_ascii();
+            let detail = format!(
+                "{peer} has a version of {key} that {node} wrote, but {node} has no record of its timestamp"
+            );
             return Err(Violation::new("answers", detail));
         }
         self.checker.borrow_mut().acknowledge(event).map_err(to_violation)

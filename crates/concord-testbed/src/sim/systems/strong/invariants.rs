@@ -43,7 +43,7 @@ impl Invariants {
         let recovered = self.disk_checks.recovered(cluster)?;
         one_value_per_timestamp(recovered)
             .and_then(|()| self.checker.borrow().acknowledged_is_durable(recovered))
-            .map_err(|error| with_states(to_violation(error), recovered, state))
+            .map_err(|error| with_states(to_violation(error), recovered, |store, key| state(store, key) + " on disk"))
     }
 }
 
@@ -58,7 +58,7 @@ fn state(store: &Store, key: &str) -> String {
         return format!("{node} has nothing");
     };
     match value {
-        Some(value) => format!("{node} has {} at {timestamp}", value.escape_ascii()),
+        Some(value) => format!("{node} has {} at {timestamp}", value.abbreviated()),
         None => format!("{node} has a tombstone at {timestamp}"),
     }
 }
