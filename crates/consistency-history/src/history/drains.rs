@@ -172,7 +172,7 @@ impl Ticks {
             let drained = processes.insert(event.process, drains);
             if event.kind == EventKind::Invoke && drained.is_some_and(|drained| drained || drains) {
                 let drainer = ticks.drainers.entry(tick).or_insert(event.process);
-*drainer = event.process.min(*drainer);
+                *drainer = event.process.min(*drainer);
             }
             if processes.len() > 1 {
                 ticks.shared.insert(tick);
