@@ -16,16 +16,21 @@ const FINAL_LINES: usize = 10;
 /// The number of different messages that are shown before the violation.
 const MESSAGES_MAX: usize = 40;
 
-const DETAILS_OF_EVIDENCE: &str = "Messages are shown only near the counterexample; --trace shows all.";
+const DETAILS_OF_EVIDENCE: &str =
+    "Messages are shown only near the counterexample; --trace shows all.";
 const DETAILS_BEGIN: &str =
     "                ... earlier messages are omitted; --trace shows all ...";
 
 /// The timeline of a recorded run.
 pub fn outline(run: &SeedRun) -> Vec<String> {
     let text = run.diagram.as_ref().map(SpaceTime::text).unwrap_or_default();
-let all: Vec<&str> = text.lines().collect();
-let calls_ms = calls_ms(run);
-    let mut lines = if calls_ms.is_empty() { fold(&without_early_details(&all)) } else { fold(&with_details_after(&calls_ms, &all)) };
+    let all: Vec<&str> = text.lines().collect();
+    let calls_ms = calls_ms(run);
+    let mut lines = if calls_ms.is_empty() {
+        fold(&without_early_details(&all))
+    } else {
+        fold(&with_details_after(&calls_ms, &all))
+    };
 
     let surplus = lines.len().saturating_sub(LINES_MAX);
     if surplus > 0 {
@@ -107,11 +112,10 @@ fn fold(lines: &[&str]) -> Vec<String> {
     let mut counts = BTreeMap::<Vec<&str>, usize>::new();
     let mut marked = Vec::new();
     for &line in lines {
-let pattern = pattern(line);
+        let pattern = pattern(line);
 
         // After a new fault or membership, the same request may have another meaning.
-        if !words(line).any(is_request_id) && !is_message(line) && !counts.contains_key(&pattern)
-        {
+        if !words(line).any(is_request_id) && !is_message(line) && !counts.contains_key(&pattern) {
             counts.clear();
         }
         let count = counts.entry(pattern).or_default();
@@ -155,7 +159,8 @@ mod tests {
     #[test]
     fn messages_after_counterexample_calls_are_kept() {
         let lines: Vec<_> = (0..99).map(|it| format!("  {it}.500 ms  n0 -> n1 Ping")).collect();
-        let kept = with_details_after(&[50, 5], &lines.iter().map(String::as_str).collect::<Vec<_>>());
+        let kept =
+            with_details_after(&[50, 5], &lines.iter().map(String::as_str).collect::<Vec<_>>());
         assert_eq!(kept[1..], [&lines[5..25], &lines[50..70]].concat());
     }
 

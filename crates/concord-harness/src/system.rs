@@ -291,7 +291,7 @@ fn run_system<S: System>(case: &Case, setup: &Setup, tape: Tape) -> Result<SeedR
     // The client history is checked after the run, so its violation is not yet in the diagram.
     if let Some(violation) = &run.outcome.violation {
         diagram.end(Finding::Violated, violation.to_string());
-open_at_counterexample(&mut diagram, &run);
+        open_at_counterexample(&mut diagram, &run);
     } else if let Some(reason) = &run.outcome.unknown {
         diagram.end(Finding::Unknown, reason);
     }
@@ -301,7 +301,8 @@ open_at_counterexample(&mut diagram, &run);
 /// Opens the report of a violated history at the first response after its last relevant call.
 fn open_at_counterexample(diagram: &mut SpaceTime, run: &SeedRun) {
     if let Some(call_ms) = crate::outline::calls_ms(run).into_iter().max()
-        && let Some(event) = diagram.find(None, &|event| event.at_ns() / 1_000_000 >= call_ms && is_response(event.text()))
+        && let Some(event) = diagram
+            .find(None, &|event| event.at_ns() / 1_000_000 >= call_ms && is_response(event.text()))
     {
         diagram.open_at(event);
     }

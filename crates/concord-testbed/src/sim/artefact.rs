@@ -92,7 +92,9 @@ impl Artefact {
         let setup = scenario.setup(seed)?;
         let first = scenario.run(&setup, Tape::seeded(seed))?;
         let found = Case { scenario: scenario.clone(), setup: setup.clone() };
-        let Some(Minimized { scenario: simple, choices, .. }) = found.minimize(seed, first.outcome.events)? else {
+        let Some(Minimized { scenario: simple, choices, .. }) =
+            found.minimize(seed, first.outcome.events)?
+        else {
             return Ok(None);
         };
 

@@ -21,7 +21,11 @@ type CaseMinimizer = Minimizer<'static, Case, TestbedError>;
 
 impl Case {
     /// Minimizes the run of `seed`, which has this many events. Returns `None` if it does not fail.
-    pub(crate) fn minimize(self, seed: u64, events: u64) -> Result<Option<Minimized<Self>>, TestbedError> {
+    pub(crate) fn minimize(
+        self,
+        seed: u64,
+        events: u64,
+    ) -> Result<Option<Minimized<Self>>, TestbedError> {
         let Some(best) = self.clone().search(seed, u64::MAX)? else {
             return Ok(None);
         };

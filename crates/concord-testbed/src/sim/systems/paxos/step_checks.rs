@@ -200,7 +200,9 @@ pub(super) fn describe(node: &Node) -> String {
     let id = node.config().id();
     match node.phase() {
         Phase::Rejoining => format!("{id} is rejoining"),
-_ if node.decided().is_none() && node.acceptor().promised().is_none() => format!("{id} has promised nothing and {}", node.summary().rest),
+        _ if node.decided().is_none() && node.acceptor().promised().is_none() => {
+            format!("{id} has promised nothing and {}", node.summary().rest)
+        }
         _ => format!("{id} has {}", node.summary().rest.replace("  ", " and ")),
     }
 }

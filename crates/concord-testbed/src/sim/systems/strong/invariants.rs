@@ -43,7 +43,11 @@ impl Invariants {
         let recovered = self.disk_checks.recovered(cluster)?;
         one_value_per_timestamp(recovered)
             .and_then(|()| self.checker.borrow().acknowledged_is_durable(recovered))
-            .map_err(|error| with_states(to_violation(error), recovered, |store, key| state(store, key) + " on disk"))
+            .map_err(|error| {
+                with_states(to_violation(error), recovered, |store, key| {
+                    state(store, key) + " on disk"
+                })
+            })
     }
 }
 
