@@ -118,7 +118,9 @@ impl Cap {
             if self.explain {
                 reports.iter().for_each(Report::print_verdict);
                 reports.iter().for_each(Report::print_evidence);
-if self.table { reports.iter().for_each(Report::print_cell_evidence); }
+                if self.table {
+                    reports.iter().for_each(Report::print_cell_evidence);
+                }
             } else if !self.table {
                 say!("More: --table, --explain, or `concord sim --scenario cap`.");
             }

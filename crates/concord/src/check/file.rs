@@ -284,7 +284,9 @@ fn check_object(
     let initial = match &options.initial {
         Some(text) if !is_unknown => Some(models::value_of(text)),
         _ if options.format.is_some() => format.initial_value(),
-_ => format.initial_value().filter(|initial| interpretation::may_start_as(initial, &history)),
+        _ => {
+            format.initial_value().filter(|initial| interpretation::may_start_as(initial, &history))
+        }
     };
     let mut model = name.with_initial_value(initial, options.overdraft)?;
     let key_position = part.map(Part::key_place);

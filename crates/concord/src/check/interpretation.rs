@@ -56,7 +56,10 @@ pub(super) fn normalize(
 /// Whether the selected model can use a mismatch. The others need the write that each read saw.
 const fn checks_mismatches(options: &Options) -> bool {
     use Consistency::{Linearizable, Sequential};
-    matches!(options.consistency, None | Some(Property::All | Property::One(Linearizable | Sequential)))
+    matches!(
+        options.consistency,
+        None | Some(Property::All | Property::One(Linearizable | Sequential))
+    )
 }
 
 /// The note on compare-and-sets whose result was not checked, unless the history is violated anyway.
@@ -70,7 +73,9 @@ pub(super) fn false_cas_note(count: usize, verdict: Ending) -> Option<String> {
 /// Whether the whole history fits the initial value of a format that was detected from its beginning:
 /// a read returns that value, or no operation can have observed nil.
 pub(super) fn may_start_as(initial: &Value, history: &History) -> bool {
-    let reads_it = |event: Event| event.kind == EventKind::Ok && event.function == Function::Get && event.value == *initial;
+    let reads_it = |event: Event| {
+        event.kind == EventKind::Ok && event.function == Function::Get && event.value == *initial
+    };
     let may_see_nil = |function: &Function| matches!(function, Function::Cas | Function::Delete);
     history.iter().any(reads_it) || !(history.has_nil_reads() || history.has_success(may_see_nil))
 }

@@ -25,7 +25,8 @@ pub(super) fn check_in_order(
     check: Check<'_>,
 ) -> Result<Finding, BadInput> {
     if options.order == Order::Times {
-        let message = "every event needs a timestamp, and the operations of one client must not overlap";
+        let message =
+            "every event needs a timestamp, and the operations of one client must not overlap";
         let sorted = sorted(recorded).ok_or_else(|| BadInput::at("--order times", message))?;
         return check(options, sorted);
     }

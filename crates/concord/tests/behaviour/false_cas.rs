@@ -49,6 +49,7 @@ fn merge_counts_false_cas_of_all_shards() {
 fn weak_model_keeps_the_note() {
     let dir = temp_dir("false-cas");
     std::fs::write(dir.join("h.jsonl"), history(1)).unwrap();
-    let output = concord(&dir, &["check", "h.jsonl", "--consistency", "causal", "--false-cas", "mismatch"]);
+    let output =
+        concord(&dir, &["check", "h.jsonl", "--consistency", "causal", "--false-cas", "mismatch"]);
     assert!(output.out.contains("not checked: 8"), "{output:?}");
 }

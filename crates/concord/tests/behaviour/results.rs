@@ -86,7 +86,8 @@ fn history_without_reads_holds_with_note() {
 #[test]
 fn late_read_decides_initial_value_of_edn_keys() {
     let operation = |f: &str, key: &str, value: &str| {
-        let event = |kind| format!("{{:type :{kind} :f :{f} :key \"{key}\" :value {value} :process 0}}\n");
+        let event =
+            |kind| format!("{{:type :{kind} :f :{f} :key \"{key}\" :value {value} :process 0}}\n");
         event("invoke") + &event("ok")
     };
     let dir = temp_dir("edn-initial");
