@@ -432,7 +432,7 @@ impl Environment {
             return;
         };
         let (host, operation) = (request.host, &request.operation);
-        self.note(format!("{host} answers {id}, {operation}: {outcome}"));
+        self.note(format!("{host} responds to {id}, {operation}: {outcome}"));
         *match outcome {
             Outcome::Done(_) => &mut self.coverage.done,
             Outcome::NotExecuted(_) => &mut self.coverage.not_executed,

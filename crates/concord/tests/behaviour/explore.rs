@@ -44,7 +44,7 @@ fn state_limit_reports_unknown_and_verified_depth() {
 #[test]
 fn output_lists_invariants_bounds_and_coverage() {
     let output = explore(&["--protocol", "raft", "--nodes", "2"]);
-    for expected in ["(figure 3 of the", "2 nodes, 2 timeouts; a command", "terms 2"] {
+    for expected in ["(figure 3 of the", "2 nodes, 2 timeouts; a command", "2 terms"] {
         assert!(output.out.contains(expected), "{expected}: {output:?}");
     }
     let output = explore(&["--protocol", "raft", "--nodes", "2", "--json"]);

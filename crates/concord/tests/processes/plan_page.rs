@@ -289,7 +289,7 @@ fn report_controls_work_in_browser() {
         let tip = text(&found, field);
         assert!(
             tip.contains(witness)
-                && tip.contains("nothing: nobody is answered")
+                && tip.contains("none: no request completes")
                 && tip.contains("the quorum a b is left"),
             "{tip}"
         );
@@ -401,8 +401,7 @@ fn names_are_escaped_and_empty_sections_omitted() {
     assert_eq!(found["images"], 0);
 
     let bare = json!([{"name": "bare", "protocol": "local", "load": null, "consistency_curve": [[null, [null, null, null]]], "read_cdf": [[0.0, null]]}]);
-    let cases =
-        [(bare, json!(["Candidates", "Each candidate"])), (json!([]), json!(["Candidates"]))];
+    let cases = [(bare, json!(["Candidates", "Details"])), (json!([]), json!(["Candidates"]))];
     for (candidates, sections) in cases {
         let found = run_script(
             browser,

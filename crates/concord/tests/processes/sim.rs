@@ -246,7 +246,7 @@ fn default_output_fits_one_screen() {
     assert_eq!(output.err, "", "progress without a terminal");
 
     let verbose = concord(&dir, &["sim", "--protocol", "paxos", "--seeds", "20", "--verbose"]);
-    for part in ["client operations", "faults delivered", "trace hash"] {
+    for part in ["client operations", "faults injected", "trace hash"] {
         assert!(
             verbose.out.contains(part) && !output.out.contains(part),
             "{part}: {}",
@@ -264,12 +264,9 @@ fn injected_bug_is_found_minimized_and_replayed() {
     let output =
         concord(&dir, &["sim", "--weaken", "votes-twice-in-a-term", "--artefact", "bug.json"]);
     assert_eq!(output.code, 1, "{output:?}");
-    for part in [
-        "Disabled safety check",
-        "Minimized seed",
-        "clients 1, operations 1,",
-        "concord replay bug.json",
-    ] {
+    for part in
+        ["Disabled safety check", "Minimized seed", "5 → 1 client,", "concord replay bug.json"]
+    {
         assert!(output.out.contains(part), "{part}: {}", output.out);
     }
 

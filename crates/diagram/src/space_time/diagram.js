@@ -142,8 +142,10 @@ const drawLines = (pen, arrows) => {
   }
   pen.globalAlpha = 1;
 };
-/** The last message that was delivered before a violation. */
-const finalMessage = document.querySelector(".finding.violated") && moments.findLast((moment) => moment.kind === RECEIVED && moment.place <= (data.opensAt ?? Infinity));
+/** The events up to a violation, and the last message for the node that acted last. */
+const causes = document.querySelector(".finding.violated") ? moments.slice(0, (data.opensAt ?? Infinity) + 1) : [];
+const finalNode = causes.findLast((moment) => moment.node !== null && moment.kind !== LOST && moment.kind !== UNDER_WAY)?.node;
+const finalMessage = causes.findLast((moment) => moment.kind === RECEIVED && moment.node === finalNode);
 /** The message that is highlighted, and labelled in full. */
 const focusedMessage = () => finalMessage && view.now > finalMessage.place && !isArrow(moments[view.now]) ? finalMessage : moments[view.now];
 /** The kind of a message beside its arrival, where no other word stands. */

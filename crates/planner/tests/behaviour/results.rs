@@ -124,3 +124,14 @@ fn zones_differing_in_case_or_whitespace_are_rejected() {
         assert_eq!(read(zone).err(), None);
     }
 }
+
+#[test]
+fn more_durable_candidate_is_not_dominated() {
+    let candidate =
+        |name, r, w| Candidate::of_counts(name, 3, r, w).expect("r and w are at most n");
+    let candidates = vec![candidate("one", 1, 1), candidate("two", 1, 2), candidate("slow", 2, 1)];
+    let outcomes =
+        Plan::new(nodes(3), candidates).expect("three nodes").outcomes().expect("no limits");
+    assert_eq!(outcomes[1].dominated_by, [""; 0]);
+    assert_eq!(outcomes[2].dominated_by, ["one"]);
+}

@@ -20,7 +20,7 @@ impl Describer<'_> {
         if let Some(InvariantViolation { update_side, splice }) = &claim.partition.broken {
             let other = update_side.complement(subject.nodes());
             parts.push(format!(
-                "split {update_side} | {other}: {}; then {}; no order explains both",
+                "split {update_side} | {other}: {}; then {}; not linearizable",
                 format_response(subject, &splice.update),
                 format_response(subject, &splice.observe),
             ));
@@ -115,7 +115,7 @@ impl Describer<'_> {
         });
         if let Some(splice) = worst.and_then(|pair| pair.evidence.as_ref()) {
             parts.push(format!(
-                "{}; then {}; no order explains both",
+                "{}; then {}; not linearizable",
                 format_response(subject, &splice.update),
                 format_response(subject, &splice.observe),
             ));
@@ -176,7 +176,7 @@ mod tests {
             &store,
             &response(Operation::Observe, RegisterOutput::Value(Value::Nil)),
         );
-        assert!(read.ends_with("answered by n1 at 0.000 ms: ok null"), "{read}");
+        assert!(read.ends_with("completed by n1 at 0.000 ms: ok null"), "{read}");
         let write = format_response(&store, &response(Operation::Update, RegisterOutput::Done));
         assert!(write.contains(": ok ") && !write.contains("Done"), "{write}");
     }

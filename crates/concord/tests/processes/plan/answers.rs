@@ -145,7 +145,7 @@ fn unknown_latency_prevents_domination() {
     let nodes: String = (1..=9).map(|node| format!("n{node} = {{}}\n")).collect();
     let candidates = "[[candidate]]\nname = 'majority'\nconstruction = 'majority'\n\
         [[candidate]]\nname = 'groups'\nconstruction = 'hierarchical'\nfan_out = 3\n\
-        [[candidate]]\nname = 'wasteful'\nr = 5\nw = 6\n";
+        [[candidate]]\nname = 'wasteful'\nr = 6\nw = 5\n";
     let out = summary(&format!("[nodes]\n{nodes}[partitions]\nshapes = 'none'\n{candidates}"));
     let (others, wasteful) = out.split_once("\nwasteful\n").expect("three candidates");
     assert!(!others.contains("dominated"), "{out}");

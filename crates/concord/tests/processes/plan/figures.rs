@@ -456,7 +456,8 @@ fn candidate_without_any_advantage_is_dominated() {
     // Reading from one node is best for reads, but writes then tolerate fewer failures.
     assert_eq!(found[1]["dominated_by"], Value::Array(Vec::new()));
     let twice = format!("{text}[[candidate]]\nname = \"slow\"\nr = 2\nw = 3\n");
-    assert_eq!(objects(&twice)[3]["dominated_by"], serde_json::json!(["less", "middle"]));
+    // "middle" is less durable, because it writes only two copies.
+    assert_eq!(objects(&twice)[3]["dominated_by"], serde_json::json!(["less"]));
 }
 
 /// Evaluating one system by two methods changes the last digits of its latencies, which must not

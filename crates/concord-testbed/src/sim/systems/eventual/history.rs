@@ -285,7 +285,7 @@ impl Entry {
             Some(dot) => versions.sibling(*dot).map(|sibling| &sibling.value),
             None => versions.values().next(),
         };
-        let value = value.map_or_else(|| "nothing".to_owned(), |it| it.escape_ascii().to_string());
+        let value = value.map_or_else(|| "nil".to_owned(), transport::Bytes::abbreviated);
         Some(Response { node: self.node, at_ns: at.time_ns?, value })
     }
 

@@ -27,8 +27,8 @@ impl Response {
     fn matches_event(&self, event: &Event<'_>) -> bool {
         event.at_ns() == self.at_ns
             && event.node() == Some(self.node.0 as usize)
-            && event.text().starts_with("answers")
-            && event.text().split(' ').any(|word| word == self.value)
+            && event.text().starts_with("response")
+            && format!("{} ", event.text()).contains(&format!(" {} ", self.value))
     }
 }
 
