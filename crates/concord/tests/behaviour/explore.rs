@@ -104,7 +104,7 @@ fn report_shows_counterexample_or_longest_trace() {
 
     let broken = page(&["--weaken", "half-the-voters-elect"], 1);
     assert!(
-        broken.contains("<title>violated: raft, a command")
+        broken.contains("<title>violated: raft: 2 nodes")
             && broken.contains("Disabled safety check")
     );
 

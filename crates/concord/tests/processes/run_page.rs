@@ -265,7 +265,7 @@ fn eventual_report_opens_at_stale_read() {
     let opened = &run_script(browser, &dir, &page, OPENED, &[])["opened"];
     assert_eq!(opened["title"], "2. The stale read");
     let event = opened["event"].as_str().expect("text");
-    assert!(event.starts_with("n4  answers") && event.ends_with(": nothing"), "{event}");
+    assert!(event.starts_with("n4  response") && event.ends_with(": nil"), "{event}");
 
     let has_write = |node: usize| opened["boxes"][node].as_str().expect("text").contains("v1");
     assert!(has_write(1) && !has_write(4), "{opened}");

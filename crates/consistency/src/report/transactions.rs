@@ -22,7 +22,7 @@ impl Report {
     /// let history = Builder::new().finish();
     /// let judgement = Judgement::Holds(vec![]);
     /// let report = Report::transactions("none", &history, Consistency::Serializable, &judgement);
-    /// assert_eq!(report.headline(), "The 0 transactions are serializable.");
+    /// assert_eq!(report.headline(), "The history satisfies serializable.");
     /// ```
     #[must_use]
     pub fn transactions(
