@@ -412,7 +412,7 @@ impl Config {
     }
 
     /// Sets how long the leader's disk may stall before it steps down. Until then it commits
-    /// entries that are durable on a quorum of followers.
+    /// entries that are durable on a quorum of followers. A sole voter keeps leading.
     #[must_use]
     pub fn disk_timeout(mut self, timeout: Duration) -> Self {
         self.disk_timeout_ns = nanos(timeout);

@@ -599,7 +599,9 @@ impl<T: Command> Raft<T> {
     /// Whether the disk has stalled. Records written during a long step are submitted only when the
     /// step ends, so the disk is then allowed at least a quarter of `disk_timeout` to persist
     /// them.
-    fn is_disk_stalled(&self, cx: &Context<'_, Self>) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_disk_stalled<P: Process>(&self, cx: &Context<'_, P>) -> bool {
         let timeout = Duration::from_nanos(self.config.disk_timeout_ns);
         let busy = cx.busy_time().saturating_sub(self.disk_acked_busy).min(cx.step_limit());
         let due = self.disk_acked_at + timeout.max(busy.saturating_add(timeout / 4));

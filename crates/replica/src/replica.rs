@@ -16,12 +16,13 @@
 //!
 //! Related modules: `routes` (forwarded requests), `apply` (slow commands), `throttle`
 //! (backpressure), `storage` (state on disk), `planner` (membership changes), `health` (readiness),
-//! `handover` (graceful leader shutdown) and `divergence` (the only log record that Raft does not
-//! write).
+//! `handover` (graceful leader shutdown), `full_disk` (a leader without space) and `divergence`
+//! (the only log record that Raft does not write).
 
 mod apply;
 mod clock;
 mod divergence;
+mod full_disk;
 mod handover;
 mod health;
 mod identity;
@@ -54,6 +55,7 @@ use crate::rules::Agreement;
 use crate::unhashed::Unhashed;
 use crate::{Event, EventOf, Machine, Message, Plan, Refusal, Request};
 use divergence::Marker;
+use full_disk::FullDisk;
 use handover::Handover;
 use health::Health;
 pub use health::Readiness;
@@ -149,6 +151,7 @@ pub struct Replica<M: Machine, W = raft_core::Message<<M as Machine>::Command>> 
     planner: Planner,
     health: Option<Box<Health>>,
     handover: Option<Handover>,
+    full_disk: Unhashed<FullDisk>,
     marker: Marker,
     address_entries: Unhashed<AddressEntries>,
     stepped_at: Unhashed<Time>,
@@ -311,6 +314,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 if self.log_guard == LogGuard::AwaitsRecord {
                     self.log_guard = LogGuard::Open;
                 }
+                self.full_disk.0.durable = token;
                 self.snapshots.durable(token);
                 self.step_raft(Input::Durable(token), cx);
             }
@@ -342,6 +346,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             self.advance_version_agreement(cx);
         }
         self.advance_health(cx);
+        if W::IS_ROUTED {
+            self.watch_disk_space(cx);
+        }
         if self.handover.is_some() {
             self.advance_handover(cx);
         }

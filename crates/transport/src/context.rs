@@ -419,6 +419,14 @@ impl<P: Process> Context<'_, P> {
         self.monitor.is_some_and(StepMonitor::should_yield)
     }
 
+    /// Whether the disk is out of space, so that new records may not become durable. It is a hint
+    /// for the choice of a leader, and `false` in an environment that cannot detect it.
+    #[must_use]
+    #[inline]
+    pub fn is_disk_full(&self) -> bool {
+        self.monitor.is_some_and(StepMonitor::is_disk_full)
+    }
+
     /// Declares the log entry that is about to be applied, or `None` when done, so that the
     /// environment can report it if the step hangs or the node fails.
     ///

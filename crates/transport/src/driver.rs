@@ -93,11 +93,12 @@
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
+use core::time::Duration;
 use core::{fmt, mem};
 
 #[cfg(doc)]
 use crate::Transport;
-use crate::environment::{EffectOf, Gate, Seeded, is_wake_due};
+use crate::environment::{EffectOf, Gate, Seeded, StepMonitor, is_wake_due};
 use crate::{
     Context, Effect, Effects, Input, Limits, NodeId, Process, Recover, Stored, Time, Token, Warning,
 };
@@ -134,6 +135,7 @@ pub struct Driver<P: Process> {
     written_to: Token,
     sync_to: Token,
     is_started: bool,
+    is_disk_full: bool,
     /// Whether the caller may have deferred requests since the last `pump`, because the driver was
     /// full.
     was_full: bool,
@@ -145,6 +147,19 @@ pub struct Driver<P: Process> {
     /// The peers to which the latest send failed with an I/O error.
     unreachable: BTreeSet<NodeId>,
     failure: Option<DriverError>,
+}
+
+/// The monitor of a driver whose disk is full.
+struct FullDisk;
+
+impl StepMonitor for FullDisk {
+    fn step_limit(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    fn is_disk_full(&self) -> bool {
+        true
+    }
 }
 
 impl<P: Recover> Driver<P> {
@@ -186,6 +201,7 @@ impl<P: Process> Driver<P> {
             written_to: durable_to,
             sync_to: durable_to,
             is_started: false,
+            is_disk_full: false,
             was_full: false,
             dropped: 0,
             bytes_max: None,
@@ -201,6 +217,11 @@ impl<P: Process> Driver<P> {
     pub fn with_gate(mut self, configure: impl FnOnce(Gate<P>) -> Gate<P>) -> Self {
         self.gate = configure(self.gate);
         self
+    }
+
+    /// Sets the result of [`Context::is_disk_full`] in later steps.
+    pub const fn set_disk_full(&mut self, is_full: bool) {
+        self.is_disk_full = is_full;
     }
 
     /// Adapts the process to a size limit for messages and records, before the first input.
@@ -397,6 +418,7 @@ impl<P: Process> Driver<P> {
     fn call(&mut self, call: impl FnOnce(&mut P, &mut Context<'_, P>)) {
         let Now { monotonic, wall } = self.now;
         let cx = Context::new(monotonic, wall, &mut self.choices, &mut self.effects);
+        let cx = if self.is_disk_full { cx.with_monitor(&FullDisk) } else { cx };
         call(&mut self.process, &mut cx.with_warnings(&mut self.warnings));
         self.trim_warnings();
     }

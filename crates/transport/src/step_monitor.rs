@@ -1,4 +1,4 @@
-//! The step monitor: informs a process about long steps.
+//! The step monitor: informs a process about long steps and a full disk.
 
 use core::time::Duration;
 
@@ -40,6 +40,11 @@ pub trait StepMonitor {
 
     /// See [`Context::should_yield`](crate::Context::should_yield).
     fn should_yield(&self) -> bool {
+        false
+    }
+
+    /// See [`Context::is_disk_full`](crate::Context::is_disk_full).
+    fn is_disk_full(&self) -> bool {
         false
     }
 

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | it sees a higher term | another election has started |
 //! | no write quorum responded for an election timeout | it can neither commit nor serve reads |
-//! | its disk stalled for `disk_timeout` | writes accumulate, and a healthy node should take over |
+//! | its disk stalled for `disk_timeout`, and there is another voter | writes accumulate, and a healthy node should take over |
 //! | its removal from the voters commits | it is not a voter |
 
 use alloc::vec::Vec;
@@ -144,7 +144,10 @@ impl<T: Command> Raft<T> {
         }
 
         leadership.quorum_due = now.plus_nanos(self.config.election_timeout_ns);
-        self.is_quorum_active(cx.caught_up_to()) && !self.is_disk_stalled(cx)
+
+        // No node could take over from a sole voter, and it can still serve reads.
+        let must_yield = self.is_disk_stalled(cx) && self.successor(None, now).is_some();
+        self.is_quorum_active(cx.caught_up_to()) && !must_yield
     }
 
     /// Whether a write quorum, including this node, responded within the last election timeout.

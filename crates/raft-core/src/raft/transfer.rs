@@ -141,6 +141,11 @@ impl<T: Command> Raft<T> {
     /// Handles `TimeoutNow`: starts an election without Pre-Vote.
     #[cold]
     pub(super) fn on_timeout_now(&mut self, term: Term, cx: &mut Context<'_, Self>) {
+        // This node might depose the leader, and then be unable to store its own ballot.
+        if cx.is_disk_full() {
+            return;
+        }
+
         let follows = matches!(self.role, RoleState::Follower { .. });
         if term == self.term && follows && self.may_campaign() {
             self.reset_election(cx);

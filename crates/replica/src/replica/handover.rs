@@ -1,11 +1,11 @@
-//! Leadership handover by a leader that is about to stop or has diverged. It avoids failed requests
-//! and the wait for an election timeout.
+//! Leadership handover by a leader that is about to stop, has diverged, or has a full disk. It
+//! avoids failed requests and the wait for an election timeout.
 //!
 //! | phase | the node | next |
 //! |---|---|---|
 //! | confirming | performs a quorum read, because the followers may still be applying a slow command | confirmed |
 //! | confirmed | waits for the followers that are still in a long step: they would forward requests to it after it has stopped | transferring |
-//! | transferring | transfers the leadership to its successor | draining; confirming if that fails |
+//! | transferring | transfers the leadership to its successor | draining; if that fails, confirming for another successor, or done if only one was allowed |
 //! | draining | responds to forwarded requests until its peers know the next leader | done |
 //!
 //! The handover also ends after [`HANDOVER_MAX`], or if the node loses the leadership while
@@ -14,6 +14,7 @@
 use core::time::Duration;
 
 use raft_core::Request;
+use raft_core::status::Peer;
 use transport::{Context, Input, NodeId, Time};
 
 use super::{HANDOVER, Replica, ReplicaProcess, Routed, Timer};
@@ -34,8 +35,26 @@ pub(super) struct Handover {
     phase: Phase,
     /// Started in the first step of the handover, and restarted after waiting for busy followers.
     timer: Option<Timer>,
-    /// The successor of the first attempt, if the caller has chosen one.
-    preferred: Option<NodeId>,
+    target: Target,
+}
+
+/// The choice of the successor in the next attempt.
+#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
+enum Target {
+    /// The best voter, unless the caller has named one.
+    First(Option<NodeId>),
+    /// If possible, not the voter of the last attempt: it may have declined because of a full disk.
+    After(Option<NodeId>),
+    /// This voter, in a single attempt.
+    Only(NodeId),
+    /// That attempt has begun.
+    Exhausted,
+}
+
+impl Handover {
+    const fn new(target: Target) -> Self {
+        Self { phase: Phase::Paused(Time::ZERO), timer: None, target }
+    }
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -60,9 +79,12 @@ impl<M: Machine> Routed<M> {
 
     /// As [`hand_over`](Self::hand_over), but tries the `preferred` voter first.
     pub fn hand_over_to(&mut self, preferred: Option<NodeId>) {
-        if self.handover.is_none() && self.successor().is_some() {
-            self.handover =
-                Some(Handover { phase: Phase::Paused(Time::ZERO), timer: None, preferred });
+        if let Some(handover) = &mut self.handover {
+            if matches!(handover.target, Target::Only(_) | Target::Exhausted) {
+                handover.target = Target::First(preferred);
+            }
+        } else if self.successor().is_some() {
+            self.handover = Some(Handover::new(Target::First(preferred)));
             self.wake_at = Some(Time::ZERO);
         }
     }
@@ -73,6 +95,24 @@ impl<M: Machine, W> Replica<M, W> {
     #[must_use]
     pub const fn is_handing_over(&self) -> bool {
         self.handover.is_some()
+    }
+
+    pub(super) fn is_responsive(&self, peer: &Peer, now: Time) -> bool {
+        now <= peer.heard + self.raft.config().election_timeout_min()
+    }
+
+    /// Whether a peer could take over at once.
+    pub(super) fn can_succeed(&self, peer: &Peer, now: Time) -> bool {
+        let has_log = peer.matched >= self.raft.commit_index();
+        peer.is_voter
+            && has_log
+            && self.is_responsive(peer, now)
+            && !self.machine.has_diverged(peer.id)
+    }
+
+    /// Begins a handover that tries one voter once.
+    pub(super) const fn offer_leadership(&mut self, voter: NodeId) {
+        self.handover = Some(Handover::new(Target::Only(voter)));
     }
 
     /// Handles Raft's confirmation or rejection of the handover's request.
@@ -93,14 +133,14 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
     /// Takes the next step of a handover.
     #[cold]
     pub(super) fn advance_handover<P: ReplicaProcess<M>>(&mut self, cx: &mut Context<'_, P>) {
-        let Some(Handover { phase, timer, mut preferred }) = self.handover.take() else {
+        let Some(Handover { phase, timer, mut target }) = self.handover.take() else {
             return;
         };
         if let Phase::Confirmed(since) = phase
             && cx.now() < since + cx.step_limit()
             && self.has_busy_follower(cx.now())
         {
-            self.handover = Some(Handover { phase, timer: None, preferred });
+            self.handover = Some(Handover { phase, timer: None, target });
             return;
         }
 
@@ -120,16 +160,35 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 (Phase::Confirming, Some(Request::Read { id: HANDOVER }))
             }
             Phase::Confirmed(_) => {
-                let to = preferred.take().or_else(|| self.successor());
+                let to = match target {
+                    Target::First(preferred) => preferred.or_else(|| self.successor()),
+                    Target::After(last) => {
+                        self.other_successor(last, now).or_else(|| self.successor())
+                    }
+                    Target::Only(voter) => Some(voter),
+                    Target::Exhausted => return,
+                };
+                target = if matches!(target, Target::Only(_)) {
+                    Target::Exhausted
+                } else {
+                    Target::After(to)
+                };
                 (Phase::Transferring, Some(Request::Transfer { id: HANDOVER, to }))
             }
             Phase::Paused(_) | Phase::Confirming | Phase::Transferring => (phase, None),
         };
 
-        self.handover = Some(Handover { phase, timer: Some(timer), preferred });
+        self.handover = Some(Handover { phase, timer: Some(timer), target });
         if let Some(request) = request {
             self.step_raft(Input::Request(request), cx);
         }
+    }
+
+    /// The next responsive and caught-up voter after `last`, in the cyclic order of their IDs.
+    fn other_successor(&self, last: Option<NodeId>, now: Time) -> Option<NodeId> {
+        let peers = self.raft.status().peers.into_iter();
+        let ids = peers.filter(|peer| self.can_succeed(peer, now)).map(|peer| peer.id);
+        ids.min_by_key(|&id| (Some(id) <= last, id))
     }
 
     fn has_busy_follower(&self, now: Time) -> bool {

@@ -18,8 +18,8 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::fmt;
 use core::time::Duration;
+use core::{fmt, mem};
 
 use raft_core::{Members, Request, Term};
 use transport::{Context, Input, Process, Time, Warning};
@@ -65,6 +65,8 @@ pub enum Readiness {
     DiskFull,
     /// Its state [is wrong](Machine::has_diverged).
     Diverged,
+    /// Its disk has completed no pending write for Raft's `disk_timeout`.
+    DiskStalled,
 }
 
 #[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
@@ -74,6 +76,7 @@ pub(super) struct Health {
     next_check: Time,
     is_current: bool,
     has_caught_up: bool,
+    is_disk_stalled: bool,
     /// The newest term. `elections` holds the times at which the most recent terms were observed.
     term: Term,
     elections: VecDeque<Time>,
@@ -112,6 +115,7 @@ impl Readiness {
             Self::CatchingUp => "the node is catching up",
             Self::DiskFull => "the disk is full",
             Self::Diverged => "the node has diverged",
+            Self::DiskStalled => "the disk does not respond",
         }
     }
 }
@@ -170,6 +174,8 @@ impl<M: Machine, W> Replica<M, W> {
 
         if !self.is_member() {
             Readiness::NotMember
+        } else if health.is_some_and(|health| health.is_disk_stalled) {
+            Readiness::DiskStalled
         } else if self.raft.leader().is_none() {
             Readiness::NoLeader
         } else if !has_role {
@@ -187,6 +193,7 @@ impl<M: Machine, W> Replica<M, W> {
     ///
     /// | kind | while |
     /// |---|---|
+    /// | `disk-stalled` | the disk has room, but has completed no pending write for Raft's `disk_timeout` |
     /// | `repeated-elections` | eight terms have begun within the last 30 s |
     /// | `version-delayed` | this node leads, and the next version waits for a member that has been down for 10 s |
     #[must_use]
@@ -211,6 +218,12 @@ impl<M: Machine, W> Replica<M, W> {
             .then(|| Warning::new("repeated-elections", text))
     }
 
+    fn disk_alert<P: Process>(&self, cx: &Context<'_, P>) -> Option<Warning> {
+        let text = "the disk does not respond: this node is not ready until its fsync returns";
+        let is_hung = self.raft.is_disk_stalled(cx) && !cx.is_disk_full();
+        is_hung.then(|| Warning::new("disk-stalled", text))
+    }
+
     fn version_alert(&self, now: Time) -> Option<Warning> {
         let next = self.machine.rules() + 1;
         let mut down = self.silent(DOWNTIME_MAX, now);
@@ -229,7 +242,8 @@ impl<M: Machine, W> Replica<M, W> {
 
     #[cold]
     fn review_alerts<P: Process>(&mut self, cx: &mut Context<'_, P>) {
-        let alerts = [self.elections_alert(cx.now()), self.version_alert(cx.now())];
+        let alerts =
+            [self.disk_alert(cx), self.elections_alert(cx.now()), self.version_alert(cx.now())];
         let alerts: Vec<Warning> = alerts.into_iter().flatten().collect();
         if let Some(health) = &mut self.health {
             for new in alerts.iter().filter(|alert| !health.alerts.contains(alert)) {
@@ -262,7 +276,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             return;
         };
         health.note_term(self.raft.term(), cx.now());
-        if health.next_review <= cx.now() {
+
+        // Applied entries need not be durable here, so the checks succeed even if the disk hangs.
+        let was_stalled = mem::replace(&mut health.is_disk_stalled, self.raft.is_disk_stalled(cx));
+        if health.next_review <= cx.now() || was_stalled != health.is_disk_stalled {
             self.review_alerts(cx);
         }
 

@@ -19,7 +19,8 @@ use transport::sorted::SortedSet;
 use transport::{Context, Effects, Process, Recover, Stored, Time, Token, Warning};
 
 use super::{
-    AddressEntries, Health, Identity, LagMax, Marker, Pauses, Planner, Replica, Storage, Waiting,
+    AddressEntries, FullDisk, Health, Identity, LagMax, Marker, Pauses, Planner, Replica, Storage,
+    Waiting,
 };
 use crate::message::Wire;
 use crate::routes::{Routes, Timeouts};
@@ -149,6 +150,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
             agreement: Agreement::new(config.raises_version_on_request && !is_bootstrapping),
             planner: Planner::default(),
             handover: None,
+            full_disk: Unhashed(FullDisk::default()),
             marker,
             address_entries: Unhashed(AddressEntries::default()),
             stepped_at: Unhashed(Time::ZERO),

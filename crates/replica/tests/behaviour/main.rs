@@ -3,6 +3,7 @@
 mod backlog;
 mod campaign;
 mod database;
+mod disks;
 mod encoding;
 mod environments;
 mod identity;

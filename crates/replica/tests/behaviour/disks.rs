@@ -1,0 +1,226 @@
+//! Full, hung and slow disks: which node leads, which is ready, and whether reads continue.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use raft_core::{Index, Raft};
+use replica::{Config, Event, Machine, Message, Plan, Readiness, Request, Routed};
+use transport::driver::Driver;
+use transport::{Effect, NodeId, RequestId, Time, Token};
+
+const TICK: Duration = Duration::from_millis(5);
+const SECOND: Duration = Duration::from_secs(1);
+const NEVER: Duration = Duration::from_secs(86_400);
+
+const READ: Option<u64> = None;
+const WRITE: Option<u64> = Some(1);
+
+#[derive(Clone, Debug, Default)]
+struct Register(u64);
+
+impl Machine for Register {
+    type Request = Option<u64>;
+    type Command = u64;
+    type Reply = u64;
+
+    fn plan(&self, value: &Option<u64>, _: Time, _: &Raft<u64>) -> Plan<Self> {
+        value.map_or(Plan::Read, Plan::Write)
+    }
+    fn apply(&mut self, _: Index, value: &u64) -> Option<u64> {
+        self.0 = *value;
+        Some(self.0)
+    }
+    fn read(&self, _: &Option<u64>) -> u64 {
+        self.0
+    }
+    fn snapshot(&self) -> Vec<u64> {
+        vec![self.0]
+    }
+    fn clear(&mut self) {
+        self.0 = 0;
+    }
+}
+
+struct Node {
+    driver: Driver<Routed<Register>>,
+    /// The latency of a write, and the pending writes with the times at which they began.
+    latency: Duration,
+    pending: VecDeque<(Time, Token)>,
+    is_down: bool,
+}
+
+#[derive(Default)]
+struct Cluster {
+    nodes: Vec<Node>,
+    now: Time,
+    request_count: u64,
+    completed: Vec<RequestId>,
+    /// The receivers of all `TimeoutNow` messages.
+    offers: Vec<usize>,
+}
+
+impl Cluster {
+    fn start(size: u32) -> Self {
+        let node = |id: NodeId| {
+            let raft = raft_core::Config::new(id, (0..size).map(NodeId)).unwrap();
+            let config = Config::new(raft, Register::default()).track_health();
+            let driver = Driver::recover(id, &config, Vec::new(), id.0.into()).unwrap();
+            Node { driver, latency: Duration::ZERO, pending: VecDeque::new(), is_down: false }
+        };
+        let mut cluster =
+            Self { nodes: (0..size).map(NodeId).map(node).collect(), ..Self::default() };
+        cluster.run(2 * SECOND);
+        cluster
+    }
+
+    fn run(&mut self, duration: Duration) {
+        let end = self.now + duration;
+        while self.now < end {
+            self.now = self.now + TICK;
+            for index in 0..self.nodes.len() {
+                if !self.nodes[index].is_down {
+                    self.step(index);
+                }
+            }
+        }
+    }
+
+    fn step(&mut self, index: usize) {
+        let node = &mut self.nodes[index];
+        while let Some(&(began, token)) = node.pending.front()
+            && began + node.latency <= self.now
+        {
+            node.pending.pop_front();
+            node.driver.durable(token, self.now).unwrap();
+        }
+        node.driver.wake(self.now);
+
+        while let Some(effect) = self.nodes[index].driver.next_effect().unwrap() {
+            match effect {
+                Effect::Send { to, message, .. } => {
+                    let to = to.0 as usize;
+                    if matches!(message, Message::Raft(raft_core::Message::TimeoutNow { .. })) {
+                        self.offers.push(to);
+                    }
+                    self.nodes[to].driver.receive(NodeId(index as u32), message, self.now);
+                }
+                Effect::Persist { token, .. } | Effect::Checkpoint { token, .. } => {
+                    self.nodes[index].pending.push_back((self.now, token));
+                }
+                Effect::Emit { event: Event::Done { id, .. }, .. } => self.completed.push(id),
+                Effect::Emit { .. } => {}
+            }
+        }
+    }
+
+    /// Whether a request succeeds within a second.
+    fn serves(&mut self, index: usize, ask: Option<u64>) -> bool {
+        self.request_count += 1;
+        let id = RequestId(self.request_count);
+        self.nodes[index].driver.request(Request { id, ask }, self.now).unwrap();
+        self.run(SECOND);
+        self.completed.contains(&id)
+    }
+
+    /// Fills a disk, so that it stores no further record.
+    fn fill(&mut self, index: usize) {
+        self.nodes[index].driver.set_disk_full(true);
+        self.nodes[index].latency = NEVER;
+    }
+
+    fn replica(&self, index: usize) -> &Routed<Register> {
+        self.nodes[index].driver.process()
+    }
+
+    fn leader(&self) -> usize {
+        (0..self.nodes.len()).find(|&index| self.replica(index).leads()).expect("a leader")
+    }
+}
+
+#[test]
+fn two_full_disks_of_five_end_with_healthy_leader() {
+    for distance in 1..5 {
+        let mut cluster = Cluster::start(5);
+        let full = [cluster.leader(), (cluster.leader() + distance) % 5];
+        full.into_iter().for_each(|index| cluster.fill(index));
+        cluster.run(2 * SECOND);
+
+        assert!(!full.contains(&cluster.leader()), "{full:?}");
+        assert!(cluster.serves(cluster.leader(), WRITE));
+    }
+}
+
+#[test]
+fn all_full_disks_end_handovers_and_keep_reads() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    (0..3).for_each(|index| cluster.fill(index));
+    for second in 0..10 {
+        assert!(cluster.serves(second % 3, READ), "after {second} s");
+    }
+    assert_eq!(cluster.leader(), leader);
+    assert!(
+        matches!(cluster.offers[..], [first, second] if first != second),
+        "{:?}",
+        cluster.offers
+    );
+
+    // A disk that fills again gets new attempts.
+    cluster.nodes[leader].driver.set_disk_full(false);
+    cluster.run(SECOND);
+    cluster.fill(leader);
+    cluster.run(2 * SECOND);
+    assert_eq!(cluster.offers.len(), 4);
+}
+
+#[test]
+fn blocked_leader_starts_no_election_that_needs_its_vote() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    cluster.nodes[leader].latency = NEVER;
+    assert!(cluster.serves(leader, WRITE));
+    cluster.nodes[(leader + 1) % 3].is_down = true;
+    cluster.run(SECOND);
+
+    cluster.fill(leader);
+    cluster.run(SECOND);
+    assert!(cluster.serves(leader, READ));
+}
+
+#[test]
+fn sole_voter_with_full_disk_keeps_reading() {
+    let mut cluster = Cluster::start(1);
+    cluster.fill(0);
+    assert!(!cluster.serves(0, WRITE));
+    cluster.run(10 * SECOND);
+    assert!(cluster.serves(0, READ));
+}
+
+#[test]
+fn hung_disk_is_not_ready_until_it_responds() {
+    let mut cluster = Cluster::start(3);
+    let follower = (cluster.leader() + 1) % 3;
+    cluster.nodes[follower].latency = NEVER;
+    assert!(cluster.serves(cluster.leader(), WRITE));
+    cluster.run(10 * SECOND);
+
+    assert_eq!(cluster.replica(follower).readiness(), Readiness::DiskStalled);
+    let warnings = std::iter::from_fn(|| cluster.nodes[follower].driver.next_warning());
+    assert_eq!(warnings.map(|it| it.kind).collect::<Vec<_>>(), ["disk-stalled"]);
+
+    cluster.nodes[follower].latency = Duration::ZERO;
+    cluster.run(SECOND);
+    assert_eq!(cluster.replica(follower).readiness(), Readiness::Ready);
+    assert_eq!(cluster.replica(follower).alerts(), []);
+}
+
+#[test]
+fn slow_disk_stays_ready() {
+    let mut cluster = Cluster::start(3);
+    let follower = (cluster.leader() + 1) % 3;
+    cluster.nodes[follower].latency = 3 * SECOND;
+    for _ in 0..15 {
+        assert!(cluster.serves(cluster.leader(), WRITE));
+        assert_eq!(cluster.replica(follower).readiness(), Readiness::Ready);
+    }
+}
