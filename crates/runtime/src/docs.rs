@@ -6,6 +6,8 @@ pub mod guarantees {}
 #[doc = include_str!("../docs/formats.md")]
 pub mod formats {}
 
+/// [lost disk]: crate::docs::lost_disk
+///
 #[doc = include_str!("../docs/identity.md")]
 pub mod identity {}
 

@@ -64,13 +64,22 @@ pub enum Error {
         /// The first byte of the first unreadable record.
         offset: u64,
     },
-    /// A segment of the write-ahead log is missing.
+    /// A segment of the write-ahead log is missing, or the whole log.
     #[error("{file} is missing")]
     Missing {
         /// The file.
         file: String,
     },
-    /// The write-ahead log has disappeared from the data directory of the running node.
+    /// The log has lost records that were durable at the node's last start or exit. Put
+    /// the files back, restore a backup, or accept the loss with a forced recovery.
+    #[error("the write-ahead log has lost its end: it has {} of at least {} records", .newest.0, .durable.0)]
+    Truncated {
+        /// The last record in the log.
+        newest: Token,
+        /// The last record that is known to have been durable.
+        durable: Token,
+    },
+    /// The data directory of the running node, or its open segment, was deleted or replaced.
     #[error("the data directory was deleted or moved while the node was running")]
     Deleted,
     /// A record has a valid checksum, but does not decode as the process's record type.
@@ -123,7 +132,7 @@ pub enum Error {
         peer: NodeId,
     },
     /// The node's data directory lacks records that a peer knows to have been durable. The node is
-    /// rejected and exits.
+    /// rejected and exits, and the file `verdict` in its data directory prevents a restart.
     #[doc(alias = "OldDirectory")]
     #[error(
         "node {} is known to node {} with later records: its folder is an old copy, or its disk has lost what it had synced",
@@ -153,7 +162,7 @@ pub enum Error {
         lost: Token,
     },
     /// The peer went through forced recovery after quorum loss, which excluded this node. The node
-    /// is rejected and exits.
+    /// is rejected and exits, and the file `verdict` in its data directory prevents a restart.
     #[error("node {} was given up when the folder of node {} was repaired", .node.0, .peer.0)]
     GivenUp {
         /// The rejected node.
@@ -240,6 +249,19 @@ pub enum Error {
 }
 
 impl Error {
+    /// For the exit of an outdated node: when the operator may delete its file `verdict`.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn verdict_condition(&self) -> Option<&'static str> {
+        match self {
+            Self::OldFolder { .. } => Some("after you have put this node's current files back"),
+            Self::GivenUp { .. } => Some(
+                "to undo the forced recovery, after you have permanently stopped the recovered node and all that joined it",
+            ),
+            _ => None,
+        }
+    }
+
     pub(crate) fn panicked(panic: &(dyn std::any::Any + Send)) -> Self {
         let text = panic.downcast_ref::<&str>().map(ToString::to_string);
         let reason = text.or_else(|| panic.downcast_ref::<String>().cloned());

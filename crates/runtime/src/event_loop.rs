@@ -82,7 +82,6 @@ where
             result
         });
 
-        self.core.outputs.sockets.lock().close();
         self.core.monitor.end_work();
         self.core.monitor.entry_file.remove();
 
@@ -95,6 +94,8 @@ where
 
         // Pending records are made durable even though the node is exiting.
         let closed = self.core.outputs.writer.close();
+        let durable = self.core.outputs.writer.progress().durable();
+        self.core.outputs.sockets.lock().close(durable);
         *self.is_closed.write().unwrap_or_else(PoisonError::into_inner) = true;
         let shutdown = self.catch_panic(|this| {
             this.core.shut_down(this.requests.try_iter().collect());

@@ -28,6 +28,7 @@ mod files;
 mod handshake;
 mod hello;
 mod identity;
+mod log_end;
 mod storage_ids;
 
 pub use cluster_id::Origin;
@@ -38,6 +39,8 @@ pub use discovery::Names;
 pub use files::{File, Files, MemoryFiles, cluster_id_in, fork, give_up_peers};
 pub use hello::is_guess;
 pub(crate) use hello::{MessageFormat, Parcel, encryption_required};
+pub(crate) use log_end::accept_log_end;
+pub use log_end::find_log_loss;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
@@ -261,7 +264,7 @@ impl Lifecycle {
         peers: Option<Peers>,
     ) {
         if standing.members.len() > 1 {
-            self.warn_if_id_unconfigured(&founding);
+            self.warn_if_id_unconfigured();
         }
         let Some(identity) = &mut self.identity else { return };
         if let Some(discovery) = &mut self.discovery {
@@ -353,8 +356,8 @@ impl Lifecycle {
         Ok(())
     }
 
-    /// Persists the state that the next start needs: the peers' newest tokens, and the cause of an
-    /// exit that a restart must not undo.
+    /// Persists the state that the next start needs: the newest tokens of this node and its peers,
+    /// and the cause of an exit that a restart must not undo.
     pub fn close(&mut self, files: &mut dyn Files) {
         let Some(identity) = &mut self.identity else { return };
 
@@ -366,6 +369,12 @@ impl Lifecycle {
             if let Some(verdict) = identity.verdict(error, self.links.reported.is_some()) {
                 let _ = verdict.store(files);
             }
+        }
+
+        // A directory that was emptied must not get its identity back for this.
+        if matches!(files.read(File::Identity), Ok(Some(_))) {
+            let newest = Token(identity.ids.own.newest);
+            identity.ids.end_epoch(self.random.choose(u64::MAX), newest);
         }
         let _ = identity.ids.store_changes(files);
     }
@@ -430,6 +439,14 @@ impl Lifecycle {
 
     /// Handles the result of an [`Action::Store`]. A failed write is retried later.
     pub fn stored(&mut self, file: File, result: io::Result<()>) {
+        if let Some(error) = result.as_ref().err().filter(|_| self.identity.is_some()) {
+            let text = format!(
+                "the file `{}` cannot be written: {error}. Until it can, no node can join, and the rollback of a peer may go unnoticed",
+                file.name()
+            );
+            self.warn(Warning::new("write-failed", text));
+        }
+
         match (file, &mut self.identity, &mut self.discovery) {
             (File::Identity, Some(identity), _) => {
                 let was_storing = identity.ids.reported_cluster().is_storing;
@@ -546,27 +563,21 @@ impl Lifecycle {
         }
     }
 
-    /// Warns once if this node would create a second cluster after losing its disk.
-    fn warn_if_id_unconfigured(&mut self, founding: &BootstrapConfig) {
+    /// Warns once if the cluster has an ID, and the configuration lacks it.
+    fn warn_if_id_unconfigured(&mut self) {
         const KIND: &str = "cluster-id-unstated";
         if self.settings.cluster_id.is_some() || self.last_warned_at.contains_key(KIND) {
             return;
         }
 
-        // A joining node also lists only itself as a member, but it has peer addresses.
-        let is_sole = match (&self.discovery, &founding.configured_members[..]) {
-            (Some(Discovery { machine, .. }), _) => machine.state.list == [&*machine.address],
-            (None, [own]) => self.settings.peers.iter().all(|(peer, _)| peer == own),
-            (None, _) => false,
-        };
-        if let Some(id) = self.cluster_id().filter(|_| is_sole) {
-            let risk = "this node is the only initial member, and would found a second cluster if it lost its disk";
+        if let Some(id) = self.cluster_id() {
+            let risk = "the initial members would found a second cluster if they lost their disks";
             self.warn(Warning::new(KIND, format_args!("{risk}. State the cluster ID {id:016x}")));
         }
     }
 
     /// Issues a warning, rate-limited for each kind.
-    fn warn(&mut self, warning: Warning) {
+    pub(crate) fn warn(&mut self, warning: Warning) {
         if self
             .last_warned_at
             .get(warning.kind)
@@ -575,6 +586,11 @@ impl Lifecycle {
             self.last_warned_at.insert(warning.kind, self.now);
             self.actions.push_back(Action::Warn(warning));
         }
+    }
+
+    /// Ends the rate limit of a warning whose cause is over, so that a new cause is reported at once.
+    pub(crate) fn rearm_warning(&mut self, kind: &str) {
+        self.last_warned_at.remove(kind);
     }
 
     fn exit(&mut self, error: Error) {

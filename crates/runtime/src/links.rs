@@ -6,6 +6,7 @@
 mod address;
 mod connection;
 mod deletion;
+pub(crate) use deletion::Presence;
 mod directory;
 mod queue;
 mod reader;

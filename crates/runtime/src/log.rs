@@ -19,6 +19,7 @@
 
 mod files;
 mod format;
+mod needed;
 mod recovery;
 mod simulated;
 mod spare;
@@ -40,6 +41,7 @@ use stream::Stream;
 
 pub(crate) use files::{Dir, OsDir, Storage};
 pub(crate) use format::{CLUSTER_BYTES_MAX, Owner};
+pub(crate) use needed::NeededSegments;
 pub use simulated::SimulatedLog;
 pub(crate) use writer::{Progress, Writer};
 
@@ -52,6 +54,14 @@ pub(crate) struct Log {
     tail: Tail,
     /// The offset up to which the newest segment is durable.
     synced: usize,
+    pub(crate) needed: Arc<NeededSegments>,
+}
+
+/// A log that is verified, and not changed so far.
+pub(crate) struct VerifiedLog {
+    dir: Arc<dyn Dir>,
+    owner: Owner,
+    contents: Option<recovery::Contents>,
 }
 
 /// The newest segment, and metadata of the older ones.
@@ -127,17 +137,29 @@ impl Frames {
     }
 }
 
-impl Log {
-    /// Opens and verifies the log of `owner`. Read the stream before the first append.
-    pub(crate) fn open(
-        dir: Arc<dyn Dir>,
-        owner: Owner,
-        segment_bytes: u64,
-    ) -> Result<(Self, Stream), Error> {
-        let (tail, replay_start) = recovery::recover(&*dir, &owner)?;
+impl VerifiedLog {
+    /// Verifies the log of `owner`. This needs no write access.
+    pub(crate) fn read(dir: Arc<dyn Dir>, owner: Owner) -> Result<Self, Error> {
+        let contents = recovery::verify(&*dir, &owner)?;
+        Ok(Self { dir, owner, contents })
+    }
+
+    /// The newest token, or `None` if there is no segment.
+    pub(crate) fn newest(&self) -> Option<Token> {
+        self.contents.as_ref().map(recovery::Contents::newest)
+    }
+
+    /// The records. Read them before the first append.
+    pub(crate) fn stream(&self) -> Stream {
+        Stream::new(Arc::clone(&self.dir), self.owner.clone(), self.contents.as_ref())
+    }
+
+    /// Repairs or creates the log, for appending.
+    pub(crate) fn open(self, segment_bytes: u64) -> Result<Log, Error> {
+        let Self { dir, owner, contents } = self;
         let mut spare = Spare::new(Arc::clone(&dir), segment_bytes);
-        let tail = match tail {
-            Some(tail) => tail,
+        let tail = match contents {
+            Some(contents) => contents.repair(&*dir)?,
             None => {
                 let first = SegmentHeader {
                     owner: owner.clone(),
@@ -153,10 +175,24 @@ impl Log {
             }
         };
 
-        let mut log = Self { synced: tail.end, dir, owner, segment_bytes, spare, tail };
+        let oldest = tail.closed.front().map_or(tail.sequence, |oldest| oldest.sequence);
+        let needed = Arc::new(NeededSegments::new(&*dir, oldest, tail.sequence));
+        let mut log = Log { synced: tail.end, dir, owner, segment_bytes, spare, tail, needed };
         log.free().map_err(Error::io("free a segment"))?;
-        let stream = Stream::new(&log, replay_start);
-        Ok((log, stream))
+        Ok(log)
+    }
+}
+
+impl Log {
+    /// Verifies and opens the log of `owner`. Read the stream before the first append.
+    pub(crate) fn open(
+        dir: Arc<dyn Dir>,
+        owner: Owner,
+        segment_bytes: u64,
+    ) -> Result<(Self, Stream), Error> {
+        let verified = VerifiedLog::read(dir, owner)?;
+        let stream = verified.stream();
+        Ok((verified.open(segment_bytes)?, stream))
     }
 
     /// The owner of the log in a data directory.
@@ -283,6 +319,7 @@ impl Log {
             previous_end: self.tail.end as u64,
         };
         let file = begin_segment(&*self.dir, file, &header)?;
+        self.needed.begin(&*self.dir, header.sequence);
 
         let next = Tail::of(file, &header);
         let old = std::mem::replace(&mut self.tail, next);
@@ -299,6 +336,7 @@ impl Log {
         while let Some(oldest) = self.tail.closed.front()
             && oldest.newest < self.tail.keep_from
         {
+            self.needed.free(oldest.sequence);
             self.spare.recycle(&segment_name(oldest.sequence))?;
             self.tail.closed.pop_front();
         }
@@ -337,7 +375,7 @@ fn frame_len(frames: &[u8]) -> usize {
     RECORD_HEADER_BYTES + u32::from_le_bytes([frames[0], frames[1], frames[2], frames[3]]) as usize
 }
 
-fn segment_name(sequence: u64) -> String {
+pub(crate) fn segment_name(sequence: u64) -> String {
     format!("{sequence:020}.log")
 }
 

@@ -27,7 +27,9 @@ pub enum Notice {
     /// | `entry-aborted` | the previous run was aborted or killed while it replayed a log entry |
     /// | `duplicate-node` | two processes have the ID of a peer, or of this node; the later one waits |
     /// | `foreign-cluster` | a node of another cluster of the same name has reached this one, or was dialled |
-    /// | `cluster-id-unstated` | a sole initial member has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
+    /// | `cluster-id-unstated` | the node has peers, and no [`Config::cluster_id`](crate::Config::cluster_id). The last word is the ID, in hexadecimal |
+    /// | `segment-missing` | a closed segment of the log was deleted. The node cannot restart until a checkpoint has replaced it |
+    /// | `write-failed` | the file `identity` or `member` cannot be written; the node keeps trying |
     /// | `waiting`, `waiting-for-quorum`, `waiting-for-caller` | a [bootstrap by name](crate::bootstrap) makes no progress |
     ///
     /// Each of the first four names the entry that the process has announced with

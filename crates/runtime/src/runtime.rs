@@ -10,16 +10,16 @@ use std::time::{Duration, Instant};
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TrySendError, bounded, unbounded};
 use serde::{Serialize, de::DeserializeOwned};
-use transport::{NodeId, Process, Recover, Time, Token, Warning};
+use transport::{NodeId, Process, Recover, Time, Warning};
 
 use crate::alarm::Alarm;
 use crate::bootstrap::{self, Cluster, View};
 use crate::core::{Core, Outputs};
 use crate::entry_file::EntryFile;
 use crate::event_loop::{Command, EventLoop};
-use crate::lifecycle::{Lifecycle, Settings};
+use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsDir, Owner, Progress, Writer};
+use crate::log::{Frames, Log, OsDir, Owner, Progress, VerifiedLog, Writer};
 use crate::loopback::Loopback;
 use crate::sockets::{Published, SharedSockets, Sockets};
 use crate::status::Status;
@@ -43,6 +43,8 @@ pub struct Runtime<P: Process> {
     dropped_inbound: Arc<AtomicU64>,
     published: Arc<Published>,
     steps: Arc<Steps>,
+    /// Whether the node started as an initial member without a log.
+    is_founding: bool,
     /// The event loop thread, or its result once it has been joined.
     thread: Mutex<ThreadState>,
 }
@@ -132,13 +134,10 @@ where
             .map_err(Error::io(format!("create {path}")))?;
         let lock = stopped::lock(&config.directory)?;
 
-        let owner = Owner { cluster: config.cluster.clone(), node: config.node };
-        let log_dir = Arc::new(OsDir::new(&config.directory));
-        let (log, stream) = Log::open(log_dir, owner, config.segment_bytes.into())?;
+        let (log, mut process) = recover::<P>(&config, protocol)?;
         let newest = log.newest();
-        let mut process = stream
-            .read(|records| P::recover_from(protocol, records))?
-            .map_err(|error| Error::Recover { reason: error.to_string() })?;
+        let standing = process.standing();
+        let is_founding = !standing.is_founded && !standing.members.is_empty();
         process.fit(config.limits()).map_err(|error| Error::Config {
             field: "message_bytes_max",
             reason: error.to_string(),
@@ -146,7 +145,7 @@ where
         process.fit_messages(config.message_limits());
 
         let mailbox = config.bootstrap.as_ref().map(|progress| Arc::clone(&progress.mailbox));
-        let (sockets, alarm, address) = open_sockets(&mut config, &process, newest)?;
+        let (sockets, alarm, address) = open_sockets(&mut config, &process, &log)?;
         let published = Arc::clone(&sockets.published);
 
         let alarm = Arc::new(alarm);
@@ -164,7 +163,7 @@ where
         let notifier = Arc::new(std::mem::take(&mut config.notifier));
         let steps = Arc::new(Steps::new(config.step_limit));
         let (entry_file, aborted) = EntryFile::open(&config.directory);
-        let monitor = Monitor::new(Arc::clone(&steps), entry_file);
+        let monitor = Monitor::new(Arc::clone(&steps), entry_file, Arc::clone(&progress));
 
         let outputs = Outputs {
             sockets: Arc::new(SharedSockets::new(sockets, config.link_bytes_max, newest)),
@@ -219,6 +218,7 @@ where
             dropped_inbound,
             published,
             steps,
+            is_founding,
             thread: Mutex::new(ThreadState::Running(thread)),
         })
     }
@@ -358,6 +358,20 @@ impl<P: Process> Runtime<P> {
         self.progress.is_disk_full()
     }
 
+    /// Whether a segment that a restart needs was deleted. The call is cheap.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lacks_segment(&self) -> bool {
+        self.published.lacks_segment.load(Ordering::Relaxed)
+    }
+
+    /// Whether the node started as an empty initial member, and its new cluster has begun.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_founded(&self) -> bool {
+        self.is_founding && self.origin() != crate::Origin::Unknown
+    }
+
     /// The peers that this node has rejected since the last call, because they lost their data or
     /// were excluded by a forced recovery. Each is the [`Error`] with which that peer exits.
     #[must_use]
@@ -484,12 +498,41 @@ pub(crate) fn seed() -> u64 {
     RandomState::new().build_hasher().finish()
 }
 
+/// Opens the write-ahead log, and recovers the process from it.
+fn recover<P>(config: &Config, protocol: &P::Config) -> Result<(Log, P), Error>
+where
+    P: Recover<Record: DeserializeOwned>,
+{
+    let owner = Owner { cluster: config.cluster.clone(), node: config.node };
+    let verified = VerifiedLog::read(Arc::new(OsDir::new(&config.directory)), owner)?;
+    let stream = verified.stream();
+    let replay = || {
+        let recovered = stream.read(|records| P::recover_from(protocol, records))?;
+        recovered.map_err(|error| Error::Recover { reason: error.to_string() })
+    };
+
+    let files = &mut Directory::new(&config.directory);
+    let loss = find_log_loss(files, config.node, verified.newest())?;
+    let Some(loss) = loss.filter(|_| !config.may_lose_disks) else {
+        let log = verified.open(config.segment_bytes.into())?;
+        return Ok((log, replay()?));
+    };
+
+    // A process without a membership is left to its peers. The repair would hide the loss, so it
+    // must wait for this decision.
+    let process = replay()?;
+    if !process.standing().members.is_empty() || process.peers().is_some() {
+        return Err(loss);
+    }
+    Ok((verified.open(config.segment_bytes.into())?, process))
+}
+
 /// Opens the life cycle and the sockets of a recovered process. Also returns the `Alarm` that wakes
 /// the poll loop, and the listener address.
 fn open_sockets<P: Process>(
     config: &mut Config,
     process: &P,
-    newest: Token,
+    log: &Log,
 ) -> Result<(Sockets, Alarm, SocketAddr), Error> {
     let (mut lifecycle, origin) = match config.bootstrap.take() {
         Some(progress) => (progress.lifecycle, progress.origin),
@@ -510,9 +553,15 @@ fn open_sockets<P: Process>(
     lifecycle.advance_clock(Time::ZERO + origin.elapsed());
 
     let mut directory = Directory::new(&config.directory);
-    lifecycle.open(config.node, newest, process.standing(), process.founding(), &mut directory)?;
+    lifecycle.open(
+        config.node,
+        log.newest(),
+        process.standing(),
+        process.founding(),
+        &mut directory,
+    )?;
     lifecycle.observe(process.standing(), process.founding(), process.peers());
-    directory.watch_log();
+    directory.watch_log(Arc::clone(&log.needed));
 
     let open = || {
         let tls = config.tls.clone();

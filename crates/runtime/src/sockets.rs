@@ -17,10 +17,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use transport::codec::{Bincode, Codec, FrameError};
 use transport::environment::{Change, ClusterVersions, Keepalives};
-use transport::{Effects, NodeId, Process, Time, Token};
+use transport::{Effects, NodeId, Process, Time, Token, Warning};
 
 use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
-use crate::links::{CHUNK_BYTES, Connection, Directory, Queue, Socket, Target};
+use crate::links::{CHUNK_BYTES, Connection, Directory, Presence, Queue, Socket, Target};
 use crate::{Alarm, Error, LinkStatus, Notice, Tls};
 
 /// Connection tokens start at 1.
@@ -36,6 +36,7 @@ const REJECTIONS_MAX: usize = 64;
 const THREAD_POLL: Duration = Duration::from_millis(2);
 /// How soon a failed `accept` is repeated, for example while no file descriptor is left.
 const ACCEPT_RETRY: Duration = Duration::from_millis(50);
+const SEGMENT_MISSING: &str = "segment-missing";
 
 pub(crate) struct SharedSockets {
     sockets: Mutex<Sockets>,
@@ -90,6 +91,7 @@ pub(crate) struct Published {
     /// The cluster ID, or 0 if there is none yet.
     pub(crate) cluster_id: AtomicU64,
     pub(crate) origin: AtomicU64,
+    pub(crate) lacks_segment: AtomicBool,
     /// Rejected peers that the program has not fetched yet.
     pub(crate) rejections: Mutex<Vec<Error>>,
 }
@@ -212,8 +214,9 @@ impl Sockets {
         self.lifecycle.durable(token);
     }
 
-    /// Persists the state that the next start needs.
-    pub(crate) fn close(&mut self) {
+    /// Persists the state that the next start needs. The closed log ends with `durable`.
+    pub(crate) fn close(&mut self, durable: Token) {
+        self.durable(durable);
         self.lifecycle.close(&mut self.directory);
     }
 
@@ -339,8 +342,8 @@ impl Sockets {
             self.lifecycle.stored(file, result);
         }
         self.publish_cluster_id();
-        if self.directory.is_deleted(now) {
-            self.exit.get_or_insert(Error::Deleted);
+        if let Some(presence) = self.directory.check_log(now) {
+            self.handle_presence(presence);
         }
         self.lifecycle.tick(self.time(now), wall());
         self.execute_actions();
@@ -398,6 +401,24 @@ impl Sockets {
     /// Connections that were closed for malformed data or an invalid certificate.
     pub(crate) const fn refused(&self) -> u64 {
         self.refused + self.lifecycle.malformed_count()
+    }
+
+    fn handle_presence(&mut self, presence: Presence) {
+        let was_missing =
+            self.published.lacks_segment.swap(presence != Presence::Complete, Ordering::Relaxed);
+        match presence {
+            Presence::Complete if was_missing => self.lifecycle.rearm_warning(SEGMENT_MISSING),
+            Presence::Complete => {}
+            Presence::LacksClosed(name) => {
+                let text = format!(
+                    "{name} was deleted from the write-ahead log. Do not stop this node: it cannot restart until a compaction has replaced that file"
+                );
+                self.lifecycle.warn(Warning::new(SEGMENT_MISSING, text));
+            }
+            Presence::LacksOpen => {
+                self.exit.get_or_insert(Error::Deleted);
+            }
+        }
     }
 
     /// Carries out the actions of the life cycle.

@@ -19,6 +19,7 @@ use transport::Time;
 use transport::environment::StepMonitor;
 
 use crate::entry_file::EntryFile;
+use crate::log::Progress;
 
 /// How long a backlog may last after slow work ends, so that a flood of messages cannot hide a dead
 /// peer.
@@ -85,14 +86,15 @@ impl Steps {
 pub(crate) struct Monitor {
     pub(crate) steps: Arc<Steps>,
     pub(crate) entry_file: EntryFile,
+    log: Arc<Progress>,
     busy: Duration,
     /// The time up to which all messages were processed, and the end of the last slow work.
     backlog: Option<(Time, Time)>,
 }
 
 impl Monitor {
-    pub(crate) const fn new(steps: Arc<Steps>, entry_file: EntryFile) -> Self {
-        Self { steps, entry_file, busy: Duration::ZERO, backlog: None }
+    pub(crate) const fn new(steps: Arc<Steps>, entry_file: EntryFile, log: Arc<Progress>) -> Self {
+        Self { steps, entry_file, log, busy: Duration::ZERO, backlog: None }
     }
 
     pub(crate) fn begin_work(&self, now: Instant) {
@@ -142,6 +144,10 @@ impl StepMonitor for Monitor {
 
     fn should_yield(&self) -> bool {
         self.steps.is_slow()
+    }
+
+    fn is_disk_full(&self) -> bool {
+        self.log.is_disk_full()
     }
 
     fn applying(&self, index: Option<u64>, is_recovered: bool) {

@@ -1,6 +1,7 @@
 //! Offline access to a write-ahead log: locking, reading, and appending for repairs.
 
 use std::fs::{File, TryLockError};
+use std::io::{self, ErrorKind};
 use std::num::NonZeroU64;
 use std::path::Path;
 use std::sync::Arc;
@@ -11,14 +12,15 @@ use transport::codec::{Bincode, Codec};
 use transport::{NodeId, Stored, Token};
 
 use crate::links::Directory;
-use crate::log::{Frames, Log, OsDir, Owner};
+use crate::log::{Frames, Log, OsDir, Owner, VerifiedLog};
 use crate::runtime::seed;
 use crate::{Error, lifecycle};
 
 const SEGMENT_BYTES: u32 = 16 << 20;
+const LOCK: &str = "lock";
 
 /// The write-ahead log of a stopped node, for tools that inspect or repair it. It locks the data
-/// directory.
+/// directory. Opening changes no data, and works on a read-only file system.
 ///
 /// Back up the directory before you append to it.
 ///
@@ -31,10 +33,13 @@ const SEGMENT_BYTES: u32 = 16 << 20;
 /// # Ok::<(), std::io::Error>(())
 /// ```
 pub struct StoppedLog {
-    log: Log,
+    dir: Arc<OsDir>,
+    /// `None` until the first append, which repairs a torn tail.
+    log: Option<Log>,
+    newest: Token,
     owner: Owner,
     files: Directory,
-    _lock: File,
+    _lock: Option<File>,
 }
 
 impl StoppedLog {
@@ -50,12 +55,14 @@ impl StoppedLog {
         let directory = directory.as_ref();
         // Check for a log first, because locking creates a file.
         let owner = Log::owner(&OsDir::new(directory))?;
-        let lock = lock(directory)?;
+        let lock = lock_for_reading(directory)?;
         let files = Directory::new(directory);
-        let (log, stream) =
-            Log::open(Arc::new(OsDir::new(directory)), owner.clone(), SEGMENT_BYTES.into())?;
-        let records = stream.read(|records| records.collect())?;
-        Ok((Self { log, owner, files, _lock: lock }, records))
+
+        let dir = Arc::new(OsDir::new(directory));
+        let verified = VerifiedLog::read(dir.clone(), owner.clone())?;
+        let records = verified.stream().read(|records| records.collect())?;
+        let newest = verified.newest().unwrap_or_default();
+        Ok((Self { dir, log: None, newest, owner, files, _lock: lock }, records))
     }
 
     /// The node to which the log belongs.
@@ -73,7 +80,13 @@ impl StoppedLog {
     /// The newest token in the log. Appended records must have greater tokens.
     #[must_use]
     pub fn newest(&self) -> Token {
-        self.log.newest()
+        self.newest
+    }
+
+    /// [`Error::Truncated`], if the log is known to have lost its end.
+    #[doc(hidden)]
+    pub fn loss(&mut self) -> Option<Error> {
+        lifecycle::find_log_loss(&mut self.files, self.owner.node, Some(self.newest)).ok()?
     }
 
     /// Appends records, and makes them durable together.
@@ -96,7 +109,13 @@ impl StoppedLog {
             pushed.map_err(|error| reject(error.to_string()))?;
         }
 
-        let appended = self.log.append(&mut frames);
+        let log = match &mut self.log {
+            Some(log) => log,
+            unopened => unopened
+                .insert(Log::open(self.dir.clone(), self.owner.clone(), SEGMENT_BYTES.into())?.0),
+        };
+        let appended = log.append(&mut frames);
+        self.newest = log.newest();
         match appended.map_err(Error::io("write the log"))? {
             Some(_) => Ok(()),
             None => Err(reject("the disk is full".to_owned())),
@@ -107,7 +126,8 @@ impl StoppedLog {
     /// this node.
     ///
     /// This is part of forced recovery after quorum loss: if the lost nodes return together, they
-    /// must not serve clients beside the recovered one.
+    /// must not serve clients beside the recovered one. It also accepts a log that has
+    /// [lost its end](Error::Truncated).
     ///
     /// # Errors
     ///
@@ -123,7 +143,8 @@ impl StoppedLog {
     ///
     /// The file `identity` cannot be read or written.
     pub fn give_up_peers_and(&mut self, others: &[NodeId]) -> Result<(), Error> {
-        lifecycle::give_up_peers(&mut self.files, self.owner.node, others, seed())
+        lifecycle::give_up_peers(&mut self.files, self.owner.node, others, seed())?;
+        lifecycle::accept_log_end(&mut self.files, self.owner.node, self.newest, seed())
     }
 
     /// Gives a copied data directory another cluster ID. Copies with the same new ID form a cluster
@@ -156,7 +177,24 @@ impl std::fmt::Debug for StoppedLog {
 
 /// Locks the data directory until the file is closed. On Unix, every release uses `flock`.
 pub(crate) fn lock(directory: &Path) -> Result<File, Error> {
-    let file = crate::files::create_private(&directory.join("lock"));
+    acquire(crate::files::create_private(&directory.join(LOCK)), directory)
+}
+
+/// Like [`lock`], but also without write access. Returns `None` if there is no lock file and none
+/// can be created: a running node would have one.
+fn lock_for_reading(directory: &Path) -> Result<Option<File>, Error> {
+    let path = directory.join(LOCK);
+    let file = crate::files::create_private(&path).or_else(|error| match error.kind() {
+        ErrorKind::ReadOnlyFilesystem | ErrorKind::PermissionDenied => File::open(&path),
+        _ => Err(error),
+    });
+    match file {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        file => acquire(file, directory).map(Some),
+    }
+}
+
+fn acquire(file: io::Result<File>, directory: &Path) -> Result<File, Error> {
     let directory = directory.display().to_string();
     let file = file.map_err(Error::io(format!("lock {directory}")))?;
     match file.try_lock() {

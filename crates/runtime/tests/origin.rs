@@ -65,6 +65,7 @@ impl Node {
                 self.files.insert(file, bytes);
                 self.lifecycle.stored(file, Ok(()));
             }
+            Some(Action::Warn(warning)) if warning.kind == "cluster-id-unstated" => {}
             Some(action) => panic!("unexpected {action:?}"),
             None => return false,
         }

@@ -140,8 +140,32 @@ pub enum Failure {
     #[error("the node hangs, and cannot stop")]
     Hung,
     /// The disk has failed, or the data directory conflicts with the cluster.
-    #[error(transparent)]
-    Runtime(#[from] runtime::Error),
+    #[error("{0}{advice}", advice = advice(.0))]
+    Runtime(runtime::Error),
+}
+
+impl From<runtime::Error> for Failure {
+    fn from(error: runtime::Error) -> Self {
+        Self::Runtime(error)
+    }
+}
+
+/// The operator's next step, if the runtime's message has none.
+fn advice(error: &runtime::Error) -> String {
+    use runtime::Error::{Damaged, Missing, Truncated};
+    if let Some(condition) = error.verdict_condition() {
+        return format!(
+            ". Keep its data directory, and replace the node. If the directory has the file `verdict`, the node does not start again: delete that file only {condition}"
+        );
+    }
+    let remedy = match error {
+        Damaged { .. } | Missing { .. } => "restore a backup",
+        Truncated { .. } => "restore a backup, or the result of `Node::force_recovery`",
+        _ => return String::new(),
+    };
+    format!(
+        ". Keep the data directory. Replace the node if a majority runs without it; otherwise {remedy}"
+    )
 }
 
 impl fmt::Debug for Failure {

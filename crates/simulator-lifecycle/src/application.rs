@@ -4,9 +4,13 @@ use std::fmt;
 use std::io;
 
 use raft_core::Raft;
-use transport::{NodeId, Process, Recover, RequestId};
+use raft_core::forced_recovery::Loss;
+use transport::{NodeId, Process, Recover, RequestId, Stored, Token};
 
 use crate::Backup;
+
+/// Records of the write-ahead log of a process.
+pub type Records<P> = Vec<Stored<<P as Process>::Record>>;
 
 /// A replicated program whose state is a counter of writes.
 pub trait Application: 'static {
@@ -93,6 +97,17 @@ pub trait Application: 'static {
     /// Maps the error message of a failed start to its documented cause, if any.
     #[must_use]
     fn start_failure(_reason: &str) -> Option<StartFailure> {
+        None
+    }
+
+    /// The records to append after `newest` so that `node` continues alone, and the resulting loss.
+    /// `None` if the program recovers only by restoring a backup.
+    #[must_use]
+    fn force_recovery(
+        _node: NodeId,
+        _records: Records<Self::Process>,
+        _newest: Token,
+    ) -> Option<(Records<Self::Process>, Loss)> {
         None
     }
 

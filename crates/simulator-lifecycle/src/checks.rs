@@ -17,7 +17,7 @@ use crate::coverage::{self, Undetectable};
 use crate::environment::Environment;
 use crate::network::Socket;
 use crate::process::Running;
-use crate::volume::Loss;
+use crate::volume::{Loss, Outdated};
 use crate::{Operation, Outcome, StartFailure};
 
 /// The delay before an exited node is restarted, in operator ticks.
@@ -55,7 +55,7 @@ impl Environment {
 
     /// Whether the guarantees of a cluster hold at this host.
     fn is_checked(&self, host: NodeId) -> bool {
-        !self.machine(host).volume.is_second_cluster
+        !self.machine(host).volume.is_split()
             && self.clusters[self.cluster_of(host)].exemption.is_none()
     }
 
@@ -234,10 +234,21 @@ impl Environment {
                 && !source.has_seen_cluster
                 && !source.is_second_cluster
             {
-                self.exempt(cluster, Undetectable::LostRecords);
+                self.on_undetected_loss(host, sender.host);
             }
         }
         process.watch.on_message(from, sender);
+    }
+
+    /// Called when a node accepts a message from a peer whose loss it cannot detect. While outdated
+    /// nodes hear only each other, the guarantees still hold at the others.
+    fn on_undetected_loss(&mut self, host: NodeId, source: NodeId) {
+        let is_source_outdated = self.machine(source).volume.outdated.is_some();
+        match &mut self.machine_mut(host).volume.outdated {
+            Some(Outdated::Excluded) => {}
+            Some(outdated) if is_source_outdated => *outdated = Outdated::Diverged,
+            _ => self.exempt(self.cluster_of(host), Undetectable::LostRecords),
+        }
     }
 
     /// Called when a leader dials an address.
@@ -255,6 +266,9 @@ impl Environment {
         let cluster = self.cluster_of(host);
         if self.machine(host).volume.is_second_cluster {
             return self.exempt(cluster, Undetectable::SecondCluster);
+        }
+        if self.machine(host).volume.is_split() {
+            return self.exempt(cluster, Undetectable::LostRecords);
         }
 
         // A step begins when the joiner's report arrives. The joiner may have stopped, or its
@@ -311,10 +325,14 @@ impl Environment {
     pub(crate) fn on_exit(&mut self, host: NodeId, watch: &ProcessWatcher, error: Error) {
         let (cluster, name) = (self.cluster_of(host), self.name(host));
         self.note(format!("{name} exits: {error}"));
-        if self.is_checked(host) && !self.has_cause(host, &error) {
+        if self.is_checked(host) && !self.has_cause(host, watch, &error) {
             let detail =
                 format!("{name} exits without a cause: {error}\n{}", self.describe(cluster));
             self.violate("exit", detail);
+        }
+        if matches!(error, Error::PeerRolledBack { .. }) {
+            // Old copies have formed a quorum without a witness, and continue.
+            self.exempt(cluster, Undetectable::LostRecords);
         }
 
         let volume = &self.machine(host).volume;
@@ -324,14 +342,17 @@ impl Environment {
             Error::OtherFolder { .. } if volume.is_second_cluster => {
                 Some(coverage::SECOND_CLUSTER_EXIT)
             }
+            Error::OldFolder { .. } if volume.is_split() => Some(coverage::DIVERGED_EXIT),
             _ if volume.has_foreign_contact && volume.is_intact() => Some(coverage::FOREIGN_EXIT),
             _ => Some(coverage::CONFLICT_EXIT),
         };
-        // In these two cases, the node holds the only copy of acknowledged writes.
+        let has_only_copy =
+            matches!(situation, Some(coverage::WITNESS_EXIT | coverage::SECOND_CLUSTER_EXIT));
+        // Without a cluster ID, the rejection may come from another cluster.
+        let is_rejected = matches!(error, Error::OldFolder { .. } | Error::GivenUp { .. })
+            && watch.has_cluster_id;
         let is_stored =
-            matches!(situation, Some(coverage::WITNESS_EXIT | coverage::SECOND_CLUSTER_EXIT))
-                && !volume.is_full
-                && volume.members.is_some();
+            (has_only_copy || is_rejected) && !volume.is_full && volume.members.is_some();
         situation.into_iter().for_each(|situation| self.coverage.count(situation));
 
         let machine = self.machine_mut(host);
@@ -353,7 +374,7 @@ impl Environment {
     }
 
     /// Whether the documented cause of an exit actually applies.
-    fn has_cause(&self, host: NodeId, error: &Error) -> bool {
+    fn has_cause(&self, host: NodeId, watch: &ProcessWatcher, error: &Error) -> bool {
         let (cluster, machine) = (self.cluster_of(host), self.machine(host));
         let is_removed =
             machine.node().is_some_and(|it| self.clusters[cluster].removed.contains(&it));
@@ -385,8 +406,17 @@ impl Environment {
                 true
             }
             Error::Removed { .. } => is_removed,
+            Error::GivenUp { .. } => {
+                machine.node().is_some_and(|it| history.excluded.contains(&it))
+            }
             Error::PeerRolledBack { peer, .. } => {
-                self.host_of(cluster, *peer).is_none_or(|it| !self.machine(it).volume.is_intact())
+                // A witness yields neither while it has a quorum, nor to a copy that is alone.
+                let outranks = |copy: NodeId| {
+                    let volume = &self.machine(copy).volume;
+                    let is_alone = volume.members.as_ref().is_some_and(|it| it.ids() == [*peer]);
+                    !volume.is_intact() && !is_alone
+                };
+                !watch.is_ready && self.host_of(cluster, *peer).is_none_or(outranks)
             }
             Error::OtherHistory { peer, .. } if self.has_lost_empty_disk(cluster, *peer) => true,
             // An initial member may be restarted before it has stored its first entry.

@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) commit: Index,
     pub(crate) members: Option<Members>,
     pub(crate) removed: BTreeSet<NodeId>,
+    /// The removed nodes that a forced recovery has excluded.
+    pub(crate) excluded: BTreeSet<NodeId>,
     /// The nodes removed since the cluster version that records removals was committed. `None`
     /// before that.
     pub(crate) retired: Option<BTreeSet<NodeId>>,

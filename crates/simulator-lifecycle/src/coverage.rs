@@ -24,6 +24,8 @@ pub(crate) const FOREIGN_EXIT: &str = "exit because of another cluster";
 pub(crate) const SECOND_CLUSTER: &str = "second cluster of a sole initial member";
 pub(crate) const UNDONE_MOVE: &str = "return to an old address";
 pub(crate) const RESTORE: &str = "cluster founded from a backup";
+pub(crate) const FORCED_RECOVERY: &str = "forced recovery";
+pub(crate) const DIVERGED_EXIT: &str = "exit of an old copy with a separate history";
 pub(crate) const ABANDONED: &str = "abandoned cluster";
 pub(crate) const QUORUM_LOST: &str = "life cycle without a majority of intact disks";
 
@@ -53,6 +55,8 @@ pub(crate) enum Undetectable {
     /// An empty node is configured by name and without a cluster ID, and its member list points
     /// only to another cluster.
     WrongCluster,
+    /// Excluded nodes form a quorum before they meet the survivor of a forced recovery.
+    ExcludedQuorum,
 }
 
 /// The outcomes of the requests of a run, and how often each situation occurred.
@@ -73,6 +77,7 @@ impl Undetectable {
         match self {
             Self::LostRecords => "undetectable loss of records",
             Self::WrongCluster => "undetectable join of another cluster",
+            Self::ExcludedQuorum => "undetectable quorum of excluded nodes",
             Self::SecondCluster => "undetectable second cluster",
         }
     }

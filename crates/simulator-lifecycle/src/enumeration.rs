@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::sequence::Sequence;
+use crate::sequence::{Family, Sequence};
 use crate::{Plan, Simulation};
 
 /// The maximum depths at which the list of all sequences fits in memory.
 const RUNNING_DEPTH_MAX: usize = 4;
 const FOUNDING_DEPTH_MAX: usize = 6;
+const RETURNING_DEPTH_MAX: usize = 2;
 
 /// The number of failures after which an enumeration stops.
 const FAILURES_MAX: usize = 200;
@@ -93,9 +94,10 @@ impl Enumeration {
 
 fn select(selection: &str) -> Option<Vec<Sequence>> {
     let mut parts = selection.splitn(3, ':');
-    let (is_bootstrap, depth_max) = match parts.next()? {
-        "running" => (false, RUNNING_DEPTH_MAX),
-        "founding" => (true, FOUNDING_DEPTH_MAX),
+    let (family, depth_max) = match parts.next()? {
+        "running" => (Family::Running, RUNNING_DEPTH_MAX),
+        "founding" => (Family::Founding, FOUNDING_DEPTH_MAX),
+        "returning" => (Family::Returning, RETURNING_DEPTH_MAX),
         _ => return Some(vec![Sequence::named(selection)?]),
     };
     let depth = parts.next()?.parse().ok().filter(|depth| *depth <= depth_max)?;
@@ -104,7 +106,7 @@ fn select(selection: &str) -> Option<Vec<Sequence>> {
     let shards: usize = shards.parse().ok()?;
     let shard: usize = shard.parse().ok().filter(|shard| (1..=shards).contains(shard))?;
 
-    let all = Sequence::all(is_bootstrap, depth);
+    let all = Sequence::all(family, depth);
     (shard <= all.len()).then(|| all.into_iter().skip(shard - 1).step_by(shards).collect())
 }
 
@@ -126,7 +128,8 @@ impl fmt::Display for BadSelection {
         write!(
             f,
             "`{}` selects no sequence: give the name of one, `running:DEPTH[:I/N]` up to depth \
-             {RUNNING_DEPTH_MAX}, or `founding:DEPTH[:I/N]` up to depth {FOUNDING_DEPTH_MAX}",
+             {RUNNING_DEPTH_MAX}, `founding:DEPTH[:I/N]` up to depth {FOUNDING_DEPTH_MAX}, or \
+             `returning:DEPTH[:I/N]` up to depth {RETURNING_DEPTH_MAX}",
             self.0
         )
     }

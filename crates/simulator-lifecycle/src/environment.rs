@@ -34,6 +34,8 @@ pub(crate) struct Machine {
     /// The index of the host's cluster, or `None` for a spare.
     pub(crate) cluster: Option<usize>,
     pub(crate) address: String,
+    /// Whether lookups of the host name fail.
+    pub(crate) is_hidden: bool,
     /// The address before any moves that a healthy cluster has not yet had time to record.
     pub(crate) former_address: Option<String>,
     /// The configured backup.

@@ -1,7 +1,7 @@
 #![doc = include_str!("../README.md")]
 
 mod application;
-pub use application::{Application, Launch, Operation, Outcome, StartFailure};
+pub use application::{Application, Launch, Operation, Outcome, Records, StartFailure};
 
 mod checks;
 

@@ -4,12 +4,15 @@ use std::any::Any;
 use std::io;
 use std::rc::Rc;
 
+use raft_core::forced_recovery::Loss;
 use raft_core::{Index, Members, Term};
 use transport::driver::{Driver, Now};
-use transport::environment::{BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Peers};
+use transport::environment::{
+    BootstrapConfig, Change, ClusterIdentity, ClusterVersions, Disk, Peers,
+};
 use transport::{Effect, NodeId, Process, RequestId, Stored, Time, Token};
 
-use crate::{Application, Backup, Launch, Operation, Outcome, StartFailure};
+use crate::{Application, Backup, Launch, Operation, Outcome, Records, StartFailure};
 
 pub(crate) type Message = Box<dyn Any>;
 pub(crate) type Record = Rc<dyn Any>;
@@ -23,6 +26,7 @@ pub(crate) trait Program {
         seed: u64,
     ) -> Result<Box<dyn Node>, String>;
 
+    fn force_recovery(&self, node: NodeId, log: &mut Disk<Record>) -> Option<Loss>;
     fn assigns_ids(&self) -> bool;
     fn restores(&self) -> bool;
     fn origin(&self, backup: Backup, initial_members: usize) -> u64;
@@ -37,6 +41,7 @@ pub(crate) trait Program {
 /// The replicated process of a running program, with its durability barrier.
 pub(crate) trait Node {
     fn step(&mut self, input: Input<'_>, now: Now) -> Result<(), String>;
+    fn set_disk_full(&mut self, is_full: bool);
     fn next_output(&mut self) -> Option<Output>;
     fn shut_down(self: Box<Self>, now: Now) -> Vec<Output>;
 
@@ -91,13 +96,8 @@ struct DriverNode<A: Application> {
     driver: Driver<A::Process>,
 }
 
-impl<A: Application> Program for Installed<A> {
-    fn recover(
-        self: Rc<Self>,
-        launch: &Launch<'_>,
-        records: &[Stored<Record>],
-        seed: u64,
-    ) -> Result<Box<dyn Node>, String> {
+impl<A: Application> Installed<A> {
+    fn downcast(records: &[Stored<Record>]) -> Records<A::Process> {
         let typed = |stored: &Stored<Record>| {
             let record: Option<&<A::Process as Process>::Record> = stored.record.downcast_ref();
             Stored {
@@ -105,12 +105,32 @@ impl<A: Application> Program for Installed<A> {
                 record: record.expect("all hosts run one program").clone(),
             }
         };
-        let records = records.iter().map(typed).collect();
+        records.iter().map(typed).collect()
+    }
+}
 
+impl<A: Application> Program for Installed<A> {
+    fn recover(
+        self: Rc<Self>,
+        launch: &Launch<'_>,
+        records: &[Stored<Record>],
+        seed: u64,
+    ) -> Result<Box<dyn Node>, String> {
+        let records = Self::downcast(records);
         let config = self.0.config(launch)?;
         let driver = Driver::<A::Process>::recover(launch.raft.id(), &config, records, seed);
         let driver = driver.map_err(|error| error.to_string())?;
         Ok(Box::new(DriverNode { program: self, driver }))
+    }
+
+    fn force_recovery(&self, node: NodeId, log: &mut Disk<Record>) -> Option<Loss> {
+        let (records, loss) =
+            A::force_recovery(node, Self::downcast(log.durable()), log.durable_to())?;
+        for Stored { token, record } in records {
+            log.append(token, Rc::new(record), None).expect("the tokens follow those of the log");
+            log.sync_next();
+        }
+        Some(loss)
     }
 
     fn assigns_ids(&self) -> bool {
@@ -185,6 +205,10 @@ impl<A: Application> Node for DriverNode<A> {
         };
         let request = request.ok_or_else(String::new)?;
         self.driver.request(request, now).map_err(|busy| busy.to_string())
+    }
+
+    fn set_disk_full(&mut self, is_full: bool) {
+        self.driver.set_disk_full(is_full);
     }
 
     fn next_output(&mut self) -> Option<Output> {

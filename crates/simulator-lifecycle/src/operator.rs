@@ -9,6 +9,7 @@
 mod actions;
 mod addresses;
 mod copies;
+mod forced_recovery;
 mod recovery;
 mod repairs;
 mod script;
@@ -128,6 +129,7 @@ impl Workload<Host> for Operator {
         self.state.healed_at = Some(cx.now());
         for machine in &mut self.env.borrow_mut().machines {
             machine.idle_ticks = 0;
+            machine.is_hidden = false;
         }
     }
 

@@ -9,7 +9,7 @@ use std::io::ErrorKind;
 use std::time::Duration;
 
 use runtime::Error;
-use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings};
+use runtime::lifecycle::{Action, ConnectionId, Lifecycle, Names, Route, Settings, find_log_loss};
 use transport::driver::Now;
 use transport::environment::ClusterVersions;
 use transport::{Context, NodeId, RequestId, Summary, Time, Token};
@@ -296,6 +296,10 @@ impl Step<'_, '_> {
         }
 
         let newest = volume.log.durable_to();
+        if let Some(loss) = find_log_loss(volume, id, Some(newest))? {
+            // No simulated fault separates a log from its `identity`, so this exit has no cause.
+            return Err(loss.into());
+        }
         process.lifecycle.open(id, newest, node.standing(), node.founding(), volume)?;
         self.env.on_recovery(self.host);
         process.node = Some(node);
@@ -427,6 +431,7 @@ impl Step<'_, '_> {
         let node = node.ok_or("the node has not started")?;
         process.is_changed = true;
         process.is_unchecked = true;
+        node.set_disk_full(self.env.machine(self.host).volume.is_full);
         node.step(input, Now { monotonic: self.cx.now(), wall: self.cx.wall() })
     }
 
@@ -587,7 +592,8 @@ impl Step<'_, '_> {
             volume.has_dialled_foreign |= volume.has_foreign_contact && volume.owner.is_none();
         }
 
-        match self.env.resolve(address).filter(|_| process.resolves_at <= self.cx.now()) {
+        let target = self.env.resolve(address).filter(|&it| !self.env.machine(it).is_hidden);
+        match target.filter(|_| process.resolves_at <= self.cx.now()) {
             Some(target) => {
                 process.attach(connection, self.env.network.dial(self.host, target, address));
             }
@@ -626,6 +632,7 @@ impl Step<'_, '_> {
                 self.env.end_request(id, &outcome);
             }
         }
+        process.watch.has_cluster_id = process.lifecycle.cluster_id().is_some();
         process.lifecycle.close(&mut self.env.machine_mut(self.host).volume);
         self.env.clean_up(self.host);
 

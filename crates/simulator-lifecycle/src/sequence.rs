@@ -8,6 +8,32 @@ const RUNNING_SIZES: [(u32, u32); 4] = [(1, 0), (3, 0), (1, 2), (3, 1)];
 /// The numbers of initial members, for sequences that bootstrap a cluster.
 const BOOTSTRAP_SIZES: [u32; 2] = [1, 3];
 
+/// Longer sequences in which an outdated data directory returns: the size of the cluster, and the
+/// steps.
+const RETURNS: [(&str, &str); 8] = [
+    // Rejected nodes run together while the node that rejected them is down.
+    ("3+0", "recover:1,join:4,start:2,start:3,stop:1,start:1"),
+    ("3+0", "snapshot:2,snapshot:3,stop:3,roll-back:2,roll-back:3,stop:1,recover:1"),
+    // A copy of the first node meets its former peers, with and without their quorum, before and
+    // after its log has overtaken theirs.
+    ("1+0", "snapshot:1,join:2,join:3,hide:1,roll-back:1,reveal:1"),
+    ("1+0", "snapshot:1,join:2,join:3,hide:1,roll-back:1,write:1,reveal:1"),
+    ("1+0", "snapshot:1,join:2,join:3,stop:2,stop:3,roll-back:1,start:2,start:3"),
+    ("1+0", "snapshot:1,join:2,join:3,stop:2,stop:3,roll-back:1,write:1,start:2,start:3"),
+    // The outdated nodes form a quorum before they meet the node that would reject them.
+    ("3+0", "recover:1,stop:1,start:2,start:3,start:1"),
+    ("3+0", "stop:2,stop:3,snapshot:2,snapshot:3,start:2,stop:1,roll-back:2,roll-back:3,start:1"),
+];
+
+/// A family of sequences.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Family {
+    Running,
+    Founding,
+    /// The sequences that begin with one of [`RETURNS`].
+    Returning,
+}
+
 /// A cluster, and the actions that its operator takes in order. `Display` gives its name.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Sequence {
@@ -37,6 +63,18 @@ pub(crate) enum Step {
     GiveAddress(Slot, ForeignNode),
     /// Starts or restarts an initial member.
     Launch(Slot, Option<Backup>),
+
+    // The remaining steps are not enumerated, because they take effect only in combination.
+    Join(Slot),
+    Snapshot(Slot),
+    RollBack(Slot),
+    /// Kills all nodes, and restarts this one after a forced recovery.
+    Recover(Slot),
+    /// Makes the node's name unresolvable for its peers. Clients still reach it.
+    Hide(Slot),
+    Reveal(Slot),
+    /// Sends a burst of writes to the node.
+    Write(Slot),
 }
 
 /// A node of an unrelated cluster with the same name.
@@ -74,15 +112,16 @@ impl Backup {
 }
 
 impl Sequence {
-    /// All sequences of at most `depth` steps, the shortest first.
-    pub(crate) fn all(is_bootstrap: bool, depth: usize) -> Vec<Self> {
-        let mut all = Self::roots();
-        all.retain(|root| root.is_bootstrap == is_bootstrap);
+    /// All sequences of a family with at most `depth` further steps, the shallowest first.
+    pub(crate) fn all(family: Family, depth: usize) -> Vec<Self> {
+        let mut all = if family == Family::Returning { Self::returns() } else { Self::roots() };
+        all.retain(|root| root.is_bootstrap == (family == Family::Founding));
 
-        let mut next = 0;
-        while let Some(prefix) = all.get(next).filter(|it| it.steps.len() < depth) {
-            all.extend(prefix.extensions());
-            next += 1;
+        let mut deepest = 0;
+        for _ in 0..depth {
+            let extensions: Vec<Self> = all[deepest..].iter().flat_map(Self::extensions).collect();
+            deepest = all.len();
+            all.extend(extensions);
         }
         all
     }
@@ -98,13 +137,14 @@ impl Sequence {
                 return Some(prefix);
             }
             candidates = prefix.extensions();
+            candidates.extend(prefix.named_steps().into_iter().map(|step| prefix.with(step)));
         }
     }
 
     /// The number of hosts that the cluster and the steps need.
     pub(crate) fn hosts(&self) -> u32 {
         let spares = self.steps.iter().map(|step| match step {
-            Step::Replace(_) => 1,
+            Step::Replace(_) | Step::Join(_) => 1,
             Step::GiveAddress(_, foreign_node) => foreign_node.hosts(),
             _ => 0,
         });
@@ -131,9 +171,43 @@ impl Sequence {
         roots
     }
 
-    /// The sequences with one more step.
+    /// Each of [`RETURNS`], in each style of configuration.
+    fn returns() -> Vec<Self> {
+        let mut all = Vec::new();
+        for (size, steps) in RETURNS {
+            for naming in ["by-id", "by-name"] {
+                for state in ["unstated", "stated"] {
+                    let name = format!("{naming},{size},{state},{steps}");
+                    all.push(Self::named(&name).expect("the steps are valid"));
+                }
+            }
+        }
+        all
+    }
+
+    fn slots(&self) -> Slot {
+        let joins = self.steps.iter().filter(|step| matches!(step, Step::Join(_))).count();
+        (self.initial_members + self.added_members) as Slot + joins
+    }
+
+    fn with(&self, step: Step) -> Self {
+        Self { steps: [&self.steps[..], &[step]].concat(), ..*self }
+    }
+
+    /// The next steps that only a name selects.
+    fn named_steps(&self) -> Vec<Step> {
+        if self.is_bootstrap {
+            return Vec::new();
+        }
+        let kinds =
+            [Step::Snapshot, Step::RollBack, Step::Recover, Step::Hide, Step::Reveal, Step::Write];
+        let steps = kinds.into_iter().flat_map(|kind| (0..self.slots()).map(kind));
+        steps.chain([Step::Join(self.slots())]).collect()
+    }
+
+    /// The sequences with one more enumerated step.
     fn extensions(&self) -> Vec<Self> {
-        let slots = (self.initial_members + self.added_members) as Slot;
+        let slots = self.slots();
         let mut steps = Vec::new();
         for slot in 0..slots {
             if self.is_bootstrap {
@@ -151,8 +225,7 @@ impl Sequence {
             steps.extend((slot + 1..slots).map(|other| Step::LoseDisks(slot, other)));
         }
 
-        let extend = |step| Self { steps: [&self.steps[..], &[step]].concat(), ..*self };
-        steps.into_iter().map(extend).collect()
+        steps.into_iter().map(|step| self.with(step)).collect()
     }
 
     fn leaves_stopped(&self, slot: Slot) -> bool {
@@ -162,6 +235,8 @@ impl Sequence {
             match step {
                 Step::Stop(it) if it == slot => is_stopped = true,
                 Step::Start(it) | Step::LoseDisk(it) if it == slot => is_stopped = false,
+                Step::Join(it) | Step::RollBack(it) if it == slot => is_stopped = false,
+                Step::Recover(it) => is_stopped = it != slot,
                 Step::LoseDisks(one, other) if one == slot || other == slot => is_stopped = false,
                 Step::Move(it) | Step::Replace(it) if it == slot => {
                     is_stopped = false;
@@ -213,6 +288,13 @@ impl fmt::Display for Step {
             Self::GiveAddress(slot, ForeignNode::Server) => ("foreign-server", slot),
             Self::Launch(slot, Some(Backup::Older)) => ("older", slot),
             Self::Launch(slot, Some(Backup::Newer)) => ("newer", slot),
+            Self::Join(slot) => ("join", slot),
+            Self::Snapshot(slot) => ("snapshot", slot),
+            Self::RollBack(slot) => ("roll-back", slot),
+            Self::Recover(slot) => ("recover", slot),
+            Self::Hide(slot) => ("hide", slot),
+            Self::Reveal(slot) => ("reveal", slot),
+            Self::Write(slot) => ("write", slot),
         };
         write!(f, "{verb}:{}", slot + 1)
     }
@@ -226,13 +308,13 @@ mod tests {
     fn enumeration_has_expected_size() {
         let up_to = |depth, steps: usize| (0..=depth).map(|it| steps.pow(it)).sum::<usize>();
         let running = up_to(2, 6) + 2 * up_to(2, 21) + up_to(2, 30);
-        assert_eq!(Sequence::all(false, 2).len(), 4 * running);
-        assert_eq!(Sequence::all(true, 4).len(), 2 * (up_to(4, 3) + up_to(4, 9)));
+        assert_eq!(Sequence::all(Family::Running, 2).len(), 4 * running);
+        assert_eq!(Sequence::all(Family::Founding, 4).len(), 2 * (up_to(4, 3) + up_to(4, 9)));
     }
 
     #[test]
     fn sequence_names_round_trip() {
-        let all = [Sequence::all(false, 2), Sequence::all(true, 3)].concat();
+        let all = [Sequence::all(Family::Running, 2), Sequence::all(Family::Founding, 3)].concat();
         for sequence in all.into_iter().step_by(11) {
             assert_eq!(Sequence::named(&sequence.to_string()), Some(sequence));
         }

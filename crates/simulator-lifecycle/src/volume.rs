@@ -58,8 +58,22 @@ pub(crate) struct Volume {
     pub(crate) loss: Option<Loss>,
     /// Whether the node bootstrapped a second cluster as the sole initial member.
     pub(crate) is_second_cluster: bool,
+    /// Set if the log may diverge from the history of its cluster.
+    pub(crate) outdated: Option<Outdated>,
     /// The error with which the node must exit at each start.
     pub(crate) verdict: Option<runtime::Error>,
+}
+
+/// Why a node's log is not that of its cluster.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Outdated {
+    /// It is an old copy, and has had no effect so far.
+    RolledBack,
+    /// It is an old copy that has led, or has heard from another old copy. It serves a separate
+    /// history until a witness reaches it.
+    Diverged,
+    /// A forced recovery of another node has excluded it.
+    Excluded,
 }
 
 /// A lost or rolled-back disk.
@@ -134,6 +148,11 @@ impl Volume {
     /// Whether the volume contains everything that its node ever stored.
     pub(crate) const fn is_intact(&self) -> bool {
         self.loss.is_none()
+    }
+
+    /// Whether the node may serve a history other than its cluster's, until it is rejected.
+    pub(crate) fn is_split(&self) -> bool {
+        self.is_second_cluster || self.outdated == Some(Outdated::Diverged)
     }
 
     /// Whether the node of volume `number` has seen a record that this volume has lost.

@@ -2,11 +2,12 @@
 //! no code for that.
 
 use std::fs;
+use std::net::TcpListener;
 use std::path::Path;
 
 use raft_core::{Index, Members, Raft};
-use replica::{Config, Machine, Plan};
-use runtime::Error;
+use replica::{Config, Machine, Plan, Routed};
+use runtime::{Error, Runtime, StoppedLog};
 use transport::codec::{Bincode, Framing};
 use transport::{NodeId, Time};
 
@@ -187,7 +188,55 @@ fn node_detecting_peer_rollback_exits_and_keeps_log() {
         "{error}"
     );
     assert_eq!(three.done(&GET), 100);
-    let (_, records) = runtime::StoppedLog::open(harness.directory(1)).unwrap();
+    let (_, records) = StoppedLog::open(harness.directory(1)).unwrap();
     let raft = <Raft<u64> as transport::Recover>::recover(&raft(1, &[1, 2, 3]), records).unwrap();
     assert!(raft.log().batches().iter().any(|batch| batch.entries().contains(&200)));
+}
+
+const FIRST_SEGMENT: &str = "00000000000000000001.log";
+
+/// Starts a sole voter on the directory of node 1, and returns the error, if any.
+fn start_error(harness: &Harness, cluster: &str) -> Option<Error> {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let runtime = runtime::Config::new(cluster, NodeId(1), harness.directory(1), listener);
+    Runtime::<Routed<MaxRegister>>::start(runtime, &config(1, &[1]), |_| {}).err()
+}
+
+fn stopped_log(harness: &Harness) -> StoppedLog {
+    StoppedLog::open::<raft_core::Record<u64>>(harness.directory(1)).unwrap().0
+}
+
+#[test]
+fn sole_voter_rejects_missing_log() {
+    let harness = Harness::new();
+    bootstrap(&harness, [1]);
+    let cluster = stopped_log(&harness).cluster().to_owned();
+    let segment = harness.directory(1).join(FIRST_SEGMENT);
+    fs::rename(&segment, harness.directory(9)).unwrap();
+    for _ in 0..2 {
+        assert!(matches!(start_error(&harness, &cluster), Some(Error::Missing { .. })));
+    }
+
+    fs::rename(harness.directory(9), &segment).unwrap();
+    assert_eq!(harness.start([config(1, &[1])], &[])[0].done(&GET), 100);
+}
+
+#[test]
+fn sole_voter_rejects_shortened_log_until_forced_recovery() {
+    let harness = Harness::new();
+    bootstrap(&harness, [1]);
+    let cluster = stopped_log(&harness).cluster().to_owned();
+    let segment = harness.directory(1).join(FIRST_SEGMENT);
+    let mut shorter = fs::read(&segment).unwrap();
+    harness.start([config(1, &[1])], &[])[0].done(&Op::Raise(200));
+
+    // A repair of the tail would zero this byte.
+    *shorter.last_mut().unwrap() = 1;
+    fs::write(&segment, &shorter).unwrap();
+    for _ in 0..2 {
+        assert!(matches!(start_error(&harness, &cluster), Some(Error::Truncated { .. })));
+    }
+    stopped_log(&harness).give_up_peers().unwrap();
+    assert!(fs::read(&segment).unwrap() == shorter, "a rejection or an inspection has written");
+    assert_eq!(harness.start([config(1, &[1])], &[])[0].done(&GET), 100);
 }

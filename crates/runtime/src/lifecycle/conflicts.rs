@@ -30,12 +30,20 @@
 //! | a new node and a member that dials it, both with an unexpected storage ID | neither, because they belong to different clusters |
 //! | as above, but one is a single-node cluster whose configuration lists the other, which counts it as a member | the single node, despite its quorum, because its member list was edited |
 //! | one node has an unexpected storage ID | the node without a quorum; a node without a log always exits: `OtherFolder` |
-//! | one node has lost records that the other has seen | the node without a quorum: `PeerRolledBack` or `OldFolder`. If neither has a quorum, the node that lost the records |
-//! | a removed node and a member | the removed node, unless it may belong to another cluster: `Removed` |
+//! | one node has lost records that the other, the *witness*, has seen | the old copy, even with a quorum: `OldFolder` |
+//! | as above, but only the old copy has a quorum, and it is not its cluster's only member | the witness, which may have the last copy of the lost writes: `PeerRolledBack` |
+//! | a removed node and a member | the removed node, if they have met before, and it has no separate quorum: `Removed` |
 //! | one node has excluded the other | the node with the weaker [`Evidence`]: `GivenUp` or `OtherSurvivor`. If both were recovered and have served clients, both exit despite their quorums |
 //!
 //! Two nodes that report the same term and leader share one quorum. That quorum does not protect a
 //! peer whose data directory was replaced or rolled back, so the peer exits.
+//!
+//! # Proof of a removal
+//!
+//! A node was removed if a membership lacks it at a commit index that is at least its own. That
+//! holds only within one history: an old copy from before the node was added lacks it too, and can
+//! commit any number of entries. So the node first checks the member's storage against its own
+//! record of it. It exits only if that is intact, and no other quorum still includes the node.
 
 use std::cmp::Ordering;
 
@@ -224,12 +232,15 @@ impl Pair {
             return Conflict::peer(cause);
         }
 
+        // The same storage ID proves which of the two is behind.
+        let is_old_copy = self.storage == Storage::RolledBack;
         match (self.own.has_quorum(), self.peer.has_quorum()) {
             // A healthy quorum never exits because of a conflicting node.
             (true, false) => Conflict::peer(cause),
+            // A single member always has a quorum, so that is no evidence for its history.
+            (false, true) if is_old_copy && self.peer.is_alone => Conflict::peer(cause),
             (false, true) => Conflict::own(Response::OtherHistory),
-            // The same storage ID proves which of the two is behind.
-            (false, false) if self.storage == Storage::RolledBack => Conflict::peer(cause),
+            (false, false) | (true, true) if is_old_copy => Conflict::peer(cause),
             (false, false) | (true, true) => Conflict::default(),
         }
     }
@@ -262,13 +273,22 @@ impl Pair {
     }
 
     /// The exit reason for a node that is missing from the other node's membership. Returns `None`
-    /// if it may belong to another cluster.
+    /// if it may belong to another cluster, or to another history.
     fn removal(&self, removed: &Claim) -> Option<Response> {
-        let Self { own, peer, .. } = self;
-        let is_unknown = !own.knows_storage && !own.shares_id(peer);
-        let has_separate_quorum =
-            removed.has_quorum() && !self.share_leader() && !own.is_related(peer);
-        (!is_unknown && !has_separate_quorum).then_some(Response::Removed)
+        let has_separate_quorum = removed.has_quorum() && !self.share_leader();
+        (self.own.knows_storage && !has_separate_quorum).then_some(Response::Removed)
+    }
+
+    /// Whether the peer is a member of the same cluster, and their only conflict is that this
+    /// node's membership lacks it.
+    pub(super) fn is_peer_missing(&self) -> bool {
+        let Self { own, peer, storage, .. } = self;
+        let are_members = own.stage == Stage::Member && peer.stage == Stage::Member;
+        let is_same_cluster = (own.knows_storage || own.shares_id(peer)) && !own.is_foreign(peer);
+        let has_other_conflict = *storage != Storage::Intact
+            || peer.expects_other_storage
+            || own.exclusion.or(peer.exclusion).is_some();
+        are_members && is_same_cluster && !has_other_conflict && own.has_removed(peer)
     }
 
     fn share_leader(&self) -> bool {
@@ -506,8 +526,6 @@ mod tests {
             );
         }
 
-        let later = Claim { leadership: led_by(2, TWO), ..healthy };
-        assert_eq!(exits(&healthy, &later, Storage::RolledBack), Some((None, None)));
         let other = Claim { cluster: 3, ..leaderless };
         assert_eq!(exits(&leaderless, &other, Storage::Intact), Some((None, None)));
 
@@ -515,6 +533,18 @@ mod tests {
         let old = Some((None, Some(Response::RolledBack)));
         assert_eq!(exits(&healthy, &healthy, Storage::RolledBack), old);
         assert_eq!(exits(&leaderless, &leaderless, Storage::RolledBack), old);
+    }
+
+    #[test]
+    fn old_copy_exits_despite_its_quorum() {
+        let old = Some((None, Some(Response::RolledBack)));
+        let witness = with_quorum(1);
+        let copy = Claim { leadership: led_by(2, TWO), ..witness };
+        assert_eq!(exits(&witness, &copy, Storage::RolledBack), old);
+
+        let leaderless = Claim { leadership: None, ..witness };
+        let alone = Claim { is_alone: true, has_peer: false, ..copy };
+        assert_eq!(exits(&leaderless, &alone, Storage::RolledBack), old);
     }
 
     /// A member without a cluster ID in its log, which follows `leader` in term 1.
@@ -647,17 +677,25 @@ mod tests {
         assert_eq!(exits(&present, &unknown, Storage::Intact), Some((None, None)));
         let waiting = identified(0, 8, None);
         assert_eq!(exits(&present, &waiting, Storage::Intact), Some((None, None)));
-        let former = identified(5, 8, Some(TWO));
-        assert_eq!(
-            exits(&present, &former, Storage::Intact),
-            Some((None, Some(Response::Removed)))
-        );
+    }
+
+    #[test]
+    fn other_history_proves_no_removal() {
+        let exit = |knows_storage, leader| {
+            let present = Claim { has_peer: false, knows_storage, ..identified(5, 7, Some(ONE)) };
+            let missing = Claim { knows_storage, ..identified(5, 7, leader) };
+            exits(&present, &missing, Storage::Intact).expect("no conflict detected").1
+        };
+        assert_eq!(exit(true, None), Some(Response::Removed));
+        assert_eq!(exit(true, Some(ONE)), Some(Response::Removed));
+        assert_eq!(exit(true, Some(TWO)), None, "a separate quorum");
+        assert_eq!(exit(false, None), None, "the storage cannot be checked");
     }
 
     #[test]
     fn lagging_member_cannot_report_removal() {
-        let present = Claim { has_peer: false, ..with_quorum(1) };
-        let member = Claim { leadership: None, ..with_quorum(1) };
+        let present = Claim { has_peer: false, knows_storage: true, ..with_quorum(1) };
+        let member = Claim { leadership: None, knows_storage: true, ..with_quorum(1) };
         assert_eq!(
             exits(&present, &member, Storage::Intact),
             Some((None, Some(Response::Removed)))

@@ -11,6 +11,10 @@
 //! A connection carries one query and one report. The response is immediate: the leader queues a
 //! join request, and a later query fetches the verdict. Reports and requests contain only durable
 //! state.
+//!
+//! An empty node listens for [`LISTEN_MIN`] before it or its peers create a cluster, and before it
+//! joins one with another list. A member with another list and the same cluster name only blocks
+//! the creation, until [`CALLER_TIMEOUT`] after its last query.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::num::NonZeroU64;

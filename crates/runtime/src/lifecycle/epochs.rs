@@ -12,8 +12,13 @@
 //!
 //! An epoch without records is dropped at the next start, so a complete copy of a data directory
 //! passes the check.
+//!
+//! A rollback goes unnoticed once the log has regained its length within the same epoch. That
+//! happens if a virtual machine resumes with its memory, if a node starts on a full disk, or after
+//! [`EPOCHS_MAX`] further epochs. Link versions 2 to 4 compare only tokens, and version 1 nothing.
 
 use serde::{Deserialize, Serialize};
+use transport::Token;
 
 /// The epoch of records written by an earlier release, and of marks received over an older link
 /// version.
@@ -59,6 +64,11 @@ impl Epochs {
             self.0.splice(..2, [(MERGED, 0)]);
         }
         self.0.push((random.clamp(NONE + 1, MERGED - 1), newest));
+    }
+
+    /// The token up to which the log was durable when the newest epoch began.
+    pub(super) fn durable(&self) -> Token {
+        Token(self.0.last().map_or(0, |&(_, after)| after))
     }
 
     /// Reports the newest epochs, and the epoch of the token `requested`.

@@ -8,6 +8,12 @@
 //! | `rolled-back PEER TOKEN: …` | it may have the last copy of writes that the peer has lost |
 //! | `second-cluster PEER: …` | it created a new cluster, although it is a member of the peer's cluster |
 //! | `lost-disk PEER: …` | the peer has recorded a different data directory for it |
+//! | `old-copy PEER: …` | it has lost records that the peer has seen |
+//! | `excluded PEER: …` | a forced recovery of the peer has excluded it |
+//!
+//! Nodes with one of the last three could otherwise form a quorum while that peer is down. They are
+//! not written by a process without members, or by a node with a log and no cluster ID, which
+//! another cluster may have rejected.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -64,6 +70,8 @@ pub(super) enum Verdict {
     RolledBack { peer: NodeId, lost: Token },
     SecondCluster { peer: NodeId },
     LostDisk { peer: NodeId },
+    OldCopy { peer: NodeId },
+    Excluded { peer: NodeId },
 }
 
 /// Gives a copied data directory another cluster ID: see
@@ -166,6 +174,12 @@ impl Verdict {
             Self::LostDisk { peer } => {
                 format!("lost-disk {}: this node is known with another data directory", peer.0)
             }
+            Self::OldCopy { peer } => {
+                format!("old-copy {}: this directory lacks records that a peer has seen", peer.0)
+            }
+            Self::Excluded { peer } => {
+                format!("excluded {}: a forced recovery has excluded this node", peer.0)
+            }
         };
         let line = format!("{cause}. The node does not start while this file exists.\n");
         files.replace(File::Verdict, line.as_bytes())
@@ -177,6 +191,8 @@ impl Verdict {
             Self::SecondCluster { peer } | Self::LostDisk { peer } => {
                 Error::OtherFolder { node, peer }
             }
+            Self::OldCopy { peer } => Error::OldFolder { node, peer },
+            Self::Excluded { peer } => Error::GivenUp { node, peer },
         }
     }
 
@@ -195,6 +211,8 @@ impl Verdict {
             }
             "lost-disk" => Some(Self::LostDisk { peer }),
             "second-cluster" => Some(Self::SecondCluster { peer }),
+            "old-copy" => Some(Self::OldCopy { peer }),
+            "excluded" => Some(Self::Excluded { peer }),
             _ => None,
         }
     }

@@ -22,6 +22,21 @@
 //!   equal. The origin is durable before the log's first record. A node that starts from a snapshot
 //!   adopts the origin that the sender has reported ahead of that snapshot, if any.
 //!
+//! | a new node | links with |
+//! |---|---|
+//! | with a backup | new nodes with the same list and backup, and members of that origin. A member of unknown origin must be configured with that list and backup |
+//! | without one | new nodes with the same list and no backup, and members. A restored member must have a quorum. The node adopts its leader's state and origin |
+//! | that waits to be added | nodes that dial it, have added it, or have its configured cluster ID |
+//!
+//! A member that has never met a peer does not accept every new node with that peer's ID. If their
+//! member lists differ, the new node needs evidence:
+//!
+//! | in place of | evidence |
+//! |---|---|
+//! | a voter, once the cluster has an ID | that ID, which it learns from a listed member that has met it and has a quorum |
+//! | a voter, before then | the cluster's initial list, or a backup. It needs neither if the member's configuration lists it, or the member does not know its origin |
+//! | a learner | a list that includes the member |
+//!
 //! # Delayed handshakes
 //!
 //! A handshake proves a rollback only if it was sent after this node learned of the missing record.
@@ -317,7 +332,8 @@ impl Identity {
         Response::Welcome.into()
     }
 
-    /// The reason, if any, to reject a peer whose credentials are newer than `mark`.
+    /// The decision about a peer that does not pass the checks. Its credentials are newer than
+    /// `mark`.
     pub(super) fn find_rejection(
         &mut self,
         peer: NodeId,
@@ -367,6 +383,12 @@ impl Identity {
             credentials.claim.is_none() && own.stage == Stage::Member && !own.has_quorum();
         if may_outrank && storage == Storage::Replaced {
             return Some(Response::Later.into());
+        }
+
+        // This node cannot know whether it is an old copy from before the caller was added. A
+        // welcome sends its credentials, with which the caller checks that, and then decides.
+        if credentials.proof.is_some() && pair.is_peer_missing() {
+            return Some(Response::Welcome.into());
         }
         Some(resolve(&pair, conflict?, mark))
     }
@@ -466,8 +488,10 @@ impl Identity {
             _ => None,
         };
 
-        // Before version 4, a peer rejects this node regardless of which side has a quorum.
-        let may_exit = version >= V4 || self.standing.reign.is_none();
+        // Before version 4, a peer rejects this node regardless of which side has a quorum. An
+        // earlier release also reports a removal to a separate quorum.
+        let respects_quorum = version >= V4 && response != Response::Removed;
+        let may_exit = respects_quorum || self.standing.reign.is_none();
         Decision { exit: response.exit(node, peer).filter(|_| may_exit), response, warning }
     }
 
@@ -537,6 +561,8 @@ impl Identity {
                 Some(files::Verdict::SecondCluster { peer })
             }
             Error::OtherFolder { peer, .. } if is_lost => Some(files::Verdict::LostDisk { peer }),
+            Error::OldFolder { peer, .. } if is_lost => Some(files::Verdict::OldCopy { peer }),
+            Error::GivenUp { peer, .. } if is_lost => Some(files::Verdict::Excluded { peer }),
             _ => None,
         }
     }

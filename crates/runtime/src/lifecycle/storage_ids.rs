@@ -128,6 +128,14 @@ impl StorageIds {
         Err(File::Identity.write_error(error))
     }
 
+    /// Records that the log ends with the durable token `newest`, as an epoch without records.
+    pub(super) fn end_epoch(&mut self, next_epoch: u64, newest: Token) {
+        if newest != self.epochs.durable() {
+            self.epochs.begin(next_epoch, newest.0);
+            self.writes.revision += 1;
+        }
+    }
+
     /// Moves a copied data directory to another cluster ID. It also gets a new storage ID, so that
     /// nodes running earlier releases reject it too. A removed node stays removed.
     pub(super) fn fork(&mut self, id: NonZeroU64, new_storage_id: u64) {

@@ -628,3 +628,11 @@ fn elected_learner_joins_only_after_commit() {
     network.run(2);
     assert!(network.host(4).lifecycle.has_joined());
 }
+
+#[test]
+fn failed_background_write_warns() {
+    let mut network = witness_and_leader();
+    network.host(1).lifecycle.stored(File::Identity, Err(io::ErrorKind::Other.into()));
+    network.step();
+    assert!(network.has_warned(1, "write-failed"));
+}

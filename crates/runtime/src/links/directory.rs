@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Instant;
 
-use super::deletion::DeletionCheck;
+use super::deletion::{DeletionCheck, Presence};
 use crate::lifecycle::{File, Files};
-use crate::log::{Dir, OsDir};
+use crate::log::{Dir, NeededSegments, OsDir};
 
 pub(crate) struct Directory {
     dir: Arc<dyn Dir>,
@@ -26,12 +26,12 @@ impl Directory {
     }
 
     /// Enables the periodic check that the write-ahead log still exists.
-    pub(crate) fn watch_log(&mut self) {
-        self.deletion = Some(DeletionCheck::new(Instant::now()));
+    pub(crate) fn watch_log(&mut self, needed: Arc<NeededSegments>) {
+        self.deletion = Some(DeletionCheck::new(needed, Instant::now()));
     }
 
-    pub(crate) fn is_deleted(&mut self, now: Instant) -> bool {
-        self.deletion.as_mut().is_some_and(|check| check.poll(&self.dir, now))
+    pub(crate) fn check_log(&mut self, now: Instant) -> Option<Presence> {
+        self.deletion.as_mut()?.poll(&self.dir, now)
     }
 
     pub(crate) fn begin_write(&mut self, file: File, bytes: Vec<u8>) {
@@ -71,7 +71,7 @@ impl Directory {
 
 impl Files for Directory {
     fn read(&mut self, file: File) -> io::Result<Option<Vec<u8>>> {
-        self.exists(file)?.then(|| self.dir.open(file.name())?.read_all()).transpose()
+        self.exists(file)?.then(|| self.dir.read(file.name())).transpose()
     }
 
     fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()> {

@@ -11,7 +11,15 @@ pub(crate) trait Dir: Send + Sync {
     fn names(&self) -> io::Result<Vec<String>>;
     /// Opens a file for reading and writing, and creates it if it does not exist.
     fn open(&self, name: &str) -> io::Result<Box<dyn Storage>>;
+    /// Reads an existing file. This needs no write access.
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        self.open(name)?.read_all()
+    }
     fn rename(&self, source: &str, target: &str) -> io::Result<()>;
+    /// The inode number of the file that has this name, if it is available.
+    fn inode(&self, _name: &str) -> Option<u64> {
+        None
+    }
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Makes created, renamed and removed names durable.
     fn sync(&self) -> io::Result<()>;
@@ -51,11 +59,20 @@ impl Dir for OsDir {
         Ok(Box::new(options.open(self.path.join(name))?))
     }
 
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        fs::read(self.path.join(name))
+    }
+
     fn rename(&self, source: &str, target: &str) -> io::Result<()> {
         let source = self.path.join(source);
         let target = self.path.join(target);
         files::inherit_access(&source, &target)?;
         fs::rename(source, target)
+    }
+
+    #[cfg(unix)]
+    fn inode(&self, name: &str) -> Option<u64> {
+        fs::metadata(self.path.join(name)).ok().as_ref().map(std::os::unix::fs::MetadataExt::ino)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {

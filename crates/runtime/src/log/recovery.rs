@@ -14,12 +14,13 @@
 //! are written again and synced before the process sees them.
 //!
 //! Recovery verifies every record and keeps none: `stream` reads them for the process afterwards.
+//! Verification changes no file, so it also serves inspections. The repair is a separate step.
 
 use std::ops::Range;
 
 use transport::Token;
 
-use super::files::{Dir, Storage};
+use super::files::Dir;
 use super::format::{
     HeaderError, Kind, Owner, RECORD_HEADER_BYTES, RecordHeader, SEGMENT_HEADER_BYTES,
     SegmentHeader,
@@ -36,8 +37,46 @@ pub(super) struct ReplayStart {
     pub(super) keep_from: Token,
 }
 
-/// Verifies the log and repairs its tail. The tail is `None` if there is no segment yet.
-pub(super) fn recover(dir: &dyn Dir, owner: &Owner) -> Result<(Option<Tail>, ReplayStart), Error> {
+/// The result of the verification of a log with at least one segment.
+pub(super) struct Contents {
+    scan: Scan,
+    closed: Vec<Closed>,
+    /// The newest segment, and the offset after its last intact record.
+    last: Segment,
+    end: usize,
+    /// Freed segments whose deletion a crash has undone.
+    stray: Vec<u64>,
+}
+
+impl Contents {
+    pub(super) const fn newest(&self) -> Token {
+        self.scan.newest
+    }
+
+    pub(super) const fn replay_start(&self) -> ReplayStart {
+        self.scan.replay_start
+    }
+
+    /// The segments that the newest checkpoint needs, the oldest first.
+    pub(super) fn segments(&self) -> impl Iterator<Item = Closed> {
+        let needed = self.closed.iter().copied().filter(|it| it.newest >= self.scan.keep_from);
+        needed.chain([Closed { sequence: self.last.header.sequence, newest: self.scan.newest }])
+    }
+
+    /// Repairs the tail, and deletes the stray segments.
+    pub(super) fn repair(self, dir: &dyn Dir) -> Result<Tail, Error> {
+        let tail = self.last.into_tail(dir, self.end)?;
+        for sequence in self.stray {
+            let name = segment_name(sequence);
+            dir.remove(&name).map_err(Error::io(format!("remove {name}")))?;
+        }
+        let Scan { newest, keep_from, .. } = self.scan;
+        Ok(Tail { closed: self.closed.into(), newest, keep_from, ..tail })
+    }
+}
+
+/// Verifies the log. Returns `None` if there is no segment.
+pub(super) fn verify(dir: &dyn Dir, owner: &Owner) -> Result<Option<Contents>, Error> {
     let names = dir.names().map_err(Error::io("list the log"))?;
     let mut sequences: Vec<u64> = names.iter().filter_map(|n| segment_sequence(n)).collect();
     sequences.sort_unstable();
@@ -64,16 +103,16 @@ pub(super) fn recover(dir: &dyn Dir, owner: &Owner) -> Result<(Option<Tail>, Rep
         match &next {
             Some(successor) => {
                 let end = successor.header.previous_end as usize;
-                if segment.scan(&mut scan, Some(end))? != end
-                    || scan.newest != successor.header.previous_token
-                {
-                    return Err(segment.damaged(end));
+                let intact_to = segment.scan(&mut scan, Some(end))?;
+                if intact_to != end || scan.newest != successor.header.previous_token {
+                    return Err(segment.damaged(intact_to));
                 }
                 closed.push(Closed { sequence, newest: scan.newest });
             }
             None => {
                 let end = segment.scan(&mut scan, None)?;
-                tail = Some(segment.into_tail(dir, end)?);
+                segment.check_torn(end)?;
+                tail = Some((segment, end));
             }
         }
     }
@@ -84,13 +123,7 @@ pub(super) fn recover(dir: &dyn Dir, owner: &Owner) -> Result<(Option<Tail>, Rep
         return Err(Error::Missing { file });
     }
 
-    for &sequence in stray {
-        let name = segment_name(sequence);
-        let action = format!("remove {name}");
-        dir.remove(&name).map_err(Error::io(action))?;
-    }
-    let Scan { newest, keep_from, replay_start } = scan;
-    Ok((tail.map(|tail| Tail { closed: closed.into(), newest, keep_from, ..tail }), replay_start))
+    Ok(tail.map(|(last, end)| Contents { scan, closed, last, end, stray: stray.to_vec() }))
 }
 
 /// The owner of the log in a data directory.
@@ -101,8 +134,7 @@ pub(super) fn owner(dir: &dyn Dir) -> Result<Owner, Error> {
     if newest.is_none() {
         return Err(Error::Missing { file: name });
     }
-    let bytes = dir.open(&name).and_then(|mut file| file.read_all());
-    let bytes = bytes.map_err(Error::io(format!("read {name}")))?;
+    let bytes = dir.read(&name).map_err(Error::io(format!("read {name}")))?;
     Ok(header(&name, &bytes)?.owner)
 }
 
@@ -136,17 +168,12 @@ pub(super) struct Segment {
     pub(super) name: String,
     pub(super) header: SegmentHeader,
     pub(super) bytes: Vec<u8>,
-    file: Box<dyn Storage>,
 }
 
 impl Segment {
     pub(super) fn open(dir: &dyn Dir, owner: &Owner, sequence: u64) -> Result<Self, Error> {
         let name = segment_name(sequence);
-        let read = Error::io(format!("read {name}"));
-        let (file, bytes) = dir
-            .open(&name)
-            .and_then(|mut file| file.read_all().map(|bytes| (file, bytes)))
-            .map_err(read)?;
+        let bytes = dir.read(&name).map_err(Error::io(format!("read {name}")))?;
 
         let header = header(&name, &bytes)?;
         if header.owner != *owner {
@@ -157,7 +184,7 @@ impl Segment {
             });
         }
 
-        let segment = Self { name, header, bytes, file };
+        let segment = Self { name, header, bytes };
         if segment.header.sequence != sequence {
             return Err(segment.damaged(0));
         }
@@ -213,8 +240,8 @@ impl Segment {
         Ok(offset)
     }
 
-    /// Makes everything before `end` durable, and zeroes any leftover data after it.
-    fn into_tail(mut self, dir: &dyn Dir, end: usize) -> Result<Tail, Error> {
+    /// Fails if a later record or a seal proves that the unreadable bytes at `end` were durable.
+    fn check_torn(&self, end: usize) -> Result<(), Error> {
         let sequence = self.header.sequence;
         let mut later = self
             .used_from(end)
@@ -222,8 +249,12 @@ impl Segment {
         if later.any(|header| header.synced > end) {
             return Err(self.damaged(end));
         }
-        drop(later);
+        Ok(())
+    }
 
+    /// Makes everything before `end` durable, and zeroes any leftover data after it.
+    fn into_tail(self, dir: &dyn Dir, end: usize) -> Result<Tail, Error> {
+        let mut file = dir.open(&self.name).map_err(Error::io(format!("open {}", self.name)))?;
         let leftover = self.leftover(end);
         let action = format!("repair the end of {}", self.name);
         let file_bytes = self.header.file_bytes;
@@ -231,12 +262,12 @@ impl Segment {
         let mut repair = || {
             if !leftover.is_empty() {
                 // Zero the bytes instead of truncating, because a shorter file counts as corrupt.
-                self.file.write_at(leftover.start as u64, &vec![0; leftover.len()])?;
+                file.write_at(leftover.start as u64, &vec![0; leftover.len()])?;
             }
             if !leftover.is_empty() || unproven < end {
                 let bytes = &self.bytes[unproven..end];
-                self.file.write_at(unproven as u64, bytes)?;
-                self.file.sync()?;
+                file.write_at(unproven as u64, bytes)?;
+                file.sync()?;
             }
             // The directory entry may not be durable either.
             dir.sync()
@@ -244,8 +275,8 @@ impl Segment {
         repair().map_err(Error::io(action))?;
 
         Ok(Tail {
-            file: self.file,
-            sequence,
+            file,
+            sequence: self.header.sequence,
             file_bytes,
             end,
             closed: Default::default(),

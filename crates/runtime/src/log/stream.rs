@@ -21,8 +21,8 @@ use transport::codec::{Bincode, Codec};
 use transport::{Stored, Token};
 
 use super::format::SEGMENT_HEADER_BYTES;
-use super::recovery::{Record, ReplayStart, Segment};
-use super::{Closed, Dir, Log, Owner};
+use super::recovery::{Contents, Record, ReplayStart, Segment};
+use super::{Closed, Dir, Owner};
 use crate::Error;
 
 pub(crate) struct Stream {
@@ -48,11 +48,9 @@ pub(super) struct Encoded<'a> {
 }
 
 impl Stream {
-    pub(super) fn new(log: &Log, replay_start: ReplayStart) -> Self {
-        let tail = &log.tail;
-        let mut remaining = tail.closed.clone();
-        remaining.push_back(Closed { sequence: tail.sequence, newest: tail.newest });
-        let (dir, owner) = (Arc::clone(&log.dir), log.owner.clone());
+    pub(super) fn new(dir: Arc<dyn Dir>, owner: Owner, contents: Option<&Contents>) -> Self {
+        let replay_start = contents.map(Contents::replay_start).unwrap_or_default();
+        let remaining = contents.into_iter().flat_map(Contents::segments).collect();
         Self { dir, owner, replay_start, remaining, segment: None, offset: SEGMENT_HEADER_BYTES }
     }
 

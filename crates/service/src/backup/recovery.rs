@@ -23,7 +23,8 @@ use crate::application::{Build, Kind};
 use crate::entry::Entry;
 use crate::machine::{Location, StateMachine};
 
-const ACCESS_HINT: &str = "forced recovery needs write access to the data directory and its files";
+const ACCESS_HINT: &str =
+    "forced recovery needs write access to the data directory, to copy the database";
 
 /// The result of [`Node::force_recovery`](crate::Node::force_recovery). `Display` explains to an
 /// operator which writes may be lost.
@@ -43,13 +44,19 @@ pub struct Recovery {
     pub committed: u64,
     /// The other voters, which may have the lost writes.
     pub other_voters: Vec<u32>,
+    /// Whether the log itself is known to have lost its end, through damage or a deleted file.
+    pub is_truncated: bool,
 }
 
 impl fmt::Display for Recovery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { backup: Backup { cluster, index, .. }, node, term, committed, other_voters } =
-            self;
+        let Self {
+            backup: Backup { cluster, index, .. }, node, term, committed, other_voters, ..
+        } = self;
         write!(f, "The log of node {node} of `{cluster}` ends with entry {index} of term {term}.")?;
+        if self.is_truncated {
+            f.write_str(" It was longer, and the writes in the missing part are lost.")?;
+        }
         if !other_voters.is_empty() {
             write!(
                 f,
@@ -72,7 +79,7 @@ pub(crate) fn recover(
     writer: &mut dyn Write,
 ) -> Result<Recovery, BackupError> {
     // The log locks the directory until it is dropped.
-    let (log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(with_access_hint)?;
+    let (mut log, records) = StoppedLog::open::<Record<Entry>>(directory).map_err(Failure::from)?;
     let scratch = Scratch(directory.join("state.recovering"));
     let copy = Location::new(&scratch.0, false);
     scratch.empty()?;
@@ -108,15 +115,14 @@ pub(crate) fn recover(
     let voters = members.flat_map(|it| it.ids().into_iter().filter(|id| it.is_voter(*id)));
     let other_voters = voters.filter(|id| *id != log.node()).map(|id| id.0).collect();
     let (node, term) = (log.node().0, last.term.0);
-    Ok(Recovery { backup, node, term, committed: committed.0, other_voters })
-}
-
-/// Adds a hint to an I/O error: the log is opened for writing, although recovery only reads it.
-fn with_access_hint(mut error: runtime::Error) -> Failure {
-    if let runtime::Error::Io { reason, .. } = &mut error {
-        *reason = format!("{reason}; {ACCESS_HINT}");
-    }
-    error.into()
+    Ok(Recovery {
+        backup,
+        node,
+        term,
+        committed: committed.0,
+        other_voters,
+        is_truncated: log.loss().is_some(),
+    })
 }
 
 /// Brings the machine to the end of the log, and returns its position.

@@ -72,7 +72,7 @@ impl<S: Replicated> Node<S> {
     /// result reports which. [Restore](crate::Config::restore) the backup as a new cluster.
     ///
     /// It blocks until it is done, and changes neither the log nor the state. A database is copied
-    /// meanwhile, inside the data directory. It needs write access to that directory and its files.
+    /// meanwhile, inside the data directory. Only that copy needs write access.
     /// It also works at a node that has diverged.
     ///
     /// # Errors

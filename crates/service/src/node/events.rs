@@ -43,6 +43,10 @@ pub(super) fn status(old: &Status, new: &Status) {
     }
 }
 
+pub(super) fn founded(node: u32) {
+    event!(info, "new cluster founded", node = node);
+}
+
 /// Why the link to each peer is down.
 type Links = BTreeMap<u32, Option<String>>;
 
@@ -62,7 +66,12 @@ pub(super) fn links(node: u32, old: &Links, new: &Links) {
 }
 
 pub(super) fn warning(node: u32, kind: &str, warning: &dyn Display) {
-    event!(warn, "warning", node = node, kind = kind, detail = warning.to_string());
+    let detail = warning.to_string();
+    if kind == "segment-missing" {
+        event!(error, "warning", node = node, kind = kind, detail = detail);
+    } else {
+        event!(warn, "warning", node = node, kind = kind, detail = detail);
+    }
 }
 
 pub(super) fn stopped(node: u32, result: &Result<(), Failure>) {

@@ -290,7 +290,12 @@ impl Supervisor {
     fn supervise(&self, runtime: &Runtime<Server>) {
         let (mut sample_at, mut shutdown_until) = (Instant::now(), None);
         let mut unreported_backup = self.backup;
+        let mut has_founded = false;
         while !self.shared.must_stop.load(SeqCst) {
+            if !has_founded && runtime.has_founded() {
+                has_founded = true;
+                events::founded(self.shared.status().id);
+            }
             if unreported_backup.take_if(|it| is_restore_ignored(*it, runtime.origin())).is_some() {
                 self.shared.warn("restore-ignored", &RESTORE_IGNORED);
             }

@@ -244,7 +244,7 @@ fn status_shows_origin_and_ignored_restore() {
     wait("the option to add", || {
         first.cluster_id().is_some_and(|id| has_warned(&first, &format!("new(0x{id:016x})")))
     });
-    assert!(!has_warned(&joiner, "cluster_id"));
+    wait("the same warning", || has_warned(&joiner, "cluster_id"));
 }
 
 #[test]

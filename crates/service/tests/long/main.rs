@@ -53,6 +53,11 @@ fn short_founding_sequences_hold() {
 }
 
 #[test]
+fn outdated_directories_are_rejected() {
+    enumerate(State::InMemory, &["returning:0"]);
+}
+
+#[test]
 fn two_rejected_nodes_cannot_form_cluster() {
     enumerate(State::InMemory, &["by-id,3+0,unstated,lose:1+2,stop:3"]);
 }

@@ -13,6 +13,7 @@ use crate::cluster::{Options, is_majority};
 use crate::coverage::{self, Undetectable};
 use crate::environment::Environment;
 use crate::node::{Node, Progress};
+use crate::volume::Outdated;
 
 /// A voter counts as down if the leader has received no message from it for this long.
 const SILENCE_MAX: Duration = Duration::from_secs(3);
@@ -59,7 +60,13 @@ impl Environment {
         let volume = &self.machine(host).volume;
         let has_lost_records = volume.loss.as_ref().is_some_and(|loss| loss.has_lost_records);
         if has_lost_records && watch.leads() && !volume.is_second_cluster {
-            self.exempt(self.cluster_of(host), Undetectable::LostRecords);
+            match &mut self.machine_mut(host).volume.outdated {
+                None => self.exempt(self.cluster_of(host), Undetectable::LostRecords),
+                Some(Outdated::Excluded) => {
+                    self.exempt(self.cluster_of(host), Undetectable::ExcludedQuorum)
+                }
+                Some(outdated) => *outdated = Outdated::Diverged,
+            }
         }
 
         if self.is_checked(host) {
@@ -244,7 +251,11 @@ impl Environment {
         let is_settled = |members: &Members| members.learners().is_empty() && !members.is_joint();
         let members = history.member_ids();
         let report_of = |node| {
-            let process = self.machine(self.host_of(cluster, node)?).process.as_ref()?;
+            let machine = self.machine(self.host_of(cluster, node)?);
+            let process = machine
+                .process
+                .as_ref()
+                .filter(|_| machine.volume.outdated != Some(Outdated::Diverged))?;
             let linked = members.iter().copied().filter(|&it| process.connection_to(it).is_some());
             Some(health::Report { is_ready: process.watch.is_ready, linked: linked.collect() })
         };

@@ -4,8 +4,10 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use raft_core::forced_recovery;
 use raft_core::{Index, Members};
 use transport::codec::{Bincode, Framing};
+use transport::environment::Disk;
 use transport::environment::Seeded;
 use transport::{Stored, Time};
 
@@ -31,6 +33,10 @@ impl Program for Absent {
         _: u64,
     ) -> Result<Box<dyn Node>, String> {
         Err("there is no program".to_owned())
+    }
+
+    fn force_recovery(&self, _: NodeId, _: &mut Disk<Record>) -> Option<forced_recovery::Loss> {
+        None
     }
 
     fn assigns_ids(&self) -> bool {
@@ -153,11 +159,11 @@ fn other_history_needs_a_replaced_peer() {
     let mut env = reused_address();
     env.machine_mut(JOINER).id = Some(NodeId(6));
     let error = Error::OtherHistory { node: NodeId(2), peer: NodeId(6) };
-    assert!(!env.has_cause(LEADER, &error));
+    assert!(!env.has_cause(LEADER, &ProcessWatcher::default(), &error));
 
     let loss = Loss { has_lost_records: false, witnesses: Vec::new() };
     env.machine_mut(JOINER).volume.loss = Some(loss);
-    assert!(env.has_cause(LEADER, &error));
+    assert!(env.has_cause(LEADER, &ProcessWatcher::default(), &error));
 }
 
 #[test]
@@ -195,13 +201,13 @@ fn foreign_call_stops_a_named_node_only_between_its_id_and_its_log() {
     env.clusters[1].options.by_name = true;
     env.machine_mut(FOREIGN).volume.has_foreign_contact = true;
     let error = Error::OtherFolder { node: NodeId(1), peer: NodeId(2) };
-    assert!(!env.has_cause(FOREIGN, &error));
+    assert!(!env.has_cause(FOREIGN, &ProcessWatcher::default(), &error));
 
     env.machine_mut(FOREIGN).volume.owner = Some(NodeId(1));
-    assert!(env.has_cause(FOREIGN, &error));
+    assert!(env.has_cause(FOREIGN, &ProcessWatcher::default(), &error));
 
     env.machine_mut(FOREIGN).volume.members = Some(Members::majority([NodeId(1)]).unwrap());
-    assert!(!env.has_cause(FOREIGN, &error));
+    assert!(!env.has_cause(FOREIGN, &ProcessWatcher::default(), &error));
 }
 
 #[test]

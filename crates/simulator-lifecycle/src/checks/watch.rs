@@ -33,6 +33,8 @@ pub(crate) struct ProcessWatcher {
     pub(crate) node: Option<NodeId>,
     pub(crate) progress: Progress,
     pub(crate) is_ready: bool,
+    /// Whether the node reported a cluster ID when it exited.
+    pub(crate) has_cluster_id: bool,
     /// The host's clock in the current step.
     pub(crate) now: Time,
     /// The sender of the latest control frame.

@@ -9,7 +9,7 @@ use transport::{NodeId, Token};
 use super::{ORIGINAL, OperatorContext};
 use crate::plan::{Action, pick};
 use crate::sequence::ForeignNode;
-use crate::volume::Volume;
+use crate::volume::{Outdated, Volume};
 use crate::{Backup, Command, Operation, coverage};
 
 /// The longest time for which a stopped node stays down, in ticks.
@@ -223,14 +223,19 @@ impl OperatorContext<'_, '_> {
         }
 
         for host in victims {
-            let Some(backup) = self.env.machine_mut(host).backup.take() else {
-                continue;
-            };
-            let (name, newest) = (self.env.name(host), backup.log.durable_to().0);
-            self.env.coverage.count(coverage::ROLLBACK);
-            self.env.note(format!("{name} is rolled back to its record {newest}"));
-            self.replace_volume(host, backup);
+            self.restore_snapshot(host);
         }
+    }
+
+    pub(super) fn restore_snapshot(&mut self, host: NodeId) {
+        let Some(mut backup) = self.env.machine_mut(host).backup.take() else {
+            return;
+        };
+        let newest = backup.log.durable_to().0;
+        self.env.coverage.count(coverage::ROLLBACK);
+        self.env.note(format!("{} is rolled back to its record {newest}", self.env.name(host)));
+        backup.outdated = Some(Outdated::RolledBack);
+        self.replace_volume(host, backup);
     }
 
     /// Kills a node, and gives its host an empty or older data directory.

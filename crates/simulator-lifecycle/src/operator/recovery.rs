@@ -61,10 +61,7 @@ impl OperatorContext<'_, '_> {
             let is_current =
                 machine.process.as_ref().is_some_and(|it| it.options == history.options);
             let is_voter = machine.node().is_some_and(|node| history.has_voter(node));
-            is_current
-                && is_voter
-                && machine.successor.is_none()
-                && !machine.volume.is_second_cluster
+            is_current && is_voter && machine.successor.is_none() && !machine.volume.is_split()
         };
         history.exemption.is_none()
             && self.env.hosts_of(cluster).into_iter().all(votes)
@@ -111,7 +108,7 @@ impl OperatorContext<'_, '_> {
 
     fn report_failure(&mut self, cluster: usize) {
         let split_hosts =
-            self.env.hosts_where(|it| it.cluster == Some(cluster) && it.volume.is_second_cluster);
+            self.env.hosts_where(|it| it.cluster == Some(cluster) && it.volume.is_split());
         let (rule, what) = match split_hosts.first() {
             Some(host) => ("second-cluster", format!("{host} still runs a second cluster")),
             None if self.is_settled(cluster) => ("rejoin", "not every node serves".to_owned()),

@@ -148,9 +148,14 @@ impl OperatorContext<'_, '_> {
         }
 
         let is_second_cluster = machine.volume.is_second_cluster;
-        if is_second_cluster && machine.exit.is_none() {
+        if machine.volume.is_split() && machine.exit.is_none() {
             if self.cx.is_healed() && !self.env.can_detect_second_cluster(host) {
-                self.env.exempt(cluster, Undetectable::SecondCluster);
+                let situation = if is_second_cluster {
+                    Undetectable::SecondCluster
+                } else {
+                    Undetectable::LostRecords
+                };
+                self.env.exempt(cluster, situation);
             }
             return;
         }
@@ -281,7 +286,7 @@ impl Environment {
     }
 
     /// Whether a member can detect that this host runs a second cluster. The member must have seen
-    /// the same ID and address with a different data directory.
+    /// the same ID and address with a different or newer data directory.
     fn can_detect_second_cluster(&self, host: NodeId) -> bool {
         let (cluster, machine) = (self.cluster_of(host), self.machine(host));
         let history = &self.clusters[cluster];

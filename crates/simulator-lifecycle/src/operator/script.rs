@@ -13,8 +13,8 @@ use std::time::Duration;
 use transport::{NodeId, Time};
 
 use super::{ORIGINAL, OperatorContext, UNTIL_STARTED};
-use crate::Command;
 use crate::sequence::{Sequence, Slot, Step};
+use crate::{Command, Operation};
 
 /// Long enough for an empty node to wait for an existing cluster, bootstrap a new one, and
 /// acknowledge a write.
@@ -22,6 +22,9 @@ const STEP_TIME: Duration = Duration::from_secs(4);
 
 /// The extra time for a stage that waits for a condition.
 const STAGE_MAX: Duration = Duration::from_secs(30);
+
+/// More writes than a cluster receives while it grows from one node to three.
+const BURST_WRITES: u32 = 60;
 
 pub(super) struct Script {
     steps: VecDeque<Step>,
@@ -124,6 +127,32 @@ impl OperatorContext<'_, '_> {
                 script.awaited = Some(Awaited::Takeover);
             }
             Step::Launch(slot, backup) => self.launch(script.hosts[slot], backup),
+            Step::Join(_) => {
+                let host = self.join(ORIGINAL).expect("each step has its spare hosts");
+                script.hosts.push(host);
+                script.due = script.due + STEP_TIME;
+            }
+            Step::Snapshot(slot) => {
+                let snapshot = self.env.snapshot(script.hosts[slot]);
+                self.env.machine_mut(script.hosts[slot]).backup = Some(snapshot);
+            }
+            Step::RollBack(slot) => {
+                self.restore_snapshot(script.hosts[slot]);
+                self.env.machine_mut(script.hosts[slot]).idle_ticks = 0;
+            }
+            Step::Recover(slot) => {
+                self.force_recovery(script.hosts[slot]);
+                // The survivor first waits for the excluded nodes.
+                script.due = script.due + STEP_TIME;
+            }
+            Step::Hide(slot) => self.env.machine_mut(script.hosts[slot]).is_hidden = true,
+            Step::Reveal(slot) => self.env.machine_mut(script.hosts[slot]).is_hidden = false,
+            Step::Write(slot) => {
+                self.state.writes += BURST_WRITES;
+                for _ in 0..BURST_WRITES {
+                    self.request_at(script.hosts[slot], Operation::Write);
+                }
+            }
         }
     }
 

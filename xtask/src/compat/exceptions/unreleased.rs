@@ -2,6 +2,8 @@
 
 use super::{Change, REWORDED};
 
+const MISSING_ID: &str = "the test expected no warning at a node without its cluster ID";
+
 /// A release moves these to [`LATER_CHANGES`](super::LATER_CHANGES).
 pub(super) const UNRELEASED_CHANGES: &[Change] = &[
     Change {
@@ -141,5 +143,15 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
             "processes::run_page::eventual_report_opens_at_stale_read",
             "processes::sim::default_output_fits_one_screen",
         ],
+    },
+    Change {
+        package: "runtime",
+        reason: MISSING_ID,
+        locations: &["origin::empty_voter_presents_cluster_id_of_linked_member"],
+    },
+    Change {
+        package: "service",
+        reason: MISSING_ID,
+        locations: &["behaviour::backup::status_shows_origin_and_ignored_restore"],
     },
 ];

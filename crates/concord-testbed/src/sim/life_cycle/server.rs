@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use raft_core::Raft;
+use raft_core::forced_recovery::{ForcedRecovery, Loss};
+use raft_core::{Config, Members, Raft};
 use redis_machine::{Calls, Command, Endpoint, Event, Node, NodeConfig, Request};
-use simulator_lifecycle::{Application, Launch, Operation, Outcome};
-use transport::{NodeId, Process, RequestId};
+use simulator_lifecycle::{Application, Launch, Operation, Outcome, Records};
+use transport::{NodeId, Process, RequestId, Token};
 
 /// The ID of requests whose replies are ignored.
 const FIRE_AND_FORGET: RequestId = RequestId(1 << 40);
@@ -92,6 +93,17 @@ impl Application for Server {
 
     fn is_handing_over(node: &Node) -> bool {
         node.is_handing_over()
+    }
+
+    fn force_recovery(
+        node: NodeId,
+        records: Records<Node>,
+        newest: Token,
+    ) -> Option<(Records<Node>, Loss)> {
+        let config = Config::joining(node).ok()?.allow_membership_changes();
+        let plan = ForcedRecovery::plan(&config, records, Members::majority([node]).ok()?).ok()?;
+        let loss = plan.loss().clone();
+        Some((plan.accept_loss(newest), loss))
     }
 
     fn is_ready(node: &Node, is_disk_full: bool) -> bool {

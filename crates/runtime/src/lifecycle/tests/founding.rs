@@ -343,7 +343,7 @@ fn matching_list_outranks_listed_foreign_node() {
 #[test]
 fn expanded_cluster_warns_without_configured_id() {
     let configured = Settings { cluster_id: NonZeroU64::new(5), ..dialling(&[]) };
-    for (settings, warns) in [(dialling(&[]), true), (configured, false), (dialling(&[2]), false)] {
+    for (settings, warns) in [(dialling(&[]), true), (configured, false), (dialling(&[2]), true)] {
         let mut network = Network::default();
         network.start_member(1, settings, member(&[1], Some(ONE)));
         network.host(1).founding.configured_members = vec![ONE];
