@@ -1,5 +1,4 @@
-# A cluster of three nodes with TLS. It needs Kubernetes 1.27 or later, and two secrets: see
-# ../docs/containers.md.
+# A cluster of three nodes with TLS. It needs two secrets: see ../docs/containers.md.
 
 # The names of the pods.
 apiVersion: v1
@@ -45,17 +44,14 @@ metadata:
 spec:
   serviceName: concord
   # Scale here, and not with `kubectl scale`: the next `kubectl apply` would undo that.
-  # Before lowering this, remove the nodes with `ctl remove`. Never scale to 0: see `whenScaled`.
+  # To shrink, first remove the nodes with `ctl remove`, and afterwards delete their claims.
   replicas: 3
   # An ordered start would wait for ever, because one pod alone is never ready.
   podManagementPolicy: Parallel
   # An extra pause in a rollout. Many versions of Kubernetes ignore it with `Parallel`, which is
   # safe: a ready node has caught up.
   minReadySeconds: 10
-  persistentVolumeClaimRetentionPolicy:
-    # A removed node never rejoins, so a later pod with its name needs an empty volume.
-    whenScaled: Delete
-    whenDeleted: Retain
+  # Keep the default retention policy for claims, so that scaling to 0 only pauses the cluster.
   selector:
     matchLabels:
       app.kubernetes.io/name: concord

@@ -58,17 +58,14 @@ Examples:
     {program} serve
   Three nodes on this machine:
     {program} serve --local 3
-  One node of a cluster on three machines:
-    {program} serve --node 1 --data /var/lib/shop \\
-        --member 1=10.0.0.1:6379 --member 2=10.0.0.2:6379 \\
-        --member 3=10.0.0.3:6379 --password-file secret
-  Add a node, after giving all nodes the ID from `redis-cli cluster id`:
-    {program} serve --join 10.0.0.1:6379 --advertise 10.0.0.4:6379 \\
-        --cluster-id 5f3a9c0e7b1d2486 --data /var/lib/shop \\
-        --password-file secret
-  The same command in every container, to found, join or replace:
+  On each of three machines, to found a cluster, join it or replace a node:
     {program} serve --initial-members db-0.db,db-1.db,db-2.db \\
         --listen 0.0.0.0 --data /data --password-file secret
+  Then give every node the ID that `ctl status` prints:
+    {program} serve ... --cluster-id 5f3a9c0e7b1d2486
+  Add a node to a single server, or to a cluster that uses --member:
+    {program} serve --join 10.0.0.1:6379 --advertise 10.0.0.4:6379 \\
+        --cluster-id 5f3a9c0e7b1d2486 --data /data --password-file secret
 
 Every option has an environment variable, such as CONCORD_MEMORY_MAX for
 --memory-max. It overrides --config, and the command line overrides both. Only
@@ -117,8 +114,8 @@ pub struct Serve {
     /// With --join, an older name for --advertise.
     #[arg(long, value_name = "HOST:PORT", requires = "join")]
     address: Option<String>,
-    /// The ID of the existing cluster, from `redis-cli cluster id`. The node then never founds a
-    /// cluster, and joins no other. Set it on every node after the first start.
+    /// The ID of the existing cluster, from `ctl status`. The node then never founds a cluster,
+    /// and joins no other. Set it on every node after the first start.
     #[arg(long, value_name = "ID", value_parser = identity::parse)]
     cluster_id: Option<NonZeroU64>,
     /// TOML file with options, such as data = "..." and member = ["1=...", "2=..."]
@@ -253,7 +250,7 @@ impl Serve {
 
         let journal = Arc::new(Journal::new(own.id.0, self.log_level));
         let (notify, notices) = mpsc::sync_channel(NOTICES_MAX);
-        let logger = notices::log(notices, Arc::clone(&journal))?;
+        let logger = notices::log(notices, Arc::clone(&journal), self.until_eof)?;
 
         let mut runtime = runtime::Config::new(&self.cluster, own.id, &self.data, links)
             .step_limit(self.step_limit)

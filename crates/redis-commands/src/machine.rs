@@ -337,6 +337,20 @@ impl Machine {
         self.keys.expires_by(time_ms)
     }
 
+    /// Like [`expires_by`](Self::expires_by), for one key.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn key_expires_by(&self, key: &[u8], time_ms: u64) -> bool {
+        self.keys.key_expires_by(key, time_ms)
+    }
+
+    /// Returns `true` if the key is present at the machine's clock. This counts as no access.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_key(&self, key: &[u8]) -> bool {
+        self.keys.get(key).is_some()
+    }
+
     /// Applies a `CLOCK` call. Returns `false` for any other call.
     fn set_clock(&mut self, call: &[&[u8]]) -> bool {
         let [b"CLOCK", ahead_ms] = call else {

@@ -36,6 +36,7 @@ pub(super) fn run(
 
     let opened = StoppedLog::open::<Record>(data);
     let (mut log, records) = opened.map_err(|error| dir_error(&error))?;
+    stopped::warn_of_loss(&mut log);
     let node = log.node();
     let members = Members::majority([node]).map_err(|error| dir_error(&error))?;
     let config = Config::joining(node).map_err(|error| dir_error(&error))?;

@@ -2,7 +2,7 @@
 //!
 //! | problem | detection |
 //! |---|---|
-//! | unreachable, or disk full | the node's own `INFO` |
+//! | unreachable, disk full, or a deleted segment | the node's own `INFO` |
 //! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`]. An earlier release, which reports no readiness, has neither problem |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
@@ -89,6 +89,7 @@ pub(super) fn run(
         [(redis_machine::Restore::MARKER, "a restore"), (super::import::MARKER, "an import")];
     let partial = markers.into_iter().find(|&(key, _)| exists(key));
     let mut is_healthy = has_leader && !is_removed && partial.is_none();
+    let cluster_id = super::identity::of(client).ok().flatten().map(|id| format!("{id:016x}"));
 
     if !is_json {
         say!("node  clients at              role       votes  term  applied       keys");
@@ -96,7 +97,9 @@ pub(super) fn run(
     for row in &rows {
         is_healthy &= row.problems.is_empty();
         if is_json {
-            say!("{}", row.object());
+            let mut object = row.object();
+            object["cluster_id"] = cluster_id.as_deref().into();
+            say!("{object}");
         } else {
             say!("{}", row.line());
         }
@@ -113,6 +116,9 @@ pub(super) fn run(
         return Ok(if is_healthy { Ending::Holds } else { Ending::Violated });
     }
 
+    if let Some(id) = cluster_id {
+        say!("cluster ID: {id}");
+    }
     let reports: Vec<_> = rows.iter().map(|row| row.report.as_ref()).collect();
     if let Some(agreement) = digests::agreement(&reports) {
         say!("{agreement}");
@@ -171,6 +177,10 @@ fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
 
         if field_equals(&response.info, "disk_full", "1") {
             row.problems.push("its disk is full".into());
+        }
+        if field_equals(&response.info, "log_segment_missing", "1") {
+            row.problems
+                .push("a file of its log was deleted: run `ctl compact` before it stops".into());
         }
         if !field_equals(&response.info, "raft_is_voter", "1") || learners.contains(&row.entry.node)
         {

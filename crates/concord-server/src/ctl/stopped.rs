@@ -11,6 +11,7 @@ use transport::{NodeId, Process, Recover, Stored};
 
 use super::backup::{report, write_machine};
 use crate::exit::{BadInput, Ending};
+use crate::say::log;
 
 type Record = <Node as Process>::Record;
 
@@ -21,7 +22,9 @@ const NAMES_MAX: usize = 5;
 /// determine which of them are committed.
 pub(super) fn backup(data: &Path, before: Option<Index>, file: &Path) -> Result<Ending, BadInput> {
     let dir_error = |error: &dyn std::fmt::Display| BadInput::at(data.display(), error);
-    let (stopped, records) = StoppedLog::open::<Record>(data).map_err(|error| dir_error(&error))?;
+    let (mut stopped, records) =
+        StoppedLog::open::<Record>(data).map_err(|error| dir_error(&error))?;
+    warn_of_loss(&mut stopped);
     let node = recover(stopped.node(), records).map_err(|error| dir_error(&error))?;
     let log = node.raft().log();
 
@@ -40,6 +43,12 @@ pub(super) fn backup(data: &Path, before: Option<Index>, file: &Path) -> Result<
         report(file, &format!("It omits {omitted}. The data directory is unchanged."));
     }
     Ok(Ending::Holds)
+}
+
+pub(super) fn warn_of_loss(stopped: &mut StoppedLog) {
+    if let Some(loss) = stopped.loss() {
+        log!("warning: {loss}");
+    }
 }
 
 /// Rebuilds a node from its records, without applying its log.

@@ -1,4 +1,4 @@
-//! Recovery advice for a node that exits because it conflicts with its cluster.
+//! Recovery advice for a node that exits because it conflicts with its cluster, or has lost data.
 
 use std::net::TcpStream;
 use std::num::NonZeroU64;
@@ -71,8 +71,20 @@ This node does not start again until it is rescued or forked, or {data}/verdict 
 /// An empty node must not be rescued: it would continue without the cluster's data.
 const LOST_VERDICT: &str = "
 This node does not start again on {data}. If an address has led into another cluster, correct it, and delete {data}/verdict. Do the same after you have copied its current files there.";
+const OUTDATED_VERDICT: &str = "
+Keep {data} until the cluster is healthy: `ctl backup --folder` can still read it. This node does not start while {data}/verdict exists. Delete that file only";
 const WRONG_CALLER: &str = "
 If it has never lost a disk, another cluster has its address by mistake: correct that, delete the file, and set --cluster-id.";
+
+/// Advice for a damaged data directory. It precedes the steps that replace a member.
+const DAMAGED: &str = "The data directory {data} has lost data. Keep it, and put back any files that were moved. If no other member has the data, start with an empty directory and without --cluster-id, and restore a backup: {program} ctl restore FILE";
+const TRUNCATED: &str = "\nOr continue alone, without the lost writes: {program} ctl rescue {data}";
+const REPLACE: &str =
+    "\nIf the cluster has other members, and a majority runs, replace this node. ";
+const REPLACE_WITHOUT_CONTACT: &str =
+    "Use `ctl remove`, and `serve --join` with a new data directory.";
+const UNDECODABLE: &str =
+    "If a newer release has used {data}, install that release. Otherwise the file is damaged.\n";
 
 /// The preface for a sole initial member that has founded a cluster beside the real one.
 const SECOND_CLUSTER: &str = "This node has founded a second cluster. Do not delete {data}: it has the only copy of the writes that it has acknowledged since. Save its keys first:
@@ -158,6 +170,13 @@ impl Serve {
                 let advice = "If --join was run on this data directory by mistake, delete";
                 return BadInput::new(format_args!("{error}.\n{advice} {}", file.display()));
             }
+            Error::Damaged { .. }
+            | Error::Missing { .. }
+            | Error::Truncated { .. }
+            | Error::Undecodable { .. }
+            | Error::Deleted => {
+                return self.with_advice(error, &self.after_damage(error, own, contacts));
+            }
             _ => return BadInput::new(error),
         };
         let server = contacts.server(own, peer);
@@ -178,9 +197,31 @@ impl Serve {
             advice.push_str(LOST_VERDICT);
         } else if self.has_verdict("rolled-back") {
             advice.push_str(VERDICT);
+        } else if let Some(condition) = error.verdict_condition().filter(|_| self.has_verdict("")) {
+            advice = format!("{advice}{OUTDATED_VERDICT} {condition}.");
         }
+        self.with_advice(error, &advice)
+    }
 
-        let advice = program::fill(&advice).replace("{data}", &self.data.display().to_string());
+    fn after_damage(&self, error: &Error, own: &Endpoint, contacts: &Contacts) -> String {
+        let advice = match error {
+            Error::Truncated { .. } => format!("{DAMAGED}{TRUNCATED}"),
+            Error::Undecodable { .. } => format!("{UNDECODABLE}{DAMAGED}"),
+            _ => DAMAGED.to_owned(),
+        };
+        let steps = if self.initial_members.is_empty() {
+            match contacts.server(own, own.id()) {
+                None => REPLACE_WITHOUT_CONTACT.to_owned(),
+                server => self.fill(LOST, own, own.id(), server),
+            }
+        } else {
+            REJOIN.to_owned()
+        };
+        format!("{advice}{REPLACE}{steps}")
+    }
+
+    fn with_advice(&self, error: &Error, advice: &str) -> BadInput {
+        let advice = program::fill(advice).replace("{data}", &self.data.display().to_string());
         BadInput::new(format_args!("{error}.\n{advice}"))
     }
 
@@ -285,10 +326,11 @@ pub(super) fn with_steps(warning: &Warning) -> String {
         "cluster-id-unstated" => {
             let id = warning.message.rsplit(' ').next().unwrap_or_default();
             format!(
-                "this node would found a second cluster if it lost its disk: add --cluster-id {id} \
-                 to the options of every node"
+                "the initial members would found a second cluster if they lost their disks: add \
+                 --cluster-id {id} to the options of every node"
             )
         }
+        "segment-missing" => format!("{warning}. Run `{} ctl compact` now", program::name()),
         _ => warning.to_string(),
     }
 }

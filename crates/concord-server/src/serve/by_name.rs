@@ -20,8 +20,6 @@ pub(super) struct Admitted {
     own: NodeId,
     members: Vec<(NodeId, String)>,
     is_joining: bool,
-    /// The number of initial members, if it is below three and the warning has not been logged yet.
-    short_list: Option<usize>,
 }
 
 impl Serve {
@@ -96,14 +94,7 @@ impl Serve {
 
     pub(super) fn admitted(&self, bootstrap: Bootstrap, own: NodeId) -> Admitted {
         let controller = bootstrap.into_controller();
-        let listed = self.initial_members.len();
-        Admitted {
-            is_joining: !controller.has_joined(),
-            controller,
-            own,
-            members: Vec::new(),
-            short_list: (listed < 3 && self.cluster_id.is_none()).then_some(listed),
-        }
+        Admitted { is_joining: !controller.has_joined(), controller, own, members: Vec::new() }
     }
 }
 
@@ -115,11 +106,6 @@ impl Admitted {
             .for_each(|endpoint| server.introduce_endpoint(endpoint));
         self.members = members;
 
-        if let Some(listed) = self.short_list.take_if(|listed| self.members.len() > *listed) {
-            log!(
-                "warning: --initial-members names only {listed} of the members. If those lose their data, they found a second cluster: set --cluster-id, or list at least three on every node"
-            );
-        }
         if self.is_joining && self.controller.has_joined() {
             self.is_joining = false;
             note!("node {} is a member", self.own.0);

@@ -38,7 +38,7 @@ pub(super) fn read(first: &Path, second: Option<&Path>) -> Result<Serve, BadInpu
 /// The options in a file, as arguments that the `given` ones will follow.
 fn arguments(file: &Path, given: &[OsString]) -> Result<Vec<OsString>, BadInput> {
     let file_error = |message: String| BadInput::at(file.display(), message);
-    let text = std::fs::read_to_string(file).map_err(|error| file_error(error.to_string()))?;
+    let text = super::join::read_toml(file).map_err(|error| file_error(error.to_string()))?;
     let table = DeTable::parse(&text).map_err(|error| file_error(error.to_string()))?;
 
     let mut args = Vec::new();

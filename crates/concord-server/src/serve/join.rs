@@ -28,7 +28,7 @@ use std::sync::atomic::AtomicBool;
 use redis_machine::Endpoint;
 use runtime::{StoppedLog, Tls};
 use saved::Saved;
-pub(super) use saved::file;
+pub(super) use saved::{file, read_toml};
 
 use super::topology::{Local, Topology};
 use super::{Serve, boot, member};

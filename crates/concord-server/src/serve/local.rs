@@ -113,6 +113,12 @@ impl Node {
 }
 
 fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
+    let mut command = node_command(serve, id, count)?;
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    command.spawn().map_err(BadInput::new)
+}
+
+fn node_command(serve: &Serve, id: u32, count: u32) -> Result<Command, BadInput> {
     let program = std::env::current_exe().map_err(BadInput::new)?;
     let mut command = Command::new(program);
     // This process has already applied the `CONCORD_` variables, so the child must not inherit
@@ -132,6 +138,12 @@ fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
         command.args(["--memory-max", &bytes.to_string()]);
         command.args(["--memory-policy", serve.memory_policy.name()]);
     }
+    if let Some(id) = serve.cluster_id {
+        command.args(["--cluster-id", &format!("{id:016x}")]);
+    }
+    if let Some(entries) = serve.snapshot_entries {
+        command.args(["--snapshot-entries", &entries.to_string()]);
+    }
     if let Some(level) = serve.log_level.to_possible_value() {
         command.args(["--log-level", level.get_name()]);
     }
@@ -145,9 +157,7 @@ fn start(serve: &Serve, id: u32, count: u32) -> Result<Child, BadInput> {
     for (option, file) in serve.tls.options() {
         command.arg(option).arg(file);
     }
-
-    command.stdin(Stdio::piped()).stdout(Stdio::piped());
-    command.spawn().map_err(BadInput::new)
+    Ok(command)
 }
 
 fn first_line(process: &mut Child) -> String {
@@ -156,4 +166,35 @@ fn first_line(process: &mut Child) -> String {
         let _ = BufReader::new(output).read_line(&mut line);
     }
     line.trim_end().to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches;
+
+    use super::*;
+
+    /// The options that the supervisor uses itself, or that have no effect on loopback addresses or
+    /// without `--join`.
+    const CONSUMED: [&str; 6] = ["local", "port", "config", "open", "address", "joined"];
+
+    #[test]
+    fn each_option_is_forwarded_consumed_or_rejected() {
+        let parser = Serve::augment_args(clap::Command::new("serve"));
+        let line = "serve --local 1 --cluster-id 5f3a9c0e7b1d2486 --memory-max 1G --password-file p \
+                    --snapshot-entries 9 --tls-ca a --tls-cert c --tls-key k";
+        let matches = parser.clone().try_get_matches_from(line.split(' ')).unwrap();
+        let command = node_command(&Serve::from_arg_matches(&matches).unwrap(), 1, 1).unwrap();
+
+        for option in parser.get_arguments() {
+            let name = option.get_long().unwrap();
+            let is_forwarded = command.get_args().any(|arg| arg == format!("--{name}").as_str());
+            let conflicts = parser.get_arg_conflicts_with(option);
+            let is_rejected = conflicts.iter().any(|other| other.get_id() == "local");
+            assert!(
+                is_forwarded || is_rejected || CONSUMED.contains(&name),
+                "--local ignores --{name}"
+            );
+        }
+    }
 }

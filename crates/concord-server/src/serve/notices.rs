@@ -22,6 +22,7 @@ const LINK_NOTICE_PAUSE: Duration = Duration::from_secs(60);
 pub(super) fn log(
     notices: Receiver<Notice>,
     journal: Arc<Journal>,
+    is_local: bool,
 ) -> Result<JoinHandle<Option<String>>, BadInput> {
     let log = move || {
         let mut link_notice: Option<Instant> = None;
@@ -30,6 +31,11 @@ pub(super) fn log(
                 Notice::Exited(_) => {}
                 Notice::Warning(warning) if warning.kind == "entry-failed" => {
                     return Some(warning.message);
+                }
+                // The nodes of `--local` share one directory, and are meant for trials.
+                Notice::Warning(warning) if warning.kind == "cluster-id-unstated" && is_local => {}
+                Notice::Warning(warning) if warning.kind == "segment-missing" => {
+                    journal.error(advice::with_steps(&warning));
                 }
                 Notice::Warning(warning) => journal.warn(advice::with_steps(&warning)),
                 _ if link_notice.is_some_and(|at| at.elapsed() < LINK_NOTICE_PAUSE) => {}

@@ -34,6 +34,8 @@ pub(super) struct Watch<'a> {
     reached: Vec<(NodeId, IpAddr)>,
     last_poll: Option<Instant>,
     is_disk_full: bool,
+    lacks_segment: bool,
+    has_founded: bool,
     members: String,
     clocks: Clocks,
     /// When the last warning about the certificate's expiry was logged.
@@ -51,6 +53,8 @@ impl<'a> Watch<'a> {
             reached: Vec::new(),
             last_poll: None,
             is_disk_full: false,
+            lacks_segment: false,
+            has_founded: false,
             members: String::new(),
             clocks: (Instant::now(), SystemTime::now()),
             renewal: None,
@@ -69,10 +73,20 @@ impl<'a> Watch<'a> {
         let is_full = runtime.is_disk_full();
         match std::mem::replace(&mut self.is_disk_full, is_full) {
             false if is_full => self.journal.error(
-                "the disk is full: this node takes no writes until there is room, and another one leads",
+                "the disk is full: this node takes no writes until there is room, and another one leads if it can",
             ),
             true if !is_full => self.journal.info("the disk has room again"),
             _ => {}
+        }
+
+        if std::mem::replace(&mut self.lacks_segment, runtime.lacks_segment())
+            && !self.lacks_segment
+        {
+            self.journal.info("the write-ahead log is complete again");
+        }
+        if !self.has_founded && runtime.has_founded() {
+            self.has_founded = true;
+            self.journal.info("this node has founded a new cluster, on an empty data directory");
         }
 
         for refusal in runtime.refusals() {

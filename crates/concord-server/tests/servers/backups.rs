@@ -183,3 +183,16 @@ fn new_files_are_private_and_existing_modes_preserved() {
     let paths = [data.clone(), data.join("identity"), site.path().join("file")];
     assert_eq!(paths.map(|path| mode(&path)), [0o750, 0o640, 0o640]);
 }
+
+#[test]
+fn node_is_not_ready_during_restore() {
+    let site = Site::new();
+    let node = site.single(&["--metrics-port", &(site.ports[0] + 2).to_string()]);
+    node.wait_until_ready();
+    node.wait("has founded a new cluster", Node::log);
+
+    assert_eq!(node.request("SET concord:restore x"), "+OK");
+    node.wait("run `ctl restore` again", |node| node.probe("/ready"));
+    assert_eq!(node.request("DEL concord:restore"), ":1");
+    node.wait_until_ready();
+}

@@ -99,7 +99,7 @@ impl Scenario<'_> {
         self.settle("forced recovery");
     }
 
-    /// `kubectl apply`: creates the missing pods, and deletes the others with their volumes.
+    /// `kubectl apply`: creates the missing pods, and deletes the others. Their volumes remain.
     fn apply(&mut self, manifest: &Manifest) {
         let running: Vec<Spec> = self.engine.pods().iter().map(|pod| pod.spec.clone()).collect();
         let mut wanted = manifest.pods();
@@ -107,7 +107,6 @@ impl Scenario<'_> {
 
         for pod in running.iter().filter(|pod| !has(&wanted, pod)) {
             self.engine.delete(pod);
-            self.engine.delete_volume(pod);
         }
         wanted.retain(|pod| !has(&running, pod));
         self.create(&wanted);
@@ -225,6 +224,7 @@ fn stateful_set_survives_restarts_volume_loss_and_scaling() {
             assert_eq!(removed.wait_for_exit(), 2, "a removed node starts");
         }
         scenario.apply(&manifest);
+        pods[manifest.pods().len()..].iter().for_each(|pod| scenario.engine.delete_volume(pod));
         scenario.settle("5 to 3");
     });
 }

@@ -13,5 +13,7 @@ mod harness;
 mod import;
 mod joins;
 mod listeners;
+#[cfg(unix)]
+mod lost_files;
 mod slow_clients;
 mod status;

@@ -102,6 +102,7 @@ pub(super) struct Service {
     evicting: Cell<Option<Time>>,
     /// How long one step of a node may take.
     step_limit: Duration,
+    pub(super) is_disk_full: Cell<bool>,
     /// Whether clients of this node subscribe to messages, and to keyspace events.
     pub(super) listening: Cell<(bool, bool)>,
     /// This node's parameters for the wait queues.
@@ -182,7 +183,14 @@ impl Service {
         let is_old = time_ms > self.machine.time_ms() + TTL_ERROR_MS;
         let has_ttl = || self.machine.next_expiry_ms().is_some() && has_any(calls, &TTL_COMMANDS);
         is_old && (has_ttl() || has_any(calls, &IDLE_TIME_COMMANDS))
-            || self.machine.expires_by(time_ms)
+            || self.machine.expires_by(time_ms) && self.awaits_expiry(calls, time_ms)
+    }
+
+    /// Whether a read waits until the log has expired the keys that are due. On a full disk that
+    /// may never happen, so only a read that names such a key waits.
+    fn awaits_expiry(&self, calls: &Calls, time_ms: u64) -> bool {
+        let is_due = |argument| self.machine.key_expires_by(argument, time_ms);
+        !self.is_disk_full.get() || calls.iter().flatten().any(is_due)
     }
 
     /// The reply to an internal command that takes no log entry: `PART`, which fetches part of a

@@ -265,7 +265,9 @@ impl EventLoop {
         };
         let id = RequestId(connection.id);
         connection.submitted = Some(calls.clone());
-        if !is_read && self.shared.runtime.is_disk_full() {
+        // A leadership transfer appends nothing to the log.
+        if !is_read && self.shared.runtime.is_disk_full() && calls.first_name() != Some(b"FAILOVER")
+        {
             return self.refuse(slot, Failure::DiskFull, None);
         }
 

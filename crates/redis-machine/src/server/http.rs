@@ -1,13 +1,15 @@
 //! The HTTP endpoints `/health` and `/metrics`, and routing to the endpoints in `probes`. Metric
 //! names follow etcd's.
 
-use std::io::{self, ErrorKind, Read, Write};
+mod exchange;
+
+use std::io::{self, ErrorKind};
 use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
-use replica::{MetricsPage as Page, Progress};
+use replica::{MetricsPage as Page, Progress, Readiness};
 use runtime::{LinkStatus, Runtime, Status, Tls, Unavailable};
 use transport::NodeId;
 
@@ -16,13 +18,12 @@ use super::mailbox::Mailbox;
 use super::probes;
 use crate::node::Totals;
 use crate::{Comparison, Node, Verdict};
+use exchange::REQUEST_TIMEOUT;
+pub(super) use exchange::respond;
 
 pub(super) const ACCEPT_POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Limits how long a slow client can delay the next request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a request waits for a node that is in a long step, such as a slow command.
 pub(super) const STEP_WAIT_MAX: Duration = Duration::from_millis(200);
-const REQUEST_BYTES_MAX: usize = 4_096;
 
 /// Serves requests sequentially until the server stops.
 pub(super) fn serve(
@@ -63,47 +64,16 @@ fn handle_request(
     })
 }
 
-/// Reads a request, and writes the status and the body that `route` has for its path.
-pub(super) fn respond(
-    mut stream: &TcpStream,
-    route: &mut dyn FnMut(&str) -> (&'static str, String),
-) -> io::Result<()> {
-    let begin = Instant::now();
-    stream.set_nonblocking(false)?;
-    stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
-    stream.set_write_timeout(Some(REQUEST_TIMEOUT))?;
-
-    let mut request = Vec::new();
-    let mut chunk = [0; 512];
-    while !request.contains(&b'\n') && request.len() < REQUEST_BYTES_MAX {
-        if begin.elapsed() > REQUEST_TIMEOUT {
-            return Err(ErrorKind::TimedOut.into());
-        }
-        match stream.read(&mut chunk)? {
-            0 => break,
-            count => request.extend_from_slice(&chunk[..count]),
-        }
-    }
-
-    let line = String::from_utf8_lossy(&request);
-    let target = line.split_whitespace().nth(1).unwrap_or_default();
-    let path = target.split_once('?').map_or(target, |(path, _query)| path);
-    let (status, body) = route(path);
-    let len = body.len();
-    write!(
-        stream,
-        "HTTP/1.1 {status}\r\nContent-Type: text/plain; version=0.0.4\r\nContent-Length: {len}\r\n\
-         Connection: close\r\n\r\n{body}"
-    )
-}
-
-/// A node is healthy if it has a leader, its disk is not full, and it has not diverged. A long step
-/// counts as healthy until it exceeds the step limit.
+/// A node is healthy if it has a leader, its disk works and has room, and it has not diverged. A
+/// long step counts as healthy until it exceeds the step limit.
 fn health(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let query = |node: &Node| (node.raft().leader().is_some(), node.is_diverged());
+    let query = |node: &Node| (node.raft().leader().is_some(), probes::readiness(node));
     let reason = match runtime.inspect_within(STEP_WAIT_MAX, query) {
-        Ok((_, true)) => "the state has diverged from the majority",
+        Ok((_, Readiness::Diverged)) => "the state has diverged from the majority",
         Ok((true, _)) | Err(Unavailable::Busy) if runtime.is_disk_full() => "the disk is full",
+        Ok((_, stalled @ Readiness::DiskStalled)) => {
+            stalled.with_disk(runtime.is_disk_full()).description()
+        }
         Ok((true, _)) | Err(Unavailable::Busy) => {
             return ("200 OK", "{\"health\":\"true\"}\n".to_owned());
         }

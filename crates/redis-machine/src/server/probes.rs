@@ -11,10 +11,13 @@ use replica::Readiness;
 use runtime::{Runtime, Unavailable};
 
 use super::http::{ACCEPT_POLL_INTERVAL, STEP_WAIT_MAX, respond};
-use crate::Node;
+use crate::{Node, Restore};
 
 /// How long a readiness probe waits for a node that is in a long step, such as a slow command.
 const READY_WAIT_MAX: Duration = Duration::from_secs(1);
+
+const RESTORING: &str = "a restore is incomplete: wait for it, run `ctl restore` again, or delete \
+                         the key concord:restore to accept the data";
 
 /// Responds to HTTP probes until it is dropped, for a node that waits for its peers or reads its
 /// log. `/live` succeeds, and every other path fails. [`Server::observe`](crate::Server::observe)
@@ -77,11 +80,16 @@ pub(super) fn readiness(node: &Node) -> Readiness {
 /// The readiness probe. It ignores the state of other members, so that one failed node cannot make
 /// all nodes unready.
 pub(super) fn ready(runtime: &Runtime<Node>) -> (&'static str, String) {
-    let failure = match runtime.inspect_within(READY_WAIT_MAX, readiness) {
-        Ok(Readiness::Diverged) => Some("the state has diverged from the majority"),
-        Ok(readiness) => {
+    let query = |node: &Node| (readiness(node), node.machine().has_key(Restore::MARKER.as_bytes()));
+    let failure = match runtime.inspect_within(READY_WAIT_MAX, query) {
+        Ok((Readiness::Diverged, _)) => Some("the state has diverged from the majority"),
+        Ok((readiness, is_restoring)) => {
             let readiness = readiness.with_disk(runtime.is_disk_full());
-            (!readiness.is_ready()).then_some(readiness.description())
+            if readiness.is_ready() {
+                is_restoring.then_some(RESTORING)
+            } else {
+                Some(readiness.description())
+            }
         }
         Err(state) => Some(reason(state)),
     };

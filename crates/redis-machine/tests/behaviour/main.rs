@@ -9,6 +9,7 @@ mod digests;
 mod divergence;
 mod dump;
 mod forwarding;
+mod full_disk;
 mod functions;
 mod long_steps;
 mod lua;

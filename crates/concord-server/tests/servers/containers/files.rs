@@ -134,7 +134,10 @@ impl Manifest {
         assert_eq!(headless["spec"]["publishNotReadyAddresses"], true);
         assert_eq!(budget["spec"]["maxUnavailable"], 1);
         assert_eq!(set["spec"]["podManagementPolicy"], "Parallel");
-        assert_eq!(set["spec"]["persistentVolumeClaimRetentionPolicy"]["whenScaled"], "Delete");
+        assert!(
+            set["spec"]["persistentVolumeClaimRetentionPolicy"].is_null(),
+            "claims are retained"
+        );
         assert_eq!(set["spec"]["template"]["spec"]["enableServiceLinks"], false);
 
         // A slow command blocks the leader and then the followers. The Service must outlast both.
@@ -145,7 +148,7 @@ impl Manifest {
     }
 
     /// Edits the manifest as the guide's row for this task says. A later `kubectl apply` would undo
-    /// any other way to scale, and delete volumes.
+    /// any other way to scale.
     pub(super) fn follow_guide(&mut self, task: &str) {
         let row = GUIDE.lines().find(|line| line.starts_with(&format!("| {task} |")));
         let mut commands = row.expect("a row for the task").split('`').skip(1).step_by(2);

@@ -76,7 +76,7 @@ fn systemd_unit_starts_reloads_and_stops_node() {
     let words: Vec<&str> = start.split(' ').collect();
     let mut server = Server::start_binary(words[0].as_ref(), &dir, &words[2..]);
     assert_eq!(words[1], "serve");
-    server.wait_for_line("connect with");
+    server.wait_for_line("looks for its cluster");
 
     let reload = line("ExecReload=").replace("$MAINPID", &server.process.id().to_string());
     let words: Vec<&str> = reload.split(' ').collect();

@@ -41,6 +41,11 @@ impl Keyspace {
         entry.deadline().is_none_or(|deadline| self.due_ms(deadline) > self.now_ms)
     }
 
+    /// Whether this key is present, and has expired by `time_ms`.
+    pub(in crate::machine) fn key_expires_by(&self, key: &[u8], time_ms: u64) -> bool {
+        self.get(key).and_then(Entry::deadline).is_some_and(|it| self.due_ms(it) <= time_ms)
+    }
+
     /// The log time of the earliest deadline, which may have passed.
     pub(in crate::machine) fn next_deadline(&self) -> Option<u64> {
         self.earliest().map(|(due_ms, _)| due_ms)

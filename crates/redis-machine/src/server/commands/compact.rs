@@ -11,12 +11,17 @@
 use std::time::Duration;
 
 use raft_core::Index;
+use runtime::Runtime;
+use transport::RequestId;
 
 use crate::server::node_handle::NodeHandle;
-use crate::{Compacting, Node, Replies};
+use crate::{Calls, Compacting, Node, Replies, Request};
 
 /// How long to wait for the node. All of its clients are blocked meanwhile.
 const INSPECT_TIMEOUT: Duration = Duration::from_millis(250);
+
+/// The ID of a request whose only purpose is its log entry. No connection awaits its reply.
+const NO_OP: RequestId = RequestId(u64::MAX - 65);
 
 pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut Replies<'_>) {
     let index = match arguments {
@@ -32,7 +37,14 @@ pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut R
         let index = node.machine().applied().min(Index(index));
         (node.compact(index), index.0)
     };
+    let lacks_segment = runtime.runtime().is_some_and(Runtime::lacks_segment);
     match runtime.inspect_within(INSPECT_TIMEOUT, query) {
+        // The deleted segment may hold the snapshot itself, and a new one needs a newer entry.
+        Ok((Compacting::Done, applied)) if lacks_segment && applied < index => {
+            let calls = Calls::new([&["PING"][..]]);
+            let _ = runtime.request(Request { id: NO_OP, calls, is_read: false });
+            replies.error("TRYAGAIN the node is preparing to replace a deleted segment");
+        }
         Ok((Compacting::Done, index)) => replies.status(&format!("done {index}")),
         // The index of the snapshot that is being loaded is not known yet.
         Ok((Compacting::Pending, 0)) => replies.error("TRYAGAIN the node is loading a snapshot"),

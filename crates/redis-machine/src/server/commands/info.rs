@@ -275,6 +275,8 @@ fn log(shared: &Shared, text: &mut String) -> fmt::Result {
         status.syncs,
         u8::from(status.is_disk_full)
     )?;
+    let lacks_segment = shared.runtime.runtime().is_some_and(runtime::Runtime::lacks_segment);
+    write!(text, "log_segment_missing:{}\r\n", u8::from(lacks_segment))?;
     for link in status.links {
         let state = link.down.as_deref().unwrap_or("up");
         write!(text, "link_{}:{state}\r\n", link.peer)?;
