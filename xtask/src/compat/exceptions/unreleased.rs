@@ -8,6 +8,11 @@ const MISSING_ID: &str = "the test expected no warning at a node without its clu
 pub(super) const UNRELEASED_CHANGES: &[Change] = &[
     Change {
         package: "concord",
+        reason: "the test counts the lines of `ctl status`, which now prints the cluster ID",
+        locations: &["processes::serve::lost::wiped_node_is_rejected_and_can_be_replaced"],
+    },
+    Change {
+        package: "concord",
         reason: "`sim` draws more limits, so a seed gives another run",
         locations: &[
             "behaviour::trace::eventual_trace_matches_golden_file",

@@ -85,7 +85,9 @@ fn wiped_node_is_rejected_and_can_be_replaced() {
     joined.wait_for_line("node 4 is a member");
     assert_eq!(call(port + 2, &["GET", "colour"]), ["$4", "blue"]);
     let (text, code) = ctl(port, &["status"]);
-    assert!(code == 0 && text.lines().count() == 4, "{text}");
+    let nodes: Vec<u32> =
+        text.lines().filter_map(|row| row.split(' ').next()?.parse().ok()).collect();
+    assert_eq!((code, nodes), (0, vec![1, 2, 4]), "{text}");
 }
 
 #[test]
