@@ -90,18 +90,16 @@ impl Facts<'_> {
     /// unknown.
     pub(super) fn exclude_keys(&mut self, keys: impl Iterator<Item = u32>) {
         for key in keys {
-            if let Some(is_excluded) = self.excluded_keys.get_mut(key as usize) {
-                *is_excluded = true;
-            }
+            self.excluded_keys[key as usize] = true;
         }
     }
 
     pub(super) fn is_excluded(&self, key: u32) -> bool {
-        self.excluded_keys.get(key as usize) == Some(&true)
+        self.excluded_keys[key as usize]
     }
 
     pub(super) fn is_list(&self, key: u32) -> bool {
-        self.is_list.get(key as usize) == Some(&true)
+        self.is_list[key as usize]
     }
 
     /// The writers of a key whose order is certain, oldest first.
@@ -113,14 +111,14 @@ impl Facts<'_> {
     /// The writers of a key whose order is unknown. They follow the ordered ones.
     pub(super) fn unordered(&self, key: u32) -> &[u32] {
         let all = self.writers(key);
-        all.get(at(&self.ordered, key) as usize..).unwrap_or_default()
+        &all[at(&self.ordered, key) as usize..]
     }
 
     /// All writers of a key. [`ExternalRead::version`] is an index here.
     pub(super) fn writers(&self, key: u32) -> &[u32] {
         let start = at(&self.starts, key) as usize;
         let end = at(&self.starts, key.saturating_add(1)) as usize;
-        self.writers.get(start..end).unwrap_or_default()
+        &self.writers[start..end]
     }
 
     pub(super) fn keys(&self) -> core::ops::Range<u32> {

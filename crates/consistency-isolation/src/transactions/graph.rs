@@ -4,6 +4,9 @@
 //! Every algorithm is iterative: a chain of a million nodes uses heap, not stack. The components
 //! are Tarjan's (1972), with an explicit stack instead of recursion. Cycles are found by
 //! breadth-first search inside one component.
+//!
+//! Nodes are numbered by the checker, never by its input. An unknown node is therefore a bug, and
+//! panics: ignoring its arcs could hide a cycle.
 
 use alloc::{vec, vec::Vec};
 
@@ -18,82 +21,71 @@ pub(crate) struct Arc {
 /// Nodes are `0..nodes_count()`; the arcs of a node keep the order in which they were given.
 #[derive(Clone, Debug)]
 pub(crate) struct Graph {
+    /// The arcs of node `n` are `heads[starts[n]..starts[n + 1]]`.
     starts: Vec<u32>,
-    heads: Vec<(u32, u32)>,
+    heads: Vec<Head>,
 }
 
-const NONE: u32 = u32::MAX;
+/// An arc without its source, which its row implies.
+#[derive(Clone, Copy, Debug, Default)]
+struct Head {
+    target: u32,
+    label: u32,
+}
 
 impl Graph {
-    /// Builds a graph in O(nodes + arcs). Ignores arcs with an unknown node. Supports at most 2³² -
-    /// 2 nodes and arcs.
+    /// Builds a graph in O(nodes + arcs). Supports at most 2³² - 2 nodes and arcs.
     pub(crate) fn new(nodes: usize, arcs: &[Arc]) -> Self {
-        let is_inside = |arc: &&Arc| (arc.source as usize) < nodes && (arc.target as usize) < nodes;
-        let mut starts = vec![0_u32; nodes.saturating_add(1)];
-        for arc in arcs.iter().filter(is_inside) {
-            if let Some(count) = starts.get_mut(arc.source as usize) {
-                *count = count.wrapping_add(1);
-            }
+        let mut starts = vec![0_u32; nodes + 1];
+        for arc in arcs {
+            assert!((arc.source.max(arc.target) as usize) < nodes, "{arc:?} has an unknown node");
+            starts[arc.source as usize] += 1;
         }
 
         // The slots first hold the ends of the rows. Placing arcs from last to first turns them
         // into the beginnings.
-        let mut sum = 0_u32;
+        let mut end = 0;
         for start in &mut starts {
-            sum = sum.wrapping_add(*start);
-            *start = sum;
+            end += *start;
+            *start = end;
         }
 
-        let mut heads = vec![(0, 0); sum as usize];
-        for arc in arcs.iter().rev().filter(is_inside) {
-            if let Some(start) = starts.get_mut(arc.source as usize) {
-                *start = start.wrapping_sub(1);
-                if let Some(head) = heads.get_mut(*start as usize) {
-                    *head = (arc.target, arc.label);
-                }
-            }
+        let mut heads = vec![Head::default(); arcs.len()];
+        for &Arc { source, target, label } in arcs.iter().rev() {
+            let start = &mut starts[source as usize];
+            *start -= 1;
+            heads[*start as usize] = Head { target, label };
         }
         Self { starts, heads }
     }
 
     pub(crate) const fn nodes_count(&self) -> usize {
-        self.starts.len().saturating_sub(1)
+        self.starts.len() - 1
     }
 
     /// The arcs that leave a node.
-    pub(crate) fn out(&self, node: u32) -> impl Iterator<Item = Arc> + '_ {
-        self.row(node).iter().map(move |(target, label)| Arc {
-            source: node,
-            target: *target,
-            label: *label,
-        })
+    pub(crate) fn out(&self, source: u32) -> impl Iterator<Item = Arc> + '_ {
+        self.row(source).iter().map(move |&Head { target, label }| Arc { source, target, label })
     }
 
     /// A topological order; `None` if there is a cycle. Ready nodes are taken in FIFO order, so the
     /// result is deterministic. O(nodes + arcs).
     pub(crate) fn order(&self) -> Option<Vec<u32>> {
         let mut in_degree = vec![0_u32; self.nodes_count()];
-        for (target, _) in &self.heads {
-            if let Some(count) = in_degree.get_mut(*target as usize) {
-                *count = count.wrapping_add(1);
-            }
+        for head in &self.heads {
+            in_degree[head.target as usize] += 1;
         }
 
-        let mut order: Vec<u32> = (0_u32..)
-            .zip(&in_degree)
-            .filter_map(|(node, count)| (*count == 0).then_some(node))
-            .collect();
-        order.reserve(self.nodes_count().saturating_sub(order.len()));
-
+        // Kahn's algorithm. The part of the order from `next` on is its queue.
+        let mut order = Vec::with_capacity(self.nodes_count());
+        order.extend((0..self.nodes_count() as u32).filter(|node| in_degree[*node as usize] == 0));
         let mut next = 0;
-        while let Some(node) = order.get(next).copied() {
-            next = next.saturating_add(1);
-            for (target, _) in self.row(node) {
-                if let Some(count) = in_degree.get_mut(*target as usize) {
-                    *count = count.wrapping_sub(1);
-                    if *count == 0 {
-                        order.push(*target);
-                    }
+        while let Some(&node) = order.get(next) {
+            next += 1;
+            for &Head { target, .. } in self.row(node) {
+                in_degree[target as usize] -= 1;
+                if in_degree[target as usize] == 0 {
+                    order.push(target);
                 }
             }
         }
@@ -121,14 +113,14 @@ impl Graph {
         let mut search = Search::new(self.nodes_count());
         let mut steps = u64::MAX;
         let is_target = |node| node == target;
-        search.run(self, source, &is_target, NONE, &mut steps, &mut is_allowed)
+        search.run(self, source, &is_target, ANY_LENGTH, &mut steps, &mut is_allowed)
     }
 
     /// The shortest path from `source`, of at least one arc, to any target. O(nodes + arcs).
     pub(crate) fn nearest(&self, source: u32, is_target: impl Fn(u32) -> bool) -> Option<Vec<Arc>> {
         let mut search = Search::new(self.nodes_count());
         let mut steps = u64::MAX;
-        search.run(self, source, &is_target, NONE, &mut steps, &mut |_| true)
+        search.run(self, source, &is_target, ANY_LENGTH, &mut steps, &mut |_| true)
     }
 
     /// A shortest cycle within a component of [`Graph::components`], over arcs that `is_allowed`
@@ -142,11 +134,7 @@ impl Graph {
         mut is_allowed: impl FnMut(Arc) -> bool,
     ) -> Vec<Arc> {
         let mut search = Search::new(self.nodes_count());
-        for node in component {
-            if let Some(flag) = search.is_outside.get_mut(*node as usize) {
-                *flag = false;
-            }
-        }
+        search.restrict_to(component);
 
         let mut best: Vec<Arc> = Vec::new();
         let mut steps = steps_max;
@@ -155,10 +143,9 @@ impl Graph {
                 break;
             }
 
-            let shorter_than = best.len().try_into().ok().filter(|length| *length > 0);
             let mut unlimited = u64::MAX;
             let budget = if best.is_empty() { &mut unlimited } else { &mut steps };
-            let bound = shorter_than.unwrap_or(NONE);
+            let bound = if best.is_empty() { ANY_LENGTH } else { best.len() as u32 };
             let is_start = |target| target == *node;
             let cycle = search.run(self, *node, &is_start, bound, budget, &mut is_allowed);
             best = cycle.unwrap_or(best);
@@ -166,40 +153,49 @@ impl Graph {
         best
     }
 
-    fn row(&self, node: u32) -> &[(u32, u32)] {
-        let start = self.starts.get(node as usize);
-        let end = self.starts.get((node as usize).saturating_add(1));
-        match (start, end) {
-            (Some(start), Some(end)) => {
-                self.heads.get(*start as usize..*end as usize).unwrap_or_default()
-            }
-            _ => &[],
-        }
+    fn row(&self, node: u32) -> &[Head] {
+        let start = self.starts[node as usize];
+        let end = self.starts[node as usize + 1];
+        &self.heads[start as usize..end as usize]
     }
 }
 
+/// A bound that no path reaches.
+const ANY_LENGTH: u32 = u32::MAX;
+
 /// Breadth-first search. Stamps make a new search cheap, because no table has to be cleared.
 struct Search {
-    is_outside: Vec<bool>,
+    is_excluded: Vec<bool>,
+    /// For each node, the stamp of the last search that reached it.
     seen: Vec<u32>,
     stamp: u32,
-    queue: Vec<(u32, u32)>,
-    parents: Vec<(u32, u32)>,
+    /// The source, and then the nodes in the order in which they were reached.
+    queue: Vec<Visit>,
+}
+
+#[derive(Clone, Copy)]
+struct Visit {
+    node: u32,
+    depth: u32,
+    /// The queue index of the preceding node on the path. Unused at the source.
+    parent: u32,
+    /// The label of the arc from that node.
+    label: u32,
 }
 
 impl Search {
     fn new(nodes: usize) -> Self {
-        Self {
-            is_outside: vec![true; nodes],
-            seen: vec![0; nodes],
-            stamp: 0,
-            queue: Vec::new(),
-            parents: Vec::new(),
+        Self { is_excluded: vec![false; nodes], seen: vec![0; nodes], stamp: 0, queue: Vec::new() }
+    }
+
+    fn restrict_to(&mut self, nodes: &[u32]) {
+        self.is_excluded.fill(true);
+        for &node in nodes {
+            self.is_excluded[node as usize] = false;
         }
     }
 
-    /// Finds a path of at least one arc and fewer than `shorter_than`. If `source` is in the
-    /// component to search, the search stays within it.
+    /// Finds a path of at least one arc and fewer than `shorter_than`.
     fn run(
         &mut self,
         graph: &Graph,
@@ -209,75 +205,76 @@ impl Search {
         steps: &mut u64,
         is_allowed: &mut impl FnMut(Arc) -> bool,
     ) -> Option<Vec<Arc>> {
-        self.stamp = self.stamp.wrapping_add(1);
-        let stays_inside = self.is_outside.get(source as usize) == Some(&false);
+        // The source gets no stamp, so that a cycle can return to it.
+        self.stamp += 1;
         self.queue.clear();
-        self.parents.clear();
-        self.queue.push((source, 0));
-        self.parents.push((NONE, 0));
+        self.queue.push(Visit { node: source, depth: 0, parent: 0, label: 0 });
 
-        let mut index = 0;
-        while let Some((node, depth)) = self.queue.get(index).copied() {
-            if depth.saturating_add(1) >= shorter_than {
+        let mut parent = 0;
+        while let Some(&from) = self.queue.get(parent as usize) {
+            let depth = from.depth + 1;
+            if depth >= shorter_than {
                 return None;
             }
-            for arc in graph.out(node) {
+            for arc in graph.out(from.node) {
                 *steps = steps.checked_sub(1)?;
-                let is_known = self.seen.get(arc.target as usize) == Some(&self.stamp)
-                    || (stays_inside && self.is_outside.get(arc.target as usize) != Some(&false));
-                if is_known || !is_allowed(arc) {
+                let target = arc.target as usize;
+                if self.seen[target] == self.stamp || self.is_excluded[target] || !is_allowed(arc) {
                     continue;
                 }
 
-                if let Some(seen) = self.seen.get_mut(arc.target as usize) {
-                    *seen = self.stamp;
-                }
-                self.queue.push((arc.target, depth.saturating_add(1)));
-                self.parents.push((index as u32, arc.label));
+                let visit = Visit { node: arc.target, depth, parent, label: arc.label };
                 if is_target(arc.target) {
-                    return Some(self.trace_path());
+                    return Some(self.path_to(visit));
                 }
+                self.seen[target] = self.stamp;
+                self.queue.push(visit);
             }
-            index = index.saturating_add(1);
+            parent += 1;
         }
         None
     }
 
-    fn trace_path(&self) -> Vec<Arc> {
+    fn path_to(&self, mut visit: Visit) -> Vec<Arc> {
         let mut path = Vec::new();
-        let mut index = self.queue.len().saturating_sub(1);
-        while let (Some((target, _)), Some((from, label))) =
-            (self.queue.get(index), self.parents.get(index))
-        {
-            let Some((source, _)) = self.queue.get(*from as usize) else {
-                break;
-            };
-            path.push(Arc { source: *source, target: *target, label: *label });
-            index = *from as usize;
+        while visit.depth > 0 {
+            let parent = self.queue[visit.parent as usize];
+            path.push(Arc { source: parent.node, target: visit.node, label: visit.label });
+            visit = parent;
         }
         path.reverse();
         path
     }
 }
 
-/// Tarjan's algorithm: `low` is the smallest number on the stack that a node is known to reach.
+/// Tarjan's algorithm.
 struct Tarjan {
+    /// Each node's preorder number, [`UNVISITED`] or [`DONE`].
     number: Vec<u32>,
+    /// The smallest number on the stack that each node is known to reach.
     low: Vec<u32>,
     next_number: u32,
+    /// The visited nodes whose component is incomplete.
     stack: Vec<u32>,
-    /// A node, and the index of the next arc in its row.
-    frames: Vec<(u32, u32)>,
+    frames: Vec<Frame>,
     cyclic: Vec<Vec<u32>>,
 }
 
+/// One call of the recursive formulation.
+struct Frame {
+    node: u32,
+    /// An index into the node's row.
+    next_arc: u32,
+}
+
+const UNVISITED: u32 = u32::MAX;
 /// The number of a node whose component is complete.
-const DONE: u32 = NONE - 1;
+const DONE: u32 = UNVISITED - 1;
 
 impl Tarjan {
     fn new(nodes: usize) -> Self {
         Self {
-            number: vec![NONE; nodes],
+            number: vec![UNVISITED; nodes],
             low: vec![0; nodes],
             next_number: 0,
             stack: Vec::new(),
@@ -287,17 +284,17 @@ impl Tarjan {
     }
 
     fn visit(&mut self, graph: &Graph, root: u32) {
-        if self.number_of(root) != NONE {
+        if self.number[root as usize] != UNVISITED {
             return;
         }
 
         self.enter(root);
-        while let Some((node, index)) = self.frames.last_mut() {
-            let node = *node;
-            if let Some((target, _)) = graph.row(node).get(*index as usize) {
-                *index = index.wrapping_add(1);
-                match self.number_of(*target) {
-                    NONE => self.enter(*target),
+        while let Some(frame) = self.frames.last_mut() {
+            let node = frame.node;
+            if let Some(head) = graph.row(node).get(frame.next_arc as usize) {
+                frame.next_arc += 1;
+                match self.number[head.target as usize] {
+                    UNVISITED => self.enter(head.target),
                     DONE => {}
                     number => self.lower(node, number),
                 }
@@ -309,29 +306,27 @@ impl Tarjan {
     }
 
     fn enter(&mut self, node: u32) {
-        let number = self.next_number;
-        self.next_number = number.wrapping_add(1);
-        self.set_number(node, number);
-        if let Some(low) = self.low.get_mut(node as usize) {
-            *low = number;
-        }
+        self.number[node as usize] = self.next_number;
+        self.low[node as usize] = self.next_number;
+        self.next_number += 1;
         self.stack.push(node);
-        self.frames.push((node, 0));
+        self.frames.push(Frame { node, next_arc: 0 });
     }
 
     fn leave(&mut self, graph: &Graph, node: u32) {
-        let low = self.low.get(node as usize).copied().unwrap_or(0);
-        if let Some((parent, _)) = self.frames.last() {
-            self.lower(*parent, low);
+        let low = self.low[node as usize];
+        if let Some(parent) = self.frames.last() {
+            self.lower(parent.node, low);
         }
-        if low != self.number_of(node) {
+        if low != self.number[node as usize] {
             return;
         }
 
-        let begin = self.stack.iter().rposition(|other| *other == node);
-        let mut component = self.stack.split_off(begin.unwrap_or(0));
-        for member in &component {
-            self.set_number(*member, DONE);
+        // The node reaches nothing below it on the stack, so it is the root of a component.
+        let above = self.stack.iter().rev().take_while(|other| **other != node).count();
+        let mut component = self.stack.split_off(self.stack.len() - above - 1);
+        for &member in &component {
+            self.number[member as usize] = DONE;
         }
         if component.len() > 1 || graph.out(node).any(|arc| arc.target == node) {
             component.sort_unstable();
@@ -339,20 +334,9 @@ impl Tarjan {
         }
     }
 
-    fn number_of(&self, node: u32) -> u32 {
-        self.number.get(node as usize).copied().unwrap_or(DONE)
-    }
-
-    fn set_number(&mut self, node: u32, number: u32) {
-        if let Some(slot) = self.number.get_mut(node as usize) {
-            *slot = number;
-        }
-    }
-
     fn lower(&mut self, node: u32, number: u32) {
-        if let Some(low) = self.low.get_mut(node as usize) {
-            *low = number.min(*low);
-        }
+        let low = &mut self.low[node as usize];
+        *low = number.min(*low);
     }
 }
 
@@ -385,7 +369,12 @@ mod tests {
         assert!(graph.components().is_empty());
 
         assert_eq!(Graph::new(2, &arcs(&[(0, 1), (1, 0)])).order(), None);
-        assert_eq!(Graph::new(2, &arcs(&[(0, 7), (7, 0)])).out(0).count(), 0);
+    }
+
+    #[test]
+    #[should_panic = "unknown node"]
+    fn arc_from_unknown_node_is_not_dropped() {
+        Graph::new(2, &arcs(&[(2, 0)]));
     }
 
     #[test]

@@ -119,9 +119,7 @@ fn cycle(history: &Transactions, graph: &Graph, steps: &[Step]) -> Anomaly {
 
     let mut edges = Vec::new();
     for arc in graph.shortest_cycle(smallest, 1 << 20, |_| true) {
-        let Some(step) = steps.get(arc.label as usize) else {
-            continue;
-        };
+        let step = &steps[arc.label as usize];
         let reader = OperationId(step.longest.reader as usize);
         edges.push(Edge {
             source: OperationId(arc.source as usize),

@@ -67,14 +67,10 @@ impl<S: Clone> Lookahead<S> {
                 if is_tighter {
                     tightest = Some((index as u32, shown.clone()));
                 }
-                if let Some(slot) = ahead.shown.get_mut(index) {
-                    *slot = Some(shown);
-                }
+                ahead.shown[index] = Some(shown);
             }
 
-            if let Some(slot) = ahead.tightest.get_mut(index) {
-                *slot = tightest.as_ref().map(|(index, _)| *index);
-            }
+            ahead.tightest[index] = tightest.as_ref().map(|(index, _)| *index);
         }
         Some(ahead)
     }

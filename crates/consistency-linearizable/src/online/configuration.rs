@@ -37,9 +37,8 @@ impl Configuration {
     pub(super) fn see(&mut self, state: u32, until: u64) {
         match self.seen.binary_search_by_key(&state, |seen| seen.0) {
             Ok(index) => {
-                if let Some(seen) = self.seen.get_mut(index) {
-                    seen.1 = seen.1.max(until);
-                }
+                let seen = &mut self.seen[index];
+                seen.1 = seen.1.max(until);
             }
             Err(index) => self.seen.insert(index, (state, until)),
         }

@@ -121,9 +121,7 @@ impl<'a, M: Model> Problem<'a, M> {
                 if class as usize == problem.optional.len() {
                     problem.optional.push(Optional { input, key });
                 }
-                if let Some(key) = problem.keys.get_mut(key as usize) {
-                    key.has_indeterminate = true;
-                }
+                problem.keys[key as usize].has_indeterminate = true;
                 process.indeterminate.push(IndeterminateUpdate {
                     after: process.required.len() as u32,
                     class,
@@ -153,10 +151,9 @@ impl<'a, M: Model> Problem<'a, M> {
         // Map each class to its key and its index in that key's subproblem.
         let mut classes = Vec::with_capacity(self.optional.len());
         for Optional { input, key } in &self.optional {
-            if let Some(part) = parts.get_mut(*key as usize) {
-                classes.push((*key, part.optional.len() as u32));
-                part.optional.push(Optional { input, key: 0 });
-            }
+            let part = &mut parts[*key as usize];
+            classes.push((*key, part.optional.len() as u32));
+            part.optional.push(Optional { input, key: 0 });
         }
 
         for process in &self.processes {
@@ -164,9 +161,7 @@ impl<'a, M: Model> Problem<'a, M> {
             let mut indeterminate = process.indeterminate.iter().peekable();
             for after in 0..=process.required.len() as u32 {
                 while let Some(update) = indeterminate.next_if(|update| update.after <= after) {
-                    let Some((key, class)) = classes.get(update.class as usize).copied() else {
-                        continue;
-                    };
+                    let (key, class) = classes[update.class as usize];
                     let process = by_key.entry(key).or_insert_with(Process::new);
                     process.indeterminate.push(IndeterminateUpdate {
                         after: process.required.len() as u32,
@@ -181,9 +176,7 @@ impl<'a, M: Model> Problem<'a, M> {
             }
 
             for (key, process) in by_key {
-                if let Some(part) = parts.get_mut(key as usize) {
-                    part.add(process);
-                }
+                parts[key as usize].add(process);
             }
         }
         parts
@@ -205,9 +198,7 @@ impl<'a, M: Model> Problem<'a, M> {
             operation.is_last_of_key = seen.insert(operation.key);
         }
         for key in seen {
-            if let Some(key) = self.keys.get_mut(key as usize) {
-                key.users = key.users.saturating_add(1);
-            }
+            self.keys[key as usize].users += 1;
         }
         self.required_count = self.required_count.saturating_add(process.required.len());
         self.processes.push(process);

@@ -260,10 +260,8 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
 
         for class in (0..self.problem.optional.len() as u32).rev() {
             self.count_step(keep_going)?;
-            let Some(optional) = self.problem.optional.get(class as usize) else {
-                continue;
-            };
-            let available = self.available.get(class as usize).copied().unwrap_or(0);
+            let optional = &self.problem.optional[class as usize];
+            let available = self.available[class as usize];
             if is_allowed(optional.key) && available > self.taken.get(class) {
                 self.choices.push(Choice::Optional(class));
             }
@@ -296,7 +294,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         let Some(key) = self.key_of(choice) else {
             return Ok(false);
         };
-        let before = self.state.get(key as usize).copied().unwrap_or(0);
+        let before = self.state[key as usize];
         let Some(after) = self.step(before, choice) else {
             return Ok(false);
         };
@@ -350,7 +348,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
 
     fn push(&mut self, choice: Choice, key: u32, after: u32) {
         let index = key as usize;
-        let before = self.state.get(index).copied().unwrap_or(0);
+        let before = self.state[index];
         self.frames.push(Frame {
             choice,
             key,
@@ -373,11 +371,8 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
             Choice::Process(process) => {
                 let index = process as usize;
                 self.count_user(process, key, |users| users.saturating_sub(1));
-                let mut now = 0;
-                if let Some(placed) = self.placed.get_mut(index) {
-                    *placed = placed.saturating_add(1);
-                    now = *placed;
-                }
+                self.placed[index] += 1;
+                let now = self.placed[index];
                 self.frontier_root = self.frontiers.with(self.frontier_root, index, now);
                 self.placed_count = self.placed_count.saturating_add(1);
                 self.enable_updates(index);
@@ -401,9 +396,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
                 self.taken.set(class, taken.saturating_sub(1));
             }
             Choice::Process(process) => {
-                if let Some(placed) = self.placed.get_mut(process as usize) {
-                    *placed = placed.saturating_sub(1);
-                }
+                self.placed[process as usize] -= 1;
                 self.placed_count = self.placed_count.saturating_sub(1);
                 self.count_user(process, frame.key, |users| users.saturating_add(1));
                 self.disable_updates(process as usize);
@@ -412,9 +405,7 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
     }
 
     fn set_state(&mut self, key: u32, number: u32) {
-        if let Some(state) = self.state.get_mut(key as usize) {
-            *state = number;
-        }
+        self.state[key as usize] = number;
     }
 
     /// Applies `change` to the user count of `key`, if the next operation of `process` is its last
@@ -440,17 +431,13 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         else {
             return;
         };
-        let placed = self.placed.get(process).copied().unwrap_or(0);
-        let Some(enabled) = self.enabled.get_mut(process) else {
-            return;
-        };
+        let placed = self.placed[process];
+        let enabled = &mut self.enabled[process];
 
         while let Some(update) = indeterminate.get(*enabled as usize)
             && update.after <= placed
         {
-            if let Some(available) = self.available.get_mut(update.class as usize) {
-                *available = available.saturating_add(1);
-            }
+            self.available[update.class as usize] += 1;
             *enabled = enabled.saturating_add(1);
         }
     }
@@ -460,18 +447,14 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         else {
             return;
         };
-        let placed = self.placed.get(process).copied().unwrap_or(0);
-        let Some(enabled) = self.enabled.get_mut(process) else {
-            return;
-        };
+        let placed = self.placed[process];
+        let enabled = &mut self.enabled[process];
 
         while let Some(update) =
             (*enabled as usize).checked_sub(1).and_then(|it| indeterminate.get(it))
             && update.after > placed
         {
-            if let Some(available) = self.available.get_mut(update.class as usize) {
-                *available = available.saturating_sub(1);
-            }
+            self.available[update.class as usize] -= 1;
             *enabled = enabled.saturating_sub(1);
         }
     }
@@ -503,11 +486,10 @@ impl<'a, 'h, M: Model> Search<'a, 'h, M> {
         for frame in &self.frames {
             match frame.choice {
                 Choice::Process(process) => {
-                    if let Some(cursor) = cursors.get_mut(process as usize) {
-                        order.extend(cursor.required.next().map(|next| next.id));
-                        cursor.count = cursor.count.saturating_add(1);
-                        cursor.enable_updates(&mut ready);
-                    }
+                    let cursor = &mut cursors[process as usize];
+                    order.extend(cursor.required.next().map(|next| next.id));
+                    cursor.count = cursor.count.saturating_add(1);
+                    cursor.enable_updates(&mut ready);
                 }
                 Choice::Optional(class) => {
                     let members = ready.get_mut(&class);

@@ -150,9 +150,7 @@ impl Graph {
             }
 
             if node.source != NONE || node.written != NONE {
-                if let Some(number) = numbers.get_mut(index) {
-                    *number = nodes.len() as u32;
-                }
+                numbers[index] = nodes.len() as u32;
                 nodes.push(node);
             }
         }
@@ -229,19 +227,15 @@ impl Graph {
     fn build_chains(&mut self) {
         let mut last = vec![NONE; self.sessions_count];
         for (number, node) in self.nodes.iter().enumerate() {
-            if let Some(last) = last.get_mut(node.session as usize) {
-                *last = number as u32;
-            }
+            last[node.session as usize] = number as u32;
         }
 
         // The last node of each session's chain so far, and the length of that chain.
         let mut ends = vec![(NONE, 0_u32); self.sessions_count];
         for (number, node) in self.nodes.iter().enumerate() {
             let session = node.session as usize;
-            let Some(end) = ends.get_mut(session) else {
-                continue;
-            };
-            let is_last = last.get(session) == Some(&(number as u32));
+            let end = &mut ends[session];
+            let is_last = last[session] == number as u32;
             if node.is_branch() || node.is_indeterminate && !is_last {
                 let chain = self.sessions_count.saturating_add(self.parents.len());
                 self.parents.push(end.0);
@@ -265,11 +259,9 @@ impl Graph {
         }
 
         for (number, (chain, position)) in self.positions.iter().enumerate() {
-            let first = self.first.get(*chain as usize).copied().unwrap_or(0);
+            let first = self.first[*chain as usize];
             let at = first.saturating_add(position.saturating_sub(1));
-            if let Some(member) = self.members.get_mut(at as usize) {
-                *member = number as u32;
-            }
+            self.members[at as usize] = number as u32;
         }
     }
 
@@ -308,11 +300,11 @@ impl Graph {
         // Split the writes of each key into one group per chain.
         for key in 0..self.keys_count {
             self.key_first.push(self.groups.len() as u32);
-            let (begin, end) =
-                (starts.get(key).copied().unwrap_or(0), next.get(key).copied().unwrap_or(0));
+            let begin = starts[key];
+            let end = next[key];
             let mut current = NONE;
             for at in begin..end {
-                let write = self.writes.get(at as usize).copied().unwrap_or(NONE);
+                let write = self.writes[at as usize];
                 let (chain, _) = self.position(write);
                 if chain != current {
                     current = chain;
@@ -402,7 +394,7 @@ impl Graph {
 
     /// The writes of a group in the order of its chain.
     pub(super) fn writes(&self, group: &Group) -> &[u32] {
-        self.writes.get(group.first as usize..group.end as usize).unwrap_or_default()
+        &self.writes[group.first as usize..group.end as usize]
     }
 
     /// The version of the last write of the group among the first `known` nodes of its chain.
@@ -545,9 +537,7 @@ impl Writers {
 
     fn add(&mut self, key: u32, value: u32, operation: u32) {
         if let Some(known) = self.find(key, value) {
-            if let Some(written) = self.writes.get_mut(known) {
-                written.is_duplicate = true;
-            }
+            self.writes[known].is_duplicate = true;
             return;
         }
 

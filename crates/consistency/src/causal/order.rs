@@ -243,9 +243,7 @@ impl<'a, C: Chains> Walker<'a, C> {
             self.join_source(chain, source);
         }
 
-        let Some(front) = self.fronts.get_mut(chain as usize) else {
-            return ControlFlow::Continue(());
-        };
+        let front = &mut self.fronts[chain as usize];
         front.walked = front.walked.saturating_add(1);
         let past = Past { clock: &front.clock, chain, position: front.walked };
         visit(node, past)?;

@@ -286,9 +286,7 @@ impl SparseMap {
 
     fn clear(&mut self) {
         for number in self.used.drain(..) {
-            if let Some(slot) = self.slots.get_mut(number as usize) {
-                *slot = None;
-            }
+            self.slots[number as usize] = None;
         }
     }
 }

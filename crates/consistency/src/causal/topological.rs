@@ -8,17 +8,25 @@ use super::graph::Graph;
 use super::order::{Chains, NONE, Poller};
 use crate::verdict::UnknownReason;
 
+/// The outcome of a sort that was not cancelled.
+pub(super) enum Sorted {
+    Order(Vec<u32>),
+    /// The graph has a cycle. `walked` counts the nodes of each chain that could be sorted.
+    Cyclic {
+        walked: Vec<u32>,
+    },
+}
+
 /// Sorts all nodes topologically, in O(n log n). The order respects the chains, the reads-from
 /// edges into the nodes that `is_kept` accepts, and `edges` (sorted by the newer node). Ties go to
-/// the node of least `rank`. If there is a cycle, the inner error holds the number of sorted nodes
-/// in each chain.
+/// the node of least `rank`.
 pub(super) fn topological_sort(
     graph: &Graph,
     edges: &[Conflict],
     rank: impl Fn(u32) -> u32,
     is_kept: impl Fn(u32) -> bool,
     keep_going: &mut dyn FnMut() -> bool,
-) -> Result<Result<Vec<u32>, Vec<u32>>, UnknownReason> {
+) -> Result<Sorted, UnknownReason> {
     let nodes = graph.nodes_count();
     let sources = |node: u32| [graph.writer(node).filter(|_| is_kept(node)), graph.parent(node)];
 
@@ -26,33 +34,29 @@ pub(super) fn topological_sort(
     let mut successors = Successors::new(nodes);
     for node in 0..nodes as u32 {
         let before = sources(node).into_iter().flatten().chain(graph.previous(node));
-        if let Some(in_degree) = in_degree.get_mut(node as usize) {
-            *in_degree = before.count() as u32;
-        }
-        for source in sources(node) {
+        in_degree[node as usize] = before.count() as u32;
+        for source in sources(node).into_iter().flatten() {
             successors.count(source);
         }
     }
     for edge in edges {
-        successors.count(Some(edge.older));
-        if let Some(in_degree) = in_degree.get_mut(edge.newer as usize) {
-            *in_degree = in_degree.saturating_add(1);
-        }
+        successors.count(edge.older);
+        in_degree[edge.newer as usize] += 1;
     }
 
     successors.allocate();
     for node in 0..nodes as u32 {
-        for source in sources(node) {
+        for source in sources(node).into_iter().flatten() {
             successors.add(source, node);
         }
     }
     for edge in edges {
-        successors.add(Some(edge.older), edge.newer);
+        successors.add(edge.older, edge.newer);
     }
 
     // Kahn's algorithm.
     let mut ready: BinaryHeap<_> = (0..nodes as u32)
-        .filter(|node| in_degree.get(*node as usize) == Some(&0))
+        .filter(|node| in_degree[*node as usize] == 0)
         .map(|node| Reverse((rank(node), node)))
         .collect();
     let mut order = Vec::with_capacity(nodes);
@@ -62,26 +66,24 @@ pub(super) fn topological_sort(
         order.push(node);
         let next = graph.next(node);
         for successor in successors.of(node).iter().copied().chain(next) {
-            if let Some(in_degree) = in_degree.get_mut(successor as usize) {
-                *in_degree = in_degree.saturating_sub(1);
-                if *in_degree == 0 {
-                    ready.push(Reverse((rank(successor), successor)));
-                }
+            let in_degree = &mut in_degree[successor as usize];
+            *in_degree -= 1;
+            if *in_degree == 0 {
+                ready.push(Reverse((rank(successor), successor)));
             }
         }
     }
     if order.len() == nodes {
-        return Ok(Ok(order));
+        return Ok(Sorted::Order(order));
     }
 
     let mut walked = vec![0_u32; graph.chains_count()];
     for node in order {
         let (chain, position) = graph.position(node);
-        if let Some(walked) = walked.get_mut(chain as usize) {
-            *walked = position.max(*walked);
-        }
+        let walked = &mut walked[chain as usize];
+        *walked = position.max(*walked);
     }
-    Ok(Err(walked))
+    Ok(Sorted::Cyclic { walked })
 }
 
 /// The successors of each node, in one array.
@@ -95,11 +97,8 @@ impl Successors {
         Self { first: vec![0; nodes.saturating_add(1)], all: Vec::new() }
     }
 
-    fn count(&mut self, node: Option<u32>) {
-        let slot = node.and_then(|node| self.first.get_mut(node as usize));
-        if let Some(count) = slot {
-            *count = count.saturating_add(1);
-        }
+    fn count(&mut self, node: u32) {
+        self.first[node as usize] += 1;
     }
 
     /// Allocates the array once all edges are counted. `first` then holds the end offset of each
@@ -113,21 +112,15 @@ impl Successors {
         self.all = vec![NONE; total as usize];
     }
 
-    fn add(&mut self, node: Option<u32>, successor: u32) {
-        let slot = node.and_then(|node| self.first.get_mut(node as usize));
-        if let Some(first) = slot {
-            *first = first.saturating_sub(1);
-            if let Some(entry) = self.all.get_mut(*first as usize) {
-                *entry = successor;
-            }
-        }
+    fn add(&mut self, node: u32, successor: u32) {
+        let first = &mut self.first[node as usize];
+        *first -= 1;
+        self.all[*first as usize] = successor;
     }
 
     fn of(&self, node: u32) -> &[u32] {
-        let node = node as usize;
-        let first = self.first.get(node).copied().unwrap_or(0);
-        let end = self.first.get(node.saturating_add(1)).copied();
-        let end = end.unwrap_or(first);
-        self.all.get(first as usize..end as usize).unwrap_or_default()
+        let first = self.first[node as usize];
+        let end = self.first[node as usize + 1];
+        &self.all[first as usize..end as usize]
     }
 }

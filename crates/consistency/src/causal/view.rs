@@ -37,7 +37,7 @@ use alloc::{vec, vec::Vec};
 use super::conflict::{Conflict, compact};
 use super::graph::{Graph, INITIAL};
 use super::order::{Chains, NONE, Poller};
-use super::topological::topological_sort;
+use super::topological::{Sorted, topological_sort};
 use super::violation::{
     CheckResult, Link, LinkKind, Violation, causes, shortest_cycle, stuck_cycle,
 };
@@ -143,7 +143,7 @@ fn check(
     let edges = view.edges();
     let level = |node: u32| view.level(node);
     match topological_sort(graph, &edges, level, |node| view.is_kept(node), keep_going)? {
-        Ok(mut order) => {
+        Sorted::Order(mut order) => {
             order.retain(|node| view.is_in_order(*node));
             // Only the past of a branch has a level, so its view ends with it.
             if matches!(viewer, Viewer::Branch(_)) {
@@ -151,7 +151,7 @@ fn check(
             }
             Ok(Ok(order))
         }
-        Err(walked) => Ok(Err(view.cycle(&edges, &walked))),
+        Sorted::Cyclic { walked } => Ok(Err(view.cycle(&edges, &walked))),
     }
 }
 

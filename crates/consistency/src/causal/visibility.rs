@@ -36,7 +36,7 @@ use core::ops::ControlFlow;
 use super::conflict::{Conflict, compact};
 use super::graph::{Graph, INITIAL};
 use super::order::{Chains, NONE, Past, Stopped, walk};
-use super::topological::topological_sort;
+use super::topological::{Sorted, topological_sort};
 use super::violation::{
     CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
 };
@@ -76,8 +76,10 @@ pub(super) fn check(
         let mut conflicts = versions.conflicts;
         compact(&mut conflicts);
         let order = match topological_sort(graph, &conflicts, |_| 0, |_| true, keep_going)? {
-            Ok(order) => order,
-            Err(walked) => return Ok(Err(cyclic_conflicts(graph, &conflicts, &walked))),
+            Sorted::Order(order) => order,
+            Sorted::Cyclic { walked } => {
+                return Ok(Err(cyclic_conflicts(graph, &conflicts, &walked)));
+            }
         };
 
         // Conflicts beyond the margin were omitted, so the order is valid only if it stays within
@@ -100,7 +102,7 @@ fn cyclic_conflicts(graph: &Graph, conflicts: &[Conflict], walked: &[u32]) -> Vi
     let mut incoming = |node: u32, into: &mut Vec<(u32, LinkKind)>| {
         causes(graph, node, into);
         let first = conflicts.partition_point(|it| it.newer < node);
-        let all = conflicts.get(first..).unwrap_or_default().iter();
+        let all = conflicts[first..].iter();
         let own = all.take_while(|it| it.newer == node);
         into.extend(own.map(|it| (it.older, LinkKind::Arbitrated(it.reader))));
     };
@@ -273,24 +275,20 @@ impl Covers {
     fn push_walked(&mut self, graph: &Graph, node: u32, key: u32, prefix_len: u32) {
         let (chain, position) = graph.position(node);
         let (begin, _) = graph.versions(key);
-        let Some(count) = self.walked_count.get_mut(key as usize) else {
-            return;
-        };
+        let count = &mut self.walked_count[key as usize];
 
         self.ranks[graph.version(key, node) as usize] = *count;
         let at = begin.saturating_add(*count);
-        if let Some(slot) = self.walked.get_mut(at as usize) {
-            *slot = Walked {
-                chain,
-                position,
-                version: graph.version(key, node),
-                prefix_len: if prefix_len == *count {
-                    prefix_len.saturating_add(1)
-                } else {
-                    prefix_len
-                },
-            };
-        }
+        self.walked[at as usize] = Walked {
+            chain,
+            position,
+            version: graph.version(key, node),
+            prefix_len: if prefix_len == *count {
+                prefix_len.saturating_add(1)
+            } else {
+                prefix_len
+            },
+        };
         *count = count.saturating_add(1);
     }
 

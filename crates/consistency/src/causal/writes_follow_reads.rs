@@ -195,16 +195,12 @@ impl<'a> KeyChecker<'a> {
         let mut is_full = false;
 
         let walked = walk(local, limits.bytes_max, keep_going, &mut |node, past| {
-            let Some(original) = nodes.get(node as usize) else {
-                return ControlFlow::Continue(());
-            };
+            let original = &nodes[node as usize];
             if graph.written(*original) == Some(*key) {
                 if let Some(written) = local.written(node) {
                     covers.cover(local, node, written, past);
                 }
-                if let Some(clock) = clocks.get_mut(node as usize) {
-                    *clock = past.with_itself(&pages);
-                }
+                clocks[node as usize] = past.with_itself(&pages);
             }
 
             let is_read = graph.read(*original).is_some_and(|(read, _)| read == *key);
@@ -275,7 +271,7 @@ impl<'a> KeyChecker<'a> {
 
             let is_before = |it: &SessionRead| self.graph.position(it.node).1 <= entry.reach;
             let count = reads.partition_point(is_before);
-            let required = reads.get(..count).unwrap_or_default();
+            let required = &reads[..count];
             let missed = match local {
                 None => required.first(),
                 Some(local) => {

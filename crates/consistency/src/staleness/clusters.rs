@@ -118,9 +118,7 @@ impl Clusters {
     pub(super) fn order(&self, writes: &[u32]) -> Vec<OperationId> {
         let mut index_of = vec![0_u32; self.clusters.len()];
         for (index, cluster) in (0_u32..).zip(writes) {
-            if let Some(slot) = index_of.get_mut(*cluster as usize) {
-                *slot = index;
-            }
+            index_of[*cluster as usize] = index;
         }
 
         // For each `first_end`, the highest index in the write order among the clusters whose

@@ -109,9 +109,7 @@ fn kinds_of_keys(history: &Transactions) -> Result<Vec<bool>, Stop> {
                 MicroKind::Read if micro.value != Transactions::NIL => &mut is_register,
                 MicroKind::Read | MicroKind::ReadUnheard => continue,
             };
-            if let Some(kind) = kinds.get_mut(micro.key as usize) {
-                *kind = true;
-            }
+            kinds[micro.key as usize] = true;
         }
     }
 

@@ -313,7 +313,7 @@ impl KeyAnalyzer {
             while entries.get(own).is_some_and(|entry| entry.writer < read.reader) {
                 own = own.saturating_add(1);
             }
-            let own_appends = entries.get(own..).unwrap_or_default().iter();
+            let own_appends = entries[own..].iter();
             let mut own_appends = own_appends.take_while(|entry| entry.writer == read.reader);
             if let Some(entry) = own_appends.find(|entry| entry.position < read.seen) {
                 finding.kind = FindingKind::FutureRead;
@@ -372,7 +372,7 @@ impl KeyAnalyzer {
             let Some(writer) = run.first().map(|entry| entry.writer) else {
                 continue;
             };
-            let is_included = facts.is_included.get(writer as usize) == Some(&true);
+            let is_included = facts.is_included[writer as usize];
             if is_included && run.iter().all(|entry| entry.position == NONE) {
                 facts.writers.push(writer);
             }
@@ -380,8 +380,8 @@ impl KeyAnalyzer {
         facts.starts.push(facts.writers.len() as u32);
 
         // Register reads still hold a transaction number. Convert it to a writer index.
-        if facts.is_list.get(key as usize) == Some(&false) {
-            let writers = facts.writers.get(before..).unwrap_or_default();
+        if !facts.is_list[key as usize] {
+            let writers = &facts.writers[before..];
             for read in facts.reads.row_mut(key) {
                 let position = writers.binary_search(&read.version);
                 read.version = position.map_or(NONE, |position| position as u32);

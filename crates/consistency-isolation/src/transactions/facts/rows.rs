@@ -22,7 +22,7 @@ impl<T: Copy> Rows<T> {
     ) -> Self {
         let mut starts = vec![0_u32; rows_count.saturating_add(1)];
         for (row, _) in items() {
-            add_one(&mut starts, row);
+            starts[row as usize] += 1;
         }
 
         // Turn the counts into start offsets. Filling a row advances its offset to the row's end.
@@ -35,16 +35,14 @@ impl<T: Copy> Rows<T> {
 
         let mut grouped = vec![placeholder; sum as usize];
         for (row, item) in items() {
-            let index = at(&starts, row);
-            if let Some(slot) = grouped.get_mut(index as usize) {
-                *slot = item;
-            }
-            add_one(&mut starts, row);
+            let index = starts[row as usize];
+            grouped[index as usize] = item;
+            starts[row as usize] += 1;
         }
 
         // Each start has moved to its row's end, which is the next row's beginning.
         starts.rotate_right(1);
-        put(&mut starts, 0, 0);
+        starts[0] = 0;
         Self { starts, items: grouped }
     }
 
@@ -55,12 +53,12 @@ impl<T: Copy> Rows<T> {
     }
 
     pub(crate) fn row(&self, row: u32) -> &[T] {
-        self.items.get(self.range(row)).unwrap_or_default()
+        &self.items[self.range(row)]
     }
 
     pub(crate) fn row_mut(&mut self, row: u32) -> &mut [T] {
         let range = self.range(row);
-        self.items.get_mut(range).unwrap_or_default()
+        &mut self.items[range]
     }
 
     /// Calls `visit` on each row.
@@ -82,12 +80,6 @@ pub(crate) fn at(numbers: &[u32], index: u32) -> u32 {
 pub(crate) fn put(numbers: &mut [u32], index: u32, number: u32) {
     if let Some(slot) = numbers.get_mut(index as usize) {
         *slot = number;
-    }
-}
-
-fn add_one(numbers: &mut [u32], index: u32) {
-    if let Some(slot) = numbers.get_mut(index as usize) {
-        *slot = slot.wrapping_add(1);
     }
 }
 

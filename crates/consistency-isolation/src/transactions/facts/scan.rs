@@ -74,9 +74,7 @@ impl<'a> Scan<'a> {
         let micros = history.micros_of(number as usize);
         self.links.clear();
         for (step, micro) in (0_u32..).zip(micros) {
-            let Some(state) = self.states.get_mut(micro.key as usize) else {
-                continue;
-            };
+            let state = &mut self.states[micro.key as usize];
             if state.stamp != number.wrapping_add(1) {
                 *state = KeyState { stamp: number.wrapping_add(1), pending: NONE, last: NONE };
             }
@@ -89,7 +87,7 @@ impl<'a> Scan<'a> {
                 }
                 MicroKind::Write => state.last = step,
                 MicroKind::ReadUnheard => {}
-                _ if is_list.get(micro.key as usize) == Some(&true) => {
+                _ if is_list[micro.key as usize] => {
                     self.read_list(number, step, *micro, micros);
                 }
                 _ => self.read_register(number, step, *micro, micros),
@@ -99,9 +97,7 @@ impl<'a> Scan<'a> {
     }
 
     fn read_register(&mut self, number: u32, step: u32, micro: Micro, micros: &[Micro]) {
-        let Some(state) = self.states.get_mut(micro.key as usize) else {
-            return;
-        };
+        let state = &mut self.states[micro.key as usize];
 
         match micros.get(state.last as usize) {
             None => {
@@ -123,9 +119,7 @@ impl<'a> Scan<'a> {
     }
 
     fn read_list(&mut self, number: u32, step: u32, micro: Micro, micros: &[Micro]) {
-        let Some(state) = self.states.get_mut(micro.key as usize) else {
-            return;
-        };
+        let state = &mut self.states[micro.key as usize];
         let (mut pending, last) = (state.pending, state.last);
         if self.view == View::Snapshot {
             state.pending = NONE;

@@ -16,7 +16,7 @@ use crate::{
 /// Orders the writers of each register whose version order is determined. O(reads log writers).
 pub(crate) fn order_registers(facts: &mut Facts<'_>, level: Consistency) {
     for key in facts.keys() {
-        let is_list = facts.is_list.get(key as usize) == Some(&true);
+        let is_list = facts.is_list(key);
         let count = facts.writers(key).len();
         if is_list || count == 0 {
             continue;

@@ -207,9 +207,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
         let graph = self.indexed_graph(ExtraOrder::RealTime);
         let mut steps = 0_usize;
         for index in 0..self.forced.len() {
-            let Some(forced) = self.forced.get(index).copied() else {
-                continue;
-            };
+            let forced = self.forced[index];
 
             let mut found = None;
             for needs in [ExtraOrder::Nothing, ExtraOrder::Session, ExtraOrder::RealTime] {
@@ -336,7 +334,7 @@ impl<'f, 'a> Constraints<'f, 'a> {
     fn key(&mut self, key: u32) {
         let facts = self.facts;
         let (ordered, unordered) = (facts.ordered(key), facts.unordered(key));
-        let is_list = facts.is_list.get(key as usize) == Some(&true);
+        let is_list = facts.is_list(key);
 
         // Ordered register writers need no ww arcs: each read the version that it replaced.
         let count = if is_list { ordered.len() } else { 0 };

@@ -15,7 +15,7 @@ use crate::{
 /// Whether the order of this key's unordered writers must be determined. The order of unread
 /// appends matters only if two writers of a key must not overlap. Read committed accepts any order.
 pub(crate) fn is_open(facts: &Facts<'_>, level: Consistency, key: u32) -> bool {
-    let is_list = facts.is_list.get(key as usize) == Some(&true);
+    let is_list = facts.is_list(key);
     level != Consistency::StrongReadCommitted
         && !facts.is_excluded(key)
         && facts.unordered(key).len() > 1
@@ -75,12 +75,9 @@ impl Chains {
                 }
             }
 
-            if let Some(members) = chains.members.get_mut(chain as usize) {
-                if let Some(location) = chains.locations.get_mut(number as usize) {
-                    *location = (chain, members.len() as u32);
-                }
-                members.push(number);
-            }
+            let members = &mut chains.members[chain as usize];
+            chains.locations[number as usize] = (chain, members.len() as u32);
+            members.push(number);
         }
         chains
     }

@@ -113,9 +113,7 @@ impl Saturation<'_, '_> {
             poll(done, keep_going)?;
             if let Some((chain, position)) = own(*node).filter(|(chain, _)| *chain != NONE) {
                 let cell = cell(self.width, *node, chain);
-                if let Some(cell) = self.before.get_mut(cell) {
-                    *cell = (*cell).max(position.saturating_add(1));
-                }
+                self.before[cell] = self.before[cell].max(position.saturating_add(1));
             }
             for arc in graph.out(*node) {
                 merge(&mut self.before, self.width, arc.target, *node, u32::max);
@@ -129,9 +127,7 @@ impl Saturation<'_, '_> {
             }
             if let Some((chain, position)) = own(*node).filter(|(chain, _)| *chain != NONE) {
                 let cell = cell(self.width, *node, chain);
-                if let Some(cell) = self.after.get_mut(cell) {
-                    *cell = (*cell).min(position);
-                }
+                self.after[cell] = self.after[cell].min(position);
             }
         }
         Ok(())
@@ -155,9 +151,8 @@ impl Saturation<'_, '_> {
     fn index(&mut self, key: u32) {
         self.locations.clear();
         for writer in self.facts.unordered(key) {
-            if let Some((chain, position)) = self.chains.locations.get(*writer as usize) {
-                self.locations.push((*chain, *position, *writer));
-            }
+            let (chain, position) = self.chains.locations[*writer as usize];
+            self.locations.push((chain, position, *writer));
         }
         self.locations.sort_unstable();
 
@@ -189,7 +184,7 @@ impl Saturation<'_, '_> {
         let facts = self.facts;
         let nodes = constraints.nodes;
         let writers = facts.writers(key);
-        let is_list = facts.is_list.get(key as usize) == Some(&true);
+        let is_list = facts.is_list(key);
 
         if is_snapshot_isolation(nodes.level()) {
             for writer in facts.unordered(key) {

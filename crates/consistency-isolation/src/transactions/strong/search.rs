@@ -74,7 +74,7 @@ impl<'s, 'a> Search<'s, 'a> {
         open: &'s OpenKeys,
         chains: &'s Chains,
     ) -> Self {
-        let is_list = |key: u32| facts.is_list.get(key as usize) == Some(&true);
+        let is_list = |key: u32| facts.is_list(key);
         let registers = || (0_u32..).zip(&open.keys).filter(|(_, key)| !is_list(**key));
         let reads_of = Rows::group(facts.history.len(), (NONE, 0), || {
             registers().flat_map(|(index, key)| {

@@ -77,7 +77,7 @@ impl AccessSets {
     }
 
     pub(super) fn is_included(&self, transaction: u32) -> bool {
-        self.is_included.get(transaction as usize) == Some(&true)
+        self.is_included[transaction as usize]
     }
 
     pub(super) fn writes(&self, transaction: u32, key: u32) -> bool {
@@ -85,7 +85,7 @@ impl AccessSets {
     }
 
     pub(super) fn is_list(&self, key: u32) -> bool {
-        self.is_list.get(key as usize) == Some(&true)
+        self.is_list[key as usize]
     }
 
     /// The included transactions, ascending.
@@ -125,9 +125,7 @@ fn follows(history: &Transactions, is_included: &[bool]) -> Vec<u32> {
     let mut follows = vec![INITIAL; history.len()];
     let all = history.headers().iter().zip(is_included).zip(&mut follows);
     for (transaction, ((header, is_included), follows)) in (0_u32..).zip(all) {
-        let Some(last) = last.get_mut(header.session as usize) else {
-            continue;
-        };
+        let last = &mut last[header.session as usize];
 
         if *is_included {
             *follows = *last;

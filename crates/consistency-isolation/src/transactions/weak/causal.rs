@@ -68,9 +68,7 @@ pub(super) fn causal(
         pairs: Pairs::default(),
     };
     for (row, transaction) in (0_u32..).zip(order) {
-        if let Some(slot) = columns.rows.get_mut(*transaction as usize) {
-            *slot = row;
-        }
+        columns.rows[*transaction as usize] = row;
     }
 
     loop {
@@ -175,9 +173,7 @@ impl Writers {
                 .extend(run.iter().map(|(_, _, position, transaction)| (*position, *transaction)));
             if let Some((key, chain, _, _)) = run.first() {
                 writers.runs.push(Run { chain: *chain, end: writers.entries.len() as u32 });
-                if let Some(end) = writers.starts.get_mut((*key as usize).saturating_add(1)) {
-                    *end = writers.runs.len() as u32;
-                }
+                writers.starts[(*key as usize).saturating_add(1)] = writers.runs.len() as u32;
             }
         }
 
@@ -193,7 +189,7 @@ impl Writers {
     fn entries(&self, run: u32) -> &[(u32, u32)] {
         let end = |run: usize| self.runs.get(run).map_or(0, |run| run.end as usize);
         let start = (run as usize).checked_sub(1).map_or(0, end);
-        self.entries.get(start..end(run as usize)).unwrap_or_default()
+        &self.entries[start..end(run as usize)]
     }
 }
 
@@ -244,9 +240,7 @@ impl Columns<'_> {
             *counter = position;
         }
         let range = self.range(reader);
-        if let Some(counters) = self.counters.get_mut(range) {
-            counters.copy_from_slice(&self.row);
-        }
+        self.counters[range].copy_from_slice(&self.row);
         Ok(())
     }
 
@@ -263,7 +257,7 @@ impl Columns<'_> {
         if transaction == INITIAL {
             return &[];
         }
-        self.counters.get(self.range(transaction)).unwrap_or_default()
+        &self.counters[self.range(transaction)]
     }
 
     fn join(&mut self, past: u32) {
@@ -271,9 +265,7 @@ impl Columns<'_> {
             return;
         }
         let range = self.range(past);
-        for (counter, other) in
-            self.row.iter_mut().zip(self.counters.get(range).unwrap_or_default())
-        {
+        for (counter, other) in self.row.iter_mut().zip(&self.counters[range]) {
             *counter = (*counter).max(*other);
         }
     }

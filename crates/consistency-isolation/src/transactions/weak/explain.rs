@@ -190,7 +190,7 @@ impl<'a> Explainer<'a> {
     fn readers(&self, writer: u32) -> &[(u32, u32, u32)] {
         let start = self.sources.partition_point(|source| source.0 < writer);
         let end = self.sources.partition_point(|source| source.0 <= writer);
-        self.sources.get(start..end).unwrap_or_default()
+        &self.sources[start..end]
     }
 
     /// Finds a transaction that read a key from `read_from` after it had seen `seen`, another

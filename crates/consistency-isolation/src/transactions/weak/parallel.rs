@@ -169,9 +169,7 @@ impl VersionOrder {
         let mut version_order =
             Self { positions: vec![0; history.len()], writers: IndexedMap::new() };
         for (position, transaction) in (1..).zip(order) {
-            if let Some(slot) = version_order.positions.get_mut(*transaction as usize) {
-                *slot = position;
-            }
+            version_order.positions[*transaction as usize] = position;
             for key in access.written.row(*transaction) {
                 version_order.writers.entry(*key).or_default().push(*transaction);
             }

@@ -227,7 +227,7 @@ impl Sessions {
     pub(super) fn windows(&self) -> impl Iterator<Item = &[u32]> {
         self.starts.windows(2).map(|pair| {
             let (start, end) = (count_at(pair, 0) as usize, count_at(pair, 1) as usize);
-            self.members.get(start..end).unwrap_or_default()
+            &self.members[start..end]
         })
     }
 }
@@ -244,9 +244,7 @@ pub(super) fn by_session(history: &Transactions, access: &AccessSets) -> Session
 
     let mut starts = vec![0_u32; history.sessions_count().saturating_add(2)];
     for (_, session) in committed() {
-        if let Some(count) = starts.get_mut(session.saturating_add(2)) {
-            *count = count.saturating_add(1);
-        }
+        starts[session.saturating_add(2)] += 1;
     }
 
     let mut sum = 0_u32;
@@ -258,12 +256,9 @@ pub(super) fn by_session(history: &Transactions, access: &AccessSets) -> Session
     let mut members = vec![0; sum as usize];
     for (transaction, session) in committed() {
         // The slots are shifted by one, so that each ends up as the start of the next session.
-        if let Some(next) = starts.get_mut(session.saturating_add(1)) {
-            if let Some(slot) = members.get_mut(*next as usize) {
-                *slot = transaction;
-            }
-            *next = next.saturating_add(1);
-        }
+        let next = &mut starts[session.saturating_add(1)];
+        members[*next as usize] = transaction;
+        *next = next.saturating_add(1);
     }
 
     starts.pop();

@@ -51,9 +51,7 @@ pub(super) fn check(
     let mut order = Points::with_capacity(columns.rows.len());
     for (position, &index) in sorted.iter().enumerate() {
         cancel.step()?;
-        let Some(span) = spans.spans.get(index as usize) else {
-            continue;
-        };
+        let span = &spans.spans[index as usize];
 
         let sequence = (position as u32).wrapping_mul(2);
         if span.take == NONE {

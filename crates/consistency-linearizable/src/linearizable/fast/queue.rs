@@ -60,9 +60,7 @@ pub(super) fn check(
     let (mut put_at, mut take_at) = (0, 0);
     for (position, &value) in order.iter().enumerate() {
         cancel.step()?;
-        let Some(span) = spans.spans.get(value as usize) else {
-            continue;
-        };
+        let span = &spans.spans[value as usize];
 
         let segment = cuts.partition_point(|(cut, _)| *cut < span.c) as u64;
         let position = position as u32;
@@ -101,11 +99,10 @@ fn order(
             bound.raise(&is_taken);
             while let Some(value) = bound.allow() {
                 cancel.step()?;
-                if let Some(count) = allowed_by.get_mut(value as usize) {
-                    *count = count.saturating_add(1);
-                    if *count == 2 {
-                        ready.push(value);
-                    }
+                let count = &mut allowed_by[value as usize];
+                *count = count.saturating_add(1);
+                if *count == 2 {
+                    ready.push(value);
                 }
             }
         }
@@ -114,9 +111,7 @@ fn order(
             let first = bounds.iter().filter_map(|bound| spans.get(bound.first()? as usize));
             return Ok(Err(Finding::Conflict(first.flat_map(Span::rows).collect())));
         };
-        if let Some(is_taken) = is_taken.get_mut(value as usize) {
-            *is_taken = true;
-        }
+        is_taken[value as usize] = true;
         order.push(value);
     }
     Ok(Ok(order))
@@ -157,10 +152,7 @@ impl Bound {
     }
 
     fn raise(&mut self, is_taken: &[bool]) {
-        while self
-            .first()
-            .is_some_and(|value| is_taken.get(value as usize).copied().unwrap_or(false))
-        {
+        while self.first().is_some_and(|value| is_taken[value as usize]) {
             self.next_return = self.next_return.saturating_add(1);
         }
     }

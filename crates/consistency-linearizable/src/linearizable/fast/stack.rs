@@ -119,9 +119,7 @@ impl<'a> Stretches<'a> {
         let mut ranks = Vec::with_capacity(endpoints.len());
         let mut inside = 0_u32;
         for ((key, index), gap) in endpoints.into_iter().zip(0_u32..) {
-            let Some(gaps) = gaps.get_mut(index as usize) else {
-                continue;
-            };
+            let gaps = &mut gaps[index as usize];
             if key & 1 == 1 {
                 gaps.0 = gap;
                 inside = inside.saturating_add(1);
@@ -179,11 +177,10 @@ impl<'a> Stretches<'a> {
             let Some((_, index)) = bottom.filter(|(d, _)| *d >= end_rank) else {
                 return Ok(Some(self.conflict(first, values_end, least.b, end_rank)));
             };
-            if let Some(span) = self.spans.get(index) {
-                emit(least.b, 2, span.put);
-                if span.take != NONE {
-                    open.push((end, end_rank, span.take));
-                }
+            let span = &self.spans[index];
+            emit(least.b, 2, span.put);
+            if span.take != NONE {
+                open.push((end, end_rank, span.take));
             }
             self.remove(index);
         }
@@ -201,7 +198,7 @@ impl<'a> Stretches<'a> {
             Some(gap) => (gap as u32).min(self.ranks.len() as u32),
             None => self.ranks.len() as u32,
         };
-        let rest = self.gaps.get(first..).unwrap_or_default();
+        let rest = &self.gaps[first..];
         let width = rest.partition_point(|(gap, _)| *gap < end);
         (end, first.saturating_add(width))
     }
@@ -222,9 +219,7 @@ impl<'a> Stretches<'a> {
 
     fn remove(&mut self, index: usize) {
         self.candidates.clear(index);
-        if let Some(is_settled) = self.is_settled.get_mut(index) {
-            *is_settled = true;
-        }
+        self.is_settled[index] = true;
         if let Some(&(start, end)) = self.gaps.get(index) {
             self.covered.lower(start as usize, end as usize);
         }
