@@ -19,6 +19,12 @@ use crate::measure::{Kink, Measure, Panel};
 use crate::quadrature::{Curve, ORDER, PerPoint, product};
 use crate::real::whole_power;
 
+/// The relative distance within which an edge counts as lying on a kink.
+const KINK_TOLERANCE: f64 = 1e-12;
+
+/// How many tolerances apart two adjacent pieces of `H` may end, and still count as continuous.
+const JUMP_TOLERANCES: f64 = 4.0;
+
 /// Approximates `H` between `edges`.
 pub(super) fn curve(
     delays: &Delays<'_>,
@@ -26,31 +32,17 @@ pub(super) fn curve(
     edges: &[f64],
     resolution: Resolution,
 ) -> Result<Curve, StalenessError> {
-    let start = edges.first().copied().unwrap_or(0.0);
-    let last = delays.write.breakpoints().last();
-    // For u at or past this time, `F̄_W(u + r)` has no kink.
-    let settled = last.map_or(start, |last| last.at_ms.max(start));
-    let mut cuts = Vec::new();
-    let (low, high) = (delays.read.minimum_ms(), delays.read.tail_quantile(resolution.tail));
-    for &at in delays.write.breakpoints() {
-        Kink::ahead(at, settled).cut(low, high, &mut cuts);
-    }
+    let start_ms = edges.first().copied().unwrap_or(0.0);
+    let cuts = request_cuts(delays, start_ms, resolution);
     let read = sum::of(&delays.read, &cuts, resolution)?;
 
-    // The time of the R-th response, given the first R - 1, with N - R replicas left.
-    let others = exact.quorums.replicas() - exact.quorums.read();
-    let density = |l: &PerPoint| {
-        let later = exact.reads.at_each(l);
-        let later = later.map(|each| whole_power(each.clamp(0.0, 1.0), others - 1));
-        product(&later, &exact.reads.slope_each(l)).map(|slope| -f64::from(others) * slope)
-    };
-
     // Quadrature is accurate on pieces twice as long as those needed for interpolation.
-    let edges_of_trip = every_other(exact.reads.edges(), |edge| {
-        let breakpoints = trip_kinks(delays);
-        breakpoints.iter().any(|breakpoint| (breakpoint.at_ms - edge).abs() <= 1e-12 * edge)
+    let kinks = trip_kinks(delays);
+    let trip_edges = every_other(exact.reads.edges(), |edge| {
+        kinks.iter().any(|kink| (kink.at_ms - edge).abs() <= KINK_TOLERANCE * edge)
     });
-    let trip = Measure::build(density, &edges_of_trip, Vec::new(), resolution.density)
+    let density = |trips_ms: &PerPoint| trip_density(exact, trips_ms);
+    let trip = Measure::build(density, &trip_edges, Vec::new(), resolution.density)
         .ok_or(StalenessError::NotConverged { panels: 0 })?;
 
     let integrator = Integrator::new(delays, exact, read, trip);
@@ -58,17 +50,50 @@ pub(super) fn curve(
         edges,
         1.0,
         |times| integrator.at(times),
-        |curve, low, found| {
+        |curve, low_ms, interpolated| {
             // If the curve is continuous with the previous piece, no steep drop was missed.
-            let last = curve.last().unwrap_or(f64::INFINITY);
-            if (last - found).abs() <= 4.0 * resolution.tolerance {
+            let previous = curve.last().unwrap_or(f64::INFINITY);
+            if (previous - interpolated).abs() <= JUMP_TOLERANCES * resolution.tolerance {
                 return 0.0;
             }
-            (integrator.at(&[low; ORDER])[0] - found).abs()
+            let [integrated, ..] = integrator.at(&[low_ms; ORDER]);
+            (integrated - interpolated).abs()
         },
-        |rest, _| rest / resolution.tolerance,
+        |error, _| error / resolution.tolerance,
     )?;
     Ok(curve)
+}
+
+/// The cuts of the request delay that serve every time u after the last breakpoint of W, where
+/// `F̄_W(u + r)` has no kink. [`Integrator::parts`] adds those of earlier times.
+fn request_cuts(delays: &Delays<'_>, start_ms: f64, resolution: Resolution) -> Vec<f64> {
+    let breakpoints = delays.write.breakpoints();
+    let smooth_from_ms = breakpoints.last().map_or(start_ms, |last| last.at_ms.max(start_ms));
+    let low_ms = delays.read.minimum_ms();
+    let high_ms = delays.read.tail_quantile(resolution.tail);
+
+    let mut cuts = Vec::new();
+    for &breakpoint in breakpoints {
+        Kink::ahead(breakpoint, smooth_from_ms).cut(low_ms, high_ms, &mut cuts);
+    }
+    cuts
+}
+
+/// The density of the earliest response among the N - R replicas outside the read quorum. It is
+/// the negated derivative of the probability that all of them respond later.
+fn trip_density(exact: &Exact, trips_ms: &PerPoint) -> PerPoint {
+    let others = exact.quorums.replicas() - exact.quorums.read();
+    let one_is_later = exact.reads.at_each(trips_ms);
+    let rest_are_later = one_is_later.map(|each| whole_power(each.clamp(0.0, 1.0), others - 1));
+    let slopes = product(&rest_are_later, &exact.reads.slope_each(trips_ms));
+    slopes.map(|slope| -f64::from(others) * slope)
+}
+
+/// Adds `weight * values` to `sums`, element by element.
+fn add_scaled(sums: &mut PerPoint, weight: f64, values: &PerPoint) {
+    for (sum, value) in sums.iter_mut().zip(values) {
+        *sum += weight * value;
+    }
 }
 
 /// Thins out the edges. Keeps both ends, those that satisfy `must_stay`, and every second other
@@ -86,9 +111,12 @@ fn every_other(edges: &[f64], must_stay: impl Fn(f64) -> bool) -> Vec<f64> {
     kept
 }
 
+/// Evaluates `H`. `D` and `E` are the density functions of the two integrals.
 struct Integrator<'a, D, E> {
     delays: &'a Delays<'a>,
+    /// The inner integral, over the request delay r.
     read: Measure<D>,
+    /// The outer integral, over the round-trip time l.
     trip: Measure<E>,
     read_quorum: u32,
     /// For each round-trip time l, the weights of the request-delay pieces that start before l.
@@ -109,25 +137,28 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
         let mut integrator =
             Self { delays, read, trip, read_quorum: exact.quorums.read(), rows: Vec::new() };
         let points = integrator.trip.panels().iter().flat_map(|panel| panel.points);
-        integrator.rows = points.map(|l| integrator.row(l)).collect();
+        integrator.rows = points.map(|trip_ms| integrator.row(trip_ms)).collect();
         integrator
     }
 
-    fn row(&self, l: f64) -> Vec<PerPoint> {
-        let kinks = self.kinks(l);
-        let before = self.read.panels().iter().take_while(|panel| panel.low < l);
-        before.map(|panel| self.weights(l, panel, &kinks)).collect()
+    /// The weights of the request-delay pieces that start before this round-trip time.
+    fn row(&self, trip_ms: f64) -> Vec<PerPoint> {
+        let kinks = self.kinks(trip_ms);
+        let before = self.read.panels().iter().take_while(|panel| panel.low < trip_ms);
+        before.map(|panel| self.weights(trip_ms, panel, &kinks)).collect()
     }
 
     /// The kinks of `F_S(l - r)`.
-    fn kinks(&self, l: f64) -> Vec<Kink> {
+    fn kinks(&self, trip_ms: f64) -> Vec<Kink> {
         let response = self.delays.response.breakpoints().iter();
-        response.map(|&at| Kink::mirrored(at, l)).collect()
+        response.map(|&at| Kink::mirrored(at, trip_ms)).collect()
     }
 
     /// The weights of a piece's points, with `F_S(l - r)` as a factor.
-    fn weights(&self, l: f64, panel: &Panel, kinks: &[Kink]) -> PerPoint {
-        let responded = |x: &PerPoint| self.delays.response.cdf(&x.map(|x| l - x));
+    fn weights(&self, trip_ms: f64, panel: &Panel, kinks: &[Kink]) -> PerPoint {
+        let responded = |points: &PerPoint| {
+            self.delays.response.cdf(&points.map(|request_ms| trip_ms - request_ms))
+        };
         self.read.moments(panel, kinks, responded)
     }
 
@@ -136,11 +167,10 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
         let parts = self.parts(times);
         let outer_kinks = self.outer_kinks(times);
         let mut sums = [0.0; ORDER];
-        let mut add = |l: f64, weight: f64, row: Option<&Vec<PerPoint>>| {
-            let stale = self.stale(l, row, &parts, times);
-            for (sum, stale) in sums.iter_mut().zip(stale) {
-                *sum += weight * whole_power(stale, self.read_quorum);
-            }
+        let mut add = |trip_ms: f64, weight: f64, row: Option<&Vec<PerPoint>>| {
+            let stale = self.stale(trip_ms, row, &parts, times);
+            // The read is stale if every response of its quorum is.
+            add_scaled(&mut sums, weight, &stale.map(|one| whole_power(one, self.read_quorum)));
         };
 
         let mut cuts = Vec::new();
@@ -149,19 +179,22 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
             panel.cut(&outer_kinks, &mut cuts);
             if cuts.is_empty() {
                 let points = panel.points.iter().zip(&panel.weights).zip(rows);
-                points.for_each(|((&l, &weight), row)| add(l, weight, Some(row)));
+                points.for_each(|((&trip_ms, &weight), row)| add(trip_ms, weight, Some(row)));
             } else {
+                // A subdivided piece has new points, for which no row was computed.
                 let points = self.trip.points_between(panel, &mut cuts);
-                points.into_iter().for_each(|(l, weight)| add(l, weight, None));
+                points.into_iter().for_each(|(trip_ms, weight)| add(trip_ms, weight, None));
             }
         }
         sums
     }
 
+    /// Splits the request-delay pieces at the kinks of all twelve times.
     fn parts(&self, times: &PerPoint) -> Vec<Part> {
         let mut parts = Vec::new();
         let mut add = |index: Option<usize>, panel: Panel| {
-            let write_survival = panel.points.map(|x| self.write_survival(times, x));
+            let write_survival =
+                panel.points.map(|request_ms| self.write_survival(times, request_ms));
             parts.push(Part { index, panel, write_survival });
         };
 
@@ -171,8 +204,8 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
             for &breakpoint in self.delays.write.breakpoints() {
                 // Later times have earlier kinks, so each only needs cuts up to the previous kink.
                 let mut high = panel.high;
-                for &u in times {
-                    let kink = Kink::ahead(breakpoint, u);
+                for &time_ms in times {
+                    let kink = Kink::ahead(breakpoint, time_ms);
                     kink.cut(panel.low, high, &mut cuts);
                     high = high.min(kink.at);
                     if high <= panel.low {
@@ -190,19 +223,19 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
         parts
     }
 
-    /// `F̄_W(u + x)` for each time u.
-    fn write_survival(&self, times: &PerPoint, x: f64) -> PerPoint {
-        self.delays.write.survival(&times.map(|u| u + x))
+    /// `F̄_W(u + r)` for each time u.
+    fn write_survival(&self, times: &PerPoint, request_ms: f64) -> PerPoint {
+        self.delays.write.survival(&times.map(|time_ms| time_ms + request_ms))
     }
 
     /// The kinks of `G` in l, for all times. They occur where breakpoints of W and S coincide.
     fn outer_kinks(&self, times: &PerPoint) -> Vec<Kink> {
         let mut outer_kinks = Vec::new();
         for write in self.delays.write.breakpoints() {
-            for &u in times.iter().filter(|&&u| write.at_ms > u) {
+            for &time_ms in times.iter().filter(|&&time_ms| write.at_ms > time_ms) {
                 let response = self.delays.response.breakpoints().iter();
                 outer_kinks.extend(response.map(|response| Kink {
-                    at: write.at_ms + response.at_ms - u,
+                    at: write.at_ms + response.at_ms - time_ms,
                     span: f64::INFINITY,
                 }));
             }
@@ -213,30 +246,28 @@ impl<'a, D: Fn(&PerPoint) -> PerPoint, E: Fn(&PerPoint) -> PerPoint> Integrator<
     /// `G(l; u)` for each time u. `row` holds the precomputed weights for l, if any.
     fn stale(
         &self,
-        l: f64,
+        trip_ms: f64,
         row: Option<&Vec<PerPoint>>,
         parts: &[Part],
         times: &PerPoint,
     ) -> PerPoint {
         let mut stale = [0.0; ORDER];
-        let mut add = |weight: f64, write_survival: &PerPoint| {
-            for (stale, write_survival) in stale.iter_mut().zip(write_survival) {
-                *stale += weight * write_survival;
+        let kinks = self.kinks(trip_ms);
+        for part in parts.iter().take_while(|part| part.panel.low < trip_ms) {
+            let weights = match (row, part.index) {
+                (Some(row), Some(index)) => row[index],
+                _ => self.weights(trip_ms, &part.panel, &kinks),
+            };
+            for (&weight, write_survival) in weights.iter().zip(&part.write_survival) {
+                add_scaled(&mut stale, weight, write_survival);
             }
-        };
-
-        let kinks = self.kinks(l);
-        for part in parts.iter().take_while(|part| part.panel.low < l) {
-            let known = row.and_then(|row| row.get(part.index?));
-            let weights = known.copied();
-            let weights = weights.unwrap_or_else(|| self.weights(l, &part.panel, &kinks));
-            let each = weights.iter().zip(&part.write_survival);
-            each.for_each(|(&weight, write_survival)| add(weight, write_survival));
         }
 
-        for atom in self.read.atoms().iter().filter(|atom| atom.at_ms <= l) {
-            let [responded, ..] = self.delays.response.cdf(&[l - atom.at_ms; ORDER]);
-            add(atom.probability * responded, &self.write_survival(times, atom.at_ms));
+        // Point masses of the request delay are not part of any piece.
+        for atom in self.read.atoms().iter().filter(|atom| atom.at_ms <= trip_ms) {
+            let [responded, ..] = self.delays.response.cdf(&[trip_ms - atom.at_ms; ORDER]);
+            let write_survival = self.write_survival(times, atom.at_ms);
+            add_scaled(&mut stale, atom.probability * responded, &write_survival);
         }
         stale
     }
