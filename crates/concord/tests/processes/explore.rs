@@ -6,6 +6,23 @@ use std::collections::BTreeSet;
 use crate::common::browser::{browser, run_script, run_script_narrow};
 use crate::common::{concord, temp_dir};
 
+fn text(value: &serde_json::Value) -> &str {
+    value.as_str().expect("a string")
+}
+
+/// The name of the test that kills a mutant, without its module path.
+fn test_of_mutant(protocol: &str, mutant: &str) -> String {
+    let file = match protocol {
+        "raft" => include_str!("../../../raft-core/tests/mutants.toml"),
+        "paxos" => include_str!("../../../paxos-core/tests/mutants.toml"),
+        _ => panic!("the model checker should detect every bug of {protocol}"),
+    };
+    let mutants: toml::Table = file.parse().expect("valid TOML");
+    let path = mutants[mutant]["test"].as_str().expect("a test");
+    let (_, name) = path.rsplit_once("::").expect("a module path");
+    name.to_owned()
+}
+
 #[test]
 fn default_configurations_hold_with_full_coverage() {
     let output = concord(&temp_dir("explore-all"), &["explore", "--json"]);
@@ -33,19 +50,9 @@ fn injected_bugs_are_detected_or_explained() {
     assert_eq!(unexplained.count(), 0, "{output:?}");
 
     // The reason for an undetected bug must name the test that catches its mutant.
-    let mutants = [
-        ("raft", include_str!("../../../raft-core/tests/mutants.toml")),
-        ("paxos", include_str!("../../../paxos-core/tests/mutants.toml")),
-    ];
     for row in rows.iter().filter(|row| row["steps"].is_null()) {
-        let text = |field: &str| row[field].as_str().expect("a string").to_owned();
-        let (_, file) = mutants.iter().find(|(name, _)| *name == text("protocol")).expect("a file");
-        let (_, mutant) =
-            file.split_once(&format!("\n[{}]\n", text("weakness"))).expect("a mutant");
-        let reason = text("unnoticed");
-        let test = reason.split('`').nth(1).expect("the name of a test");
-        let mutant = mutant.split("\n[").next().expect("its text");
-        assert!(mutant.contains(&format!("::{test}\"")), "{row}");
+        let test = test_of_mutant(text(&row["protocol"]), text(&row["weakness"]));
+        assert!(text(&row["unnoticed"]).contains(&format!("`{test}`")), "{test}: {row}");
     }
 
     let detected = rows.iter().filter(|row| !row["steps"].is_null());
@@ -85,7 +92,8 @@ fn report_steps_through_counterexample_and_alternatives() {
         return;
     };
     let found = run_script(browser, &dir, &page, INTERACTION_SCRIPT, &[]);
-    let text = |value: &serde_json::Value| value.as_str().expect("a string").to_owned();
+
+    // The page opens at the violation, and offers the alternatives to each step.
     assert!(text(&found["first"]["text"]).contains("is the leader in term 1"), "{found}");
     assert!(text(&found["first"]["text"]).contains("step 10"), "{found}");
     assert_eq!(found["first"]["isAlone"], false, "{found}");
@@ -94,6 +102,8 @@ fn report_steps_through_counterexample_and_alternatives() {
         "{found}"
     );
     assert!(text(&found["start"]["others"]).contains("timeout"), "{found}");
+
+    // The table of nodes follows the selected step.
     let leaders = found["rows"].as_array().expect("rows").iter();
     assert_eq!(leaders.filter(|row| text(row).contains("the leader, term 1")).count(), 2);
     let followers = found["startRows"].as_array().expect("rows").iter();
@@ -101,6 +111,7 @@ fn report_steps_through_counterexample_and_alternatives() {
     assert!(text(&found["steps"][0]).starts_with("  1.  "), "{found}");
     assert_eq!(found["inside"], true);
 
+    // A phone in dark mode.
     let flags = ["--blink-settings=preferredColorScheme=0"];
     let found = run_script_narrow(browser, &dir, &page, INTERACTION_SCRIPT, 390, &flags);
     assert_eq!(found["inside"], true, "nothing is wider than the screen");
