@@ -283,6 +283,7 @@ impl<V: Value> Process for Paxos<V> {
     type Record = Record<V>;
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
+        let was_decided = self.decided().is_some();
         match input {
             Input::Start => self.on_start(cx),
             Input::Message { from, message } => self.on_message(from, message, cx),
@@ -291,6 +292,7 @@ impl<V: Value> Process for Paxos<V> {
             Input::Wake => self.on_wake(cx),
         }
 
+        debug_assert!(!was_decided || self.decided().is_some(), "the decision was forgotten");
         debug_assert!(
             self.decided().is_none() || self.waiting.is_empty(),
             "requests are still pending after the decision"

@@ -52,6 +52,8 @@ mod election;
 pub(crate) mod external;
 mod follower;
 mod install;
+#[cfg(debug_assertions)]
+mod invariants;
 mod keepalive;
 mod leader;
 mod membership;
@@ -378,6 +380,9 @@ impl<T: Command> Process for Raft<T> {
         // New records must be numbered after the recovered ones. Otherwise a new vote could appear
         // to be durable already.
         cx.resume_after(self.recovered);
+        #[cfg(debug_assertions)]
+        let before = self.monotonic_state();
+
         match input {
             Input::Start => self.start(cx),
             Input::Message { from, message } => self.on_message(from, message, cx),
@@ -389,12 +394,8 @@ impl<T: Command> Process for Raft<T> {
         // A new term must reach the disk even if this step sent no response that needed it.
         self.persist_ballot(cx);
 
-        debug_assert!(self.commit <= self.log.last().index, "commit index is within the log");
-        debug_assert!(self.applied <= self.commit, "applied index does not exceed commit index");
-        debug_assert!(
-            self.durability.index() <= self.log.last().index,
-            "durable index is within the log"
-        );
+        #[cfg(debug_assertions)]
+        self.assert_invariants(&before);
     }
 
     #[inline]

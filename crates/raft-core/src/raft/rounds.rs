@@ -44,6 +44,11 @@ impl RoundStarts {
         }
 
         if self.samples.len() == SAMPLES_MAX {
+            debug_assert!(
+                self.samples[0].began.plus_nanos(spacing_ns.saturating_mul(SAMPLES_MAX as u64))
+                    <= now,
+                "a sample is dropped only after its lease has expired"
+            );
             self.samples.pop_front();
         }
         self.samples.push_back(Sample { round, began: now });

@@ -139,6 +139,10 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         if self.has_pending_version() {
             self.record_version_reports(&batch);
         }
+        debug_assert!(
+            batch.last() <= self.raft.commit_index(),
+            "only committed entries are applied"
+        );
         self.applied_term = batch.term();
         if batch.entries().is_empty() {
             // Release the requests that were held until the new leader's first entry was applied.

@@ -36,6 +36,7 @@ impl<M: Machine, W> Replica<M, W> {
             && !self.is_handing_over()
             && let Some(voter) = self.untried_voter(cx.last_token(), cx.now())
         {
+            debug_assert!(!self.full_disk.0.tried.contains(&voter), "each voter is tried once");
             self.full_disk.0.tried.push(voter);
             self.offer_leadership(voter);
         }

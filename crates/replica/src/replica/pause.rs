@@ -94,6 +94,7 @@ impl<M: Machine, W> Replica<M, W> {
         let elapsed = cx.now().since(since);
         let counted = elapsed.saturating_sub(own_step.saturating_sub(COUNTED_WAIT_MAX));
         let time = (base + counted).min(limit.unwrap_or(Time::MAX));
+        debug_assert!(time >= base, "a pause never sets the clock back");
         if time < base + elapsed {
             self.clock = Some((time, cx.now()));
         }

@@ -85,7 +85,9 @@ impl Epochs {
         let recent = self.0.len().saturating_sub(RECENT_EPOCHS);
         let requested = self.0.partition_point(|&(_, after)| after < requested).checked_sub(1);
         let older = requested.filter(|&index| index < recent);
-        Report(older.into_iter().chain(recent..self.0.len()).map(span).collect())
+        let spans: Vec<_> = older.into_iter().chain(recent..self.0.len()).map(span).collect();
+        debug_assert!(spans.len() <= RECENT_EPOCHS + 1, "a report fits into a handshake frame");
+        Report(spans)
     }
 }
 

@@ -254,6 +254,7 @@ impl StorageIds {
     /// The content for a background write, if one is due.
     pub(super) fn begin_store(&mut self, now: Time) -> Option<Vec<u8>> {
         self.deadline().filter(|due| *due <= now)?;
+        debug_assert!(self.writes.in_progress.is_none(), "writes of the file never overlap");
         self.writes.in_progress = Some(self.writes.revision);
         self.writes.due = now + STORE_INTERVAL;
         Some(self.encode())
@@ -269,6 +270,7 @@ impl StorageIds {
     /// When the next background write is due.
     pub(super) fn deadline(&self) -> Option<Time> {
         let Writes { revision, durable, in_progress, due, .. } = self.writes;
+        debug_assert!(durable <= revision, "only existing revisions are durable");
         (durable < revision && in_progress.is_none()).then_some(due)
     }
 

@@ -111,11 +111,10 @@ impl Sums {
         let mut has_new_part = before.is_none();
         for height in 0..self.levels.len() {
             let (below, level) = self.levels.split_at_mut(height);
-            let Some(level) = level.first_mut() else {
-                return;
-            };
+            let level = &mut level[0];
             let up_to = (Bound::Unbounded, Bound::Included(key));
             let Some((first, block)) = level.range_mut::<[u8], _>(up_to).next_back() else {
+                debug_assert!(false, "the first block begins with the empty key");
                 return;
             };
 
@@ -132,6 +131,10 @@ impl Sums {
         }
 
         self.grow();
+        debug_assert!(
+            self.levels.last().is_some_and(|top| top.len() <= BLOCK_MAX),
+            "the top level is bounded"
+        );
     }
 
     /// Updates the sums after a key was removed from `keys`. Amortized O(log keys).
@@ -245,6 +248,7 @@ fn split(level: &mut BTreeMap<Bytes, Block>, first: &Bytes, below: &impl Level) 
         sum = sum.plus(part);
     }
     let Some((middle, _)) = parts.next() else {
+        debug_assert!(false, "a block counts the entries below it");
         return;
     };
 

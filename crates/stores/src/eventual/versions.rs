@@ -170,6 +170,7 @@ impl Versions {
         value: Bytes,
     ) -> Result<Dot<usize>, ClockError> {
         let dot = self.delete_with_dot(slot, context)?;
+        debug_assert!(self.has_seen(dot), "the clock covers every sibling");
         let sibling = Sibling { dot, value };
         let index = self.position(dot).unwrap_or_else(|index| index);
         self.siblings.insert(index, sibling);
