@@ -95,10 +95,6 @@ impl<T> Record<T> {
     }
 }
 
-/// [`Checkpoint::commands`] of an external snapshot. A release without external snapshots rejects
-/// this value as incomplete, whereas it would restore 0 as an empty state.
-pub(crate) const EXTERNAL: Index = Index(u64::MAX);
-
 /// The record that completes a snapshot. It repeats the persistent state, so that older records can
 /// be deleted.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
@@ -117,6 +113,17 @@ pub struct Checkpoint {
     /// The sequence number from which records hold the entries after the snapshot. Older records
     /// may hold entries that were overwritten.
     pub log_from: Token,
+}
+
+impl Checkpoint {
+    /// [`Self::commands`] of an external snapshot. A release without external snapshots rejects
+    /// this value as incomplete, whereas it would restore 0 as an empty state.
+    #[doc(hidden)]
+    pub const EXTERNAL: Index = Index(u64::MAX);
+
+    fn is_external(&self) -> bool {
+        self.commands == Self::EXTERNAL
+    }
 }
 
 /// The reason why a node cannot recover from its records.
@@ -324,7 +331,7 @@ impl<T: Command> Durable<T> {
                 members: checkpoint.members.clone(),
                 commands: Log::new(),
             }),
-            is_external: checkpoint.is_some_and(|checkpoint| checkpoint.commands == EXTERNAL),
+            is_external: checkpoint.is_some_and(|checkpoint| checkpoint.is_external()),
             marks: Marks::default(),
             newest: Token::NONE,
         }

@@ -4,9 +4,10 @@ use alloc::format;
 use alloc::string::String;
 use core::fmt::Debug;
 
-use raft_core::{Raft, Term};
-use transport::{Describe, Summary, Time};
+use raft_core::Raft;
+use transport::{Describe, Summary};
 
+use crate::clock_probe::ClockProbe;
 use crate::message::{Attempt, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
@@ -17,13 +18,11 @@ where
 {
     fn message(message: &W) -> String {
         match message.clone().receive() {
-            Message::Raft(raft_core::Message::ReadIndexReply { term: Term(0), index, .. }) => {
-                match index.0 {
-                    0 => "ClockQuery".into(),
-                    wall => format!("ClockReply {}", Time::from_nanos(wall)),
-                }
-            }
-            Message::Raft(message) => Raft::message(&message),
+            Message::Raft(message) => match ClockProbe::decode(&message) {
+                Some(ClockProbe::Query { .. }) => "ClockQuery".into(),
+                Some(ClockProbe::Reply { wall, .. }) => format!("ClockReply {wall}"),
+                None => Raft::message(&message),
+            },
             Message::Forward(forward) => match forward.noted() {
                 Some(note) => format!("Note {note:?}"),
                 None => format!("Forward {} {:?}", attempt_id(forward.attempt), forward.ask),
@@ -45,6 +44,7 @@ where
             Event::Lost { id } => format!("response {id}: not executed"),
             Event::Unknown { id } => format!("response {id}: unknown"),
             Event::Members { members, .. } => format!("applies membership {members}"),
+            // The summary already shows each change of role.
             Event::Leader { .. } => return None,
         })
     }

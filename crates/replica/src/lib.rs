@@ -14,6 +14,9 @@ extern crate std;
 
 mod change;
 pub use change::{ChangeReply, ClusterChange, Rejection};
+
+mod clock_probe;
+
 pub mod comparison;
 
 mod compat;

@@ -89,7 +89,7 @@ impl<T: Command> Raft<T> {
         for (progress, &peer) in leadership.peers.iter_mut().zip(self.members.roster().ids()) {
             if !progress.has_keepalive && peer != self.config.id() && !cx.step_limit().is_zero() {
                 progress.has_keepalive = true;
-                cx.keep_alive(peer, heartbeat(self.term), Token::NONE, interval);
+                cx.keep_alive(peer, leader_keepalive(self.term), Token::NONE, interval);
             }
         }
     }
@@ -103,10 +103,8 @@ impl<T: Command> Raft<T> {
     ) {
         if !cx.step_limit().is_zero() {
             self.persist_ballot(cx);
-            let response =
-                Message::AppendReply { term: self.term, round: 0, verdict: KEEPALIVE_VERDICT };
             let interval = Duration::from_nanos(self.config.heartbeat_interval_ns);
-            cx.keep_alive(leader, response, self.ballot, interval);
+            cx.keep_alive(leader, follower_keepalive(self.term), self.ballot, interval);
         }
     }
 
@@ -118,14 +116,7 @@ impl<T: Command> Raft<T> {
         message: &Message<T>,
         cx: &mut Context<'_, Self>,
     ) {
-        let is_keepalive = match message {
-            Message::Append { previous: START, entries, commit: Index(0), round: 0, .. } => {
-                entries.is_empty()
-            }
-            Message::AppendReply { round: 0, verdict: KEEPALIVE_VERDICT, .. } => true,
-            _ => false,
-        };
-        if is_keepalive && message.term() == self.term && !cx.step_limit().is_zero() {
+        if is_keepalive(message) && message.term() == self.term && !cx.step_limit().is_zero() {
             self.on_busy_peer(from, cx);
         }
     }
@@ -172,13 +163,28 @@ impl<T: Command> Raft<T> {
         // The idle followers cannot see the busy ones, and their clients would time out.
         for (progress, &peer) in leadership.peers.iter().zip(self.members.roster().ids()) {
             if peer != self.config.id() && is_ready(progress) {
-                cx.send_early(peer, heartbeat(self.term));
+                cx.send_early(peer, leader_keepalive(self.term));
             }
         }
         true
     }
 }
 
-const fn heartbeat<T>(term: Term) -> Message<T> {
+const fn leader_keepalive<T>(term: Term) -> Message<T> {
     Message::Append { term, previous: START, entries: Entries::none(), commit: Index(0), round: 0 }
+}
+
+const fn follower_keepalive<T>(term: Term) -> Message<T> {
+    Message::AppendReply { term, round: 0, verdict: KEEPALIVE_VERDICT }
+}
+
+#[inline]
+fn is_keepalive<T: Command>(message: &Message<T>) -> bool {
+    match message {
+        Message::Append { previous: START, entries, commit: Index(0), round: 0, .. } => {
+            entries.is_empty()
+        }
+        Message::AppendReply { round: 0, verdict: KEEPALIVE_VERDICT, .. } => true,
+        _ => false,
+    }
 }

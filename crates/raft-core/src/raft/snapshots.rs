@@ -36,7 +36,6 @@ use crate::batch::count_within;
 use crate::compaction::Snapshot;
 use crate::message::CATCH_UP;
 use crate::parts::{AppendResult, Checkpoint, Entries, SnapshotMetadata};
-use crate::record::EXTERNAL;
 use crate::{
     Batch, Command, Event, Index, Log, Members, Message, Position, Record, Refusal, Request, Term,
 };
@@ -268,7 +267,7 @@ impl<T: Command> Raft<T> {
         let checkpoint = Checkpoint {
             position: *position,
             members: members.clone(),
-            commands: if is_external { EXTERNAL } else { commands.last().index },
+            commands: if is_external { Checkpoint::EXTERNAL } else { commands.last().index },
             term: self.term,
             vote: self.vote,
             log_from,
@@ -313,6 +312,7 @@ impl<T: Command> Raft<T> {
             keep = keep.min(sending.position.index);
         }
 
+        debug_assert!(keep <= to, "no gap follows the snapshot");
         self.log.compact(keep);
         self.members.compact(self.log.base().index);
         self.durability.compacted(to);

@@ -23,6 +23,28 @@ use crate::Machine;
 /// No snapshot has this term.
 const MARKER_TERM: Term = Term(u64::MAX);
 
+/// The content of one marker record.
+struct MarkerRecord {
+    diverged_at: Option<Index>,
+}
+
+impl MarkerRecord {
+    fn encode<C: raft_core::Command>(self) -> Record<C> {
+        let position = Position { term: MARKER_TERM, index: self.diverged_at.unwrap_or(Index(0)) };
+        Record::Snapshot { position, commands: Batch::blank(MARKER_TERM, Index(1)) }
+    }
+
+    /// Returns `None` for Raft's own records.
+    fn decode<C>(record: &Record<C>) -> Option<Self> {
+        match *record {
+            Record::Snapshot { position: Position { term: MARKER_TERM, index }, .. } => {
+                Some(Self { diverged_at: (index > Index(0)).then_some(index) })
+            }
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Marker {
     diverged_at: Option<Index>,
@@ -37,10 +59,8 @@ impl Marker {
 
     /// Processes the next record of the recovered log.
     pub(super) fn recover<C>(&mut self, stored: &Stored<Record<C>>) {
-        if let Record::Snapshot { position: Position { term: MARKER_TERM, index }, .. } =
-            stored.record
-        {
-            self.diverged_at = (index > Index(0)).then_some(index);
+        if let Some(marker) = MarkerRecord::decode(&stored.record) {
+            self.diverged_at = marker.diverged_at;
             self.token = self.diverged_at.map(|_| stored.token);
         }
     }
@@ -59,6 +79,10 @@ impl Marker {
     /// `keep_from` on.
     pub(super) fn on_checkpoint(&mut self, keep_from: Token) -> Token {
         let Some(token) = self.token else { return keep_from };
+        debug_assert!(
+            self.diverged_at.is_some() || self.is_due,
+            "only a divergence retains the log"
+        );
         // A new marker lets the next checkpoint delete this one.
         self.is_due = true;
         keep_from.min(token)
@@ -69,9 +93,7 @@ impl Marker {
     where
         C: raft_core::Command,
     {
-        let position = Position { term: MARKER_TERM, index: self.diverged_at.unwrap_or(Index(0)) };
-        let commands = Batch::blank(MARKER_TERM, Index(1));
-        let token = cx.persist(Record::Snapshot { position, commands });
+        let token = cx.persist(MarkerRecord { diverged_at: self.diverged_at }.encode());
         self.token = self.diverged_at.map(|_| token);
         self.is_due = false;
     }

@@ -14,18 +14,16 @@
 //! The confirmation avoids a transfer when all clocks are set at about the same time. Leadership
 //! cannot bounce forever: the clock tolerance for a successor is tighter than that for the current
 //! leader, by more than the measurement error.
-//!
-//! A probe travels as a `ReadIndexReply` of term 0. No node leads that term, so earlier releases
-//! drop it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use raft_core::{Index, Term};
+use raft_core::Term;
 use transport::sorted::{SortedMap, SortedSet};
 use transport::{Context, Input, NodeId, Process, Time, Token, Warning};
 
 use super::{ALARM, Replica, ReplicaProcess};
+use crate::clock_probe::ClockProbe;
 use crate::message::Wire;
 use crate::{Machine, Message};
 
@@ -169,7 +167,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
 
         pending.retain(|id| *id != own && !poll.ahead_ms.contains_key(id));
         for voter in pending {
-            self.send_probe(voter, cx.now().as_nanos(), 0, cx);
+            self.send_probe(voter, ClockProbe::Query { sent_at: cx.now() }, cx);
         }
         self.try_finish_poll(cx);
     }
@@ -183,13 +181,15 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         message: &raft_core::Message<M::Command>,
         cx: &mut Context<'_, P>,
     ) -> bool {
-        if let raft_core::Message::ReadIndexReply { term: Term(0), number, index } = *message {
+        if let Some(probe) = ClockProbe::decode(message) {
             if self.raft.members().is_some_and(|members| members.is_voter(from)) {
                 self.supports_probes.insert(from);
             }
-            match index.0 {
-                0 => self.send_probe(from, number, cx.wall().as_nanos().max(1), cx),
-                wall => self.on_reading(from, Time::from_nanos(number), Time::from_nanos(wall), cx),
+            match probe {
+                ClockProbe::Query { sent_at } => {
+                    self.send_probe(from, ClockProbe::Reply { sent_at, wall: cx.wall() }, cx);
+                }
+                ClockProbe::Reply { sent_at, wall } => self.on_reading(from, sent_at, wall, cx),
             }
             return true;
         }
@@ -200,21 +200,13 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         false
     }
 
-    /// Sends a probe request (`wall` is zero) or response. A response echoes the request's
-    /// `sent_at`.
     fn send_probe<P: ReplicaProcess<M>>(
         &self,
         to: NodeId,
-        sent_at: u64,
-        wall: u64,
+        probe: ClockProbe,
         cx: &mut Context<'_, P>,
     ) {
-        let probe = raft_core::Message::ReadIndexReply {
-            term: Term(0),
-            number: sent_at,
-            index: Index(wall),
-        };
-        self.send(to, Message::Raft(probe), Token::NONE, cx);
+        self.send(to, Message::Raft(probe.encode()), Token::NONE, cx);
     }
 
     #[cold]

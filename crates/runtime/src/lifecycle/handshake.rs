@@ -19,8 +19,7 @@ use super::connections::{Session, State, unsupported};
 use super::dialling::Retry;
 use super::epochs::Mark;
 use super::hello::{
-    GUESS_FLAG, Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append,
-    take,
+    Greeting, Hello, Proof, Reply, Response, V1, V2, V3, V4, V5, V6, Welcome, append, take,
 };
 use super::identity::{Decision, Identity, foreign_warning};
 use super::{Action, ConnectionId, Lifecycle};
@@ -28,7 +27,7 @@ use super::{Action, ConnectionId, Lifecycle};
 impl Lifecycle {
     /// Step 1: sends the greeting.
     pub(super) fn greet(&mut self, id: ConnectionId, peer: NodeId) {
-        let flag = if self.links.is_guessing(peer) { GUESS_FLAG } else { 0 };
+        let is_guess = self.links.is_guessing(peer);
         let Some((identity, link)) = self.identity.as_ref().zip(self.links.get_mut(peer)) else {
             return;
         };
@@ -36,13 +35,17 @@ impl Lifecycle {
         let own = identity.ids.own;
         link.greeted_with = Some(own.newest);
 
-        let hello = Hello {
-            version: version | flag,
+        let mut hello = Hello {
+            version,
             cluster: self.settings.cluster.clone(),
             source: identity.ids.node,
             target: peer,
             message_bytes_max: self.settings.message_bytes_max,
         };
+        if is_guess {
+            hello.set_guess();
+        }
+
         let mut bytes = Vec::new();
         append(&hello, &mut bytes);
         if version >= V2 {

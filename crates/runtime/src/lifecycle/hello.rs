@@ -42,7 +42,7 @@ pub(super) const VERSION: u32 = V6;
 
 /// Added to the version in a `Hello` to a guessed address. Releases that do not know this flag
 /// reject the version, and read no further.
-pub(super) const GUESS_FLAG: u32 = 1 << 16;
+const GUESS_FLAG: u32 = 1 << 16;
 
 /// The framing of the handshake, which is independent of the message size limit.
 const FRAMING: Framing<Bincode> = Framing::new(Bincode, 256);
@@ -64,6 +64,20 @@ pub(super) struct Hello {
     pub(super) source: NodeId,
     pub(super) target: NodeId,
     pub(super) message_bytes_max: u32,
+}
+
+impl Hello {
+    /// Marks a greeting to a guessed address.
+    pub(super) const fn set_guess(&mut self) {
+        self.version |= GUESS_FLAG;
+    }
+
+    /// Removes that mark from the version, and returns whether it was there.
+    const fn take_guess(&mut self) -> bool {
+        let is_guess = self.version & GUESS_FLAG != 0;
+        self.version &= !GUESS_FLAG;
+        is_guess
+    }
 }
 
 /// The first frame after `Welcome`.
@@ -246,8 +260,7 @@ impl Greeting {
     /// Decodes a greeting. If the version is unknown, only `Hello` is read.
     pub(super) fn take(bytes: &mut &[u8]) -> Result<Self, FrameError> {
         let mut hello: Hello = take(bytes)?;
-        let is_guess = hello.version & GUESS_FLAG != 0;
-        hello.version &= !GUESS_FLAG;
+        let is_guess = hello.take_guess();
         let version = if hello.version <= VERSION { hello.version } else { V1 };
 
         let mut credentials = Credentials::default();

@@ -44,9 +44,6 @@ use crate::server::Settings;
 /// changed.
 const SEED_START: Record<Entry> = Record::Ballot { term: Term(0), vote: None };
 
-/// The value of [`Checkpoint::commands`] that marks an on-disk state.
-const EXTERNAL: Index = Index(u64::MAX);
-
 /// The backup that an initial member is configured with.
 #[derive(Clone, Debug)]
 pub(crate) struct Restore {
@@ -226,7 +223,8 @@ impl Seed {
         preamble: &Preamble,
     ) -> Self {
         let position = position(backup);
-        let commands = if backup.is_on_disk { EXTERNAL } else { Index(entries.len() as u64) };
+        let commands =
+            if backup.is_on_disk { Checkpoint::EXTERNAL } else { Index(entries.len() as u64) };
         let batches = (1..).zip(entries);
         let batches =
             batches.filter_map(|(at, it)| Batch::commands(position.term, Index(at), [it]));

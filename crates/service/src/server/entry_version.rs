@@ -55,6 +55,20 @@ struct Note {
     received_at: Time,
 }
 
+impl Note {
+    const fn encode(node: NodeId, session: u64, version: u32) -> MessageOf<StateMachine> {
+        let open = Open { node, previous: session, version, address: String::new() };
+        Message::Forward(Forward::note(Call::Propose(Action::Open(open))))
+    }
+
+    /// Returns `None` for any other message.
+    fn decode(message: &MessageOf<StateMachine>, received_at: Time) -> Option<Self> {
+        let Message::Forward(forward) = message else { return None };
+        let Call::Propose(Action::Open(open)) = forward.noted()? else { return None };
+        Some(Self { session: open.previous, version: open.version, received_at })
+    }
+}
+
 impl Agreement {
     pub(super) fn deadline(&self) -> Option<Time> {
         if self.wakes_replica { Some(Time::ZERO) } else { self.next_note.map(|(_, due)| due) }
@@ -68,11 +82,9 @@ impl Server {
     }
 
     pub(super) fn on_note(&mut self, from: NodeId, message: &MessageOf<StateMachine>, now: Time) {
-        if let Message::Forward(forward) = message
-            && let Some(Call::Propose(Action::Open(open))) = forward.noted()
+        if let Some(note) = Note::decode(message, now)
             && self.replica.raft().members().is_some_and(|it| it.ids().contains(&from))
         {
-            let note = Note { session: open.previous, version: open.version, received_at: now };
             self.agreement.notes.insert(from, note);
         }
     }
@@ -118,11 +130,9 @@ impl Server {
         self.agreement.next_note = Some((leader, cx.now() + NOTE_INTERVAL));
 
         let version = self.settings.build.entry_versions.supported;
-        let open = Open { node: self.id(), previous: session, version, address: String::new() };
         let targets = if leader == self.id() { self.other_members() } else { vec![leader] };
         for target in targets {
-            let note = Forward::note(Call::Propose(Action::Open(open.clone())));
-            cx.send_early(target, Message::Forward(note));
+            cx.send_early(target, Note::encode(self.id(), session, version));
         }
     }
 

@@ -83,13 +83,13 @@ impl EventualStore {
             self.write_single_record(self.page(None), cx);
         }
         self.is_upgraded = true;
-        self.newest = cx.persist(Record::Changed(Vec::new()));
+        self.newest = cx.persist(Record::UPGRADE);
     }
 
     /// Logs the cluster version again just before a checkpoint, which has no field for it.
     fn repeat_upgrade(&self, cx: &mut Context<'_, Self>) {
         if self.is_upgraded {
-            cx.persist(Record::Changed(Vec::new()));
+            cx.persist(Record::UPGRADE);
         }
     }
 

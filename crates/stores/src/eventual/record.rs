@@ -71,6 +71,13 @@ pub enum Record {
 }
 
 impl Record {
+    /// States that the CRDT store's cluster version 1 is in force. No real change is empty.
+    pub(super) const UPGRADE: Self = Self::Changed(Vec::new());
+
+    const fn is_upgrade(&self) -> bool {
+        matches!(self, Self::Changed(items) if items.is_empty())
+    }
+
     const fn role(&self) -> Role {
         match self {
             Self::Checkpoint { .. } => Role::Whole,
@@ -200,9 +207,8 @@ pub(super) fn fold(
     config: &Config,
     mut records: Vec<Stored<Record>>,
 ) -> Result<Durable, RecoverError> {
-    let is_upgrade = |record: &Record| matches!(record, Record::Changed(items) if items.is_empty());
     let is_upgraded =
-        config.values == Values::Crdts && records.iter().any(|stored| is_upgrade(&stored.record));
+        config.values == Values::Crdts && records.iter().any(|stored| stored.record.is_upgrade());
     let replaced = pages::replaced_len(records.iter().map(|stored| stored.record.role()));
     let replaced: Vec<_> = records.drain(..replaced).collect();
 

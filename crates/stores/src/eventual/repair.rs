@@ -83,9 +83,7 @@ impl EventualStore {
             return;
         }
 
-        if let Message::Versions { items, .. } | Message::VersionsSince { items, .. } = &message
-            && items.is_empty()
-        {
+        if is_announcement(&message) {
             return self.partner.expect_page(from, cx.now(), exchange::ANNOUNCED_NS);
         }
 
@@ -306,7 +304,7 @@ impl EventualStore {
         cx: &mut Context<'_, Self>,
     ) {
         for _ in 0..page.announcements(&self.config) {
-            cx.send_after(to, self.versions_message(Vec::new(), false), self.newest);
+            cx.send_after(to, self.announcement(), self.newest);
         }
 
         let items = page.into_items();
@@ -314,6 +312,18 @@ impl EventualStore {
             let message = self.versions_message(items, is_answer_wanted);
             cx.send_after(to, message, self.newest);
         }
+    }
+
+    /// Announces a large page. No real page is empty.
+    fn announcement(&self) -> Message {
+        self.versions_message(Vec::new(), false)
+    }
+}
+
+const fn is_announcement(message: &Message) -> bool {
+    match message {
+        Message::Versions { items, .. } | Message::VersionsSince { items, .. } => items.is_empty(),
+        _ => false,
     }
 }
 

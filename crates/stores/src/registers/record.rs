@@ -88,6 +88,11 @@ impl Record {
         Self::Purged { purges, keys: Vec::new() }
     }
 
+    /// The counter of a [reservation](Self::reservation), given the state in a `Purged` record.
+    const fn reserved_counter(purges: &Purges<Timestamp>) -> Option<u64> {
+        if purges.dropped == RESERVATION { Some(purges.floor.counter) } else { None }
+    }
+
     /// The approximate encoded size. A checkpoint counts only its keys, as the state does.
     pub(super) fn estimated_bytes(&self) -> u64 {
         match self {
@@ -258,13 +263,13 @@ impl Replica {
                     (replica.purges, replica.standing) = (purges, standing);
                 }
                 Record::Standing(standing) => replica.standing = standing,
-                Record::Purged { purges: Purges { dropped: RESERVATION, floor, .. }, .. } => {
-                    replica.reserved = floor.counter;
-                }
-                Record::Purged { purges, keys } => {
-                    replica.purges = purges;
-                    keys.iter().for_each(|key| replica.versions.remove(key));
-                }
+                Record::Purged { purges, keys } => match Record::reserved_counter(&purges) {
+                    Some(counter) => replica.reserved = counter,
+                    None => {
+                        replica.purges = purges;
+                        keys.iter().for_each(|key| replica.versions.remove(key));
+                    }
+                },
             }
         }
 
