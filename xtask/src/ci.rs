@@ -55,7 +55,8 @@ pub(crate) struct Args {
     /// Run only these steps, in their usual order.
     #[arg(long, value_delimiter = ',', value_name = "STEP")]
     only: Vec<String>,
-    /// Check only this crate: its format, lints, tests, doctests and examples.
+    /// Check only this crate: its format, lints, tests, doctests and examples, and its tests in
+    /// other packages.
     #[arg(long, short, value_name = "NAME", conflicts_with_all = ["all", "rest"])]
     package: Option<String>,
     /// Run N times as many seeds in the long tests.
@@ -167,7 +168,14 @@ const PLATFORMS: &[Group] = &[
 ];
 
 /// The steps of `--package`.
-const PACKAGE: &[Group] = &[&[FORMAT, COMPILE], &[TESTS], &[DOCTESTS], &[EXAMPLES], &[CLIPPY]];
+const PACKAGE: &[Group] = &[
+    &[FORMAT, COMPILE],
+    &[TESTS],
+    &[DOCTESTS],
+    &[EXAMPLES],
+    &[CLIPPY],
+    &[step("tests-elsewhere", "its tests in other packages pass", cargo::tests_elsewhere)],
+];
 
 pub(crate) fn run(args: &Args) -> TaskResult {
     if args.list {

@@ -15,6 +15,7 @@
 
 mod apply;
 mod copy;
+mod elsewhere;
 mod files;
 mod kill;
 mod parse;
@@ -31,6 +32,7 @@ use crate::findings::Findings;
 use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
 use copy::Copy;
+pub(crate) use elsewhere::tests_elsewhere;
 use kill::Verdict;
 use table::{Mutant, Test};
 use validation::validate;

@@ -14,8 +14,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use crate::findings::{Findings, TestCounts};
-use crate::shell;
 use crate::workspace::{BENCHES, Package, Workspace, read};
+use crate::{mutants, shell};
 
 const BASELINE: &str =
     "--package clocks --no-default-features --lib --test dense --test agreement --test laws";
@@ -173,6 +173,24 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
     let has_clocks = workspace.selected().any(|package| package.name == "clocks");
     let tools: &[Tool] = if has_clocks { &[KERNELS] } else { &[] };
     run_tests(Runner::find(workspace).command(workspace, None, &ordinary(workspace)), tools)
+}
+
+/// Runs the tests that cover the selected crate from other packages.
+pub(super) fn tests_elsewhere(workspace: &Workspace) -> Findings {
+    let mut findings = Findings::default();
+    for package in workspace.selected() {
+        match mutants::tests_elsewhere(workspace, package) {
+            Ok(selections) => {
+                for selection in selections {
+                    let mut command = workspace.cargo(&["test", "--quiet", "--no-fail-fast"]);
+                    command.args(selection);
+                    findings.expect(shell::check(command));
+                }
+            }
+            Err(error) => findings.failures.push(error),
+        }
+    }
+    findings
 }
 
 /// The targets of `benches` with tests. All have `test = false`.
