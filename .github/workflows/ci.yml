@@ -81,3 +81,11 @@ jobs:
           cache: minimum-rust
       - run: cargo test --locked --workspace --all-features
       - run: cargo clippy --locked --workspace --all-features
+
+  # Advisories, licences and sources. The policy is in .cargo/deny.toml.
+  dependencies:
+    runs-on: ubuntu-latest
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v4
+      - uses: EmbarkStudios/cargo-deny-action@v2
