@@ -227,12 +227,16 @@ fn rolling_upgrade_keeps_data_in_any_order() {
             if step == 1 {
                 let downgraded = order[0];
                 assert_eq!(hosts.nodes[downgraded].terminate(), Some(0));
-                let mut rejected = hosts.launch(&old, downgraded);
-                assert_eq!(
-                    rejected.process.wait().expect("the process exits").code(),
-                    Some(2),
-                    "{order:?}"
-                );
+                let mut earlier = hosts.launch(&old, downgraded);
+                if old_version < newest {
+                    let status = earlier.process.wait().expect("the process exits");
+                    assert_eq!(status.code(), Some(2), "{order:?}");
+                } else {
+                    // With the same cluster version, it accepts the directory.
+                    earlier.wait_for_line("connect with");
+                    write(port, &mut keys);
+                    assert_eq!(earlier.terminate(), Some(0), "{order:?}");
+                }
                 write(port, &mut keys);
                 hosts.nodes[downgraded] = hosts.launch(SERVER.as_ref(), downgraded);
                 hosts.nodes[downgraded].wait_for_line("connect with");
