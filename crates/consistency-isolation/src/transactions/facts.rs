@@ -105,19 +105,19 @@ impl Facts<'_> {
     /// The writers of a key whose order is certain, oldest first.
     pub(super) fn ordered(&self, key: u32) -> &[u32] {
         let all = self.writers(key);
-        all.get(..at(&self.ordered, key) as usize).unwrap_or(all)
+        &all[..self.ordered[key as usize] as usize]
     }
 
     /// The writers of a key whose order is unknown. They follow the ordered ones.
     pub(super) fn unordered(&self, key: u32) -> &[u32] {
         let all = self.writers(key);
-        &all[at(&self.ordered, key) as usize..]
+        &all[self.ordered[key as usize] as usize..]
     }
 
     /// All writers of a key. [`ExternalRead::version`] is an index here.
     pub(super) fn writers(&self, key: u32) -> &[u32] {
-        let start = at(&self.starts, key) as usize;
-        let end = at(&self.starts, key.saturating_add(1)) as usize;
+        let start = self.starts[key as usize] as usize;
+        let end = self.starts[key as usize + 1] as usize;
         &self.writers[start..end]
     }
 

@@ -10,7 +10,7 @@
 use alloc::{vec, vec::Vec};
 
 use crate::transactions::{
-    facts::{NONE, at, put},
+    facts::NONE,
     graph::{Arc, Graph},
     strong::{constraints::Constraints, step::Kind},
 };
@@ -101,7 +101,7 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
         let mut component_of = vec![NONE; graph.nodes_count()];
         for (number, component) in (0_u32..).zip(components) {
             for node in component {
-                put(&mut component_of, *node, number);
+                component_of[*node as usize] = number;
             }
         }
 
@@ -121,14 +121,14 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
     pub(super) fn is_first(&self, arc: Arc, class: CycleClass) -> bool {
         self.constraints.nodes.transaction(arc.source).is_some()
             && class.begins_with(Kind::of(self.constraints.label(arc)))
-            && at(&self.component_of, arc.source) == at(&self.component_of, arc.target)
-            && at(&self.component_of, arc.source) != NONE
+            && self.component_of[arc.source as usize] == self.component_of[arc.target as usize]
+            && self.component_of[arc.source as usize] != NONE
     }
 
     /// A shortest cycle of the class that begins with this arc and visits no transaction twice.
     pub(super) fn through(&mut self, first: Arc, class: CycleClass) -> Option<Vec<Arc>> {
         let nodes = self.constraints.nodes;
-        let component = at(&self.component_of, first.source);
+        let component = self.component_of[first.source as usize];
         self.search = self.search.wrapping_add(1);
         self.queue.clear();
         self.parents.clear();
@@ -141,7 +141,7 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
         while let Some((node, state)) = self.queue.get(index).copied() {
             for arc in self.graph.out(node) {
                 self.steps = self.steps.wrapping_add(1);
-                if at(&self.component_of, arc.target) != component {
+                if self.component_of[arc.target as usize] != component {
                     continue;
                 }
 
@@ -159,10 +159,10 @@ impl<'c, 'f, 'a> Cycles<'c, 'f, 'a> {
                 }
 
                 let mark = arc.target.wrapping_mul(4).wrapping_add(u32::from(state));
-                if at(&self.seen, mark) == self.search {
+                if self.seen[mark as usize] == self.search {
                     continue;
                 }
-                put(&mut self.seen, mark, self.search);
+                self.seen[mark as usize] = self.search;
                 self.queue.push((arc.target, state));
                 self.parents.push((index as u32, arc));
                 if is_end {

@@ -73,6 +73,7 @@ impl<T: Copy> Rows<T> {
     }
 }
 
+/// The number at this index, or [`NONE`] if the index is a sentinel.
 pub(crate) fn at(numbers: &[u32], index: u32) -> u32 {
     numbers.get(index as usize).copied().unwrap_or(NONE)
 }

@@ -23,7 +23,7 @@ pub(crate) fn order_registers(facts: &mut Facts<'_>, level: Consistency) {
         }
 
         if count == 1 {
-            put(&mut facts.ordered, key, 1);
+            facts.ordered[key as usize] = 1;
         } else if !matches!(
             level,
             Consistency::StrongSessionPrefix | Consistency::StrongReadCommitted
@@ -64,7 +64,7 @@ fn chain(facts: &Facts<'_>, key: u32) -> Option<Vec<u32>> {
 
 fn reorder(facts: &mut Facts<'_>, key: u32, order: &[u32]) {
     let old = facts.writers(key).to_vec();
-    let start = at(&facts.starts, key);
+    let start = facts.starts[key as usize];
     let mut new_indices = vec![NONE; old.len()];
     for (index, number) in (0_u32..).zip(order) {
         put(&mut new_indices, *number, index);
@@ -74,5 +74,5 @@ fn reorder(facts: &mut Facts<'_>, key: u32, order: &[u32]) {
     for read in facts.reads.row_mut(key) {
         read.version = at(&new_indices, read.version);
     }
-    put(&mut facts.ordered, key, order.len() as u32);
+    facts.ordered[key as usize] = order.len() as u32;
 }

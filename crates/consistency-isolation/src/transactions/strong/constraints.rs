@@ -40,7 +40,7 @@ use crate::{
     Consistency,
     transactions::{
         TransactionOutcome,
-        facts::{Facts, NONE, at, put},
+        facts::{Facts, NONE},
         graph::{Arc, Graph},
     },
 };
@@ -288,13 +288,13 @@ impl<'f, 'a> Constraints<'f, 'a> {
                 continue;
             };
 
-            let before = at(&last, header.session);
+            let before = last[header.session as usize];
             if before != NONE {
                 let (source, target) = (self.nodes.commit(before), self.nodes.start(number));
                 self.arc(source, target, Kind::Session, 0);
             }
             if header.ending == TransactionOutcome::Committed {
-                put(&mut last, header.session, number);
+                last[header.session as usize] = number;
             }
         }
     }

@@ -8,7 +8,7 @@ use crate::{
     Consistency,
     transactions::{
         TransactionOutcome,
-        facts::{Facts, NONE, Rows, at, put},
+        facts::{Facts, NONE, Rows},
     },
 };
 
@@ -66,12 +66,12 @@ impl Chains {
             };
 
             let is_committed = header.ending == TransactionOutcome::Committed;
-            let mut chain = if is_committed { at(&of_session, header.session) } else { NONE };
+            let mut chain = if is_committed { of_session[header.session as usize] } else { NONE };
             if chain == NONE {
                 chain = chains.members.len() as u32;
                 chains.members.push(Vec::new());
                 if is_committed {
-                    put(&mut of_session, header.session, chain);
+                    of_session[header.session as usize] = chain;
                 }
             }
 

@@ -27,7 +27,7 @@ use crate::{
     Consistency, Limits, UnknownReason,
     transactions::{
         budget::{STRIDE, Stop},
-        facts::{Facts, NONE, Rows, at, put},
+        facts::{Facts, NONE, Rows, at},
         graph::Graph,
     },
 };
@@ -122,7 +122,7 @@ impl<'s, 'a> Search<'s, 'a> {
         }
 
         let free: Vec<u32> = (self.nodes.first_hub()..self.graph.nodes_count() as u32)
-            .filter(|hub| at(&self.in_degree, *hub) == 0)
+            .filter(|hub| self.in_degree[*hub as usize] == 0)
             .collect();
         for hub in free {
             self.release(hub);
@@ -234,10 +234,10 @@ impl<'s, 'a> Search<'s, 'a> {
         };
 
         let is_commit = self.nodes.is_commit(node);
-        at(&self.in_degree, node) == 0
+        self.in_degree[node as usize] == 0
             && self.open.written_by.row(transaction).iter().all(|(key, _)| {
                 if is_commit {
-                    let newest = at(&self.newest, *key);
+                    let newest = self.newest[*key as usize];
                     let left = self.readers_left.get(*key as usize);
                     let others = left.map_or(0, |left| at(left, newest));
                     // A transaction that reads and writes at once does not wait for itself.
@@ -245,13 +245,13 @@ impl<'s, 'a> Search<'s, 'a> {
                     others == u32::from(own)
                 } else {
                     !is_snapshot_isolation(self.nodes.level())
-                        || at(&self.active_writer, *key) == NONE
+                        || self.active_writer[*key as usize] == NONE
                 }
             })
     }
 
     fn reads_newest(&self, transaction: u32, key: u32) -> bool {
-        let newest = at(&self.newest, key);
+        let newest = self.newest[key as usize];
         self.reads_of.row(transaction).contains(&(key, newest))
     }
 
@@ -271,7 +271,7 @@ impl<'s, 'a> Search<'s, 'a> {
             || self.open.written_by.row(transaction).iter().all(|(key, _)| {
                 // Except under prefix consistency, no other writer may replace a version that this
                 // writer has read.
-                at(&self.writers_left, *key) == 1
+                self.writers_left[*key as usize] == 1
                     || (level != Consistency::StrongSessionPrefix
                         && self.reads_newest(transaction, *key))
             })
@@ -299,16 +299,16 @@ impl<'s, 'a> Search<'s, 'a> {
         if self.is_start(node) {
             self.count_reads(transaction, -1);
             for (key, _) in open.written_by.row(transaction) {
-                put(&mut self.active_writer, *key, transaction);
+                self.active_writer[*key as usize] = transaction;
             }
         }
 
         if self.nodes.is_commit(node) {
             for (key, version) in open.written_by.row(transaction) {
-                self.replaced.push(at(&self.newest, *key));
-                put(&mut self.newest, *key, version.wrapping_add(1));
+                self.replaced.push(self.newest[*key as usize]);
+                self.newest[*key as usize] = version.wrapping_add(1);
                 adjust(&mut self.writers_left, *key, -1);
-                put(&mut self.active_writer, *key, NONE);
+                self.active_writer[*key as usize] = NONE;
             }
         }
         Ok(())
@@ -322,16 +322,16 @@ impl<'s, 'a> Search<'s, 'a> {
             let open = self.open;
             if self.nodes.is_commit(node) {
                 for (key, _) in open.written_by.row(transaction).iter().rev() {
-                    put(&mut self.newest, *key, self.replaced.pop().unwrap_or(0));
+                    self.newest[*key as usize] = self.replaced.pop().unwrap_or(0);
                     adjust(&mut self.writers_left, *key, 1);
-                    put(&mut self.active_writer, *key, transaction);
+                    self.active_writer[*key as usize] = transaction;
                 }
             }
 
             if self.is_start(node) {
                 self.count_reads(transaction, 1);
                 for (key, _) in open.written_by.row(transaction) {
-                    put(&mut self.active_writer, *key, NONE);
+                    self.active_writer[*key as usize] = NONE;
                 }
             }
 
@@ -366,7 +366,8 @@ impl<'s, 'a> Search<'s, 'a> {
         while let Some(node) = released.pop() {
             for arc in self.graph.out(node) {
                 adjust(&mut self.in_degree, arc.target, -1);
-                if arc.target >= self.nodes.first_hub() && at(&self.in_degree, arc.target) == 0 {
+                if arc.target >= self.nodes.first_hub() && self.in_degree[arc.target as usize] == 0
+                {
                     released.push(arc.target);
                 }
             }
@@ -378,7 +379,8 @@ impl<'s, 'a> Search<'s, 'a> {
         let mut taken = vec![node];
         while let Some(node) = taken.pop() {
             for arc in self.graph.out(node) {
-                if arc.target >= self.nodes.first_hub() && at(&self.in_degree, arc.target) == 0 {
+                if arc.target >= self.nodes.first_hub() && self.in_degree[arc.target as usize] == 0
+                {
                     taken.push(arc.target);
                 }
                 adjust(&mut self.in_degree, arc.target, 1);
