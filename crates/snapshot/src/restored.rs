@@ -177,7 +177,7 @@ impl<P: Process> Restored<P> {
     }
 
     fn step_process(&mut self, input: Input<P>, cx: &mut Context<'_, Self>) {
-        debug_assert!(self.start.is_none(), "a new input precedes the recorded messages");
+        debug_assert!(self.start.is_none(), "recorded messages precede any new input");
         cx.nested_wrapping(&mut self.effects, self.verifier, RestoredRecord::of, |cx| {
             self.process.step(input, cx);
         });
