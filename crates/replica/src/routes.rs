@@ -120,8 +120,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 if !self.handle_probe(from, &message, cx)
                     && let Some(message) = self.throttle(message)
                 {
+                    let is_keepalive = message.is_keepalive();
                     self.step_raft(Input::Message { from, message }, cx);
-                    self.note_message(from, cx.now());
+                    self.note_message(from, is_keepalive, cx.now());
                 }
             }
             Message::Forward(Forward { attempt, ask }) => {

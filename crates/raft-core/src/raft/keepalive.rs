@@ -116,7 +116,7 @@ impl<T: Command> Raft<T> {
         message: &Message<T>,
         cx: &mut Context<'_, Self>,
     ) {
-        if is_keepalive(message) && message.term() == self.term && !cx.step_limit().is_zero() {
+        if message.is_keepalive() && message.term() == self.term && !cx.step_limit().is_zero() {
             self.on_busy_peer(from, cx);
         }
     }
@@ -178,13 +178,18 @@ const fn follower_keepalive<T>(term: Term) -> Message<T> {
     Message::AppendReply { term, round: 0, verdict: KEEPALIVE_VERDICT }
 }
 
-#[inline]
-fn is_keepalive<T: Command>(message: &Message<T>) -> bool {
-    match message {
-        Message::Append { previous: START, entries, commit: Index(0), round: 0, .. } => {
-            entries.is_empty()
+impl<T: Command> Message<T> {
+    /// Whether this is the keepalive of a leader or a follower.
+    #[doc(hidden)]
+    #[inline]
+    #[must_use]
+    pub fn is_keepalive(&self) -> bool {
+        match self {
+            Self::Append { previous: START, entries, commit: Index(0), round: 0, .. } => {
+                entries.is_empty()
+            }
+            Self::AppendReply { round: 0, verdict: KEEPALIVE_VERDICT, .. } => true,
+            _ => false,
         }
-        Message::AppendReply { round: 0, verdict: KEEPALIVE_VERDICT, .. } => true,
-        _ => false,
     }
 }

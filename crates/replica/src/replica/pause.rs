@@ -138,13 +138,14 @@ impl<M: Machine, W> Replica<M, W> {
     /// Records a Raft message from a follower. A follower that is idle some time after a reply was
     /// sent has delivered that reply.
     #[inline]
-    pub(crate) fn note_message(&mut self, follower: NodeId, now: Time) {
+    pub(crate) fn note_message(&mut self, follower: NodeId, is_keepalive: bool, now: Time) {
         let replies = &mut self.pauses.leader.replies;
         let Some(reply) = replies.get_mut(&follower) else {
             return;
         };
 
-        if self.raft.is_peer_busy(follower, now) {
+        // Raft counts a follower as busy until a later response, whatever else it sends meanwhile.
+        if is_keepalive && self.raft.is_peer_busy(follower, now) {
             reply.keepalives = match reply.keepalives {
                 Keepalives::None => Keepalives::One(now),
                 Keepalives::One(first) if now < first + KEEPALIVE_GAP_MIN => Keepalives::One(first),
