@@ -3,10 +3,13 @@
 
 use std::time::Duration;
 
-use raft_core::{Command, Index, Raft};
+use raft_core::parts::AppendResult;
+use raft_core::{Command, Index, Position, Raft};
 use replica::{Config, Event, EventOf, Machine, Plan, Request, Routed};
 use simulator::{Environment, Settings, SlowSteps, Tape, Workload, WorkloadContext};
-use transport::{NodeId, RequestId, Time};
+use transport::cluster::Cluster;
+use transport::environment::{Seeded, StepMonitor};
+use transport::{Context, Effects, Input, NodeId, Process, RequestId, Time};
 
 const LEASE: Duration = Duration::from_secs(1);
 /// The maximum part of a lease that waiting may consume: the allowances of the leader and a
@@ -287,6 +290,61 @@ fn single_keepalive_does_not_extend_lease() {
         (2_400, Action::Op(0, Op::Acquire)),
     ];
     assert_eq!(Run::new(3).play(actions).grants.len(), 2);
+}
+
+struct StepLimit;
+
+impl StepMonitor for StepLimit {
+    fn step_limit(&self) -> Duration {
+        LIMIT
+    }
+}
+
+/// A follower gets a reply, is silent for a lease, and then sends a keepalive and one more message.
+/// Returns the log time that has passed at the leader.
+fn log_time_after_reconnect(repeats_keepalive: bool) -> Duration {
+    let ids = [0, 1, 2].map(NodeId);
+    let config = |id| {
+        let raft = raft_core::Config::new(id, ids).unwrap().election_timeout(STEP).unwrap();
+        Config::new(raft, Lock::default())
+    };
+    let acquire = |id| Request { id: RequestId(id), ask: Op::Acquire };
+    let mut cluster = Cluster::<Node>::new(ids, config).start().unwrap();
+    cluster.run(LIMIT).unwrap();
+    let leader = cluster.running(ids[0]).unwrap().raft().leader().unwrap();
+    let from = NodeId((leader.0 + 1) % 3);
+    cluster.request(from, acquire(1)).unwrap();
+    cluster.settle().unwrap();
+
+    // `Cluster` has no step limit, and so no keepalives. The leader continues outside it.
+    let mut leader = cluster.running(leader).unwrap().clone();
+    let term = leader.raft().term();
+    let verdict = AppendResult::Conflict { previous: Index(0), hint: Position::default() };
+    let keepalive = raft_core::Message::AppendReply { term, round: 0, verdict };
+    let read = raft_core::Message::ReadIndex { term, number: 1 };
+    let second = if repeats_keepalive { keepalive.clone() } else { read };
+    let messages = [keepalive, second].map(replica::Message::Raft);
+    let inputs = messages.into_iter().map(|message| Input::Message { from, message });
+
+    let mut now = cluster.now() + LEASE;
+    let mut choices = Seeded::new(1);
+    let mut effects = Effects::new();
+    for input in inputs.chain([Input::Request(acquire(2)), Input::Wake]) {
+        now = now + Duration::from_millis(10);
+        let cx = Context::new(now, now, &mut choices, &mut effects);
+        leader.step(input, &mut cx.with_monitor(&StepLimit));
+    }
+
+    let log = leader.raft().log();
+    let newest = log.range(log.last().index, log.last().index).next().unwrap();
+    let [Entry::Op(stamp, _)] = newest.entries() else { panic!("{newest:?}") };
+    stamp.since(leader.machine().now)
+}
+
+#[test]
+fn read_request_does_not_count_as_keepalive() {
+    assert!(log_time_after_reconnect(false) >= LEASE);
+    assert!(log_time_after_reconnect(true) <= WAIT_COUNTED_MAX);
 }
 
 #[test]
