@@ -342,6 +342,35 @@ fn join_bounded_and_join_line_match_reference() {
 }
 
 #[test]
+fn less_line_sees_every_slot() {
+    // A signed comparison would order these two values the other way.
+    let low = [(1 << 63) - 1; LINE];
+    let raised = |slot: usize| {
+        let mut line = low;
+        line[slot] += 1;
+        line
+    };
+
+    for target in Kernel::available().map(Target::of) {
+        assert_eq!(target.less_line(&low, &low), (false, false));
+        for slot in 0..LINE {
+            assert_eq!(target.less_line(&low, &raised(slot)), (true, false));
+            assert_eq!(target.less_line(&raised(slot), &low), (false, true));
+            assert_eq!(target.less_line(&raised(slot), &raised((slot + 1) % LINE)), (true, true));
+        }
+    }
+}
+
+#[test]
+fn kernel_cannot_be_forced_after_first_use() {
+    let selected = Kernel::selected();
+    for kernel in Kernel::ALL {
+        assert_eq!(kernel.force(), kernel == selected);
+    }
+    assert_eq!(Kernel::selected(), selected);
+}
+
+#[test]
 fn join_into_stops_at_shortest_slice() {
     for kernel in Kernel::available() {
         for lengths in [[10, 20, 20], [20, 10, 20], [20, 20, 10]] {
