@@ -112,3 +112,9 @@ fn operator_keeps_the_last_voter() {
 fn operator_gives_backup_to_awaited_member() {
     run_seed(State::InMemory, 3, 179_842_186_312_410);
 }
+
+/// All voters are rolled back unnoticed, and later again, to snapshots of their separate history.
+#[test]
+fn snapshot_of_separate_history_stays_separate() {
+    campaigns::run(State::OnDisk, Options::default(), 2_834..2_835).unwrap();
+}

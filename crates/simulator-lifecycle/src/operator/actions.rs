@@ -234,7 +234,10 @@ impl OperatorContext<'_, '_> {
         let newest = backup.log.durable_to().0;
         self.env.coverage.count(coverage::ROLLBACK);
         self.env.note(format!("{} is rolled back to its record {newest}", self.env.name(host)));
-        backup.outdated = Some(Outdated::RolledBack);
+        // A snapshot of a separate history is no prefix of the cluster's.
+        if backup.outdated != Some(Outdated::Diverged) {
+            backup.outdated = Some(Outdated::RolledBack);
+        }
         self.replace_volume(host, backup);
     }
 
