@@ -51,6 +51,7 @@ pub mod compare;
 pub mod hlc;
 #[cfg(feature = "suite")]
 pub mod interval;
+pub mod kernels;
 pub mod merge;
 #[cfg(feature = "suite")]
 pub mod sparse;

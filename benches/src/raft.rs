@@ -9,6 +9,9 @@ pub use cluster::{Cluster, Contender, Tally, drive};
 mod graphs;
 pub use graphs::{Survival, survivals};
 
+mod idle;
+pub use idle::IdleGroups;
+
 mod load;
 pub use load::{Load, Mode, PROPOSALS_PER_TICK, READS_PER_WRITE};
 

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benches::clocks::{Curve, Effort, Plot, Versions};
+use benches::clocks::{Curve, Effort, Plot, Versions, kernels};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::Parser;
 
@@ -20,13 +20,24 @@ struct Command {
     /// Also compare the results with the project's own targets
     #[arg(long)]
     targets: bool,
+    /// Instead of other libraries, compare the SIMD kernels that this processor supports
+    #[arg(long, conflicts_with_all = ["svg", "targets"])]
+    kernels: bool,
+    /// Measure one row of `--kernels`
+    #[arg(long, hide = true, requires = "kernels")]
+    kernel: Option<String>,
 }
 
 fn main() -> ExitCode {
-    ended(run(Command::parse()))
+    let command = Command::parse();
+    ended(match &command.kernel {
+        Some(name) => kernels::print_row(name, command.options),
+        None if command.kernels => kernels::print_table(command.options),
+        None => run(command),
+    })
 }
 
-fn run(Command { options, svg, targets }: Command) -> Result<(), Error> {
+fn run(Command { options, svg, targets, .. }: Command) -> Result<(), Error> {
     let beside_program = || std::env::current_exe().unwrap_or_default().with_file_name("merge.svg");
     let plot = Plot::open(&svg.unwrap_or_else(beside_program))?;
     let curve = Curve::measure(Effort::of(options))?;

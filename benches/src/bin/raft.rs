@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use benches::raft::{Load, Survival, contenders, survivals};
+use benches::raft::{IdleGroups, Load, Survival, contenders, survivals};
 use benches::{Error, Options, Report, ended, interleave};
 use clap::Parser;
 
@@ -105,6 +105,23 @@ fn run(options: Options, no_compaction: bool) -> Result<(), Error> {
         };
         let peers: Vec<_> = rates_of(false).collect();
         report.case(&load.to_string(), rates_of(true).next(), &peers)?;
+    }
+    run_idle(options)
+}
+
+const IDLE: &str = "
+Idle groups
+  Three nodes in memory, with a heartbeat every 30 ms. The rate is the number of groups whose
+  three members together occupy one core. Costs are for one second of one group.";
+
+fn run_idle(options: Options) -> Result<(), Error> {
+    let report = Report::new("raft", "group", "groups/core", options.json);
+    report.prose(IDLE)?;
+    let counts: &[u64] = if options.quick { &[1_000] } else { &[1_000, 10_000] };
+    for &count in counts {
+        let mut groups = IdleGroups::start(count)?;
+        let rates = interleave(&["raft-core"], options.samples(), |_| groups.run_second())?;
+        report.case(&format!("n=3 {count} idle groups"), rates.first(), &[])?;
     }
     Ok(())
 }

@@ -13,9 +13,9 @@ pub const SIZES: [usize; 9] = [3, 4, 5, 7, 8, 16, 64, 256, 1024];
 
 /// Our clock, against which all others are compared.
 pub const OURS: &str = "clocks VectorClock";
-/// Our clock with the portable kernel.
+/// The portable kernel, on slices.
 pub const OUR_BASELINE: &str = "clocks, forced baseline kernel";
-/// Our clock with the AVX2 kernel.
+/// The AVX2 kernel, on slices.
 pub const OUR_AVX2: &str = "clocks, forced AVX2 kernel";
 /// The lower bound: a copy of the same number of bytes.
 pub const MEMCPY: &str = "memcpy of the same bytes";
@@ -143,7 +143,7 @@ pub(super) fn entries(ids: &[usize], counters: &[u64]) -> impl Iterator<Item = (
     ids.iter().copied().zip(counters.iter().copied())
 }
 
-fn ours(chain: &Chain) -> Contender {
+pub(super) fn ours(chain: &Chain) -> Contender {
     let make = |counters: &[u64]| {
         let make = || VectorClock::from_counters(counters).unwrap_or_default();
         at_line(make, VectorClock::as_slice)
@@ -172,7 +172,7 @@ fn forced_kernel(chain: &Chain, name: &str, kernel: Kernel) -> Contender {
 
 /// The lower bound: copies each clock instead of merging it. It passes the result check only if the
 /// last clock was really copied.
-fn memcpy(chain: &Chain) -> Contender {
+pub(super) fn memcpy(chain: &Chain) -> Contender {
     let make = |counters: &[u64]| at_line(|| counters.to_vec(), Vec::as_slice);
     let (end, last) = (chain.end.clone(), chain.merged.last().cloned());
     State::of(chain, make).contender(

@@ -231,6 +231,6 @@ impl Replica {
     }
 }
 
-fn library_error(why: impl ToString) -> Error {
+pub(super) fn library_error(why: impl ToString) -> Error {
     Error::Refused { contender: RaftCore::NAME, why: why.to_string() }
 }
