@@ -368,7 +368,10 @@ mod tests {
     #[test]
     fn package_option_selects_per_crate_steps() {
         let steps = names(&["--package", "clocks"]).unwrap();
-        assert_eq!(steps, ["format", "compile", "tests", "doctests", "examples", "clippy"]);
+        assert_eq!(
+            steps,
+            ["format", "compile", "tests", "doctests", "examples", "clippy", "tests-elsewhere"]
+        );
         assert_eq!(names(&["--package", "clocks", "--only", "tests"]).unwrap(), ["tests"]);
         assert!(names(&["--package", "clocks", "--only", "dist"]).is_err());
 
