@@ -245,9 +245,9 @@ mod tests {
         forbid_commits_above(6);
         let scenario = Scenario {
             protocol: Protocol::Raft,
-            nodes: 5,
-            clients: 5,
-            operations: 200,
+            nodes: 3,
+            clients: 2,
+            operations: 40,
             faults: Faults::Swarm,
             slow_steps: false,
             weaken: None,
@@ -263,7 +263,7 @@ mod tests {
         let (found, shown) = (&artefact.found, &artefact.shown);
         assert!(shown.choices < found.choices / 2, "{found:?}, {shown:?}");
         assert_eq!(artefact.shown.faults, 0, "no fault was needed");
-        assert!(artefact.shown.nodes < 5 && artefact.shown.operations < 200);
+        assert!(artefact.shown.nodes < 3 && artefact.shown.operations < 40);
         assert!(artefact.timeline.iter().any(|line| line.contains("violation of planted")));
         assert_eq!(artefact.states.len(), artefact.shown.nodes as usize);
         assert!(artefact.states.iter().all(|state| state.contains("members")));

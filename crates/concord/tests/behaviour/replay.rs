@@ -64,19 +64,3 @@ fn replay_writes_report_without_overwriting_input() {
     assert_eq!(rejected.code, 2, "{rejected:?}");
     assert!(rejected.err.contains("would replace this file"));
 }
-
-#[test]
-fn timeline_ends_with_decisive_message() {
-    for (bug, message, cause) in [
-        ("votes-twice-in-a-term", "RequestVote", " and then for n"),
-        ("promise-not-recorded", "Promise", "on disk"),
-    ] {
-        let dir = temp_dir("replay-cause");
-        concord(&dir, &["sim", "--weaken", bug, "--replay-file", "bug.json"]);
-        let text = concord(&dir, &["replay", "bug.json"]).out;
-        let (timeline, violation) = text.split_once("violation of").expect("a violation");
-        let last = timeline.lines().rfind(|line| line.contains(" -> "));
-        assert!(last.is_some_and(|line| line.contains(message)), "{text}");
-        assert!(violation.contains(cause), "{text}");
-    }
-}

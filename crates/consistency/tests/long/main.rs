@@ -21,6 +21,7 @@ mod causal {
     mod definition;
     mod few_keys;
 }
+mod coarse_clocks;
 mod fast {
     mod agreement;
     mod whole_sets;
@@ -45,6 +46,7 @@ mod map {
     mod operations;
     mod transactions;
 }
+mod online;
 mod sequential;
 mod tallies;
 mod weak {

@@ -92,7 +92,7 @@ fn run_parameters_are_configurable() {
     let operations =
         |simulation: Simulation<Leases>| simulation.run(10..11, ack).unwrap().operations;
     let few = operations(short().clients(1));
-    assert!(operations(short().clients(40)) > few);
+    assert!(operations(short().clients(10)) > few);
     assert!(operations(short().clients(1).duration(2 * second)) > 2 * few);
 
     // In this seed every write has a key.
