@@ -9,9 +9,10 @@
 //! | [real processes](super::processes) | `processes`, `servers` | unoptimized, starting the release binaries |
 
 use std::collections::BTreeSet;
-use std::env;
+use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{env, thread};
 
 use crate::findings::{Findings, TestCounts};
 use crate::workspace::{BENCHES, Package, Workspace, read};
@@ -172,7 +173,17 @@ fn ordinary(workspace: &Workspace) -> Vec<String> {
 pub(super) fn tests(workspace: &Workspace) -> Findings {
     let has_clocks = workspace.selected().any(|package| package.name == "clocks");
     let tools: &[Tool] = if has_clocks { &[KERNELS] } else { &[] };
-    run_tests(Runner::find(workspace).command(workspace, None, &ordinary(workspace)), tools)
+    let mut command = Runner::find(workspace).command(workspace, None, &ordinary(workspace));
+
+    // The tests wait for timers and sockets for a third of their time, so one per core would leave
+    // cores idle.
+    let threads = thread::available_parallelism().map_or(1, NonZero::get) * 3 / 2;
+    for variable in ["NEXTEST_TEST_THREADS", "RUST_TEST_THREADS"] {
+        if env::var_os(variable).is_none() {
+            command.env(variable, threads.to_string());
+        }
+    }
+    run_tests(command, tools)
 }
 
 /// Runs the tests that cover the selected crate from other packages.
