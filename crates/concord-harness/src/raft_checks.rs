@@ -171,6 +171,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         // Entries that were kept for a peer stay until the next snapshot.
         let retained = self.retained.get(&node).copied().unwrap_or_default();
         let entries = raft.applied().0.saturating_sub(base.max(retained).0);
+        let entries = entries.saturating_sub(Self::entries_awaiting_fsync(raft, cluster));
         let records = cluster.durable(node).iter().map(|stored| &stored.record);
         let obsolete = records.filter(|it| matches!(it, Record::Append(it) if it.last() <= base));
 
@@ -184,6 +185,20 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             _ => return Ok(()),
         };
         Err(Violation::new("bounded-log", detail))
+    }
+
+    /// Counts the entries that only a snapshot on its way to the disk covers. The node must keep
+    /// them, and it can apply any number during one fsync.
+    fn entries_awaiting_fsync(raft: &Raft<T>, cluster: &Cluster<'_, P>) -> u64 {
+        let node = raft.config().id();
+        let Some(snapshot) = raft.snapshot().filter(|_| cluster.unsynced(node) > 0) else {
+            return 0;
+        };
+        let durable = match cluster.durable(node).first().map(|stored| &stored.record) {
+            Some(Record::Checkpoint(checkpoint)) => checkpoint.position.index.0,
+            _ => 0,
+        };
+        snapshot.position().index.0.saturating_sub(durable)
     }
 }
 

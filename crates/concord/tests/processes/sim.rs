@@ -293,6 +293,14 @@ fn timeline_ends_with_decisive_message() {
     }
 }
 
+/// A learner catches up in one burst, and its snapshot is not yet durable when logs are checked.
+#[test]
+fn log_bound_allows_for_unsynced_snapshot() {
+    let arguments = "sim --protocol raft --nodes 4 --clients 20 --seed 179863489038536";
+    let output = concord(&temp_dir("log-bound"), &arguments.split(' ').collect::<Vec<_>>());
+    assert_eq!(output.code, 0, "{output:?}");
+}
+
 #[test]
 fn clocks_and_groups_hold_on_small_clusters() {
     let dir = temp_dir("clocks-groups");
