@@ -57,11 +57,15 @@ struct Kind {
 /// Dependencies for platforms other than `host` are omitted: they are not linked, and may not be
 /// downloaded.
 pub(super) fn text(workspace: &Workspace, host: &str) -> Result<String, String> {
-    let mut command = workspace.cargo(&["metadata", "--format-version", "1", "--offline"]);
+    // Not `--offline`: this also reads the dev-dependencies, which a build does not download.
+    let mut command = workspace.cargo(&["metadata", "--format-version", "1"]);
     command.args(["--filter-platform", host]);
     command.arg("--manifest-path");
     command.arg(workspace.root.join("crates/concord/Cargo.toml"));
-    let (_, json) = shell::stdout(command)?;
+    let (status, json) = shell::stdout(command)?;
+    if !status.success() {
+        return Err(format!("`cargo metadata` exited with {status}"));
+    }
     let metadata: Metadata =
         serde_json::from_str(&json).map_err(|error| format!("cargo metadata: {error}"))?;
     let linked = reachable(&metadata, "concord")?;
