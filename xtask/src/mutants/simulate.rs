@@ -1,5 +1,6 @@
 //! `mutants --simulator`: measures how many seeds the simulator needs to detect each mutant.
 
+use std::ops::Range;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -10,9 +11,12 @@ use crate::table::{Table, seconds};
 use crate::workspace::Workspace;
 use crate::{TaskResult, shell};
 
-/// The number of seeds in the first attempt. Each retry uses eight times as many.
-const SEEDS_FIRST: u64 = 64;
-const ATTEMPT_LIMIT: Duration = Duration::from_secs(600);
+/// The number of seeds in one run of `concord sim`, which does not stop at a violation.
+const BATCH_SEEDS: u64 = 64;
+
+/// A run that takes longer counts as hung. Minimizing a failure can take 25 million events, and
+/// an old CPU simulates about 50,000 events of `redis` per second, or fewer while shrinking.
+const ATTEMPT_LIMIT: Duration = Duration::from_secs(1_800);
 
 /// The profile that rebuilds quickly after a small edit. Seeds behave identically in every build.
 const PROFILE: &str = "mutant";
@@ -102,30 +106,27 @@ fn violation_in(line: &str) -> Option<Detection> {
 fn detect_in_concord(copy: &Copy, expected: &ExpectedDetection) -> Result<Detection, String> {
     build(copy, &["--package=concord"])?;
 
-    let seeds_max = expected.seeds_max;
-    let mut seeds = SEEDS_FIRST.min(seeds_max);
-    loop {
+    for seeds in batches(expected.seeds_max) {
         let mut command = Command::new(copy.program(PROFILE, "concord"));
-        command.args([
-            "sim",
-            "--json",
-            "--protocol",
-            &expected.protocol,
-            "--nodes",
-            &expected.nodes.to_string(),
-            "--seeds",
-            &seeds.to_string(),
-        ]);
+        command.args(["sim", "--json", "--protocol", &expected.protocol]);
+        command.args(["--nodes", &expected.nodes.to_string()]);
+        command.args(["--first-seed", &seeds.start.to_string()]);
+        command.args(["--seeds", &(seeds.end - seeds.start).to_string()]);
         command.current_dir(copy.runs()?);
 
         let campaigns = attempt(command)?;
         let found = campaigns.iter().find(|campaign| campaign.first_violating_seed().is_some());
-        match found {
-            Some(campaign) => return confirm_by_replay(copy, campaign),
-            None if seeds >= seeds_max => return Ok(Detection::Missed { seeds }),
-            None => seeds = (seeds * 8).min(seeds_max),
+        if let Some(campaign) = found {
+            return confirm_by_replay(copy, campaign);
         }
     }
+    Ok(Detection::Missed { seeds: expected.seeds_max })
+}
+
+/// Splits the first `count` seeds into consecutive ranges.
+fn batches(count: u64) -> impl Iterator<Item = Range<u64>> {
+    let starts = (0..count.div_ceil(BATCH_SEEDS)).map(|index| index * BATCH_SEEDS);
+    starts.map(move |start| start..count.min(start + BATCH_SEEDS))
 }
 
 /// A failure counts only if its replay file reproduces the same hash and violation.
@@ -157,5 +158,17 @@ fn attempt(command: Command) -> Result<Vec<Campaign>, String> {
     match status.code() {
         Some(0 | 1 | 3) => campaign::parse(&run.output),
         _ => Err(format!("`{line}` exited with {status}: no verdict")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn batches_cover_every_seed_once() {
+        for count in [0, 1, BATCH_SEEDS, BATCH_SEEDS + 1, 500] {
+            assert!(batches(count).flatten().eq(0..count), "{count}");
+        }
     }
 }
