@@ -174,7 +174,7 @@ const PACKAGE: &[Group] = &[
     &[DOCTESTS],
     &[EXAMPLES],
     &[CLIPPY],
-    &[step("tests-elsewhere", "its tests in other packages pass", cargo::tests_elsewhere)],
+    &[step("tests-elsewhere", "the tests that its mutants name pass", cargo::tests_elsewhere)],
 ];
 
 pub(crate) fn run(args: &Args) -> TaskResult {

@@ -186,7 +186,7 @@ pub(super) fn tests(workspace: &Workspace) -> Findings {
     run_tests(command, tools)
 }
 
-/// Runs the tests that cover the selected crate from other packages.
+/// Runs the tests that cover the selected crate from other packages or slow binaries.
 pub(super) fn tests_elsewhere(workspace: &Workspace) -> Findings {
     let mut findings = Findings::default();
     for package in workspace.selected() {

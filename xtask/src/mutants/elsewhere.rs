@@ -1,4 +1,4 @@
-//! Finds the tests that cover a crate from other packages, for `ci --package`.
+//! Finds the tests that cover a crate from other packages or slow binaries, for `ci --package`.
 //!
 //! An internal crate is mostly tested through the crate that exposes it. Its mutants name those
 //! tests, so no separate list can become outdated.
@@ -9,8 +9,8 @@ use super::files;
 use super::table::{Test, TestBinary};
 use crate::workspace::{Package, Workspace};
 
-/// Arguments of `cargo test`. They run all ordinary tests of each package that the mutants of
-/// `package` name. Of a slow test binary, they run only the named tests.
+/// Arguments of `cargo test`. They run all ordinary tests of each other package that the mutants
+/// of `package` name. Of a slow test binary, they run only the named tests.
 pub(crate) fn tests_elsewhere(
     workspace: &Workspace,
     package: &Package,
@@ -25,7 +25,7 @@ pub(crate) fn tests_elsewhere(
 
     let mut filters = BTreeMap::<Vec<&str>, BTreeSet<&str>>::new();
     let tests = own.filter_map(|mutant| mutant.killed_by.as_ref());
-    for test in tests.filter(|test| test.package != package.name) {
+    for test in tests.filter(|test| test.package != package.name || !is_ordinary(workspace, test)) {
         let mut selection = vec!["--package", &test.package, "--all-features"];
         if is_ordinary(workspace, test) {
             selection.extend(["--tests", "--"]);
@@ -66,7 +66,9 @@ mod tests {
     }
 
     #[test]
-    fn self_contained_crate_adds_nothing() {
-        assert_eq!(commands("clocks"), [""; 0]);
+    fn self_contained_crate_adds_only_its_named_long_tests() {
+        let [long] = commands("clocks").try_into().unwrap();
+        assert!(long.starts_with("--package clocks --all-features --test long"), "{long}");
+        assert!(long.contains("::"), "{long}");
     }
 }
