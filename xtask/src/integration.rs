@@ -6,8 +6,10 @@
 //! | `subject` | the protocols and services, and the faults that apply to each |
 //! | `job` | one campaign: its command and its result |
 //! | `plan` | the campaigns of the matrix, and those of a soak test |
+//! | `injected_bugs` | the comparison of `--weaken` in debug and release builds |
 //! | `summary` | the final table and the failures |
 
+mod injected_bugs;
 mod job;
 mod plan;
 mod subject;
@@ -63,7 +65,7 @@ pub(crate) struct Args {
     /// A name that `concord sim --protocol` takes, or `service-memory` or `service-disk`.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Skip the tests marked `ignore`.
+    /// Skip the injected bugs and the tests marked `ignore`.
     #[arg(long)]
     only_campaigns: bool,
     /// Run a soak test of this length instead: fresh seeds, with random cluster sizes, clients,
@@ -150,7 +152,7 @@ fn run_jobs<'a>(
     summary.note(format!("campaigns: {} s", start.elapsed().as_secs()));
 }
 
-/// The determinism check and the ignored tests. An error in them must not hide the table.
+/// The checks that follow the campaigns. An error in them must not hide the table.
 fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
     eprintln!("the determinism check ...");
     match campaign::determinism(workspace) {
@@ -162,6 +164,15 @@ fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
     }
     if args.only_campaigns {
         return;
+    }
+
+    eprintln!("the injected bugs ...");
+    match injected_bugs::compare_builds(workspace) {
+        Ok((found, differences)) if differences.is_empty() => {
+            summary.note(format!("injected bugs: {found} found, alike in debug and release"));
+        }
+        Ok((_, differences)) => differences.into_iter().for_each(|it| summary.fail(it)),
+        Err(error) => summary.fail(error),
     }
 
     eprintln!("the tests marked `ignore` ...");
