@@ -311,9 +311,20 @@ fn no_std_has_only_baseline_kernel() {
     assert!(Kernel::available().eq([Kernel::Baseline]));
 }
 
+/// Every target that this CPU can run, including the AVX-512 width that dispatch does not select.
+fn targets() -> impl Iterator<Item = Target> {
+    Kernel::available().map(Target::of).flat_map(|target| match target {
+        #[cfg(all(feature = "std", target_arch = "x86_64"))]
+        Target::Avx512Narrow(token) | Target::Avx512Wide(token) => {
+            alloc::vec![Target::Avx512Narrow(token), Target::Avx512Wide(token)]
+        }
+        other => alloc::vec![other],
+    })
+}
+
 #[test]
 fn join_bounded_and_join_line_match_reference() {
-    for target in Kernel::available().map(Target::of) {
+    for target in targets() {
         // The greater counter has the smaller low word, so a 32-bit maximum would give 2^32 + 1.
         let mut large = [[1 << 32; LINE]];
         assert!(!target.join_bounded(&mut large, &[[1; LINE]], 1 << 32));
@@ -351,7 +362,7 @@ fn less_line_sees_every_slot() {
         line
     };
 
-    for target in Kernel::available().map(Target::of) {
+    for target in targets() {
         assert_eq!(target.less_line(&low, &low), (false, false));
         for slot in 0..LINE {
             assert_eq!(target.less_line(&low, &raised(slot)), (true, false));
