@@ -14,9 +14,8 @@ use crate::{TaskResult, shell};
 /// The number of seeds in one run of `concord sim`, which does not stop at a violation.
 const BATCH_SEEDS: u64 = 64;
 
-/// A run that takes longer counts as hung. Minimizing a failure can take 25 million events, and
-/// an old CPU simulates about 50,000 events of `redis` per second, or fewer while shrinking.
-const ATTEMPT_LIMIT: Duration = Duration::from_secs(1_800);
+/// The time limit of one run, including the minimization of its failure.
+const ATTEMPT_LIMIT: Duration = Duration::from_secs(600);
 
 /// The profile that rebuilds quickly after a small edit. Seeds behave identically in every build.
 const PROFILE: &str = "mutant";
