@@ -66,7 +66,12 @@ mod tests {
     }
 
     #[test]
-    fn self_contained_crate_adds_only_its_named_long_tests() {
+    fn self_contained_crate_adds_nothing() {
+        assert_eq!(commands("kv"), [""; 0]);
+    }
+
+    #[test]
+    fn named_long_tests_of_the_crate_are_added() {
         let [long] = commands("clocks").try_into().unwrap();
         assert!(long.starts_with("--package clocks --all-features --test long"), "{long}");
         assert!(long.contains("::"), "{long}");
