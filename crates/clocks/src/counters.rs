@@ -176,13 +176,18 @@ impl Counters {
     /// counters.
     #[inline]
     pub(crate) fn join_between_ticks(&mut self, other: &Self) {
-        match (&mut self.storage, &other.storage) {
-            (Storage::Inline(own), Storage::Inline(other)) if self.slots > SCALAR_SLOTS_MAX => {
-                kernel::join_line_scalar(own, other)
+        let (Storage::Inline(own), Storage::Inline(other)) = (&mut self.storage, &other.storage)
+        else {
+            self.join_heap(other);
+            return;
+        };
+
+        // A call to `join` would inline its SIMD dispatch, which is never used here.
+        match (own.first_chunk_mut::<SCALAR_SLOTS_MAX>(), other.first_chunk::<SCALAR_SLOTS_MAX>()) {
+            (Some(own), Some(other)) if self.slots <= SCALAR_SLOTS_MAX => {
+                kernel::join_array(own, other);
             }
-            _ => {
-                self.join(other);
-            }
+            _ => kernel::join_line_scalar(own, other),
         }
     }
 
