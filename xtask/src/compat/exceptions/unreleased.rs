@@ -159,4 +159,17 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
         reason: MISSING_ID,
         locations: &["behaviour::backup::status_shows_origin_and_ignored_restore"],
     },
+    Change {
+        package: "concord",
+        reason: "the test compares the log with the released manual, which lacks a new line",
+        locations: &[
+            "processes::serve::journal::log_lines_have_time_node_and_term",
+            "processes::serve::journal::sighup_reloads_certificates",
+        ],
+    },
+    Change {
+        package: "concord-server",
+        reason: "the test expected a StatefulSet that deletes volumes when it is scaled down",
+        locations: &["servers::containers::stateful_set_survives_restarts_volume_loss_and_scaling"],
+    },
 ];
