@@ -181,6 +181,22 @@ fn slow_pattern_stops_at_budget() {
     assert!((10_000..11_000).contains(&SMALL.run(&line, 10_000).steps));
 }
 
+/// A string that changed in place has its own allocation, which it loses in a snapshot.
+#[test]
+fn undo_cost_is_independent_of_string_storage() {
+    let mut changed = SMALL.machine.clone();
+    apply(&mut changed, 0, &["SET key LONG", "APPEND key 7"].map(|line| SMALL.args(line)));
+    let mut restored = Machine::default();
+    changed.snapshot().for_each(|command| restored.load(&command));
+    restored.loaded(changed.applied());
+
+    for machine in [&mut changed, &mut restored] {
+        let call = ["EVAL", "return redis.call('DEL', 'key')", "0"].map(Vec::from).to_vec();
+        assert_eq!(apply(machine, 1, &[call]), b":1\r\n");
+    }
+    assert_eq!(changed.keys.scripts.spent, restored.keys.scripts.spent);
+}
+
 /// One machine applies the whole log and has subscribers. The other is repeatedly restored from a
 /// snapshot.
 #[test]
