@@ -132,6 +132,9 @@ pub(crate) struct Sim {
     /// directory.
     #[arg(long = "replay-file", alias = "artefact", value_name = "FILE")]
     artefact: Option<PathBuf>,
+    /// Write the original run to the replay file. For `cargo xtask mutants --simulator`.
+    #[arg(long, hide = true, requires = "json")]
+    no_minimize: bool,
     /// Print every event of the run: messages, requests, responses, role changes and faults.
     #[arg(long, requires = "one-run", conflicts_with_all = ["json", "history", "artefact"])]
     trace: bool,
@@ -285,7 +288,7 @@ impl Sim {
             }
 
             // Minimizing a failing run is slow, so the verdict is printed first.
-            report.write_artefact(self.artefact.as_deref())?;
+            report.write_artefact(self.artefact.as_deref(), !self.no_minimize)?;
             if self.json {
                 say!("{}", report.json());
             }

@@ -16,7 +16,7 @@ use crate::{Choices, Outcome, Tape, Violation, shrink};
 const SEEDS_PER_REDUCTION: u64 = 40;
 /// The number of seeds among which the shortest failure is selected.
 const SEEDS_COMPARED: u64 = 120;
-/// The budget of phase 1: at most ten to thirty seconds of work.
+/// The budget of phase 1.
 const SEEDING: Budget = Budget { runs: 2_000, steps: 10_000_000 };
 /// The budgets of phases 2 and 3, whose steps may check expensive invariants.
 const SHRINKING: Budget = Budget { runs: u64::MAX, steps: 2_000_000 };

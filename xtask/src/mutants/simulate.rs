@@ -14,7 +14,7 @@ use crate::{TaskResult, shell};
 /// The number of seeds in one run of `concord sim`, which does not stop at a violation.
 const BATCH_SEEDS: u64 = 64;
 
-/// The time limit of one run, including the minimization of its failure.
+/// The time limit of one run.
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(600);
 
 /// The profile that rebuilds quickly after a small edit. Seeds behave identically in every build.
@@ -111,7 +111,8 @@ fn detect_in_concord(copy: &Copy, expected: &ExpectedDetection) -> Result<Detect
         command.args(["--nodes", &expected.nodes.to_string()]);
         command.args(["--first-seed", &seeds.start.to_string()]);
         command.args(["--seeds", &(seeds.end - seeds.start).to_string()]);
-        command.current_dir(copy.runs()?);
+        // Minimization says nothing about detection, and can take fifty times as long.
+        command.arg("--no-minimize").current_dir(copy.runs()?);
 
         let campaigns = attempt(command)?;
         let found = campaigns.iter().find(|campaign| campaign.first_violating_seed().is_some());

@@ -6,7 +6,7 @@ use concord_harness::case::{Drawn, Setup};
 use concord_harness::outline::{final_states, outline};
 use concord_harness::system::SeedRun;
 use serde::{Deserialize, Serialize};
-use simulator::{Choices, Minimized, Tape, Violation};
+use simulator::{Choices, Outcome, Tape, Violation};
 
 use super::seed::Scenario;
 use super::simplify::Case;
@@ -89,12 +89,27 @@ impl Size {
 impl Artefact {
     /// Reruns a failing seed and minimizes it. Returns `None` if the seed does not fail.
     pub fn of_seed(scenario: &Scenario, seed: u64) -> Result<Option<Self>, TestbedError> {
+        Self::record(scenario, seed, |case, outcome| {
+            let minimized = case.minimize(seed, outcome.events)?;
+            Ok(minimized.map(|it| (it.scenario, it.choices)))
+        })
+    }
+
+    /// Like [`of_seed`](Self::of_seed), but keeps the original run.
+    pub fn unminimized(scenario: &Scenario, seed: u64) -> Result<Option<Self>, TestbedError> {
+        Self::record(scenario, seed, |case, outcome| Ok(Some((case, outcome.choices.clone()))))
+    }
+
+    /// Runs `seed`, and records the run that `simplify` derives from it.
+    fn record(
+        scenario: &Scenario,
+        seed: u64,
+        simplify: impl FnOnce(Case, &Outcome) -> Result<Option<(Case, Choices)>, TestbedError>,
+    ) -> Result<Option<Self>, TestbedError> {
         let setup = scenario.setup(seed)?;
         let first = scenario.run(&setup, Tape::seeded(seed))?;
         let found = Case { scenario: scenario.clone(), setup: setup.clone() };
-        let Some(Minimized { scenario: simple, choices, .. }) =
-            found.minimize(seed, first.outcome.events)?
-        else {
+        let Some((simple, choices)) = simplify(found, &first.outcome)? else {
             return Ok(None);
         };
 

@@ -48,14 +48,24 @@ impl Report {
         Ok(())
     }
 
-    /// Reduces the first failing seed, if there is one, to a small run, and writes it to a file.
-    pub(crate) fn write_artefact(&mut self, file: Option<&Path>) -> Result<(), BadInput> {
+    /// Writes a replay file for the first failing seed, if there is one.
+    pub(crate) fn write_artefact(
+        &mut self,
+        file: Option<&Path>,
+        minimize: bool,
+    ) -> Result<(), BadInput> {
         let Some((seed, violation)) = self.campaign.violations.first() else {
             return Ok(());
         };
         let (name, rule) = (self.scenario.protocol.name(), &violation.rule);
-        log!("{name} seed {seed} violated {rule}: minimizing the run");
-        if let Some(found) = Artefact::of_seed(&self.scenario, *seed)? {
+        let found = if minimize {
+            log!("{name} seed {seed} violated {rule}: minimizing the run");
+            Artefact::of_seed(&self.scenario, *seed)?
+        } else {
+            Artefact::unminimized(&self.scenario, *seed)?
+        };
+
+        if let Some(found) = found {
             let default_path = || PathBuf::from(format!("concord-{name}-{seed}.json"));
             let file = file.map_or_else(default_path, Path::to_path_buf);
             match found.write(&file) {

@@ -1,9 +1,29 @@
-//! `concord replay`: replay files of earlier releases stay readable, and other files are rejected.
+//! `concord replay`: a replay file reproduces its failure, files of earlier releases stay readable,
+//! and other files are rejected.
 //!
-//! Two other tests cover the reproduction of a failure: the unit tests of `artefact`, with an
-//! artificial invariant, and `cargo xtask mutants --simulator`, with injected bugs.
+//! The unit tests of `artefact`, and `processes::sim`, replay minimized runs.
+
+use serde_json::Value;
 
 use crate::common::{concord, temp_dir};
+
+#[test]
+fn injected_bug_is_found_and_replayed() {
+    let dir = temp_dir("replay-injected");
+    let line = "sim --weaken half-the-voters-elect --nodes 4 --seed 1 --json --no-minimize \
+                --replay-file bug.json";
+    let found = concord(&dir, &line.split(' ').collect::<Vec<_>>());
+    assert_eq!(found.code, 1, "{found:?}");
+
+    let file = std::fs::read(dir.join("bug.json")).expect("a replay file");
+    let file: Value = serde_json::from_slice(&file).expect("valid JSON");
+    assert!(file["found"].is_object());
+    assert_eq!(file["shown"], file["found"], "the original run is kept");
+
+    let replayed = concord(&dir, &["replay", "bug.json"]);
+    assert_eq!(replayed.code, 1, "{replayed:?}");
+    assert!(replayed.out.contains("election-quorum"), "{}", replayed.out);
+}
 
 #[test]
 fn invalid_file_is_rejected_with_location() {
