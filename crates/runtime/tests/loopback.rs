@@ -3,7 +3,7 @@
 use std::convert::Infallible;
 use std::net::TcpListener;
 use std::sync::mpsc::{self, Receiver};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use runtime::{Config, Runtime};
 use tempfile::TempDir;
@@ -18,6 +18,8 @@ enum Request {
     Burst(u64),
     /// From now on, each own message causes two more, and a timer sends to the peer.
     Flood,
+    /// Sends one message to the peer.
+    Ping,
 }
 
 /// Reports the sender of each message, except for those of its own flood.
@@ -34,19 +36,21 @@ impl Process for Node {
 
     fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
         let soon = Some(cx.now() + Duration::from_millis(20));
+        let peer = NodeId(1 - self.id.0);
         match input {
             Input::Request(Request::Burst(count)) => (0..count).for_each(|_| cx.send(self.id, ())),
             Input::Request(Request::Flood) => {
                 self.due = soon;
                 cx.send(self.id, ());
             }
+            Input::Request(Request::Ping) => cx.send(peer, ()),
             Input::Message { from, .. } if from == self.id && self.due.is_some() => {
                 (0..2).for_each(|_| cx.send(self.id, ()));
             }
             Input::Message { from, .. } => cx.emit(from),
             Input::Wake => {
                 self.due = soon;
-                cx.send(NodeId(1 - self.id.0), ());
+                cx.send(peer, ());
             }
             _ => {}
         }
@@ -98,8 +102,19 @@ fn each_message_is_delivered_or_counted() {
 fn flood_starves_neither_timers_nor_peers() {
     let directory = TempDir::new().unwrap();
     let nodes = start(&directory);
-    nodes.iter().for_each(|(node, _)| node.request(Request::Flood).unwrap());
+    let (flooded, flooded_events) = &nodes[0];
+    let (peer, peer_events) = &nodes[1];
+    flooded.request(Request::Flood).unwrap();
     for _ in 0..10 {
-        assert_eq!(nodes[0].1.recv_timeout(TIMEOUT), Ok(NODES[1]));
+        assert_eq!(peer_events.recv_timeout(TIMEOUT), Ok(NODES[0]));
+    }
+
+    // A preemption interrupts the flood, and lets all queued messages in. So they are sent one at
+    // a time, and outnumber the preemptions.
+    let deadline = Instant::now() + TIMEOUT;
+    for _ in 0..300 {
+        peer.request(Request::Ping).unwrap();
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        assert_eq!(flooded_events.recv_timeout(time_left), Ok(NODES[1]));
     }
 }
