@@ -73,3 +73,13 @@ fn unread_appends_conflict_under_snapshot_isolation() {
     let lost = Some("lost-update");
     assert_violations(&lines, [None, lost, lost, lost]);
 }
+
+/// Every writer of x overlaps every writer of y, so the writers of one key must overlap too. No
+/// single order of two writers is forced, and only the search can refute this history.
+#[test]
+fn doubled_write_skew_violates_snapshot_isolation() {
+    let lines = ["r y - | a x 1", "r y - | a x 2", "r x - | a y 3", "r x - | a y 4"];
+    assert_eq!(violated_rule(&lines, Prefix), None);
+    assert_eq!(violated_rule(&lines[1..], SnapshotIsolation), None);
+    assert!(violated_rule(&lines, SnapshotIsolation).is_some());
+}
