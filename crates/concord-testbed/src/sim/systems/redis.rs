@@ -14,6 +14,7 @@
 //! | `entry`, `keys` | an applied entry and the keys before and after it, for rules that are independent of that machine |
 //! | `effects`, `deadlines`, `watches`, `wakeups` | the rules that are independent of that machine |
 //! | `replicas` | Raft's invariants; replicas, snapshots and their digests against the model |
+//! | `forwarding` | the responses to forwarded requests |
 //! | `messages` | the published messages that the nodes report |
 //! | `leases`, `expired_reads`, `contest` | log time against the simulator's true time |
 //! | `coverage` | the rare situations that a campaign has to reach |
@@ -28,6 +29,7 @@ mod effects;
 mod entry;
 mod expired_reads;
 mod features;
+mod forwarding;
 mod interactions;
 mod keys;
 mod leases;

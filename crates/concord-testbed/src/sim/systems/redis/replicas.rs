@@ -25,6 +25,7 @@ use transport::{NodeId, Process};
 
 use super::coverage;
 use super::features::Features;
+use super::forwarding::Responses;
 use super::leases::Leases;
 use super::model::{Kind, Model, Progress};
 
@@ -41,6 +42,7 @@ pub(crate) struct Replicas {
     model: Rc<RefCell<Model>>,
     past: StateCache,
     leases: Leases,
+    responses: Responses,
     nodes: SortedMap<NodeId, NodeState>,
     is_old: bool,
     /// The number of entries after which a node takes a snapshot.
@@ -115,13 +117,14 @@ impl StateCache {
 
 impl Replicas {
     pub(super) fn new(features: &Features, model: Rc<RefCell<Model>>) -> Self {
-        let (past, leases, nodes) = Default::default();
+        let (past, leases, responses, nodes) = Default::default();
         Self {
             checker: InvariantChecker::new().any_snapshot_layout(),
             checks: RaftChecks::new(Node::raft),
             model,
             past,
             leases,
+            responses,
             nodes,
             is_old: features.old_version.is_some(),
             snapshot_entries: features.snapshot_entries.unwrap_or(u64::MAX),
@@ -320,7 +323,7 @@ impl Observer<Node> for Replicas {
             Message::Raft(message) if !self.model.borrow().has_lost_time => {
                 self.checks.on_message(from, to, message, cluster)
             }
-            _ => Ok(()),
+            _ => self.responses.on_message(from, to, message),
         }
     }
 
