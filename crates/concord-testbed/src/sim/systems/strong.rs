@@ -1,6 +1,7 @@
 //! Simulated system for the strong store: leaderless linearizable registers on quorums (ABD).
 
 mod clients;
+mod incarnations;
 mod invariants;
 
 use std::cell::RefCell;
@@ -22,6 +23,7 @@ use transport::NodeId;
 use transport::environment::Choose;
 
 use self::clients::{Registers, TIE};
+use self::incarnations::Incarnations;
 use self::invariants::Invariants;
 use super::eventual::keys::{ITEM_BYTES, KEYS};
 use crate::error::TestbedError;
@@ -83,7 +85,7 @@ impl System for Strong {
     type Process = Store;
     type Limits = Limits;
     type Clients = LoadedClients<Registers>;
-    type Invariants = (Invariants, PurgeTraffic<Message>);
+    type Invariants = (Invariants, (PurgeTraffic<Message>, Incarnations));
 
     const ABOUT: About = About {
         name: "strong",
@@ -173,7 +175,7 @@ impl System for Strong {
         );
         let clients = LoadedClients::new(clients, expectations);
         let purges = clients.purge_traffic(is_purge);
-        (clients, (Invariants::new(checker, log_bound), purges))
+        (clients, (Invariants::new(checker, log_bound), (purges, Incarnations::default())))
     }
 
     fn verdict(
