@@ -14,6 +14,9 @@ use crate::{TaskResult, shell};
 /// The number of seeds in one run of `concord sim`, which does not stop at a violation.
 const BATCH_SEEDS: u64 = 64;
 
+/// The number of seeds in one run of a service campaign, well within the time limit.
+const SERVICE_BATCH_SEEDS: u64 = 500;
+
 /// The time limit of one run.
 const ATTEMPT_LIMIT: Duration = Duration::from_secs(600);
 
@@ -83,16 +86,21 @@ fn build(copy: &Copy, selection: &[&str]) -> Result<(), String> {
 fn detect_in_service(copy: &Copy, state: &str, seeds: u64) -> Result<Detection, String> {
     build(copy, &["--package=service", "--features=simulate", "--example=campaign"])?;
 
-    let mut command = Command::new(copy.program(PROFILE, "examples/campaign"));
-    command.args([state, &seeds.to_string()]).current_dir(copy.runs()?);
-    let line = shell::line(&command);
-    let run = shell::run(command, Some(ATTEMPT_LIMIT))?;
+    for batch in batches(seeds, SERVICE_BATCH_SEEDS) {
+        let mut command = Command::new(copy.program(PROFILE, "examples/campaign"));
+        command.args([state, &(batch.end - batch.start).to_string(), &batch.start.to_string()]);
+        command.current_dir(copy.runs()?);
+        let line = shell::line(&command);
+        let run = shell::run(command, Some(ATTEMPT_LIMIT))?;
 
-    match run.output.lines().find_map(violation_in) {
-        Some(found) => Ok(found),
-        None if run.succeeded() => Ok(Detection::Missed { seeds }),
-        None => Err(format!("`{line}` gave no verdict: {}", shell::tail(&run.output, 5))),
+        if let Some(found) = run.output.lines().find_map(violation_in) {
+            return Ok(found);
+        }
+        if !run.succeeded() {
+            return Err(format!("`{line}` gave no verdict: {}", shell::tail(&run.output, 5)));
+        }
     }
+    Ok(Detection::Missed { seeds })
 }
 
 /// Parses `violation at seed N: RULE: text`.
@@ -105,7 +113,7 @@ fn violation_in(line: &str) -> Option<Detection> {
 fn detect_in_concord(copy: &Copy, expected: &ExpectedDetection) -> Result<Detection, String> {
     build(copy, &["--package=concord"])?;
 
-    for seeds in batches(expected.seeds_max) {
+    for seeds in batches(expected.seeds_max, BATCH_SEEDS) {
         let mut command = Command::new(copy.program(PROFILE, "concord"));
         command.args(["sim", "--json", "--protocol", &expected.protocol]);
         command.args(["--nodes", &expected.nodes.to_string()]);
@@ -123,10 +131,10 @@ fn detect_in_concord(copy: &Copy, expected: &ExpectedDetection) -> Result<Detect
     Ok(Detection::Missed { seeds: expected.seeds_max })
 }
 
-/// Splits the first `count` seeds into consecutive ranges.
-fn batches(count: u64) -> impl Iterator<Item = Range<u64>> {
-    let starts = (0..count.div_ceil(BATCH_SEEDS)).map(|index| index * BATCH_SEEDS);
-    starts.map(move |start| start..count.min(start + BATCH_SEEDS))
+/// Splits the first `count` seeds into consecutive ranges of at most `size`.
+fn batches(count: u64, size: u64) -> impl Iterator<Item = Range<u64>> {
+    let starts = (0..count.div_ceil(size)).map(move |index| index * size);
+    starts.map(move |start| start..count.min(start + size))
 }
 
 /// A failure counts only if its replay file reproduces the same hash and violation.
@@ -168,7 +176,7 @@ mod tests {
     #[test]
     fn batches_cover_every_seed_once() {
         for count in [0, 1, BATCH_SEEDS, BATCH_SEEDS + 1, 500] {
-            assert!(batches(count).flatten().eq(0..count), "{count}");
+            assert!(batches(count, BATCH_SEEDS).flatten().eq(0..count), "{count}");
         }
     }
 }
