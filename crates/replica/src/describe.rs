@@ -8,7 +8,7 @@ use raft_core::Raft;
 use transport::{Describe, Summary};
 
 use crate::clock_probe::ClockProbe;
-use crate::message::{Attempt, Wire};
+use crate::message::{Answer, Attempt, Wire};
 use crate::{Event, EventOf, Machine, Message, Replica, Request};
 
 impl<M, W> Describe for Replica<M, W>
@@ -56,6 +56,14 @@ where
             commit => format!("commits up to {commit}"),
         };
         Summary { news, ..raft.summary() }
+    }
+}
+
+impl<R> Answer<R> {
+    /// The attempt's ID as traces print it, for the simulator's invariants.
+    #[doc(hidden)]
+    pub fn attempt_id(&self) -> String {
+        attempt_id(self.attempt)
     }
 }
 

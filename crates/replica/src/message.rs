@@ -114,14 +114,6 @@ pub struct Answer<R> {
     pub(crate) outcome: Resolution<R>,
 }
 
-impl<R> Answer<R> {
-    /// The attempt's term, sender incarnation and number, for the simulator's invariants.
-    #[doc(hidden)]
-    pub const fn attempt_id(&self) -> [u64; 3] {
-        [self.attempt.term, self.attempt.incarnation, self.attempt.number]
-    }
-}
-
 /// The ID of one attempt, which the response repeats.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 #[cfg_attr(feature = "serde", derive(serde::Deserialize, serde::Serialize))]

@@ -11,7 +11,7 @@ use simulator::Violation;
 use transport::NodeId;
 
 /// The responding node, the forwarding node, and the latter's ID for the attempt.
-type AttemptKey = (NodeId, NodeId, [u64; 3]);
+type AttemptKey = (NodeId, NodeId, String);
 
 /// The first response that arrived for each attempt.
 #[derive(Default)]
@@ -25,15 +25,15 @@ impl Responses {
         message: &Message,
     ) -> Result<(), Violation> {
         let Message::Answer(response) = message else { return Ok(()) };
-        let attempt @ [term, _, number] = response.attempt_id();
+        let key = (from, to, response.attempt_id());
 
         // The network may deliver the same response twice.
-        let first = self.0.entry((from, to, attempt)).or_insert_with(|| message.clone());
+        let first = self.0.entry(key).or_insert_with(|| message.clone());
         if first == message {
             return Ok(());
         }
         let detail =
-            format!("{from} gave {to} two different responses to request {number} of term {term}");
+            format!("{from} gave {to} two different responses to {}", response.attempt_id());
         Err(Violation::new("one-response", detail))
     }
 }
