@@ -109,8 +109,8 @@ fn flood_starves_neither_timers_nor_peers() {
         assert_eq!(peer_events.recv_timeout(TIMEOUT), Ok(NODES[0]));
     }
 
-    // A preemption interrupts the flood, and lets all queued messages in. So they are sent one at
-    // a time, and outnumber the preemptions.
+    // A preemption lets queued messages in even if peers are starved. So send them one at a time,
+    // and send more than preemptions could let in before the deadline.
     let deadline = Instant::now() + TIMEOUT;
     for _ in 0..300 {
         peer.request(Request::Ping).unwrap();

@@ -1,4 +1,4 @@
-//! Replay files: a minimized failing run, with all that is needed to reproduce it.
+//! Replay files: a failing run, usually minimized, with all that is needed to reproduce it.
 
 use std::path::Path;
 
@@ -32,7 +32,7 @@ pub struct Artefact {
     pub hash: String,
     /// The size of the original run.
     found: Size,
-    /// The size of the minimized run.
+    /// The size of the stored run.
     shown: Size,
     /// The operations that violate the consistency model, if any.
     pub operations: Vec<String>,

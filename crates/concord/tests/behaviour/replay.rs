@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::common::{concord, temp_dir};
 
 #[test]
-fn injected_bug_is_found_and_replayed() {
+fn unminimized_run_is_replayed() {
     let dir = temp_dir("replay-injected");
     let line = "sim --weaken half-the-voters-elect --nodes 4 --seed 1 --json --no-minimize \
                 --replay-file bug.json";
@@ -22,6 +22,7 @@ fn injected_bug_is_found_and_replayed() {
 
     let replayed = concord(&dir, &["replay", "bug.json"]);
     assert_eq!(replayed.code, 1, "{replayed:?}");
+    assert!(replayed.out.contains("The same run as recorded"), "{}", replayed.out);
     assert!(replayed.out.contains("election-quorum"), "{}", replayed.out);
 }
 

@@ -161,7 +161,7 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
     },
     Change {
         package: "concord",
-        reason: "the test compares the log with the released manual, which lacks a new line",
+        reason: "the log has a new message, which the released manual does not list",
         locations: &[
             "processes::serve::journal::log_lines_have_time_node_and_term",
             "processes::serve::journal::sighup_reloads_certificates",
