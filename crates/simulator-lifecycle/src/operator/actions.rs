@@ -282,8 +282,26 @@ impl OperatorContext<'_, '_> {
         for &host in &hosts {
             self.env.machine_mut(host).former_address = None;
         }
+        let options = &self.env.clusters[cluster].options;
+        let is_whole_list = options.by_name
+            && options.list.len() == 1
+            && options.lists(&self.env.machine(first).address);
         for host in [first].into_iter().chain(second) {
             self.move_away(host, 0);
+        }
+
+        if is_whole_list && second.is_none() && self.cx.choose(2) == 1 {
+            self.redeploy(cluster);
+        }
+    }
+
+    /// Restarts all nodes at once with the corrected list. Unlike in a rolling restart, no node
+    /// learns a new address from a peer before it finds it in its list.
+    fn redeploy(&mut self, cluster: usize) {
+        self.env.clusters[cluster].apply_moves_to_list();
+        self.env.note("the operator corrects the list, and restarts all nodes".to_owned());
+        for host in self.env.hosts_of(cluster) {
+            self.kill(host);
         }
     }
 
