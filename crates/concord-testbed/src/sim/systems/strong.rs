@@ -60,6 +60,16 @@ impl Limits {
         self.value_bytes_max.unwrap_or(VALUE_BYTES_MAX)
     }
 
+    /// The only node to which `keys_max` applies, in some runs of three nodes. The others have room
+    /// for all keys, as during a rolling change of the limit, so its replica overflows.
+    ///
+    /// Progress must not depend on it: the others are a quorum, and no purge waits for it.
+    fn undersized_node(&self, nodes: usize) -> Option<NodeId> {
+        let is_dispensable =
+            matches!(self.quorums, Quorums::Majority) && self.purge_interval_ms == 0;
+        (nodes == 3 && self.keys_max == 1 && is_dispensable).then_some(NodeId(0))
+    }
+
     /// The maximum number of log records in the absence of crashes.
     ///
     /// A checkpoint starts at the end of the step in which the newer records exceed both the size
@@ -127,9 +137,13 @@ impl System for Strong {
 
     fn config(limits: &Limits, id: NodeId, nodes: &[NodeId]) -> Result<Config, TestbedError> {
         let quorums = limits.quorums.system(nodes, 1).map_err(TestbedError::new)?;
+        let keys_max = match limits.undersized_node(nodes.len()) {
+            Some(undersized) if undersized != id => KEYS.len(),
+            _ => limits.keys_max,
+        };
         let config = Config::new(id, quorums)
             .and_then(|config| config.operations_max(limits.operations_max))
-            .and_then(|config| config.keys_max(limits.keys_max))
+            .and_then(|config| config.keys_max(keys_max))
             .and_then(|config| config.value_bytes_max(limits.value_bytes_max()))
             .and_then(|config| {
                 config.request_timeout(Duration::from_millis(limits.request_timeout_ms))
@@ -161,8 +175,9 @@ impl System for Strong {
     /// acknowledged write.
     fn players(case: &Case, limits: &Limits) -> (Self::Clients, Self::Invariants) {
         let checker: Rc<RefCell<InvariantChecker>> = Rc::default();
-        let registers =
-            Registers::new(case, Rc::clone(&checker), Padding::new(limits.value_bytes_max()));
+        let padding = Padding::new(limits.value_bytes_max());
+        let undersized = limits.undersized_node(case.nodes as usize);
+        let registers = Registers::new(case, Rc::clone(&checker), padding, undersized);
         let clients = Clients::new(case, Self::CHAOS, registers);
         let expectations = Expectations {
             has_room: limits.keys_max >= KEYS.len(),

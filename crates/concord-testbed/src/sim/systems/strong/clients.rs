@@ -39,6 +39,8 @@ pub(crate) struct Registers {
     next_value: u64,
     pub(super) padding: Padding,
     pub(super) disks: LostDisks,
+    /// A node that keeps its disk, because it has no room for a copy of the others.
+    undersized: Option<NodeId>,
     /// The key and the timestamp counter of each acknowledged write.
     written: BTreeSet<(Bytes, u64)>,
     /// The number of acknowledged writes with the same key and counter as an earlier write.
@@ -63,6 +65,7 @@ impl Registers {
         case: &Case,
         checker: Rc<RefCell<InvariantChecker>>,
         padding: Padding,
+        undersized: Option<NodeId>,
     ) -> Self {
         Self {
             history: KvHistory::new(case),
@@ -71,6 +74,7 @@ impl Registers {
             next_value: 0,
             padding,
             disks: LostDisks::default(),
+            undersized,
             written: BTreeSet::new(),
             ties: 0,
         }
@@ -196,6 +200,9 @@ impl Dialogue for Registers {
     }
 
     fn replace_disk(&mut self, node: NodeId, cluster: &Cluster<'_, Store>) -> Option<Config> {
+        if self.undersized == Some(node) {
+            return None;
+        }
         let config = cluster.config(node)?.clone().replaces_lost_disk(true);
         let is_rejoining = |store: &Store| store.standing() != Standing::Member;
         let can_lose = self.disks.can_lose(node, &config, cluster, is_rejoining);
