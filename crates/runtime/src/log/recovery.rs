@@ -13,6 +13,9 @@
 //! The bytes after that offset may exist only in the page cache, even after a failed fsync. They
 //! are written again and synced before the process sees them.
 //!
+//! The same holds for the zeros that erase a torn tail. Its last nonzero byte is therefore erased
+//! only after they are durable, so that the next recovery repeats an interrupted repair.
+//!
 //! Recovery verifies every record and keeps none: `stream` reads them for the process afterwards.
 //! Verification changes no file, so it also serves inspections. The repair is a separate step.
 
@@ -260,15 +263,20 @@ impl Segment {
         let file_bytes = self.header.file_bytes;
         let unproven = self.synced(end);
         let mut repair = || {
-            if !leftover.is_empty() {
+            if leftover.len() > 1 {
                 // Zero the bytes instead of truncating, because a shorter file counts as corrupt.
-                file.write_at(leftover.start as u64, &vec![0; leftover.len()])?;
+                file.write_at(leftover.start as u64, &vec![0; leftover.len() - 1])?;
             }
             if !leftover.is_empty() || unproven < end {
                 let bytes = &self.bytes[unproven..end];
                 file.write_at(unproven as u64, bytes)?;
                 file.sync()?;
             }
+            if !leftover.is_empty() {
+                // This needs no fsync: one stale byte cannot bring back a record.
+                file.write_at(leftover.end as u64 - 1, &[0])?;
+            }
+
             // The directory entry may not be durable either.
             dir.sync()
         };
@@ -285,7 +293,7 @@ impl Segment {
         })
     }
 
-    /// The bytes after the last record and its seal that are not known to be zeros.
+    /// The bytes after the last record and its seal, up to the last one that is not zero.
     ///
     /// Any of them may belong to a torn write, even where no header is readable: a second torn
     /// write can supply the missing part of a header, and the old record would be read again.
@@ -297,7 +305,8 @@ impl Segment {
         let mut pages = self.bytes[start..].chunks(ZERO_PAGE.len());
         let used =
             pages.rposition(|page| *page != ZERO_PAGE[..page.len()]).map_or(0, |last| last + 1);
-        start..self.bytes.len().min(start + used * ZERO_PAGE.len())
+        let used = &self.bytes[start..self.bytes.len().min(start + used * ZERO_PAGE.len())];
+        start..used.iter().rposition(|&byte| byte != 0).map_or(start, |last| start + last + 1)
     }
 
     /// The offsets from `end` on at which a record may begin. Most of a segment is zeros, and no

@@ -4,6 +4,8 @@
 //! The disk independently loses unsynced data, unsynced file lengths, and any subset of the
 //! unsynced directory entries.
 
+use transport::environment::Scripted;
+
 use super::*;
 
 /// Every tenth record is a checkpoint, which keeps the three records before it.
@@ -90,4 +92,36 @@ fn log_survives_power_loss_during_repair() {
     let (_, records) = open(&torn).unwrap();
     assert_eq!(records, expected(1..=5));
     assert!(check(&torn, 5) > 10);
+}
+
+/// The log is empty, so that nothing but the torn tail gives recovery a reason to sync.
+#[test]
+fn interrupted_repair_cannot_resurrect_records() {
+    let disk = new_disk();
+    let (mut log, _) = open(&disk).unwrap();
+    let end = log.tail.end;
+    disk.fail_sync_after(0);
+    assert!(log.append(&mut frames([1, 2, 3], None)).is_err());
+    let torn = disk.torn(|offset| offset >= end + RECORD_HEADER_BYTES);
+
+    // The first repair is killed after some operations, or its fsync fails.
+    for operations in (0..4).map(Some).chain([None]) {
+        let disk = torn.copy();
+        match operations {
+            Some(_) => disk.cut_after(operations),
+            None => disk.fail_sync_after(0),
+        }
+        assert!(open(&disk).is_err(), "{operations:?}");
+
+        // The page cache survives the restart.
+        disk.restart(&mut Scripted::new([0]));
+        let (mut log, records) = open(&disk).unwrap();
+        assert_eq!(records, []);
+
+        // A new first record ends where the old second one began. Only its sectors persist.
+        disk.fail_sync_after(0);
+        assert!(log.append(&mut frames([1], None)).is_err());
+        let (_, records) = open(&disk.lose_power(log.tail.end)).unwrap();
+        assert_eq!(records, expected([1]), "{operations:?}");
+    }
 }
