@@ -32,7 +32,7 @@ pub(super) struct Contacts {
     forbidden: Option<(NodeId, NodeId, Term)>,
 }
 
-/// The latest message of a leader to a follower.
+/// The latest message of a leader's highest term to a follower.
 struct Contact {
     term: Term,
     /// The latest time at which the follower may have handled it.
@@ -71,7 +71,10 @@ impl Contacts {
             | Message::InstallSnapshot { .. }
                 if term >= raft.term() && !message.is_loan() =>
             {
-                self.latest.insert((to, from), Contact { term, at: now });
+                // A paused node's term is out of date, so it does not reveal a delayed message.
+                if self.latest.get(&(to, from)).is_none_or(|latest| latest.term <= term) {
+                    self.latest.insert((to, from), Contact { term, at: now });
+                }
                 if !is_idle && !self.queued.contains(&(to, from)) {
                     self.queued.push((to, from));
                 }
