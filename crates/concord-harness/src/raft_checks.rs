@@ -15,12 +15,14 @@ mod acknowledgements;
 mod leaders;
 mod rounds;
 
+use std::time::Duration;
+
 use raft_core::invariants::{InvariantChecker, InvariantViolation};
 use raft_core::parts::AppendResult;
 use raft_core::{Command, Index, Members, Message, QuorumSystem, Raft, Record};
 use simulator::{Cluster, Simulated, Violation};
-use transport::NodeId;
 use transport::sorted::SortedMap;
+use transport::{NodeId, Time};
 
 use self::acknowledgements::Acknowledgements;
 use self::leaders::Leaders;
@@ -35,6 +37,10 @@ const TRAILING_ENTRIES_MAX: u64 = 64;
 /// that it still needs in a sparse index.
 const OBSOLETE_RECORDS_MAX: usize = 64;
 
+/// How long a node keeps a snapshot view for a silent peer. With the `snapshot_transfer_timeout` of
+/// the simulation, this is two election timeouts of 150 ms, on a clock that runs 10% slow.
+const VIEW_TIMEOUT: Duration = Duration::from_millis(334);
+
 /// The checks for a process `P` that contains a Raft node with commands `T`. An observer calls
 /// each method from its method of the same name.
 pub struct RaftChecks<P, T> {
@@ -45,6 +51,8 @@ pub struct RaftChecks<P, T> {
     disk_checks: DiskChecks<P>,
     /// The index that each node had applied when it last had to keep entries for a peer.
     retained: SortedMap<NodeId, Index>,
+    /// When each node last served an external snapshot in catch-up.
+    served_catch_up: SortedMap<NodeId, Time>,
 }
 
 impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> {
@@ -57,6 +65,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             rounds: Rounds::default(),
             disk_checks: DiskChecks::new(),
             retained: SortedMap::new(),
+            served_catch_up: SortedMap::new(),
         }
     }
 
@@ -69,6 +78,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         self.note_retention(from, to, message, cluster);
+        self.note_catch_up(from, to, message, cluster);
         self.rounds.on_message(from, to, message)?;
         self.leaders.on_message(from, to, message, cluster.now());
         self.acknowledgements.on_message(from, to, message, self.raft, cluster)
@@ -84,6 +94,11 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         if let Some(raft) = cluster.process(node).map(self.raft) {
             self.acknowledgements.after_step(raft, self.raft, cluster)?;
             self.leaders.after_step(raft, cluster.now())?;
+
+            let served = self.served_catch_up.get(&node);
+            if served.is_some_and(|&at| cluster.now().since(at) <= VIEW_TIMEOUT) {
+                self.retained.insert(node, raft.applied());
+            }
         }
         if self.disk_checks.is_due(cluster) {
             self.committed_is_durable(checker, cluster)?;
@@ -144,6 +159,36 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         };
         if let Some(keeper) = keeper {
             self.retained.insert(keeper.config().id(), keeper.applied());
+        }
+    }
+
+    /// Records when a node serves an external snapshot in catch-up. It is not told when the
+    /// requester finishes or chooses another source, so it retains entries for [`VIEW_TIMEOUT`].
+    fn note_catch_up(
+        &mut self,
+        from: NodeId,
+        to: NodeId,
+        message: &Message<T>,
+        cluster: &Cluster<'_, P>,
+    ) {
+        if !message.is_loan() {
+            return;
+        }
+
+        // Requests count too, because the chunk that answers one may be lost.
+        let raft = |node| cluster.process(node).map(self.raft);
+        let source = match *message {
+            Message::InstallSnapshot { .. } => raft(from),
+            Message::SnapshotReply { .. } => raft(to),
+            Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. } => raft(to)
+                .filter(|source| {
+                    let base = source.log().base();
+                    hint.index < base.index || hint.term < base.term
+                }),
+            _ => None,
+        };
+        if let Some(config) = source.map(Raft::config).filter(|it| it.has_external_snapshots()) {
+            self.served_catch_up.insert(config.id(), cluster.now());
         }
     }
 

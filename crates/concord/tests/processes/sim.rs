@@ -296,8 +296,27 @@ fn timeline_ends_with_decisive_message() {
 /// A learner catches up in one burst, and its snapshot is not yet durable when logs are checked.
 #[test]
 fn log_bound_allows_for_unsynced_snapshot() {
-    let arguments = "sim --protocol raft --nodes 4 --clients 20 --seed 179863489038536";
-    let output = concord(&temp_dir("log-bound"), &arguments.split(' ').collect::<Vec<_>>());
+    assert_raft_passes("log-bound", "--nodes 4 --clients 20 --seed 179863489038536");
+}
+
+/// A node requests catch-up from two peers, and the ignored one keeps its view until the timeout.
+#[test]
+fn log_bound_allows_for_abandoned_catch_up() {
+    assert_raft_passes(
+        "abandoned-catch-up",
+        "--nodes 5 --clients 20 --faults partition,one-way,partial --seed 179869915383275",
+    );
+}
+
+/// A paused follower receives a heartbeat of its leader's earlier term after one of the current.
+#[test]
+fn read_quorum_ignores_delayed_heartbeat() {
+    assert_raft_passes("delayed-heartbeat", "--nodes 3 --clients 1 --seed 179869915345878");
+}
+
+fn assert_raft_passes(name: &str, options: &str) {
+    let arguments = ["sim", "--protocol", "raft"].into_iter().chain(options.split(' '));
+    let output = concord(&temp_dir(name), &arguments.collect::<Vec<_>>());
     assert_eq!(output.code, 0, "{output:?}");
 }
 

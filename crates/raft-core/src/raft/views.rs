@@ -9,7 +9,8 @@
 //! | the window has room | reads more parts from the application, and sends them |
 //! | leader: a probe shows a loss, as in `install`; catch-up: the peer repeats its request | resends the unacknowledged parts |
 //! | the peer has fewer parts than it acknowledged before the probe | opens a new view: the peer has restarted |
-//! | the peer has the state, is removed or stays silent; the leader steps down | closes the view |
+//! | the peer stays silent, which is also how every catch-up ends | closes the view |
+//! | leader: the peer has the state or is removed, or this node steps down | closes the view |
 //! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
 //!
 //! # Invariants
