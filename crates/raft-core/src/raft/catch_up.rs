@@ -70,8 +70,12 @@ impl<T: Command> Raft<T> {
         last: Position,
         cx: &mut Context<'_, Self>,
     ) {
+        if last >= self.log.last() {
+            return self.close_catch_up_view(to);
+        }
+
         // While a leader is alive no election is needed, so there is no reason to help a candidate.
-        if last >= self.log.last() || self.leader_is_alive_besides(to, cx) {
+        if self.leader_is_alive_besides(to, cx) {
             return;
         }
 

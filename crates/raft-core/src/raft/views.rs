@@ -9,8 +9,8 @@
 //! | the window has room | reads more parts from the application, and sends them |
 //! | leader: a probe shows a loss, as in `install`; catch-up: the peer repeats its request | resends the unacknowledged parts |
 //! | the peer has fewer parts than it acknowledged before the probe | opens a new view: the peer has restarted |
-//! | the peer stays silent, which is also how every catch-up ends | closes the view |
-//! | leader: the peer has the state or is removed, or this node steps down | closes the view |
+//! | leader: the peer has the state, is removed or stays silent, or this node steps down | closes the view |
+//! | catch-up: the peer has the whole log, or the transfer stalls for `snapshot_transfer_timeout` | closes the view |
 //! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
 //!
 //! # Invariants
@@ -180,6 +180,14 @@ impl<T: Command> Raft<T> {
         }
 
         self.transmit_view(at, cx);
+    }
+
+    /// Ends the transfer to a peer that has caught up. Until then, the view retains the entries
+    /// that the peer needs after the snapshot.
+    pub(super) fn close_catch_up_view(&mut self, peer: NodeId) {
+        if let Some(at) = self.view_of(peer, None) {
+            self.close_view(at);
+        }
     }
 
     fn open_view(&mut self, peer: NodeId, term: Option<Term>, cx: &mut Context<'_, Self>) {

@@ -274,6 +274,35 @@ fn database_ahead_of_checkpoint_serves_catch_up() {
     net.converge();
 }
 
+/// There is no leader, and node 2 has just opened a view for the catch-up of node 3.
+fn begin_catch_up() -> Net {
+    let mut net = Net::lagging_with(ROWS, delayed_config);
+    net.crash(ONE, 0).unwrap();
+    net.submit(THREE, Action::Pause(true));
+    net.heal();
+    net.until(|net| net.node(TWO).views.len() == 1);
+    net
+}
+
+#[test]
+fn finished_catch_up_closes_view() {
+    let mut net = begin_catch_up();
+    net.submit(THREE, Action::Pause(false));
+    net.until(|net| net.node(THREE).raft.role() == Role::Leader);
+    assert_eq!(net.node(TWO).views.len(), 0);
+}
+
+#[test]
+fn abandoned_catch_up_closes_view_after_timeout() {
+    let mut net = begin_catch_up();
+    net.crash(THREE, 0).unwrap();
+    for (milliseconds, views) in [(900, 1), (200, 0)] {
+        net.run_ms(milliseconds);
+        net.submit(TWO, Action::Compact);
+        assert_eq!(net.node(TWO).views.len(), views);
+    }
+}
+
 #[test]
 fn catch_up_survives_crash_during_installation() {
     for kept in [0, 1] {
