@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! 1. One fsync runs at a time, and covers everything that was appended before it began.
-//! 2. The first failed write or fsync closes the log. It is not retried: the kernel may have marked
-//!    the lost pages as clean, and a second fsync would report success.
+//! 2. The first failed write or fsync of a segment closes the log. It is not retried: the kernel
+//!    may have marked the lost pages as clean, and a second fsync would report success.
 //! 3. A segment is renamed to its final name once its header and full length are durable. The
 //!    directory is synced afterwards.
 //! 4. A segment is freed when all its records are older than the `keep_from` of a durable

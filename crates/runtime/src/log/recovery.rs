@@ -1,4 +1,4 @@
-//! Crash recovery of the write-ahead log: a torn tail is truncated, and corruption is an error.
+//! Crash recovery of the write-ahead log: a torn tail is erased, and corruption is an error.
 //!
 //! Only data that no fsync has covered may be torn. Three facts show where that begins:
 //!
@@ -265,6 +265,7 @@ impl Segment {
         let mut repair = || {
             if leftover.len() > 1 {
                 // Zero the bytes instead of truncating, because a shorter file counts as corrupt.
+                // The last one stays for now, as evidence that the repair is incomplete.
                 file.write_at(leftover.start as u64, &vec![0; leftover.len() - 1])?;
             }
             if !leftover.is_empty() || unproven < end {

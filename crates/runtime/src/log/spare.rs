@@ -118,8 +118,8 @@ impl Spare {
         }
     }
 
-    /// Records a disk-full error. Other errors recur when the file is needed, and close the log
-    /// then.
+    /// Records a disk-full error. Other errors lose nothing, since the file has no records yet.
+    /// They close the log if they recur when the file is needed.
     fn record_error(&mut self, error: &io::Error) {
         if is_full(error) {
             self.full_since = Some(Instant::now());

@@ -7,7 +7,7 @@
 //! | failed fsync of a file | all data stays in the page cache, but no later fsync writes those bytes |
 //!
 //! An fsync of a file does not cover its directory entry, and an fsync of a directory covers only
-//! its direct entries. A rename is atomic.
+//! its direct entries. A rename is atomic. The page cache evicts nothing until a power loss.
 //!
 //! A *cut* is a crash between two operations: from then on, every operation fails until the
 //! [`restart`](SimulatedDisk::restart).
