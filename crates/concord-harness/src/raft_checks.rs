@@ -51,8 +51,9 @@ pub struct RaftChecks<P, T> {
     disk_checks: DiskChecks<P>,
     /// The index that each node had applied when it last had to keep entries for a peer.
     retained: SortedMap<NodeId, Index>,
-    /// When each node last served an external snapshot in catch-up.
-    served_catch_up: SortedMap<NodeId, Time>,
+    /// When each node last served an external snapshot in catch-up. `None` until its next step,
+    /// which a pause may delay.
+    served_catch_up: SortedMap<NodeId, Option<Time>>,
 }
 
 impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> {
@@ -95,8 +96,9 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             self.acknowledgements.after_step(raft, self.raft, cluster)?;
             self.leaders.after_step(raft, cluster.now())?;
 
-            let served = self.served_catch_up.get(&node);
-            if served.is_some_and(|&at| cluster.now().since(at) <= VIEW_TIMEOUT) {
+            let now = cluster.now();
+            let served = self.served_catch_up.get_mut(&node).map(|at| *at.get_or_insert(now));
+            if served.is_some_and(|at| now.since(at) <= VIEW_TIMEOUT) {
                 self.retained.insert(node, raft.applied());
             }
         }
@@ -114,6 +116,7 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         cluster: &Cluster<'_, P>,
     ) -> Result<(), Violation> {
         self.leaders.crashed(node);
+        self.served_catch_up.remove(&node);
         self.committed_is_durable(checker, cluster)
     }
 
@@ -162,8 +165,8 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         }
     }
 
-    /// Records when a node serves an external snapshot in catch-up. It is not told when the
-    /// requester finishes or chooses another source, so it retains entries for [`VIEW_TIMEOUT`].
+    /// Records when a node serves an external snapshot in catch-up. It is not told if the
+    /// requester chooses another source, and then retains entries for [`VIEW_TIMEOUT`].
     fn note_catch_up(
         &mut self,
         from: NodeId,
@@ -183,12 +186,12 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
             Message::AppendReply { verdict: AppendResult::Conflict { hint, .. }, .. } => raft(to)
                 .filter(|source| {
                     let base = source.log().base();
-                    hint.index < base.index || hint.term < base.term
+                    hint < source.log().last() && (hint.index < base.index || hint.term < base.term)
                 }),
             _ => None,
         };
         if let Some(config) = source.map(Raft::config).filter(|it| it.has_external_snapshots()) {
-            self.served_catch_up.insert(config.id(), cluster.now());
+            self.served_catch_up.insert(config.id(), None);
         }
     }
 

@@ -283,14 +283,14 @@ impl OperatorContext<'_, '_> {
             self.env.machine_mut(host).former_address = None;
         }
         let options = &self.env.clusters[cluster].options;
-        let is_whole_list = options.by_name
+        let is_only_listed_node = options.by_name
             && options.list.len() == 1
             && options.lists(&self.env.machine(first).address);
         for host in [first].into_iter().chain(second) {
             self.move_away(host, 0);
         }
 
-        if is_whole_list && second.is_none() && self.cx.choose(2) == 1 {
+        if is_only_listed_node && second.is_none() && self.cx.choose(2) == 1 {
             self.redeploy(cluster);
         }
     }

@@ -191,6 +191,7 @@ impl System for Raft {
             raft = raft.lease_reads(drift).map_err(TestbedError::new)?;
         }
         if let Some(bytes_max) = limits.transfer_log_bytes_max {
+            // The rule `bounded-log` assumes this timeout.
             raft = raft.transfer_log_bytes_max(bytes_max).snapshot_transfer_timeout(Duration::ZERO);
         }
 

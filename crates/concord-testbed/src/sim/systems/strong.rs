@@ -61,7 +61,7 @@ impl Limits {
     }
 
     /// The only node to which `keys_max` applies, in some runs of three nodes. The others have room
-    /// for all keys, as during a rolling change of the limit, so its replica overflows.
+    /// for all keys, as during a rolling change of the limit, so only this one overflows.
     ///
     /// Progress must not depend on it: the others are a quorum, and no purge waits for it.
     fn undersized_node(&self, nodes: usize) -> Option<NodeId> {

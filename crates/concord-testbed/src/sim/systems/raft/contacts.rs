@@ -71,12 +71,12 @@ impl Contacts {
             | Message::InstallSnapshot { .. }
                 if term >= raft.term() && !message.is_loan() =>
             {
-                // A paused node's term is out of date, so it does not reveal a delayed message.
+                // A paused node's term lags, so the guard also admits messages of an earlier term.
                 if self.latest.get(&(to, from)).is_none_or(|latest| latest.term <= term) {
                     self.latest.insert((to, from), Contact { term, at: now });
-                }
-                if !is_idle && !self.queued.contains(&(to, from)) {
-                    self.queued.push((to, from));
+                    if !is_idle && !self.queued.contains(&(to, from)) {
+                        self.queued.push((to, from));
+                    }
                 }
 
                 // A node without any record has acknowledged nothing.
