@@ -92,5 +92,5 @@ fn catch_up_is_safe_with_duplicate_and_crash() {
         .with_crashes(1)
         .with_slow_disks()
         .sometimes("the receiver leads", |view| receiver(view).raft.role() == Role::Leader);
-    assert_eq!(states(explorer), 6_715);
+    assert_eq!(states(explorer), 6_831);
 }
