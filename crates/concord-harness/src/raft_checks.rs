@@ -219,7 +219,12 @@ impl<P: Simulated<Record = Record<T>>, T: Command + PartialEq> RaftChecks<P, T> 
         // Entries that were kept for a peer stay until the next snapshot.
         let retained = self.retained.get(&node).copied().unwrap_or_default();
         let entries = raft.applied().0.saturating_sub(base.max(retained).0);
-        let entries = entries.saturating_sub(Self::entries_awaiting_fsync(raft, cluster));
+        let awaiting_fsync = Self::entries_awaiting_fsync(raft, cluster);
+        let entries = entries.saturating_sub(awaiting_fsync);
+
+        // An installed snapshot replaces the log in memory at once, and on disk once it is durable.
+        let newest = raft.snapshot().map_or(base, |snapshot| snapshot.position().index);
+        let base = base.min(Index(newest.0 - awaiting_fsync));
         let records = cluster.durable(node).iter().map(|stored| &stored.record);
         let obsolete = records.filter(|it| matches!(it, Record::Append(it) if it.last() <= base));
 

@@ -299,6 +299,15 @@ fn log_bound_allows_for_unsynced_snapshot() {
     assert_raft_passes("log-bound", "--nodes 4 --clients 20 --seed 179863489038536");
 }
 
+/// A follower has installed a snapshot, and its disk needs the old log until that is durable.
+#[test]
+fn log_bound_allows_for_unsynced_installation() {
+    assert_raft_passes(
+        "unsynced-installation",
+        "--nodes 7 --clients 20 --faults crash,torn,slow-disk,disk-failure --seed 179871352274889",
+    );
+}
+
 /// A node requests catch-up from two peers, and the ignored one keeps its view until the timeout.
 #[test]
 fn log_bound_allows_for_abandoned_catch_up() {
