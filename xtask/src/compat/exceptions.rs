@@ -60,6 +60,8 @@ const LEVELS: &str = "a level without `strong-session` in its name ignores sessi
 const INLINE_COUNTERS: &str =
     "a clock stores its first eight counters inline, so it is larger and allocates less often";
 
+const MISSING_ID: &str = "the test expected no warning at a node without its cluster ID";
+
 const REWORDED: &str = "the test matches the text of a message or page that was reworded";
 
 /// The changes that break only tests added after the first release.
@@ -196,6 +198,172 @@ const LATER_CHANGES: &[Change] = &[
         package: "service",
         reason: REWORDED,
         locations: &["behaviour::coverage::a_timer_that_never_fires_is_inconclusive"],
+    },
+    Change {
+        package: "concord",
+        reason: "the test counts the lines of `ctl status`, which now prints the cluster ID",
+        locations: &["processes::serve::lost::wiped_node_is_rejected_and_can_be_replaced"],
+    },
+    Change {
+        package: "concord",
+        reason: "`sim` draws more limits, so a seed gives another run",
+        locations: &[
+            "behaviour::trace::eventual_trace_matches_golden_file",
+            "processes::sim::golden_hashes_of_one_seed",
+        ],
+    },
+    Change {
+        package: "cap-model",
+        reason: REWORDED,
+        locations: &["behaviour::laboratory::witness_distinguishes_rejection_from_silence"],
+    },
+    Change {
+        package: "concord-models",
+        reason: REWORDED,
+        locations: &[
+            "pictures::lost_leader_picture_is_up_to_date",
+            "pictures::siblings_picture_is_up_to_date",
+        ],
+    },
+    Change {
+        package: "consistency",
+        reason: "the test asserted a verdict that depended on the order of the logs",
+        locations: &["behaviour::coarse_clocks::concatenated_logs_have_no_ties"],
+    },
+    Change {
+        package: "consistency",
+        reason: REWORDED,
+        locations: &[
+            "behaviour::map::survey::table_shows_source_of_each_result",
+            "behaviour::objects::workloads::report_lists_operations_of_violation",
+            "behaviour::report::transaction_cycle_is_explained_and_drawn",
+            "behaviour::space_time::text_uses_transcript_format",
+            "behaviour::space_time::untimed_run_numbers_its_events",
+            "behaviour::space_time::window_moves_to_end_on_violation",
+        ],
+    },
+    Change {
+        package: "explorer",
+        reason: REWORDED,
+        locations: &[
+            "behaviour::diagram::counterexample_uses_describe_labels",
+            "behaviour::livelock::livelock_violates_at_rest_property",
+            "behaviour::rules::lost_message_yields_shortest_counterexample",
+            "behaviour::time::small_choices_are_enumerated",
+        ],
+    },
+    Change {
+        package: "raft-core",
+        reason: REWORDED,
+        locations: &[
+            "behaviour::transcripts::conflicting_logs_are_repaired",
+            "behaviour::transcripts::election",
+            "behaviour::transcripts::figure_8",
+            "behaviour::transcripts::joint_consensus_removes_leader",
+            "behaviour::transcripts::leadership_transfer",
+            "behaviour::transcripts::learner_promotion",
+            "behaviour::transcripts::log_catch_up_from_peer",
+            "behaviour::transcripts::pre_vote_prevents_disruption",
+            "behaviour::transcripts::read_index",
+            "behaviour::transcripts::replication_with_slow_follower",
+            "behaviour::transcripts::snapshot_reaches_lagging_follower",
+        ],
+    },
+    Change {
+        package: "replica",
+        reason: REWORDED,
+        locations: &["behaviour::environments::describe_formats_requests_events_and_messages"],
+    },
+    Change {
+        package: "simulator",
+        reason: REWORDED,
+        locations: &[
+            "behaviour::faults::timeline_lists_injected_faults",
+            "behaviour::record::diagram_shows_deliveries_and_drop_reasons",
+            "behaviour::rules::traced_timeline_includes_inputs_and_effects",
+            "behaviour::shrinking::shrunk_timeline_includes_requests_and_responses",
+        ],
+    },
+    Change {
+        package: "concord",
+        reason: "the test expected a less durable candidate to dominate",
+        locations: &[
+            "processes::plan::answers::unknown_latency_prevents_domination",
+            "processes::plan::figures::candidate_without_any_advantage_is_dominated",
+        ],
+    },
+    Change {
+        package: "concord",
+        reason: REWORDED,
+        locations: &[
+            "behaviour::check::model_is_detected_only_if_unambiguous",
+            "behaviour::explore::counterexample_has_no_debug_formatting",
+            "behaviour::explore::ineffective_flags_print_warning",
+            "behaviour::explore::output_lists_invariants_bounds_and_coverage",
+            "behaviour::explore::report_shows_counterexample_or_longest_trace",
+            "behaviour::replay::format_2_files_remain_readable",
+            "behaviour::replay::replay_writes_report_without_overwriting_input",
+            "behaviour::trace::concurrent_writes_become_siblings_then_merge",
+            "behaviour::trace::deposed_leader_discards_uncommitted_entries",
+            "behaviour::trace::election_yields_one_leader_and_commits",
+            "behaviour::trace::learner_replaces_voter_through_joint_consensus",
+            "behaviour::trace::partition_yields_leaders_in_two_terms",
+            "behaviour::trace::paxos_trace_matches_golden_file",
+            "behaviour::trace::raft_trace_matches_golden_file",
+            "behaviour::trace::second_paxos_proposer_adopts_accepted_value",
+            "behaviour::trace::snapshot_sends_markers_and_captures_message",
+            "behaviour::trace::snapshot_trace_matches_golden_file",
+            "behaviour::trace::split_vote_leaves_term_without_leader",
+            "behaviour::trace::strong_trace_matches_golden_file",
+            "processes::cap::explain_prints_evidence_for_cases_and_cells",
+            "processes::cap::table_covers_protocols_operations_and_shapes",
+            "processes::cap::timeouts_and_rejections_do_not_prove_unavailability",
+            "processes::explore::report_steps_through_counterexample_and_alternatives",
+            "processes::plan::answers::arbiter_votes_but_stores_no_data",
+            "processes::plan::answers::cluster_sizes_default_to_majority_quorums",
+            "processes::plan::answers::data_centre_partition_summary_fits_one_screen",
+            "processes::plan::answers::expressions_accept_common_notations",
+            "processes::plan::answers::in_sync_reads_tolerate_two_failures",
+            "processes::plan::answers::leader_accepts_grid_quorums",
+            "processes::plan::answers::learners_serve_stale_reads_without_adding_resilience",
+            "processes::plan::answers::local_quorum_is_fresh_and_available_per_zone",
+            "processes::plan::answers::majority_does_not_dominate_small_write_quorum",
+            "processes::plan::answers::min_insync_replicas_implies_protocol",
+            "processes::plan::answers::quorum_is_fresh_and_durable_unlike_one",
+            "processes::plan::answers::six_replicas_tolerate_zone_loss",
+            "processes::plan::answers::summary_names_critical_zone",
+            "processes::plan::answers::witness_votes_but_serves_no_reads",
+            "processes::plan::examples::examples_print_documented_output",
+            "processes::plan::examples::format_help_covers_every_section",
+            "processes::plan::shown::split_summary_states_required_node_count",
+            "processes::plan_page::names_are_escaped_and_empty_sections_omitted",
+            "processes::plan_page::report_controls_work_in_browser",
+            "processes::run_page::eventual_report_opens_at_stale_read",
+            "processes::sim::default_output_fits_one_screen",
+        ],
+    },
+    Change {
+        package: "runtime",
+        reason: MISSING_ID,
+        locations: &["origin::empty_voter_presents_cluster_id_of_linked_member"],
+    },
+    Change {
+        package: "service",
+        reason: MISSING_ID,
+        locations: &["behaviour::backup::status_shows_origin_and_ignored_restore"],
+    },
+    Change {
+        package: "concord",
+        reason: "the log has a new message, which the released manual does not list",
+        locations: &[
+            "processes::serve::journal::log_lines_have_time_node_and_term",
+            "processes::serve::journal::sighup_reloads_certificates",
+        ],
+    },
+    Change {
+        package: "concord-server",
+        reason: "the test expected a StatefulSet that deletes volumes when it is scaled down",
+        locations: &["servers::containers::stateful_set_survives_restarts_volume_loss_and_scaling"],
     },
 ];
 
