@@ -2,6 +2,8 @@
 
 pub mod fixture;
 
+pub mod links;
+
 pub mod network;
 
 pub mod process;

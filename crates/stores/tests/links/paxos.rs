@@ -1,0 +1,1 @@
+//! Paxos on slow links.

@@ -1,0 +1,1 @@
+//! The strong, partial and eventual stores on slow links.
