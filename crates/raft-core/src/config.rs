@@ -178,7 +178,8 @@ impl Config {
     ///
     /// Store the index and the state in one transaction. If the state is older than the latest
     /// snapshot, [`Event::Restore`](crate::Event::Restore) replaces it entirely; store the
-    /// snapshot's index with the chunk that has `is_last`.
+    /// snapshot's index with the chunk that has `is_last`. Each chunk may have its own transaction:
+    /// after a crash between two, the node restores the snapshot again from its first chunk.
     ///
     /// The state may also be ahead of this node's log. The node then follows a leader, but does not
     /// campaign, and does not vote for a candidate whose log ends before `index`. A restored

@@ -180,7 +180,9 @@ pub enum Event<T> {
         leader: Option<NodeId>,
     },
     /// The next chunk of a snapshot that replaces the application's state. Emitted after a restart,
-    /// and after a snapshot from a peer is installed.
+    /// and once a snapshot from a peer is durable.
+    ///
+    /// A crash or a newer snapshot can interrupt the chunks. The next one then has `is_first`.
     Restore {
         /// The last included index and term.
         position: Position,

@@ -132,7 +132,7 @@ pub struct Raft<T> {
     applied: Index,
     /// While a snapshot is being restored: the number of its commands delivered so far.
     restoring: Option<Index>,
-    /// The latest record that overwrites entries, until it is durable: see `apply`.
+    /// The latest record that overwrites entries or the log, until it is durable: see `apply`.
     overwriting: Option<Token>,
     role: RoleState,
     waiting: PendingRequests<T>,

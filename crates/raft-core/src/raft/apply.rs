@@ -17,6 +17,10 @@
 //! Delivery pauses while overwritten entries are still on disk. Otherwise, after a crash, the
 //! applied index could refer to one of them, and a forced recovery could mistake it for the applied
 //! entry.
+//!
+//! It also pauses until a received snapshot is durable. Its first chunk clears the state machine,
+//! so after a crash only that snapshot can rebuild the state: the old log would continue from the
+//! old `last_applied`.
 
 use transport::{Context, Token};
 
@@ -34,11 +38,11 @@ impl<T: Command> Raft<T> {
         (self.restoring.is_some() || self.applied < self.commit) && !is_paused()
     }
 
-    /// Pauses delivery until `record`, which overwrites entries, is durable.
+    /// Pauses delivery until `record`, which overwrites entries or the whole log, is durable.
     #[cold]
     pub(super) const fn await_overwrite(&mut self, record: Token) {
         // With external snapshots, the database also stores the applied entry's term, so a conflict
-        // is detectable and no pause is needed.
+        // is detectable. It installs a snapshot atomically, so no pause is needed.
         if !self.config.has_external_snapshots() {
             self.overwriting = Some(record);
         }

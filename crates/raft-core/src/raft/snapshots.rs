@@ -533,18 +533,15 @@ impl<T: Command> Raft<T> {
     /// Replaces the log and the state machine with the snapshot.
     fn install(&mut self, draft: PartialSnapshot<T>, cx: &mut Context<'_, Self>) {
         let position = draft.snapshot.position;
-        let has_conflict = self.log.last().index >= position.index;
         self.log = Log::after(position);
         // This precedes the checkpoint, which must not retain entries of the old log.
         self.durability.on_log_reset(self.commit);
         self.members.restart(draft.snapshot.members.clone());
 
-        // The snapshot counts as stored only once its checkpoint is durable.
+        // The snapshot is acknowledged and restored only once its checkpoint is durable.
         let token = self.write_checkpoint(&draft, cx);
         self.durability.replaced(token, position.index);
-        if has_conflict {
-            self.await_overwrite(token);
-        }
+        self.await_overwrite(token);
         self.snapshots.newest = Some(Arc::new(draft.snapshot));
 
         // A local snapshot in progress belongs to the log that was just discarded.

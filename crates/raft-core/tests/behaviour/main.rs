@@ -13,6 +13,7 @@ mod long_steps;
 #[cfg(feature = "serde")]
 mod on_runtime;
 mod paper;
+mod persistent_machine;
 mod quorums;
 mod recovery;
 mod regressions;
