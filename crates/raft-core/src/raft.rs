@@ -35,7 +35,7 @@
 //! | subject | modules |
 //! |---|---|
 //! | elections | `election`, `catch_up`, `transfer`, `keepalive` |
-//! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing` |
+//! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing`, `lost_entries` |
 //! | client requests | `requests`, `reads`, `rounds`, `apply`, `status` |
 //! | log compaction | `snapshots`, `install` |
 //! | external snapshots | `external`, `views`, `staging` |
@@ -56,6 +56,7 @@ mod install;
 mod invariants;
 mod keepalive;
 mod leader;
+mod lost_entries;
 mod membership;
 mod progress;
 mod reads;

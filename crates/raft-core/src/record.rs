@@ -230,6 +230,18 @@ pub enum RecoverError {
         /// The last log index.
         last: Index,
     },
+    /// A record follows one with a higher token. Replaying it could drop acknowledged entries.
+    #[error(
+        "record {} follows record {}: the storage must return each record once, in the numeric \
+         order of the tokens; text keys and little-endian keys sort differently",
+        .token.0, .after.0
+    )]
+    OutOfOrder {
+        /// The token of the record.
+        token: Token,
+        /// The token of the record before it.
+        after: Token,
+    },
 }
 
 /// The durable state of a node.
@@ -253,12 +265,22 @@ impl<T: Command> Durable<T> {
         Self::fold_stream(&mut Record::checkpoint_first(records).into_iter())
     }
 
-    /// Replays a stream that starts with its latest checkpoint, if it has one. Of the records older
-    /// than the checkpoint, only those that it references count; the others are dropped as they are
-    /// read.
+    /// Replays a stream that starts with its latest checkpoint, if it has one.
     pub(crate) fn fold_stream(
         records: &mut dyn Iterator<Item = Stored<Record<T>>>,
     ) -> Result<Self, RecoverError> {
+        let mut order = OrderCheck::default();
+        let mut records = records.inspect(|stored| order.observe(stored)).fuse();
+        let state = Self::replay(&mut records);
+
+        // A wrong order often shows first as a gap. The remaining records reveal the cause.
+        records.for_each(drop);
+        order.error.map_or(state, Err)
+    }
+
+    /// Of the records older than the checkpoint, only those that it references count; the others
+    /// are dropped as they are read.
+    fn replay(records: &mut dyn Iterator<Item = Stored<Record<T>>>) -> Result<Self, RecoverError> {
         let mut records = records.peekable();
         let latest = records.peek().and_then(checkpoint_in);
         let latest = latest.as_ref();
@@ -393,6 +415,29 @@ impl<T: Command> Durable<T> {
 
         self.marks.appended(token, from);
         Ok(())
+    }
+}
+
+/// Finds the first record whose token is lower than that of its predecessor.
+///
+/// A gap proves nothing, because a wrapper or another group may own the tokens in between.
+#[derive(Default)]
+struct OrderCheck {
+    previous: Token,
+    error: Option<RecoverError>,
+}
+
+impl OrderCheck {
+    fn observe<T>(&mut self, Stored { token, record }: &Stored<Record<T>>) {
+        // The latest checkpoint comes first, and the others have no effect.
+        if matches!(record, Record::Checkpoint(_)) {
+            return;
+        }
+
+        let after = core::mem::replace(&mut self.previous, *token);
+        if *token < after {
+            self.error.get_or_insert(RecoverError::OutOfOrder { token: *token, after });
+        }
     }
 }
 

@@ -387,6 +387,7 @@ impl<T: Command> Raft<T> {
                 let limit = hint.index.min(previous.previous());
                 let shared = self.log.last_index_at_most(hint.term, limit);
                 progress.conflicts(previous, shared);
+                self.detect_lost_entries(slot, round, previous, cx);
             }
         }
 

@@ -13,6 +13,7 @@ use alloc::collections::VecDeque;
 use transport::Time;
 
 use super::install::Install;
+use super::lost_entries::SuspectedLoss;
 use crate::{Index, Position};
 
 /// The leader's replication state for one peer.
@@ -41,6 +42,7 @@ pub(super) struct Progress {
     in_flight_bytes: usize,
     /// The size of the unacknowledged probe.
     pub(super) probe_bytes: usize,
+    pub(super) suspected_loss: Option<SuspectedLoss>,
 }
 
 /// Consecutive entries that count against a byte limit until they are acknowledged or committed.
@@ -72,6 +74,7 @@ impl Progress {
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
             probe_bytes: 0,
+            suspected_loss: None,
         }
     }
 
@@ -144,7 +147,7 @@ impl Progress {
     /// Handles a rejection of the append at `previous`. A stale rejection is ignored.
     pub(super) fn conflicts(&mut self, previous: Index, shared: Index) {
         // Only a peer that lost its disk rejects an entry that matched before. Probing it again
-        // immediately would loop forever, so leave that to heartbeats.
+        // immediately would loop forever, so leave that to heartbeats: see `lost_entries`.
         let current = previous > self.matched
             && match self.mode {
                 Mode::Probing { .. } => previous == self.next.previous(),

@@ -22,6 +22,7 @@ mod restored;
 mod serde;
 mod slow_links;
 mod snapshots;
+mod storage_mistakes;
 mod stored;
 mod timeouts;
 mod transcripts;
