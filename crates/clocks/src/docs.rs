@@ -8,6 +8,7 @@ pub mod guarantees {}
 /// [`Hlc`]: crate::Hlc
 /// [`VersionVector`]: crate::VersionVector
 /// [`itc::Stamp`]: crate::itc::Stamp
+/// [restarts]: crate::docs::restarts
 ///
 #[doc = include_str!("../docs/scenario.rustdoc")]
 #[doc = include_str!("../docs/guide.md")]
@@ -15,6 +16,9 @@ pub mod guide {}
 
 #[doc = include_str!("../docs/membership.md")]
 pub mod membership {}
+
+#[doc = include_str!("../docs/restarts.md")]
+pub mod restarts {}
 
 #[doc = include_str!("../docs/serialization.md")]
 pub mod serialization {}

@@ -12,6 +12,7 @@
 //! Invariants:
 //! - every timestamp exceeds all timestamps issued or accepted before;
 //! - no timestamp exceeds the reserved bound;
+//! - the next bound to persist is not below the reserved one, which applies during the write;
 //! - a failed operation changes nothing.
 
 #[cfg(target_has_atomic = "64")]
@@ -59,7 +60,8 @@ use crate::ClockError;
 /// jumped back. To prevent this, persist an upper bound and [reserve](Self::reserve_until)
 /// timestamps up to it. After a restart, [`restore`](Self::restore) continues above that bound.
 /// This needs an occasional write instead of one per timestamp. The clock has no serde
-/// implementation, so that it cannot be restored without this check.
+/// implementation, so that it cannot be restored without this check. The
+/// [guide](crate::docs::restarts) has the complete recipe.
 ///
 /// All operations are O(1). Space: 32 bytes. The clock is not `Copy`, so that a copy cannot be
 /// advanced by accident. To share it between threads, use [`AtomicHlc`].
@@ -85,6 +87,7 @@ use crate::ClockError;
 pub struct Hlc {
     last: HlcStamp,
     /// The upper bound for issued timestamps, or `HlcStamp::MAX` if reservations are not used.
+    /// It is below `last` only between a restore and the first reservation.
     reserved: HlcStamp,
     policy: DriftPolicy,
 }
@@ -104,7 +107,8 @@ impl Hlc {
     }
 
     /// Creates the first incarnation of a clock that will later be [restored](Self::restore). It
-    /// issues no timestamp until a bound is [reserved](Self::reserve_until).
+    /// issues no timestamp until a bound is [reserved](Self::reserve_until). The
+    /// [complete recipe](crate::docs::restarts) also waits after each restore.
     ///
     /// ```
     /// use clocks::{ClockError, DriftPolicy, Hlc, HlcStamp};
@@ -113,8 +117,8 @@ impl Hlc {
     /// let mut clock = Hlc::first_incarnation(DriftPolicy::Off);
     /// let mut stamp = |now_ms| loop {
     ///     match clock.tick(now_ms) {
-    ///         Err(ClockError::BeyondReserve { .. }) => {
-    ///             let bound = clock.upper_bound(now_ms, 1_000)?;
+    ///         Err(ClockError::BeyondReserve { stamp, .. }) => {
+    ///             let bound = clock.upper_bound(stamp.physical_ms(), 250)?;
     ///             disk = Some(bound); // Persist the bound before reserving it.
     ///             clock.reserve_until(bound)?;
     ///         }
@@ -136,9 +140,12 @@ impl Hlc {
     /// persists every timestamp, instead of a future bound, reserves [`HlcStamp::MAX`].
     ///
     /// `ahead_max_ms` limits how far `bound` may be ahead of `now_ms`. Use the margin with which it
-    /// was persisted, plus how far the wall clock may have jumped back since. Continuing from a
-    /// later bound is irreversible, so that is an error for the operator to resolve. [`u64::MAX`]
-    /// accepts any bound.
+    /// was persisted, plus the drift bound (the clock may have followed a peer), plus how far the
+    /// wall clock may have jumped back since. Continuing from a later bound is irreversible, so
+    /// that is an error for the operator to resolve. [`u64::MAX`] accepts any bound.
+    ///
+    /// **Then wait for [`ahead_ms`](Self::ahead_ms)**, as the [recipe](crate::docs::restarts) does.
+    /// Otherwise peers may reject the timestamps, and quick restarts can add up.
     ///
     /// # Errors
     ///
@@ -150,9 +157,10 @@ impl Hlc {
     ///
     /// let persisted = HlcStamp::new(5_000, 0)?;
     /// let mut clock = Hlc::restore(DriftPolicy::Off, persisted, 2_000, 10_000)?;
-    /// assert!(clock.tick(2_001).is_err());
-    /// clock.reserve_until(clock.upper_bound(2_001, 3_000)?)?;
-    /// assert!(clock.tick(2_001)? > persisted);
+    /// let now_ms = 2_000 + clock.ahead_ms(2_000); // Sleep until then.
+    /// assert!(clock.tick(now_ms).is_err());
+    /// clock.reserve_until(clock.upper_bound(now_ms, 3_000)?)?; // Persist the bound first.
+    /// assert!(clock.tick(now_ms)? > persisted);
     ///
     /// let error = Hlc::restore(DriftPolicy::Off, persisted, 2_000, 1_000).unwrap_err();
     /// assert_eq!(error, ClockError::TooFarAhead { ahead_ms: 3_000, ahead_max_ms: 1_000 });
@@ -169,7 +177,7 @@ impl Hlc {
         if ahead_ms > ahead_max_ms {
             return Err(ClockError::TooFarAhead { ahead_ms, ahead_max_ms });
         }
-        Ok(Self { last: bound, reserved: bound, policy })
+        Ok(Self { last: bound, reserved: HlcStamp::MIN, policy })
     }
 
     /// Returns the timestamp of a local event at wall time `now_ms`.
@@ -270,9 +278,15 @@ impl Hlc {
 
     /// The bound to persist next: `margin_ms` above both `now_ms` and the last timestamp.
     ///
-    /// One write then suffices for about `margin_ms`, and after a restart the clock may be ahead by
-    /// that much. This call does not modify the clock: persist the bound, then
+    /// One write then suffices for about `margin_ms`. After [`ClockError::BeyondReserve`], pass the
+    /// physical part of its `stamp` as `now_ms`, so that the bound also covers a peer that is
+    /// ahead. This call does not modify the clock: persist the bound, then
     /// [reserve](Self::reserve_until) up to it.
+    ///
+    /// - The result is never below the [reserved](Self::reserved) bound, unless that is
+    ///   [`HlcStamp::MAX`], even if the wall clock has jumped back.
+    /// - A [restored](Self::restore) bound already includes a margin. So the first result after it
+    ///   is `margin_ms` above `now_ms`, but may be only a millisecond above that bound.
     ///
     /// # Errors
     ///
@@ -287,9 +301,17 @@ impl Hlc {
     /// ```
     pub fn upper_bound(&self, now_ms: u64, margin_ms: u64) -> Result<HlcStamp, ClockError> {
         let latest = self.last.max(HlcStamp::start_of(now_ms)?);
-        let physical_ms = latest.physical_ms().checked_add(margin_ms);
-        let physical_ms = physical_ms.ok_or(ClockError::TimeExhausted)?;
-        HlcStamp::new(physical_ms, latest.logical())
+
+        // A second margin on a restored bound would move the clock further ahead at each restart.
+        let is_just_restored = self.reserved < self.last;
+        let above_last_ms = if is_just_restored { margin_ms.min(1) } else { margin_ms };
+        let from_last_ms = self.last.physical_ms().saturating_add(above_last_ms);
+        let from_now_ms = now_ms.saturating_add(margin_ms);
+        let bound = HlcStamp::new(from_last_ms.max(from_now_ms), latest.logical())?;
+
+        // Timestamps up to the reserved bound can be issued while this one replaces it on disk.
+        let has_reservation = self.reserved != HlcStamp::MAX;
+        Ok(if has_reservation { bound.max(self.reserved) } else { bound })
     }
 
     /// Allows timestamps up to and including `bound`, and none above. Call it once `bound` is
@@ -344,7 +366,7 @@ impl Hlc {
     /// assert_eq!(Hlc::new(DriftPolicy::Off).reserved(), HlcStamp::MAX);
     /// ```
     pub const fn reserved(&self) -> HlcStamp {
-        self.reserved
+        if self.reserved.as_u64() < self.last.as_u64() { self.last } else { self.reserved }
     }
 
     /// The drift policy for received timestamps.
@@ -400,9 +422,8 @@ impl Hlc {
     #[inline]
     fn advance_past(&mut self, latest: HlcStamp, start: HlcStamp) -> Result<HlcStamp, ClockError> {
         let stamp = latest.next().ok_or(ClockError::TimeExhausted)?.max(start);
-        let reserved = self.reserved;
-        if stamp > reserved {
-            return Err(ClockError::BeyondReserve { stamp, reserved });
+        if stamp > self.reserved {
+            return Err(ClockError::BeyondReserve { stamp, reserved: self.reserved() });
         }
         self.last = stamp;
         Ok(stamp)

@@ -118,8 +118,9 @@ impl AtomicHlc {
 
     /// Allows timestamps up to and including `bound`, once it is durable: [`Hlc::reserve_until`].
     ///
-    /// A bound below an earlier one changes nothing. So persist bounds one after the other, from
-    /// one thread: the persisted bound must be the greatest.
+    /// A bound below an earlier one changes nothing, so the persisted bound must be the greatest.
+    /// Compute, persist and reserve it under one lock, as the [recipe](crate::docs::restarts) does.
+    /// A clock from [`Hlc::new`] has no bound, and this call cannot give it one.
     ///
     /// ```
     /// use clocks::{AtomicHlc, DriftPolicy, Hlc};

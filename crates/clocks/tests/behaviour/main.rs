@@ -20,6 +20,7 @@ mod events_wire;
 mod foreign_json;
 mod hlc;
 mod hlc_bugs;
+mod hlc_restarts;
 mod other_rosters;
 mod plot;
 mod retirement;
