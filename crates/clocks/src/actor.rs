@@ -13,7 +13,13 @@ use crate::text::{Form, Name};
 /// continue with the same `id` and an unused `incarnation`.
 ///
 /// The incarnation must survive the loss or be unique by construction. Use a counter in the cluster
-/// configuration, a lease, random bits, or the start time if the wall clock is trustworthy.
+/// configuration, a lease, 53 random bits, or the start time in microseconds if the wall clock is
+/// trustworthy.
+///
+/// **Keep it below 2^53.** Serde writes it as a number, and JavaScript silently rounds larger JSON
+/// numbers, such as 64 random bits or a time in nanoseconds. A clock then returns from the client
+/// with an actor that never existed. The same applies to a numeric `id`. For larger values, send
+/// the clock or [`ReadContext`](crate::dots::ReadContext) as text, with `to_string` and `parse`.
 ///
 /// Clocks treat incarnations as different actors. Remove an old one like any departed actor, with
 /// [`Roster::retire`](crate::Roster::retire).

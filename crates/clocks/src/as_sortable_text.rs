@@ -7,6 +7,8 @@
 //!
 //! Deserialization accepts both text forms and the number. Binary formats use the number.
 //!
+//! For an `Option<HlcStamp>`, use [`option`].
+//!
 //! ```
 //! // Also needs the crates `serde` and `serde_json`, and the feature `serde`.
 //! use clocks::HlcStamp;
@@ -23,6 +25,8 @@
 //! assert_eq!(serde_json::from_str::<Row>(&json)?.written, row.written);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+
+pub mod option;
 
 use serde::{Serialize, Serializer};
 

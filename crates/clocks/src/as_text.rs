@@ -9,6 +9,8 @@
 //! Deserialization accepts both forms, with or without this module, so the two ends of a connection
 //! can migrate separately. Binary formats use the number.
 //!
+//! For an `Option<HlcStamp>`, use [`option`].
+//!
 //! ```
 //! // Also needs the crates `serde` and `serde_json`, and the feature `serde`.
 //! use clocks::HlcStamp;
@@ -25,6 +27,8 @@
 //! assert_eq!(number.sent, message.sent);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+
+pub mod option;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 

@@ -221,7 +221,8 @@ impl<A: Ord> Roster<A> {
     ///
     /// A clock that lacks events of the retired actor cannot be converted, because it would then
     /// appear to contain them. Such a clock predates the stable cut. Compare it with a clock that
-    /// was [carried back](Self::carry_back).
+    /// was [carried back](Self::carry_back), or
+    /// [by name](crate::docs::membership#comparing-with-a-stored-clock) if that fails too.
     ///
     /// # Errors
     ///

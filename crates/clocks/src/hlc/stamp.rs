@@ -171,7 +171,7 @@ impl HlcStamp {
 }
 
 /// Formats as `milliseconds+count`, which does not sort as a string. The alternate format, `{:#}`,
-/// has a fixed width and sorts in timestamp order.
+/// has a fixed width and sorts in timestamp order. In a URL, escape the `+` as `%2B`.
 ///
 /// ```
 /// let stamp = clocks::HlcStamp::new(1_020, 2)?;

@@ -10,9 +10,10 @@ use crate::{ClockError, Dot, Roster, VectorClock};
 ///
 /// The meaning of a missing entry depends on the epoch: after an actor was
 /// [retired](Roster::retire), it means that all its events were seen, and before that, none.
-/// **Never compare or merge the [`vector`](Self::vector) with one from another epoch**, because
-/// concurrent clocks could appear ordered. Instead, convert it with the roster of its own epoch,
-/// and [carry it forward](Roster::carry_forward).
+/// **Never directly compare or merge the [`vector`](Self::vector) with one from another epoch**,
+/// because concurrent clocks could appear ordered. Instead, convert it with the roster of its own
+/// epoch, and [carry it forward](Roster::carry_forward). If it is too old for that,
+/// [restore the retired counts](crate::docs::membership#comparing-with-a-stored-clock).
 ///
 /// Space: 8 bytes plus the [`VersionVector`].
 ///
@@ -60,7 +61,8 @@ impl<A> NamedClock<A> {
         self.epoch
     }
 
-    /// The actors and counters. Never merge or compare them with those of another epoch.
+    /// The actors and counters. Before comparing them with those of another epoch,
+    /// [restore the retired counts](crate::docs::membership#comparing-with-a-stored-clock).
     #[must_use]
     pub const fn vector(&self) -> &VersionVector<A> {
         &self.vector

@@ -423,6 +423,23 @@ fn serde_encodes_stamp_as_number() {
     assert_eq!(serde_json::from_str::<DriftPolicy>(&text).unwrap(), policy);
 }
 
+#[cfg(feature = "serde")]
+#[test]
+fn optional_stamps_round_trip_as_text() {
+    #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+    struct Row(
+        #[serde(with = "clocks::as_text::option")] Option<HlcStamp>,
+        #[serde(with = "clocks::as_sortable_text::option")] Option<HlcStamp>,
+    );
+
+    let some = Some(stamp(1, 2));
+    for (value, json) in [(None, "[null,null]"), (some, r#"["1+2","000000000000001+00002"]"#)] {
+        assert_eq!(serde_json::to_string(&Row(value, value)).unwrap(), json);
+        assert_eq!(serde_json::from_str::<Row>(json).unwrap(), Row(value, value));
+    }
+    assert_eq!(serde_json::from_str::<Row>("[65538,65538]").unwrap(), Row(some, some));
+}
+
 #[cfg(feature = "std")]
 #[test]
 fn system_time_conversion_truncates_and_checks_range() {

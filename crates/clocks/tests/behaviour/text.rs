@@ -4,7 +4,7 @@ use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
 use clocks::delta::Span;
-use clocks::dots::{DotContext, DotSet, DottedVersionVector};
+use clocks::dots::{DotContext, DotSet, DottedVersionVector, DvvSet};
 use clocks::itc::{DEPTH_MAX, Events, Stamp};
 use clocks::{
     Actor, ArrayClock, Causality, ClockError, Defect, Dot, HlcStamp, Lamport, LamportStamp,
@@ -75,6 +75,21 @@ fn sets_rosters_and_dotted_vectors_round_trip() {
     }
     assert_round_trip(DotSet::<u64>::new());
     assert_round_trip(Roster::new(1, [String::new()]).unwrap());
+}
+
+// riak_kv #446: clients in other languages must be able to return a context.
+#[test]
+fn read_contexts_round_trip_with_large_incarnations() {
+    let mut set = DvvSet::new();
+    assert_round_trip(set.context());
+    for name in ["paris", "", "a, b", "a:1,b", "\"quoted\"", " ü#1\n"] {
+        for incarnation in [0, (1 << 53) + 1, u64::MAX] {
+            let context = set.context().to_string().parse().unwrap();
+            set.update(&context, &Actor::new(name.to_owned(), incarnation), ()).unwrap();
+            assert_eq!(set.len(), 1, "a false sibling");
+            assert_round_trip(set.context());
+        }
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 use core::fmt;
 use core::num::NonZeroU64;
+use core::str::FromStr;
 
 use super::entry::EntryRef;
 use crate::wire::{Reader, Wire, WireActor};
@@ -19,6 +20,11 @@ use crate::{ClockError, Dot, VersionVector};
 /// again.
 ///
 /// Use [`merge`](Self::merge) to combine the contexts of several reads.
+///
+/// **Give it to clients as an opaque string**, with `to_string` and `parse`. JavaScript rounds JSON
+/// numbers above 2^53, so a large [incarnation](crate::Actor) would return as another actor, and
+/// the write would leave a false sibling. In an HTTP header or a URL, the text may need
+/// [escaping](crate::docs::serialization#http-headers-and-urls).
 ///
 /// ```
 /// use clocks::dots::{DvvSet, ReadContext};
@@ -161,5 +167,24 @@ impl<A: fmt::Debug> fmt::Debug for ReadContext<A> {
 impl<A: fmt::Display> fmt::Display for ReadContext<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.vector.fmt(f)
+    }
+}
+
+/// Parses the `Display` format, with the rules of [`VersionVector`].
+///
+/// ```
+/// use clocks::Actor;
+/// use clocks::dots::ReadContext;
+///
+/// let context: ReadContext<Actor<String>> = "{paris#7:3}".parse()?;
+/// assert_eq!(context.get(&Actor::new("paris".to_owned(), 7)), 3);
+/// # Ok::<(), clocks::ClockError>(())
+/// ```
+impl<A: FromStr + Ord + Clone> FromStr for ReadContext<A> {
+    type Err = ClockError;
+
+    fn from_str(text: &str) -> Result<Self, ClockError> {
+        let vector = text.parse()?;
+        Ok(Self { vector })
     }
 }
