@@ -23,6 +23,12 @@ use crate::{NodeId, Transport};
 /// itself. Delivery is FIFO per source and target, without loss or duplication. Dropping an
 /// endpoint disconnects its node.
 ///
+/// **With a [`Driver`](crate::driver::Driver), it is an unreliable network.** A send to a full
+/// queue fails, and the driver drops that message; only
+/// [`Driver::dropped`](crate::driver::Driver::dropped) shows it. Raft and Paxos retransmit. Wrap a
+/// process that needs reliable channels, such as a Chandy-Lamport snapshot, in the `Fifo` of the
+/// crate `snapshot`.
+///
 /// ```
 /// use core::num::NonZeroUsize;
 /// use transport::network::{ChannelEndpoint, Envelope, ReceiveError, SendError};
