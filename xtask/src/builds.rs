@@ -13,7 +13,7 @@ use crate::workspace::{Workspace, read, write};
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Example: cargo xtask builds quorum cap-model")]
 pub(crate) struct Args {
-    /// Measure only these crates.
+    /// Measure only these crates. By default, programs and internal crates are omitted.
     #[arg(value_name = "CRATE")]
     names: Vec<String>,
     /// Also update the table in `benches/README.md`.
@@ -36,7 +36,8 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     let target = dir.join("target");
     let mut table = Table::new(&["crate", "crates", "CPU seconds", "seconds"]);
     for package in workspace.libraries() {
-        if !args.names.is_empty() && !args.names.contains(&package.name) {
+        let is_default = args.names.is_empty() && package.is_public_library();
+        if !is_default && !args.names.contains(&package.name) {
             continue;
         }
 
@@ -56,7 +57,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
         let count = standalone::count(&consumer)?;
         let figures = [count.to_string(), format!("{spent:.0}"), format!("{elapsed:.0}")];
         table.row([package.name.clone()].into_iter().chain(figures));
-        if args.write {
+        if args.write && package.is_public_library() {
             let path = workspace.root.join(standalone::PAGE);
             let readme = update_row(&read(&path)?, &package.name, count, spent)?;
             write(&path, readme.as_bytes())?;

@@ -25,7 +25,7 @@ pub(crate) mod standalone;
 mod stop;
 mod tidy;
 
-pub(crate) use cargo::{PROGRAMS, ignored_tests};
+pub(crate) use cargo::{PROGRAMS, ignored_tests, slow_links};
 pub(crate) use processes::ReleaseBinaries;
 
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -135,11 +135,7 @@ const EXTENDED_STEPS: &[Group] = &[
         step("no-std", "the no_std crates compile without std", no_std::step),
     ],
     &[
-        step(
-            "campaign",
-            "the main campaign passes, and matches the documented output",
-            campaigns::step,
-        ),
+        step("campaign", "the main campaign passes", campaigns::step),
         step("servers", "containers, host names and imports work", processes::server_step),
         step("compat", "the programs of the last release compile", compat::step),
         step(

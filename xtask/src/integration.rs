@@ -1,5 +1,6 @@
 //! `cargo xtask integration`: simulation campaigns across protocols, cluster sizes and fault sets,
-//! followed by the determinism check and the tests marked `ignore`. With `--minutes`, a soak test.
+//! followed by the determinism check, the slow links and the tests marked `ignore`. With
+//! `--minutes`, a soak test.
 //!
 //! | module | contents |
 //! |---|---|
@@ -24,7 +25,7 @@ use clap::value_parser;
 
 use crate::TaskResult;
 use crate::campaign::{self, Profile};
-use crate::ci::ignored_tests;
+use crate::ci::{ignored_tests, slow_links};
 use crate::workspace::Workspace;
 use job::{Job, Programs};
 use summary::Summary;
@@ -65,7 +66,7 @@ pub(crate) struct Args {
     /// A name that `concord sim --protocol` takes, or `service-memory` or `service-disk`.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Skip the injected bugs and the tests marked `ignore`.
+    /// Skip the injected bugs, the slow links and the tests marked `ignore`.
     #[arg(long)]
     only_campaigns: bool,
     /// Run a soak test of this length instead: fresh seeds, with random cluster sizes, clients,
@@ -175,10 +176,15 @@ fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
         Err(error) => summary.fail(error),
     }
 
-    eprintln!("the tests marked `ignore` ...");
-    match ignored_tests(workspace) {
-        Ok(true) => summary.note("the tests marked `ignore`: passed".to_owned()),
-        Ok(false) => summary.fail("the tests marked `ignore`: see their output above".to_owned()),
+    run_tests("the slow links", || slow_links(workspace), summary);
+    run_tests("the tests marked `ignore`", || ignored_tests(workspace), summary);
+}
+
+fn run_tests(name: &str, run: impl FnOnce() -> TaskResult, summary: &mut Summary) {
+    eprintln!("{name} ...");
+    match run() {
+        Ok(true) => summary.note(format!("{name}: passed")),
+        Ok(false) => summary.fail(format!("{name}: see their output above")),
         Err(error) => summary.fail(error),
     }
 }

@@ -9,6 +9,7 @@ mod compat;
 mod dist;
 mod findings;
 mod fix;
+mod golden;
 mod hosts;
 mod integration;
 mod mirror;
@@ -55,6 +56,8 @@ enum Task {
     Dist(dist::Args),
     /// Applies clippy's suggestions and formats the workspace (changes files).
     Fix(fix::Args),
+    /// Rewrites the hashes, state counts and golden files of the tests (changes files).
+    Golden(golden::Args),
 }
 
 /// The result of a task: whether every check passed, or the reason why it could not be done.
@@ -71,6 +74,7 @@ fn main() -> ExitCode {
         Task::Builds(args) => builds::run(&args),
         Task::Dist(args) => dist::run(&args),
         Task::Fix(args) => fix::run(&args),
+        Task::Golden(args) => golden::run(&args),
     };
     match result {
         Ok(true) => ExitCode::SUCCESS,

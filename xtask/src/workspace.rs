@@ -42,6 +42,7 @@ const fn default_times() -> u32 {
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct Package {
     pub(crate) name: String,
+    pub(crate) description: Option<String>,
     pub(crate) manifest_path: PathBuf,
     pub(crate) dependencies: Vec<Dependency>,
     pub(crate) features: BTreeMap<String, Vec<String>>,
@@ -166,6 +167,13 @@ impl Package {
     /// Whether it has a test binary of this name.
     pub(crate) fn has_test(&self, name: &str) -> bool {
         self.targets.iter().any(|target| target.kind == ["test"] && target.name == name)
+    }
+
+    /// Whether users pick it as a dependency: it is neither a program nor described as internal.
+    pub(crate) fn is_public_library(&self) -> bool {
+        let is_program = self.targets.iter().any(|target| target.kind == ["bin"]);
+        let is_internal = self.description.as_ref().is_some_and(|it| it.starts_with("Internal"));
+        self.library().is_some() && !is_program && !is_internal
     }
 
     /// The source file of its library.

@@ -1,12 +1,13 @@
 //! Checks that the pictures in the READMEs and guides of the libraries are up to date.
 //!
-//! `CONCORD_TRACES=write cargo test -p concord-models --test pictures` rewrites them.
+//! `cargo xtask golden` rewrites them.
 //! `docs/scenario.svg` is for git hosts. Relative paths do not work in rustdoc, so
 //! `docs/scenario.rustdoc` defines the same link as a data URL.
 
 use std::path::Path;
 
 use concord_models::lessons::Lesson;
+use expect_test::expect_file;
 use simulator::diagram::space_time::Excerpt;
 
 fn check(lesson: Lesson, excerpt: &Excerpt<'_>, crates: &[&str]) {
@@ -21,13 +22,7 @@ fn check_files(crate_name: &str, stem: &str, svg: &str) {
 
     let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(crate_name).join("docs");
     for (extension, text) in [("svg", svg), ("rustdoc", &link)] {
-        let file = docs.join(stem).with_extension(extension);
-        if std::env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
-            std::fs::create_dir_all(&docs).expect("create the docs directory");
-            std::fs::write(&file, text).expect("write the picture");
-        }
-        let is_current = std::fs::read_to_string(&file).is_ok_and(|it| it == text);
-        assert!(is_current, "{} is outdated: run with CONCORD_TRACES=write", file.display());
+        expect_file![docs.join(stem).with_extension(extension)].assert_eq(text);
     }
 }
 

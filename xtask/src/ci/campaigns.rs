@@ -6,7 +6,7 @@ use crate::readme;
 use crate::table::thousands;
 use crate::workspace::{Workspace, read};
 
-/// The number of seeds for five-node clusters. The guide to `concord sim` quotes the results.
+/// The number of seeds for five-node clusters.
 const FIVE_NODE_SEEDS: u64 = 10_000;
 /// The other cluster sizes. Even sizes matter, because they can split without a majority.
 const OTHER_SIZES: [&str; 5] = ["2", "3", "4", "6", "8"];
@@ -49,8 +49,7 @@ fn record_failures(campaigns: &[Campaign], context: &str, findings: &mut Finding
     }
 }
 
-/// The CI step `campaign`: the five-node campaign that the guide quotes, and shorter campaigns for
-/// other cluster sizes.
+/// The CI step `campaign`: a long campaign on five nodes, and shorter ones for other cluster sizes.
 pub(super) fn step(workspace: &Workspace) -> Findings {
     main_job(workspace).into()
 }
@@ -82,12 +81,8 @@ fn main_job(workspace: &Workspace) -> Result<Findings, String> {
         ));
     }
 
-    let page = |path: &str| read(&workspace.root.join(path));
-    findings.failures.extend(readme::differs_from_campaigns(&page(readme::SIM_PAGE)?, &main));
-    findings.failures.extend(readme::differs_from_cap(&page(readme::CAP_PAGE)?, &program.cap()?));
-    findings
-        .failures
-        .extend(readme::differs_from_explore(&page(readme::EXPLORE_PAGE)?, &program.explore()?));
+    let page = read(&workspace.root.join(readme::CAP_PAGE))?;
+    findings.failures.extend(readme::differs_from_cap(&page, &program.cap()?));
     Ok(findings)
 }
 

@@ -6,6 +6,7 @@
 //! |---|---|---|
 //! | ordinary | all others | unoptimized |
 //! | campaigns, exhaustive cases | `long` of a crate | optimized, with debug assertions and overflow checks |
+//! | every protocol on slow links | `links` | the same |
 //! | [real processes](super::processes) | `processes`, `servers` | unoptimized, starting the release binaries |
 
 use std::collections::BTreeSet;
@@ -117,7 +118,8 @@ fn lint(workspace: &Workspace, selections: &[Vec<String>]) -> Findings {
 }
 
 /// The test binaries that `cargo test` skips, with their profiles.
-pub(crate) const PROGRAMS: [(&str, &str); 2] = [("long", "long"), ("processes", "release")];
+pub(crate) const PROGRAMS: [(&str, &str); 3] =
+    [("links", "long"), ("long", "long"), ("processes", "release")];
 
 /// The test runner: nextest if it is installed, otherwise `cargo test`.
 pub(super) struct Runner {
@@ -253,6 +255,12 @@ pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
         have_passed &= shell::show(command)?;
     }
     Ok(have_passed)
+}
+
+/// Runs every protocol on slow links, for `cargo xtask integration`.
+pub(crate) fn slow_links(workspace: &Workspace) -> Result<bool, String> {
+    let selection = with(Vec::new(), &["--package=stores", "--test=links"]);
+    shell::show(Runner::find(workspace).command(workspace, Some("long"), &selection))
 }
 
 /// The packages with ignored tests; only these need an optimized build.

@@ -208,6 +208,7 @@ mod tests {
     fn package(name: &str, dependencies: &[(&str, &str)]) -> Package {
         Package {
             name: name.to_owned(),
+            description: None,
             manifest_path: format!("/workspace/{name}/Cargo.toml").into(),
             dependencies: dependencies.iter().map(|(kind, name)| by_path(kind, name)).collect(),
             features: BTreeMap::new(),

@@ -106,6 +106,7 @@ fn check_detects_std(workspace: &Workspace, dir: &Path) -> Result<(), String> {
     )?;
     let package = Package {
         name: "needs-std".to_owned(),
+        description: None,
         manifest_path: control.join("Cargo.toml"),
         dependencies: Vec::new(),
         features: std::collections::BTreeMap::new(),

@@ -1,8 +1,8 @@
 //! Standalone builds: each library compiles as a dependency from outside this workspace.
 //!
 //! A temporary package, the *consumer*, depends on the crate by path and uses our lock file. It is
-//! checked with the default features, without features, and with each single feature. The number of
-//! crates in the default build must match `benches/README.md`.
+//! checked with the default features, without features, and with each single feature. For a library
+//! that users pick, the number of crates in the default build must match `benches/README.md`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -38,8 +38,10 @@ pub(super) fn step(workspace: &Workspace) -> Findings {
             findings.expect(outcome.map_err(|error| format!("{name} alone: {error}")));
         }
 
-        let counted = written.and_then(|consumer| count(&consumer));
-        findings.expect(counted.and_then(|count| compare(&readme, &package.name, count)));
+        if package.is_public_library() {
+            let counted = written.and_then(|consumer| count(&consumer));
+            findings.expect(counted.and_then(|count| compare(&readme, &package.name, count)));
+        }
     }
     findings.note(format!("{checks} consumers"));
     findings
@@ -215,6 +217,7 @@ mod tests {
         let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         let mut package = Package {
             name: "raft-core".to_owned(),
+            description: None,
             manifest_path: "/workspace/raft-core/Cargo.toml".into(),
             dependencies: Vec::new(),
             features: features.map(|(name, implied)| (name.to_owned(), owned(implied))).into(),

@@ -305,6 +305,7 @@ mod tests {
         let dir = Path::new(env!("CARGO_MANIFEST_DIR"));
         let package = |name: &str| Package {
             name: name.to_owned(),
+            description: None,
             manifest_path: dir.join("Cargo.toml"),
             dependencies: Vec::new(),
             features: std::collections::BTreeMap::new(),

@@ -148,6 +148,7 @@ pub(super) fn package(name: &str, kind: &str, programs: &[&str]) -> Package {
     let programs = programs.iter().map(|program| target("test", program));
     Package {
         name: name.to_owned(),
+        description: None,
         manifest_path: format!("{name}/Cargo.toml").into(),
         dependencies: Vec::new(),
         features: std::collections::BTreeMap::new(),

@@ -1,9 +1,11 @@
 //! Text traces of `concord sim --trace` and `--scenario`.
 //!
 //! The files in `tests/data/traces` hold the expected output. To rewrite them, run
-//! `CONCORD_TRACES=write cargo test -p concord --test behaviour trace`, and review the diff.
+//! `cargo xtask golden`, and review the diff.
 
 use std::path::Path;
+
+use expect_test::{expect, expect_file};
 
 use crate::common::{concord, temp_dir};
 
@@ -13,13 +15,7 @@ const LINES: usize = 100;
 /// Compares `text` with its golden file, or rewrites that file.
 fn check(name: &str, text: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/traces").join(name);
-    if std::env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
-        std::fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
-        return std::fs::write(&path, text).expect("a file");
-    }
-    let expected = std::fs::read_to_string(&path).expect("a file of traces");
-    let different = expected.lines().zip(text.lines()).find(|(a, b)| a != b);
-    assert!(expected == text, "{name} differs from the run, first at {different:?}");
+    expect_file![path].assert_eq(text);
 }
 
 /// One small run, as text.
@@ -51,6 +47,25 @@ fn check_trace(protocol: &str) {
     let lines = text.lines().take(1).chain(text.lines().skip(start).take(LINES));
     let part: String = lines.flat_map(|line| [line, "\n"]).collect();
     check(&format!("{protocol}.txt"), &part);
+}
+
+/// The hashes are equal in debug and release builds, and on every platform. They change with a
+/// protocol, its clients or the simulator.
+#[test]
+fn golden_hashes_of_one_seed() {
+    let arguments = ["sim", "--protocol", "core", "--seed", "7", "--json"];
+    let output = concord(&temp_dir("golden"), &arguments);
+    assert_eq!(output.code, 0, "{output:?}");
+
+    let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
+    expect![[r#"
+        "raft": "ee913cc6cc40004f"
+        "paxos": "4cd8c06be42295e5"
+        "strong": "b81a387d6df88f31"
+        "eventual": "a9c03269e119bfa6"
+        "snapshot": "b5e86f8f224f515c"
+    "#]]
+    .assert_eq(&String::from_iter(output.json().iter().map(line)));
 }
 
 #[test]

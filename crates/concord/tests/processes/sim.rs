@@ -134,25 +134,6 @@ fn trace_hash_is_independent_of_core_count() {
     assert!(longer.iter().zip(&one).all(|(a, b)| a != b), "{longer:?}");
 }
 
-// The hashes are equal in debug and release builds, and on every platform. Update them only after a
-// deliberate change to a protocol, the clients or the simulator.
-#[test]
-fn golden_hashes_of_one_seed() {
-    let dir = temp_dir("golden");
-    let output = concord(&dir, &["sim", "--protocol", "core", "--seed", "7", "--json"]);
-    let objects = output.json();
-    let hashes: Vec<_> = objects.iter().map(|object| &object["trace_hash"]).collect();
-    assert_eq!(hashes, GOLDEN_SEED_7, "{PROTOCOLS:?}");
-}
-
-const GOLDEN_SEED_7: [&str; 5] = [
-    "ee913cc6cc40004f",
-    "4cd8c06be42295e5",
-    "b81a387d6df88f31",
-    "a9c03269e119bfa6",
-    "b5e86f8f224f515c",
-];
-
 #[test]
 fn no_outcome_is_unknown_without_faults() {
     let dir = temp_dir("calm");

@@ -6,6 +6,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use expect_test::expect;
 use explorer::{Explorer, Network, View};
 use paxos_core::{Acceptor, Ballot, Learner, Mandate, Proposal, Proposer};
 use quorum::QuorumSystem;
@@ -173,7 +174,9 @@ fn explore(quorums: QuorumSystem<NodeId>, ballots: &[Ballot]) -> Report {
 fn agreement_with_two_ballots_three_acceptors() {
     let report = explore(majority(3), &[ballot(1, 0), ballot(1, 1)]);
     assert_eq!(report.chosen, BTreeSet::from([0, 1]), "each value must be chosen in some state");
-    assert_eq!((report.states, report.contested), (17_032, 384));
+    assert!(report.contested > 0);
+    expect!["384"].assert_eq(&report.contested.to_string());
+    expect!["17032"].assert_eq(&report.states.to_string());
 }
 
 /// A node's second ballot may carry a different value, because a crash may have erased the first.
@@ -181,7 +184,8 @@ fn agreement_with_two_ballots_three_acceptors() {
 fn agreement_with_three_ballots_two_acceptors() {
     let report = explore(majority(2), &[ballot(1, 0), ballot(1, 1), ballot(2, 0)]);
     assert_eq!(report.chosen, BTreeSet::from([0, 1, 2]), "each value must be chosen in some state");
-    assert_eq!((report.states, report.contested), (4_913, 0));
+    assert_eq!(report.contested, 0);
+    expect!["4913"].assert_eq(&report.states.to_string());
 }
 
 /// One acceptance is enough if phase 1 needs all acceptors, and vice versa.
@@ -190,7 +194,9 @@ fn agreement_with_flexible_quorums() {
     let members = || (0..3).map(NodeId);
     let ballots = [ballot(1, 0), ballot(1, 1)];
     let write_one = explore(QuorumSystem::flexible(members(), 3, 1).unwrap(), &ballots);
-    assert_eq!((write_one.states, write_one.chosen.len()), (2_809, 2));
+    assert_eq!(write_one.chosen.len(), 2);
+    expect!["2809"].assert_eq(&write_one.states.to_string());
     let write_all = explore(QuorumSystem::flexible(members(), 1, 3).unwrap(), &ballots);
-    assert_eq!((write_all.states, write_all.chosen.len()), (49_015, 2));
+    assert_eq!(write_all.chosen.len(), 2);
+    expect!["49015"].assert_eq(&write_all.states.to_string());
 }

@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 
 use crate::common::{ballot, majority};
+use expect_test::expect;
 use paxos_core::{Acceptor, Ballot, Change, Mandate, Proposal, Proposer, Rejoin};
 use quorum::QuorumSystem;
 use transport::NodeId;
@@ -284,7 +285,8 @@ fn acceptor_rejoin_preserves_agreement() {
     let old = |round, node| (ballot(round, node), Disk::Old);
     let report = explore(&[2], &[old(1, 0), old(1, 1), old(2, 0)], &[0, 1, 2]);
     assert!(report.is_safe);
-    assert_eq!((report.states, report.decided.len()), (9_481, 3));
+    assert_eq!(report.decided.len(), 3);
+    expect!["9481"].assert_eq(&report.states.to_string());
 }
 
 #[test]
@@ -293,7 +295,8 @@ fn proposer_rejoin_preserves_agreement() {
     let ballots = [old(1, 0), old(1, 1), (ballot(2, 0), Disk::New), old(2, 1)];
     let report = explore(&[0], &ballots, &[0, 1, 2]);
     assert!(report.is_safe);
-    assert_eq!((report.states, report.decided.len()), (19_139, 4));
+    assert_eq!(report.decided.len(), 4);
+    expect!["19139"].assert_eq(&report.states.to_string());
 }
 
 #[test]
@@ -301,7 +304,8 @@ fn two_rejoins_preserve_agreement() {
     let ballots = [(ballot(1, 0), Disk::Old), (ballot(1, 1), Disk::Old), (ballot(2, 0), Disk::New)];
     let report = explore(&[0, 2], &ballots, &[0, 1, 2]);
     assert!(report.is_safe);
-    assert_eq!((report.states, report.decided.len()), (12_207, 3));
+    assert_eq!(report.decided.len(), 3);
+    expect!["12207"].assert_eq(&report.states.to_string());
 }
 
 /// The rejoining node and one peer form a read quorum, but their state is not sufficient.

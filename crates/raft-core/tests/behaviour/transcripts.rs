@@ -1,8 +1,8 @@
 //! Data-driven tests: scenario commands in, a transcript of the nodes' messages out.
 //!
 //! Each file in `data/` has commands (lines that start with `>`), comments (`#`) and the expected
-//! output. `RAFT_TRANSCRIPTS=write cargo test -p raft-core --test behaviour transcripts`
-//! regenerates the output, so that the diff shows how a change affects the protocol.
+//! output. `cargo xtask golden` regenerates the output, so that the diff shows how a change affects
+//! the protocol.
 //!
 //! | command | effect |
 //! |---|---|
@@ -30,6 +30,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use crate::common::{Net, records};
+use expect_test::expect_file;
 use raft_core::{Event, Message, Raft, Role};
 use transport::network::Envelope;
 use transport::{Describe, NodeId};
@@ -250,14 +251,8 @@ fn replay(transcript: &str) -> String {
 
 fn check(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name);
-    let expected = std::fs::read_to_string(&path).unwrap();
-    let output = replay(&expected);
-    if std::env::var("RAFT_TRANSCRIPTS").is_ok_and(|mode| mode == "write") {
-        std::fs::write(&path, output).unwrap();
-    } else {
-        let different = expected.lines().zip(output.lines()).find(|(a, b)| a != b);
-        assert!(expected == output, "transcript {name} differs, first at {different:?}");
-    }
+    let output = replay(&std::fs::read_to_string(&path).unwrap());
+    expect_file![path].assert_eq(&output);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Model checking of small clusters over FIFO links, with concurrent elections, a command and
 //! crashes. The exact state counts detect any change of the protocol.
 
+use expect_test::expect;
 use explorer::{Explored, Explorer, Network, Requests};
 use raft_core::invariants::agreement;
 use raft_core::{Config, Index, Message, Raft, Request, Role};
@@ -43,7 +44,7 @@ fn two_elections_are_safe() {
         })
         .run()
         .unwrap();
-    assert_eq!(states(&explored), 188_361);
+    expect!["188361"].assert_eq(&states(&explored).to_string());
 }
 
 #[test]
@@ -57,7 +58,7 @@ fn crash_with_slow_disks_is_safe() {
         })
         .run()
         .unwrap();
-    assert_eq!(states(&explored), 15_945);
+    expect!["15945"].assert_eq(&states(&explored).to_string());
 }
 
 /// The node that had the command restarts as a follower, and the next candidate lacks the entry.
@@ -74,5 +75,5 @@ fn log_catch_up_is_safe() {
         })
         .run()
         .unwrap();
-    assert_eq!(states(&explored), 1_657_806);
+    expect!["1657806"].assert_eq(&states(&explored).to_string());
 }

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use crate::common::{Arrivals, Bug, SECOND, count, ping};
+use expect_test::expect;
 use simulator::{
     FaultPlan, FaultSet, Outcome, Settings, SimulatorError, Tape, check_determinism, run,
 };
@@ -22,23 +23,22 @@ fn swarm_settings(seed: u64, nodes: u32) -> Settings {
 /// and artefacts no longer replay, which needs a changelog entry.
 #[test]
 fn golden_seeds_keep_their_hashes() {
-    let hashes: Vec<u64> = (0..6)
-        .map(|seed| count(&swarm_settings(seed, 5), Bug::None, 50, Tape::seeded(seed)).hash)
-        .collect();
-    let golden = [
-        0xa28f_70ee_1d7d_e39d,
-        0x4573_c940_ad42_fe55,
-        0x8320_8534_62b6_e9e7,
-        0xc286_b284_01d8_f5db,
-        0x289f_6fcb_1487_3a1f,
-        0xd7f2_14ca_5247_1ecd,
-    ];
-    assert_eq!(hashes, golden, "{hashes:#018x?}");
+    let hash = |seed| count(&swarm_settings(seed, 5), Bug::None, 50, Tape::seeded(seed)).hash;
+    let lines = Vec::from_iter((0..6).map(|seed| format!("{:016x}\n", hash(seed))));
+    expect![[r#"
+        a28f70ee1d7de39d
+        4573c940ad42fe55
+        8320853462b6e9e7
+        c286b28401d8f5db
+        289f6fcb14873a1f
+        d7f214ca52471ecd
+    "#]]
+    .assert_eq(&lines.concat());
 
     let settings = Settings::new(3);
     let (outcome, _) =
         ping(&settings, Duration::from_millis(1), 100, Duration::from_secs(1), Tape::seeded(1));
-    assert_eq!(outcome.hash, 0x04b0_c27a_4e7a_c511, "{:#x}", outcome.hash);
+    expect!["04b0c27a4e7ac511"].assert_eq(&format!("{:016x}", outcome.hash));
 }
 
 #[test]

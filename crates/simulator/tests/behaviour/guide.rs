@@ -1,6 +1,6 @@
 //! Checks that `docs/own-protocol.md` shows the code, the report and the picture of its example.
 //!
-//! `CONCORD_TRACES=write` redraws the picture.
+//! `cargo xtask golden` redraws the picture.
 #![cfg(feature = "checker")]
 
 #[path = "../../examples/chain_replication/chain.rs"]
@@ -8,8 +8,7 @@ mod chain;
 #[path = "../../examples/chain_replication/description.rs"]
 mod description;
 
-use std::{env, fs};
-
+use expect_test::expect_file;
 use simulator::diagram::space_time::Excerpt;
 
 const PICTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/stale-read.svg");
@@ -32,10 +31,7 @@ fn own_protocol_guide_follows_its_example() {
         diagram.chapter(event, title, "");
     }
     let svg = diagram.svg(&Excerpt { chapters: &[0, 1, 2], ..Excerpt::default() }).unwrap();
-    if env::var("CONCORD_TRACES").is_ok_and(|mode| mode == "write") {
-        fs::write(PICTURE, &svg).unwrap();
-    }
-    assert!(fs::read_to_string(PICTURE).unwrap() == svg, "run with CONCORD_TRACES=write");
+    expect_file![PICTURE].assert_eq(&svg);
 
     let guide = include_str!("../../docs/own-protocol.md");
     assert!(guide.contains(&report.to_string()), "{report}");

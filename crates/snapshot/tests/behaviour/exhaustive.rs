@@ -1,5 +1,6 @@
 //! Model checking of small systems: every snapshot completes and is consistent.
 
+use expect_test::expect;
 use explorer::{Clients, Explorer, Network};
 use snapshot::{SnapshotEvent, Snapshotting};
 use transport::{NodeId, Process};
@@ -63,36 +64,34 @@ fn explore(configs: &[Config], transfers: &[(u32, u32, u64)], initiators: &[u32]
     explored.counts.states
 }
 
-/// Asserts the exact number of states for each set of initiators.
-fn explore_all(configs: &[Config], transfers: &[(u32, u32, u64)], expected: &[(&[u32], usize)]) {
-    let found = expected.iter();
-    let found = found.map(|&(initiators, _)| (initiators, explore(configs, transfers, initiators)));
-    let found: Vec<(&[u32], usize)> = found.collect();
-    assert_eq!(found, expected);
+/// Lists the number of states for each set of initiators.
+fn explore_all(configs: &[Config], transfers: &[(u32, u32, u64)], initiators: &[&[u32]]) -> String {
+    let states = initiators.iter().map(|nodes| explore(configs, transfers, nodes).to_string());
+    Vec::from_iter(states).join(", ")
 }
 
 #[test]
 fn two_node_snapshots_are_always_consistent() {
     let transfers = [(0, 1, 5), (1, 0, 7), (0, 1, 11)];
-    let expected: [(&[u32], usize); 4] = [(&[], 69), (&[0], 593), (&[1], 630), (&[0, 1], 5_455)];
-    explore_all(&mesh(2), &transfers, &expected);
+    let states = explore_all(&mesh(2), &transfers, &[&[], &[0], &[1], &[0, 1]]);
+    expect!["69, 593, 630, 5455"].assert_eq(&states);
 }
 
 #[test]
 fn ring_snapshots_are_always_consistent() {
     let transfers = [(0, 1, 5), (1, 2, 7), (2, 0, 11)];
-    let expected: [(&[u32], usize); 3] = [(&[], 51), (&[0], 1_034), (&[0, 1], 20_739)];
-    explore_all(&ring(3), &transfers, &expected);
-    explore_all(&ring(3), &transfers[..1], &[(&[0, 1, 2], 7_496)]);
+    let states = explore_all(&ring(3), &transfers, &[&[], &[0], &[0, 1]]);
+    expect!["51, 1034, 20739"].assert_eq(&states);
+    expect!["7496"].assert_eq(&explore_all(&ring(3), &transfers[..1], &[&[0, 1, 2]]));
 }
 
 #[test]
 fn mesh_snapshots_are_always_consistent() {
     let transfers = [(0, 1, 5), (1, 2, 7), (2, 1, 11)];
-    let expected: [(&[u32], usize); 4] = [(&[], 55), (&[0], 9_186), (&[1], 11_402), (&[2], 10_087)];
-    explore_all(&mesh(3), &transfers, &expected);
+    let states = explore_all(&mesh(3), &transfers, &[&[], &[0], &[1], &[2]]);
+    expect!["55, 9186, 11402, 10087"].assert_eq(&states);
 
     // Two initiators at once.
-    explore_all(&mesh(3), &[], &[(&[0, 1], 2_460)]);
-    explore_all(&mesh(3), &transfers[..1], &[(&[0, 1], 16_644)]);
+    expect!["2460"].assert_eq(&explore_all(&mesh(3), &[], &[&[0, 1]]));
+    expect!["16644"].assert_eq(&explore_all(&mesh(3), &transfers[..1], &[&[0, 1]]));
 }

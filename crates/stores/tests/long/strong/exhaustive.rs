@@ -8,6 +8,7 @@ use std::rc::Rc;
 use consistency_linearizable::{
     KeyValue, KvInput, KvOutput, Limits, ProcessId, Recorder, Value, Verdict, check_linearizable,
 };
+use expect_test::expect;
 use explorer::{Clients, Explorer};
 use stores::strong::{Config, Event, Request, Store};
 use transport::{NodeId, RequestId};
@@ -133,10 +134,14 @@ fn every_order(always_write_back: bool) -> (usize, usize) {
 
 #[test]
 fn all_message_orders_are_linearizable() {
-    assert_eq!(every_order(false), (48_646, 36));
+    let (states, histories) = every_order(false);
+    assert_eq!(histories, 36);
+    expect!["48646"].assert_eq(&states.to_string());
 }
 
 #[test]
 fn all_orders_are_linearizable_with_forced_write_back() {
-    assert_eq!(every_order(true), (155_226, 36));
+    let (states, histories) = every_order(true);
+    assert_eq!(histories, 36);
+    expect!["155226"].assert_eq(&states.to_string());
 }
