@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use raft_core::{Config, Index, Message, Position, Record, RecoverError, Request};
 use transport::cluster::Cluster;
+use transport::driver::Driver;
+use transport::environment::Disk;
 use transport::groups::{self, GroupId, Groups};
-use transport::{Input, NodeId, Recover, RequestId, Stored, Token};
+use transport::{Effect, Input, NodeId, Recover, RequestId, Stored, Time, Token};
 
 use crate::common::Raft;
 use crate::common::database::{Action, Node};
@@ -112,6 +114,44 @@ fn interleaved_groups_with_external_snapshots_open() {
     }
     let records = cluster.nodes()[&ONE].disk().durable();
     assert!(records.iter().all(|stored| stored.token > Token(200)), "the log is compacted");
+}
+
+/// `Groups` sorts each group's records, so Raft cannot see their order.
+#[test]
+fn groups_keep_entries_of_reordered_log() {
+    let [idle, busy] = [1, 2].map(GroupId);
+    let config = groups::Config::new([(idle, alone()), (busy, alone())]).log_bytes(1);
+    let mut disk = Disk::default();
+    let mut last = Index(0);
+
+    for _ in 0..40 {
+        let mut records = disk.durable().to_vec();
+        records.reverse();
+        let mut driver = Driver::<Groups<Raft>>::recover(ONE, &config, records, 1).unwrap();
+        assert_eq!(driver.process().get(idle).unwrap().log().last().index, last);
+
+        // Both groups append an entry when they are elected. One then frees its records.
+        for now in (0..6).map(|second| Time::from_millis(1_000 * second)) {
+            driver.wake(now);
+            let index = driver.process().get(busy).unwrap().applied();
+            let request =
+                Request::Snapshot { id: RequestId(0), index, commands: vec![1], is_last: true };
+            driver.request(groups::Request::Ask { group: busy, request }, now).unwrap();
+            while let Some(effect) = driver.next_effect().unwrap() {
+                let (token, record, keep_from) = match effect {
+                    Effect::Persist { token, record } => (token, record, None),
+                    Effect::Checkpoint { token, record, keep_from } => {
+                        (token, record, Some(keep_from))
+                    }
+                    _ => continue,
+                };
+                disk.append(token, record, keep_from).unwrap();
+                disk.sync_next();
+                driver.durable(token, now).unwrap();
+            }
+        }
+        last = last.next();
+    }
 }
 
 /// Three nodes, of which node 1 leads.

@@ -48,8 +48,12 @@ where
 
     fn recover(
         config: &Config<P>,
-        records: Vec<Stored<Record<P::Record>>>,
+        mut records: Vec<Stored<Record<P::Record>>>,
     ) -> Result<Self, Self::Error> {
+        // Compaction frees the slots from the front. If a storage returned them in another order,
+        // it would delete live records.
+        records.sort_by_key(|stored| stored.token);
+
         // Find the latest copy of each record and tombstone.
         let mut slots: Vec<Slot> = Vec::new();
         let mut closed = BTreeMap::new();
