@@ -62,7 +62,7 @@ pub(crate) const OVERHEAD_BYTES: usize =
 /// | `external_snapshots` | off | The state machine is a database, perhaps larger than memory. |
 /// | `import_state` | off | A new cluster starts from an existing database. |
 /// | `transfer_log_bytes_max` | 64 MiB | The log grows by more than this during one external snapshot transfer. |
-/// | `snapshot_transfer_timeout` | 10 s | External snapshot transfers should survive longer receiver outages. |
+/// | `snapshot_transfer_timeout` | 10 s | Snapshot transfers should survive longer outages, or a slower shared link. |
 /// | `allow_membership_changes` | off | To allow membership changes. |
 /// | `follower_reads` | off | To serve reads on followers. |
 /// | `lease_reads` | off | To serve reads without a round trip, if clock drift is bounded. |
@@ -637,7 +637,7 @@ impl Config {
     }
 }
 
-fn nanos(duration: Duration) -> u64 {
+pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }
 

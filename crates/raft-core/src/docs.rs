@@ -32,6 +32,8 @@ pub mod guide {}
 #[doc = include_str!("../docs/how-raft-works.md")]
 pub mod how_raft_works {}
 
+/// [tuning]: crate::docs::tuning#slow-links
+///
 #[doc = include_str!("../docs/leadership.md")]
 pub mod leadership {}
 

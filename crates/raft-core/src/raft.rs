@@ -34,7 +34,9 @@
 //!
 //! | subject | modules |
 //! |---|---|
-//! | elections | `election`, `catch_up`, `transfer`, `keepalive` |
+//! | elections | `election`, `transfer`, `keepalive` |
+//! | timeouts on slow links | `link_delay`, `congestion` |
+//! | log catch-up from a peer | `catch_up`, `sources` |
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing`, `lost_entries` |
 //! | client requests | `requests`, `reads`, `rounds`, `apply`, `status` |
 //! | log compaction | `snapshots`, `install` |
@@ -47,6 +49,7 @@
 mod appends;
 mod apply;
 mod catch_up;
+mod congestion;
 pub(crate) mod durability;
 mod election;
 pub(crate) mod external;
@@ -56,6 +59,7 @@ mod install;
 mod invariants;
 mod keepalive;
 mod leader;
+mod link_delay;
 mod lost_entries;
 mod membership;
 mod progress;
@@ -64,11 +68,13 @@ mod requests;
 mod rounds;
 mod sizing;
 mod snapshots;
+mod sources;
 mod staging;
 mod status;
 mod transfer;
 mod views;
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
@@ -85,16 +91,18 @@ use crate::{
     Command, Config, Event, Index, Log, Members, Message, Record, RecoverError, Refusal, Request,
     Term,
 };
-use catch_up::CatchUp;
+use congestion::Congestion;
 use durability::Durability;
 use external::External;
 use follower::Payload;
 use keepalive::Stalls;
 use leader::Leadership;
+use link_delay::LinkDelay;
 use membership::Membership;
 use requests::PendingRequests;
 use sizing::Sizer;
 use snapshots::{Chunk, Snapshots, Source};
+use sources::CatchUp;
 
 /// One node of a Raft cluster: a sans-IO state machine that implements [`Process`].
 ///
@@ -137,8 +145,10 @@ pub struct Raft<T> {
     overwriting: Option<Token>,
     role: RoleState,
     waiting: PendingRequests<T>,
-    /// `Unwanted` while the node has a leader, is the leader, or is a candidate.
-    catch_up: CatchUp,
+    /// `None` while the node has a leader, is the leader, or is a candidate.
+    catch_up: Option<Box<CatchUp>>,
+    link_delay: LinkDelay,
+    congestion: Option<Box<Congestion>>,
     sizer: Sizer<T>,
     /// The election deadline. A message from the leader or a granted vote resets it.
     election_due: Time,
@@ -496,6 +506,7 @@ impl<T: Command> Raft<T> {
                 self.serve_catch_up(from, hint, cx);
             }
             Message::AppendReply { term, round, verdict } => {
+                self.measure_congestion(cx.now());
                 self.on_append_reply(slot, term, round, verdict, cx)
             }
             Message::PreVoteReply { term, granted } => {
@@ -628,6 +639,8 @@ impl<T: Command> Raft<T> {
         if let RoleState::Leader(leadership) = previous_role {
             if let Some(transfer) = leadership.transfer {
                 self.end_transfer(transfer, is_newer, cx);
+            } else {
+                self.suspect_congestion(&leadership, known.term, cx.now());
             }
             self.depose(Refusal::LostLeadership, cx);
             // A leader runs no election timer, so its deadline may be long past.
@@ -736,7 +749,9 @@ impl<T: Command> Raft<T> {
             snapshots: Snapshots::recovered(snapshot),
             role: RoleState::Follower { leader: None },
             waiting: PendingRequests::new(),
-            catch_up: CatchUp::Unwanted,
+            catch_up: None,
+            link_delay: LinkDelay::default(),
+            congestion: None,
             sizer: Sizer::NONE,
             election_due: Time::MAX,
             leader_contact: None,

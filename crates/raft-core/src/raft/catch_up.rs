@@ -7,9 +7,9 @@
 //!
 //! | state | behaviour of the requester | transition |
 //! |---|---|---|
-//! | `Unwanted` | has a leader, is leader or candidate, or is in its first Pre-Vote, which a node with a newer log will probably win | an election timeout without a leader → `Wanted` |
-//! | `Wanted` | requests the entries after its last one from each voter that rejects its pre-vote | entries arrive → `From` that voter |
-//! | `From(source)` | stores the source's entries and requests more | the source grants its pre-vote, or an election timeout without progress → `Wanted`, with a new Pre-Vote |
+//! | off | has a leader, is leader or candidate, or is in its first Pre-Vote, which a node with a newer log will probably win | an election timeout without a leader → searching |
+//! | searching | requests the entries after its last one from each voter that rejects its pre-vote | entries arrive → fetching from that voter |
+//! | fetching | stores the source's entries and requests more | the source grants its pre-vote, or stops as `sources` defines → searching |
 //!
 //! The source keeps no state, except the view of an external snapshot. It sends the append or
 //! snapshot chunk that the leader of its last entry could have sent. Requests and responses carry
@@ -52,14 +52,6 @@ use crate::message::CATCH_UP;
 use crate::parts::AppendResult;
 use crate::{Command, Index, Message, Position, Term};
 
-/// The catch-up state of the requester.
-#[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
-pub(super) enum CatchUp {
-    Unwanted,
-    Wanted,
-    From(NodeId),
-}
-
 /// Serving catch-up requests.
 impl<T: Command> Raft<T> {
     /// Handles a request for the entries after `last`.
@@ -74,8 +66,7 @@ impl<T: Command> Raft<T> {
             return self.close_catch_up_view(to);
         }
 
-        // While a leader is alive no election is needed, so there is no reason to help a candidate.
-        if self.leader_is_alive_besides(to, cx) {
+        if !self.serves_catch_up(to, cx) {
             return;
         }
 
@@ -111,7 +102,7 @@ impl<T: Command> Raft<T> {
         held: Index,
         cx: &mut Context<'_, Self>,
     ) {
-        if !self.leader_is_alive_besides(to, cx) {
+        if self.serves_catch_up(to, cx) {
             if self.config.has_external_snapshots() {
                 return self.on_view_reply(to, CATCH_UP, held, cx);
             }
@@ -121,6 +112,17 @@ impl<T: Command> Raft<T> {
             let is_newest = newest.is_some_and(|newest| newest.position == position);
             self.serve_chunk(to, if is_newest { held } else { Index(0) }, cx);
         }
+    }
+
+    /// While a leader is alive no election is needed, so there is no reason to help a candidate.
+    fn serves_catch_up(&self, to: NodeId, cx: &Context<'_, Self>) -> bool {
+        !self.leader_is_alive_besides(to, cx) && !self.is_candidate_or_leader()
+    }
+
+    /// Such a node sends no catch-up chunk. Its first heartbeats would wait behind the chunk, until
+    /// it has stepped down again.
+    pub(super) const fn is_candidate_or_leader(&self) -> bool {
+        matches!(self.role, RoleState::Candidate { .. } | RoleState::Leader(_))
     }
 
     /// Sends the chunk of the latest snapshot that follows `previous`.
@@ -150,8 +152,13 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether to accept a catch-up message with this term from this node.
-    pub(super) fn accepts_catch_up(&self, from: NodeId, term: Term) -> bool {
-        let is_source = self.catch_up == CatchUp::Wanted || self.catch_up == CatchUp::From(from);
+    pub(super) fn accepts_catch_up(
+        &self,
+        from: NodeId,
+        term: Term,
+        cx: &Context<'_, Self>,
+    ) -> bool {
+        let is_source = self.admits_source(from, cx);
         is_source && term >= self.log.last().term
     }
 
@@ -168,7 +175,8 @@ impl<T: Command> Raft<T> {
         if !is_well_formed(term, previous, payload.span(previous)) {
             return self.ignore();
         }
-        if !self.accepts_catch_up(from, term) {
+        self.note_catch_up_response(from, payload.weight_bytes(), cx.now());
+        if !self.accepts_catch_up(from, term, cx) {
             return;
         }
 
@@ -213,7 +221,8 @@ impl<T: Command> Raft<T> {
         cx: &mut Context<'_, Self>,
     ) {
         let position = chunk.head.position;
-        if !self.accepts_catch_up(from, term) || self.has_snapshot(position) {
+        self.note_catch_up_response(from, chunk.commands.weight_bytes(), cx.now());
+        if !self.accepts_catch_up(from, term, cx) || self.has_snapshot(position) {
             return;
         }
         if self.config.has_external_snapshots() {
@@ -222,6 +231,8 @@ impl<T: Command> Raft<T> {
 
         match self.receive(chunk, cx) {
             Received::Complete => self.request_more(from, term, cx),
+            // Another request would double every later chunk.
+            Received::Duplicate(_) => {}
             Received::UpTo(held) => {
                 self.wait_for(from, cx);
                 let reply = Message::SnapshotReply { term, round: CATCH_UP, position, held };
@@ -243,13 +254,5 @@ impl<T: Command> Raft<T> {
             self.reply(source, Message::PreVote { term, last }, cx);
         }
         self.request_log(source, source_term, last, cx);
-    }
-
-    /// Makes `source` the only source, and postpones the next election while it makes progress.
-    pub(super) fn wait_for(&mut self, source: NodeId, cx: &mut Context<'_, Self>) {
-        self.catch_up = CatchUp::From(source);
-        // Pre-votes are counted by slot, and the new entries may change the membership.
-        self.role = RoleState::Follower { leader: None };
-        self.reset_election(cx);
     }
 }

@@ -3,7 +3,6 @@
 
 use transport::{Context, NodeId, Time, Warning, weakness};
 
-use super::catch_up::CatchUp;
 use super::{Raft, RoleState, Votes};
 use crate::{Command, Message, Position, Refusal, Term};
 
@@ -50,7 +49,7 @@ impl<T: Command> Raft<T> {
         // After a leader is lost, a node with a newer log will probably win. Catch-up is worth its
         // traffic only once a whole timeout has passed without a leader.
         if known.leader.is_none() {
-            self.catch_up = CatchUp::Wanted;
+            self.want_catch_up(cx.now());
         }
 
         // A node whose state machine is ahead of its log cannot win. It requests pre-votes anyway,
@@ -104,7 +103,7 @@ impl<T: Command> Raft<T> {
         self.persist_ballot(cx);
 
         // Votes are granted for the log as it is now, so catch-up must not change it any more.
-        self.catch_up = CatchUp::Unwanted;
+        self.catch_up = None;
 
         // The candidate's own vote counts only once it is durable: see `on_durable`.
         self.role = RoleState::Candidate { granted: Votes::default(), ballot: cx.last_token() };
@@ -175,7 +174,8 @@ impl<T: Command> Raft<T> {
     }
 
     /// Whether this node has heard from a leader other than `requester` within the minimum election
-    /// timeout. A leader that requests pre-votes has already stepped down.
+    /// timeout, plus the allowance for a slow link. A leader that requests pre-votes has already
+    /// stepped down.
     pub(super) fn leader_is_alive_besides(
         &self,
         requester: NodeId,
@@ -186,7 +186,7 @@ impl<T: Command> Raft<T> {
         }
 
         let has_recent_contact = self.leader_contact.is_some_and(|contact| {
-            cx.caught_up_to() < contact.plus_nanos(self.config.election_timeout_ns)
+            cx.caught_up_to() < contact.plus_nanos(self.leader_timeout_ns())
         });
         has_recent_contact && self.leader() != Some(requester)
     }
@@ -215,12 +215,11 @@ impl<T: Command> Raft<T> {
             }
         }
 
-        if for_this_attempt && self.catch_up == CatchUp::From(from) {
+        if for_this_attempt && self.release_source(from) {
             // Catch-up from this peer is complete. Other voters may still have newer entries.
             self.begin_election(cx);
-        } else if !granted && self.catch_up == CatchUp::Wanted {
-            // The voter may have rejected this log as outdated. If not, it ignores the request.
-            self.request_log(from, term, self.log.last(), cx);
+        } else if !granted {
+            self.request_catch_up(from, term, cx);
         }
     }
 

@@ -13,7 +13,7 @@ use alloc::boxed::Box;
 
 use transport::{Context, NodeId, weakness};
 
-use super::catch_up::CatchUp;
+use super::link_delay::LinkDelay;
 use super::{Raft, RoleState};
 use crate::message::CATCH_UP;
 use crate::parts::{AppendResult, Entries};
@@ -27,6 +27,14 @@ pub(super) enum Payload<T> {
 }
 
 impl<T> Payload<T> {
+    /// The estimated size of the commands.
+    pub(super) fn weight_bytes(&self) -> usize {
+        match self {
+            Self::Entries(entries) => entries.weight_bytes(),
+            Self::Members(..) => 0,
+        }
+    }
+
     /// The first and last position of the payload, given the `previous` of the request.
     pub(super) fn span(&self, previous: Position) -> Option<(Position, Position)> {
         match self {
@@ -55,6 +63,15 @@ impl<T: Command> Raft<T> {
         if round == CATCH_UP {
             return self.catch_up_entries(from, term, previous, payload, cx);
         }
+
+        // Only a lagging node allows for a slow link. Any other detects a dead leader on time.
+        let last = self.log.last();
+        if last.term < self.term || last.index < commit {
+            self.measure_leader_link(term, payload.weight_bytes(), cx.now());
+        } else {
+            self.link_delay = LinkDelay::default();
+        }
+
         if term < self.term {
             return self.reject_stale_leader(from, self.conflict(previous), cx);
         }
@@ -128,13 +145,17 @@ impl<T: Command> Raft<T> {
         if self.leader() != Some(from) {
             let known = self.known_leader();
             self.role = RoleState::Follower { leader: Some(from) };
-            self.catch_up = CatchUp::Unwanted;
+            self.catch_up = None;
             self.announce_leader(known, cx);
+        }
+
+        if self.congestion.is_some() {
+            self.expire_congestion(cx.now());
         }
 
         self.leader_contact = Some(cx.now());
         self.leader_acked_at = Some(cx.now());
-        self.reset_election(cx);
+        self.await_next_message(cx);
         self.check_read_index(cx);
     }
 

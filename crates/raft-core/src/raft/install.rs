@@ -14,14 +14,12 @@
 
 use transport::Time;
 
+use super::link_delay::transmit_ns_max;
 use crate::{Index, Position};
 
 /// The maximum number of unacknowledged chunks. It is small so that they do not delay heartbeats
 /// and appends.
 const IN_FLIGHT_MAX: usize = 4;
-
-/// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
-const BYTE_NS_MAX: u64 = 16_000;
 
 /// The state of a snapshot transfer to one peer. Offsets count commands, from 1.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -113,9 +111,14 @@ impl Install {
         self.sent.unwrap_or_default().max(self.held)
     }
 
+    /// The size of a full window of the largest chunks.
+    pub(super) const fn window_bytes(&self) -> usize {
+        self.part_bytes.saturating_mul(IN_FLIGHT_MAX)
+    }
+
     /// How long one chunk may occupy the link. Meanwhile the peer receives no heartbeat, and so
     /// sends no response.
     pub(super) const fn transmit_time_ns(&self) -> u64 {
-        (self.part_bytes as u64).saturating_mul(BYTE_NS_MAX)
+        transmit_ns_max(self.part_bytes)
     }
 }

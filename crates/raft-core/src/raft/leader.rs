@@ -7,7 +7,7 @@
 //! | the leader steps down when | reason |
 //! |---|---|
 //! | it sees a higher term | another election has started |
-//! | no write quorum responded for an election timeout | it can neither commit nor serve reads |
+//! | no write quorum responded for an election timeout, or longer under `congestion` | it can neither commit nor serve reads |
 //! | its disk stalled for `disk_timeout`, and there is another voter | writes accumulate, and a healthy node should take over |
 //! | its removal from the voters commits | it is not a voter |
 
@@ -16,6 +16,7 @@ use alloc::vec::Vec;
 use transport::{Context, Time, weakness};
 
 use super::appends::{Sender, SharedAppend, position_before};
+use super::link_delay::LinkDelay;
 use super::progress::{Mode, Progress};
 use super::rounds::RoundStarts;
 use super::transfer::Transfer;
@@ -65,6 +66,7 @@ impl<T: Command> Raft<T> {
     pub(super) fn become_leader(&mut self, cx: &mut Context<'_, Self>) {
         let known = self.known_leader();
         let now = cx.now();
+        self.expire_congestion(now);
 
         // The leader assumes that every peer has its whole log, and backtracks on a conflict
         // (§5.3).
@@ -81,6 +83,7 @@ impl<T: Command> Raft<T> {
             may_have_pending_change: true,
             transfer: None,
         });
+        self.link_delay = LinkDelay::default();
         self.announce_leader(known, cx);
 
         // Entries of earlier terms cannot be committed by counting replicas. Committing this no-op
@@ -145,9 +148,13 @@ impl<T: Command> Raft<T> {
 
         leadership.quorum_due = now.plus_nanos(self.config.election_timeout_ns);
 
+        if self.congestion.is_some() {
+            self.expire_congestion(now);
+        }
+
         // No node could take over from a sole voter, and it can still serve reads.
         let must_yield = self.is_disk_stalled(cx) && self.successor(None, now).is_some();
-        self.is_quorum_active(cx.caught_up_to()) && !must_yield
+        self.is_quorum_active(self.check_quorum_time(cx.caught_up_to())) && !must_yield
     }
 
     /// Whether a write quorum, including this node, responded within the last election timeout.

@@ -94,6 +94,16 @@ impl Progress {
         }
     }
 
+    /// An upper bound on the unacknowledged bytes of a snapshot, or of entries if the peer lacks
+    /// the one at `end`.
+    pub(super) fn transfer_bytes(&self, end: Index) -> usize {
+        match &self.mode {
+            Mode::Installing(install) => install.window_bytes(),
+            _ if self.matched < end => self.in_flight_bytes,
+            _ => 0,
+        }
+    }
+
     /// Notes that entries up to `last` were sent.
     #[inline]
     pub(super) fn sent(&mut self, last: Index, bytes: usize) {

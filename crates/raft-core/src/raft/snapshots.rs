@@ -75,6 +75,14 @@ pub(super) struct Source {
     pub(super) is_catch_up: bool,
 }
 
+impl Source {
+    /// Whether chunks of both may be combined. In catch-up the term is that of the sender's last
+    /// entry, which a short-lived leader can change during a transfer.
+    pub(super) fn is_same(self, other: Self) -> bool {
+        self == other || self.is_catch_up && other.is_catch_up && self.node == other.node
+    }
+}
+
 /// A received snapshot chunk.
 pub(super) struct Chunk<T> {
     pub(super) source: Source,
@@ -90,6 +98,8 @@ pub(super) enum Received {
     Complete,
     /// Incomplete, with this many commands.
     UpTo(Index),
+    /// The same, after a chunk that had already arrived or is outdated.
+    Duplicate(Index),
 }
 
 /// A partial snapshot.
@@ -103,6 +113,15 @@ pub(super) struct PartialSnapshot<T> {
 impl<T> PartialSnapshot<T> {
     const fn new(position: Position, members: Members) -> Self {
         Self { snapshot: Snapshot { position, members, commands: Log::new() }, first: None }
+    }
+
+    pub(super) const fn position(&self) -> Position {
+        self.snapshot.position
+    }
+
+    /// The number of commands so far.
+    pub(super) fn held(&self) -> Index {
+        self.snapshot.commands.last().index
     }
 }
 
@@ -182,7 +201,7 @@ impl<T: Command> Raft<T> {
             let entries_max = self.config.append_entries_max;
             let bytes_max = self.config.append_bytes_max;
             let count = count_within(&commands, entries_max, bytes_max);
-            let first = draft.snapshot.commands.last().index.next();
+            let first = draft.held().next();
             if let Some(batch) = Batch::commands(term, first, commands.drain(..count)) {
                 let store = &mut |batch| self.store_part(&mut draft, batch, cx);
                 sizer.split(batch, bytes_max, store);
@@ -439,6 +458,9 @@ impl<T: Command> Raft<T> {
     ) {
         let Source { node: from, term, .. } = chunk.source;
         let position = chunk.head.position;
+        if round != CATCH_UP {
+            self.measure_leader_link(term, chunk.commands.weight_bytes(), cx.now());
+        }
         if term < self.term && round != CATCH_UP {
             let verdict =
                 AppendResult::Conflict { previous: position.index, hint: Position::default() };
@@ -478,7 +500,7 @@ impl<T: Command> Raft<T> {
                 let index = position.index;
                 self.respond(from, round, AppendResult::Matched { index }, cx);
             }
-            Received::UpTo(held) => {
+            Received::UpTo(held) | Received::Duplicate(held) => {
                 let term = self.term;
                 let reply = Message::SnapshotReply { term, round, position, held };
                 // The response waits for the disk, which paces the transfer.
@@ -497,15 +519,31 @@ impl<T: Command> Raft<T> {
         let Chunk { source, head, previous, commands, is_last } = chunk;
         let SnapshotMetadata { position, members } = head;
 
+        // A sender never returns to an older snapshot, so such a chunk was delayed.
+        let incoming = self.snapshots.incoming.as_ref();
+        if incoming.is_some_and(|(begun, it)| begun.is_same(source) && it.position() > position) {
+            return Received::Duplicate(Index(0));
+        }
+
         // Two senders may encode one state differently, so their chunks are never combined.
-        let mut draft = match self.snapshots.incoming.take() {
-            Some((begun, draft)) if begun == source && draft.snapshot.position == position => draft,
-            _ => PartialSnapshot::new(position, members),
+        let is_same = |(begun, draft): &mut (Source, PartialSnapshot<T>)| {
+            begun.is_same(source) && draft.position() == position
+        };
+        let mut draft = match self.snapshots.incoming.take_if(is_same) {
+            Some((_, draft)) => draft,
+            // Only a first chunk replaces a partial snapshot.
+            None if previous > Index(0) => return Received::UpTo(Index(0)),
+            None => {
+                if self.snapshots.incoming.take().is_some() {
+                    self.note_abandoned_snapshot();
+                }
+                PartialSnapshot::new(position, members)
+            }
         };
 
         // A duplicate, or a chunk after a gap, changes nothing. The response carries the offset at
         // which the sender must resume.
-        let held = draft.snapshot.commands.last().index;
+        let held = draft.held();
         let follows = commands
             .start()
             .is_none_or(|start| (start.term, start.index) == (position.term, previous.next()));
@@ -520,9 +558,10 @@ impl<T: Command> Raft<T> {
             }
         }
 
-        let held = draft.snapshot.commands.last().index;
+        let received =
+            if previous < held { Received::Duplicate(held) } else { Received::UpTo(draft.held()) };
         self.snapshots.incoming = Some((source, draft));
-        Received::UpTo(held)
+        received
     }
 
     /// Replaces the log with a snapshot that the application already has.

@@ -20,7 +20,7 @@
 
 use alloc::boxed::Box;
 
-use transport::{Context, Time};
+use transport::Context;
 
 use super::external::{Offset, WINDOW_PARTS};
 use super::snapshots::{Chunk, Source};
@@ -32,8 +32,8 @@ use crate::{Command, Message, Position};
 /// The transfer that fills the staging area.
 #[derive(Clone, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Incoming {
-    source: Source,
-    head: SnapshotMetadata,
+    pub(super) source: Source,
+    pub(super) head: SnapshotMetadata,
     /// The offset after the last part passed to the application.
     received: Offset,
     /// The number of parts that the application has stored.
@@ -41,8 +41,6 @@ pub(super) struct Incoming {
     has_last: bool,
     /// The latest round among the transfer's messages.
     round: u64,
-    /// When the latest part arrived.
-    advanced_at: Time,
 }
 
 impl<T: Command> Raft<T> {
@@ -51,7 +49,6 @@ impl<T: Command> Raft<T> {
     pub(super) fn stage_part(&mut self, round: u64, chunk: Chunk<T>, cx: &mut Context<'_, Self>) {
         let Chunk { source, head, previous, commands, is_last } = chunk;
         let position = head.position;
-        let now = cx.now();
         let Some(offset) = Offset::decode(previous).filter(|_| !self.external.is_installing) else {
             return;
         };
@@ -65,37 +62,33 @@ impl<T: Command> Raft<T> {
         let is_part = is_last || !commands.is_empty();
         let is_wanted = is_part && self.external.storing < WINDOW_PARTS;
         let is_same = |it: &Incoming| {
-            (it.source, it.head.position, it.received.transfer)
-                == (source, position, offset.transfer)
+            it.source.is_same(source)
+                && it.head.position == position
+                && it.received.transfer == offset.transfer
         };
 
+        self.note_catch_up_progress(source, cx);
         if !self.external.incoming.as_deref().is_some_and(is_same) {
-            if self.prefers_incoming(source, position, now) {
+            if self.prefers_incoming(source, position) {
                 return;
             }
             // A transfer can only begin with its first part, so respond with offset 0.
             if offset.parts > 0 || !is_wanted {
-                self.note_catch_up_progress(source, cx);
                 let none = Offset { parts: 0, ..offset };
                 return self.acknowledge(source, round, position, none, cx);
             }
 
-            let new = Incoming {
-                source,
-                head,
-                received: offset,
-                stored: 0,
-                has_last: false,
-                round,
-                advanced_at: now,
-            };
-            self.external.incoming = Some(Box::new(new));
+            let new =
+                Incoming { source, head, received: offset, stored: 0, has_last: false, round };
+            if self.external.incoming.replace(Box::new(new)).is_some() {
+                self.note_abandoned_snapshot();
+            }
         }
 
-        self.note_catch_up_progress(source, cx);
         let Some(incoming) = &mut self.external.incoming else {
             return;
         };
+        incoming.source = source;
         incoming.round = incoming.round.max(round);
 
         // The next part is acknowledged when it is stored. Any other message gets a response only
@@ -103,7 +96,6 @@ impl<T: Command> Raft<T> {
         if is_wanted && offset == incoming.received && !incoming.has_last {
             incoming.received.parts += 1;
             incoming.has_last = is_last;
-            incoming.advanced_at = now;
             self.external.storing += 1;
             let is_first = offset.parts == 0;
             self.external.tasks.push_back(SnapshotTask::Store { position, commands, is_first });
@@ -113,23 +105,16 @@ impl<T: Command> Raft<T> {
         }
     }
 
-    /// Whether the current transfer takes precedence over another one. A large state would never
-    /// arrive if each delayed message, or each offer of another peer, emptied the staging area.
-    fn prefers_incoming(&self, source: Source, position: Position, now: Time) -> bool {
-        self.external.incoming.as_ref().is_some_and(|it| {
-            if source.is_catch_up {
-                it.source.is_catch_up
-                    && it.source.node != source.node
-                    && self.is_recent(it.advanced_at, now)
-            } else {
-                it.source == source && it.head.position > position
-            }
-        })
+    /// Whether a leader's message belongs to an earlier transfer. A large state would never arrive
+    /// if each delayed message emptied the staging area. In catch-up, `sources` decides.
+    fn prefers_incoming(&self, source: Source, position: Position) -> bool {
+        let incoming = self.external.incoming.as_ref().filter(|_| !source.is_catch_up);
+        incoming.is_some_and(|it| it.source == source && it.head.position > position)
     }
 
     /// Postpones the next election while catch-up from `source` advances.
     fn note_catch_up_progress(&mut self, source: Source, cx: &mut Context<'_, Self>) {
-        if source.is_catch_up && self.accepts_catch_up(source.node, source.term) {
+        if source.is_catch_up && self.accepts_catch_up(source.node, source.term, cx) {
             self.wait_for(source.node, cx);
         }
     }
@@ -181,7 +166,7 @@ impl<T: Command> Raft<T> {
     fn begin_installation(&mut self, position: Position) {
         // A candidate or leader must keep the log for which it gets votes. And if the entries have
         // arrived meanwhile, the state may already be newer than the snapshot.
-        let must_keep_log = matches!(self.role, RoleState::Candidate { .. } | RoleState::Leader(_));
+        let must_keep_log = self.is_candidate_or_leader();
         if must_keep_log || self.has_snapshot(position) {
             return self.discard();
         }
@@ -220,7 +205,7 @@ impl<T: Command> Raft<T> {
         // If the installation outlasted the sender's term, no response is needed.
         if !source.is_catch_up && source.term == self.term {
             self.respond(source.node, round, AppendResult::Matched { index }, cx);
-        } else if source.is_catch_up && self.accepts_catch_up(source.node, source.term) {
+        } else if source.is_catch_up && self.accepts_catch_up(source.node, source.term, cx) {
             self.request_more(source.node, source.term, cx);
         }
     }

@@ -10,7 +10,7 @@
 //! | leader: a probe shows a loss, as in `install`; catch-up: the peer repeats its request | resends the unacknowledged parts |
 //! | the peer has fewer parts than it acknowledged before the probe | opens a new view: the peer has restarted |
 //! | leader: the peer has the state, is removed or stays silent, or this node steps down | closes the view |
-//! | catch-up: the peer has the whole log, or the transfer stalls for `snapshot_transfer_timeout` | closes the view |
+//! | catch-up: the peer has the whole log, or the transfer stalls for `snapshot_transfer_timeout` and for as long as a part may be in transit | closes the view |
 //! | the log since the view exceeds `transfer_log_bytes_max` | closes the view, and warns |
 //!
 //! # Invariants
@@ -28,6 +28,7 @@ use core::fmt::Display;
 use transport::{Context, NodeId, Time, Warning};
 
 use super::external::{Offset, WINDOW_PARTS};
+use super::link_delay::transmit_ns_max;
 use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::batch::count_within;
@@ -55,6 +56,8 @@ pub(super) struct View<T> {
     sent: u64,
     /// The number of acknowledged commands.
     held: Index,
+    /// The size of the largest part sent in catch-up.
+    part_bytes: usize,
     /// The oldest probe without a response.
     probe: Option<Probe>,
     /// When the transfer began or last advanced.
@@ -214,6 +217,7 @@ impl<T: Command> Raft<T> {
             acknowledged: 0,
             sent: 0,
             held: Index(0),
+            part_bytes: 0,
             probe: None,
             advanced_at: cx.now(),
         });
@@ -251,7 +255,10 @@ impl<T: Command> Raft<T> {
 
     fn is_used(&self, view: &View<T>, now: Time) -> bool {
         let Some(term) = view.term else {
-            return self.is_recent(view.advanced_at, now);
+            // A large part may take longer than the timeout, and the peer allows that much for any.
+            let transmit_ns = transmit_ns_max(view.part_bytes);
+            let is_in_transit = now < view.advanced_at.plus_nanos(transmit_ns);
+            return is_in_transit || self.is_recent(view.advanced_at, now);
         };
         self.progress_of(view.peer).is_some_and(|progress| {
             let is_responsive =
@@ -327,9 +334,13 @@ impl<T: Command> Raft<T> {
 
     /// Sends the parts that the window allows, and requests more from the application.
     fn transmit_view(&mut self, at: usize, cx: &mut Context<'_, Self>) {
+        let withholds_catch_up = self.is_candidate_or_leader();
         let Some(view) = self.external.views.get_mut(at) else {
             return;
         };
+        if view.term.is_none() && withholds_catch_up {
+            return;
+        }
         let Some(position) = view.head.as_ref().map(|head| head.position) else {
             return;
         };
@@ -362,7 +373,10 @@ impl<T: Command> Raft<T> {
                     cx.send_early(view.peer, message);
                 }
                 // Catch-up waits for the record that makes the view's ID unique.
-                (Some(message), None) => cx.send(view.peer, message),
+                (Some(message), None) => {
+                    view.part_bytes = view.part_bytes.max(part.weight_bytes());
+                    cx.send(view.peer, message);
+                }
                 (None, _) => {}
             }
             view.sent += 1;

@@ -20,6 +20,7 @@ mod regressions;
 mod requests;
 mod restored;
 mod serde;
+mod slow_catch_up;
 mod slow_links;
 mod snapshots;
 mod storage_mistakes;

@@ -544,6 +544,29 @@ fn chunks_of_different_sources_never_mix() {
 }
 
 #[test]
+fn catch_up_survives_stray_chunks_and_new_term() {
+    use crate::common::messages::CATCH_UP;
+    let ids @ [one, two, three] = [1, 2, 3].map(NodeId);
+    let config = |id| Config::new(id, ids).unwrap();
+    let cluster = transport::cluster::Cluster::<raft_core::Raft<u64>>::new(ids, config);
+    let mut cluster = cluster.start().unwrap();
+    cluster.wake(three).unwrap();
+    let first = part_of_two(1, CATCH_UP, false, [1, 2]);
+    cluster.inject(three, one, first.clone()).unwrap();
+
+    let mut older = first.clone();
+    let Message::InstallSnapshot { snapshot, .. } = &mut older else { unreachable!() };
+    snapshot.position = at(1, 40);
+    for (sender, stray) in [(one, first.clone()), (one, older), (two, first)] {
+        assert_eq!(cluster.inject(three, sender, stray).unwrap(), []);
+    }
+
+    // The source has meanwhile got the entry of a short-lived leader.
+    cluster.inject(three, one, part_of_two(2, CATCH_UP, true, [3, 4])).unwrap();
+    assert_eq!(cluster.running(three).unwrap().commit_index(), Index(50));
+}
+
+#[test]
 fn empty_snapshot_discards_earlier_chunks() {
     use transport::cluster::Cluster;
     let ids @ [one, two, three] = [1, 2, 3].map(NodeId);

@@ -293,6 +293,32 @@ fn finished_catch_up_closes_view() {
 }
 
 #[test]
+fn slow_database_requests_no_part_twice() {
+    let mut net = begin_catch_up();
+    let end = net.now() + Duration::from_millis(900);
+    net.run_until(|net| {
+        assert!(!net.wire.iter().any(|it| it.message.is_loan()));
+        net.now() >= end
+    })
+    .unwrap();
+    assert_eq!(net.node(THREE).tasks.len(), 1);
+}
+
+#[test]
+fn candidate_sends_no_catch_up_part() {
+    let mut net = begin_catch_up();
+    net.submit(TWO, Action::Pause(true));
+    net.work(THREE, 1);
+    assert!(matches!(net.node(TWO).tasks[0], SnapshotTask::Read { .. }));
+
+    let term = net.node(TWO).raft.term();
+    net.inject(TWO, ONE, Message::TimeoutNow { term }).unwrap();
+    assert_eq!(net.node(TWO).raft.role(), Role::Candidate);
+    net.submit(TWO, Action::Work);
+    assert!(!net.take(TWO, THREE).iter().any(Message::is_loan));
+}
+
+#[test]
 fn abandoned_catch_up_closes_view_after_timeout() {
     let mut net = begin_catch_up();
     net.crash(THREE, 0).unwrap();
