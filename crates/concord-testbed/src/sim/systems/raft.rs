@@ -35,6 +35,7 @@ use transport::environment::Choose;
 
 use self::clients::Sessions;
 use self::contacts::Contacts;
+use self::database::SnapshotKind;
 use self::invariants::Invariants;
 use self::load::Load;
 use self::node::{KvConfig, KvNode};
@@ -85,6 +86,9 @@ pub(crate) struct Limits {
     /// The log bytes that a snapshot transfer may retain. Set if the nodes use external snapshots.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     transfer_log_bytes_max: Option<usize>,
+    /// Whether the nodes have a database, but ordinary snapshots and `last_applied`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_persistent_machine: bool,
     /// Whether the load after the faults lasts for several snapshots.
     #[serde(default)]
     has_sustained_load: bool,
@@ -142,13 +146,24 @@ impl System for Raft {
             events_per_read: [0, 32, 8, 3][choices.choose(4) as usize],
             lease_drift_per_mille: (choices.choose(2) == 1).then_some(DRIFT_PER_MILLE),
             transfer_log_bytes_max: None,
+            has_persistent_machine: false,
             has_sustained_load: false,
             quorum_loss_ms: None,
             small: SmallLimits::default(),
         };
 
-        if limits.snapshot_entries < ordinary_snapshots() && pick(choices, [false, true, false]) {
-            limits.transfer_log_bytes_max = Some(pick(choices, [1 << 20, 2_000, 0]));
+        if limits.snapshot_entries < ordinary_snapshots() {
+            match pick(choices, [None, Some(SnapshotKind::External), Some(SnapshotKind::Ordinary)])
+            {
+                Some(SnapshotKind::External) => {
+                    limits.transfer_log_bytes_max = Some(pick(choices, [1 << 20, 2_000, 0]));
+                }
+                // The store in memory has ordinary snapshots too.
+                Some(SnapshotKind::Ordinary) => {
+                    limits.has_persistent_machine = choices.choose(2) == 1
+                }
+                None => {}
+            }
         }
         limits.has_sustained_load =
             limits.snapshot_entries < ordinary_snapshots() && choices.choose(8) == 7;
@@ -202,7 +217,10 @@ impl System for Raft {
             .and_then(|config| limits.small.apply_to_store(config))
             .map_err(TestbedError::new)?;
         Ok(match limits.transfer_log_bytes_max {
-            Some(_) => KvConfig::on_disk(kv, limits.snapshot_entries),
+            Some(_) => KvConfig::on_disk(kv, SnapshotKind::External, limits.snapshot_entries),
+            None if limits.has_persistent_machine => {
+                KvConfig::on_disk(kv, SnapshotKind::Ordinary, limits.snapshot_entries)
+            }
             None => KvConfig::in_memory(kv),
         })
     }

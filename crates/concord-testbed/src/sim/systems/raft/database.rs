@@ -1,4 +1,4 @@
-//! The key-value store in a simulated database, on Raft with external snapshots.
+//! The key-value store in a simulated database, on Raft with either kind of snapshot.
 //!
 //! The database is as adversarial as Raft's contract allows:
 //!
@@ -8,6 +8,8 @@
 //! - Before a start it may be deleted or rolled back. If Raft rejects that, the operator undoes it.
 //! - Each snapshot view (a point-in-time reader) starts at a random command, and returns chunks of
 //!   random sizes.
+//! - With ordinary snapshots, each event is a transaction. The states of a simulation fit into one
+//!   `Restore` event, so the database splits it in two, as if the state were large.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -16,6 +18,7 @@ use std::rc::Rc;
 
 use kv::{Applied, Ask, Command, Event, Machine, Refusal, Reply, Request};
 use raft_core::compaction::{SnapshotReport, SnapshotTask, ViewId};
+use raft_core::parts::Entries;
 use raft_core::{Index, Outcome, Position, Raft, Record, RecoverError};
 use transport::{Context, Effect, Effects, Input, Process, Recover, RequestId, Stored, Time};
 
@@ -43,6 +46,14 @@ impl State {
     }
 }
 
+/// How Raft compacts the log of a database.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum SnapshotKind {
+    /// The log has a copy of the state, and the node restarts with `last_applied`.
+    Ordinary,
+    External,
+}
+
 /// The part of a node's database that outlives a crash.
 #[derive(Clone)]
 pub(super) struct Disk {
@@ -50,6 +61,7 @@ pub(super) struct Disk {
     /// An earlier state that replaces the durable one at the next start.
     pub(super) rollback: Rc<RefCell<Option<State>>>,
     pub(super) empty: Machine,
+    pub(super) snapshots: SnapshotKind,
     pub(super) snapshot_entries: u64,
 }
 
@@ -64,6 +76,9 @@ pub(crate) struct Database {
     tasks: VecDeque<SnapshotTask<Command>>,
     /// The result of the task that the worker executed last.
     report: Option<SnapshotReport<Command>>,
+    /// Only part of a restored snapshot is durable. The worker commits the rest, and the events
+    /// that have followed.
+    pub(super) is_restoring: bool,
     worker_due: Option<Time>,
     pending: Vec<Request>,
     /// The number of installations since the start.
@@ -79,7 +94,10 @@ impl Database {
         records: Vec<Stored<Record<Command>>>,
     ) -> Result<Self, RecoverError> {
         let recover = |state: &State, records| {
-            let config = config.clone().external_snapshots(state.position);
+            let config = match disk.snapshots {
+                SnapshotKind::Ordinary => config.clone().last_applied(state.position.index),
+                SnapshotKind::External => config.clone().external_snapshots(state.position),
+            };
             Raft::recover(&config, records).map(|raft| (raft, state.clone()))
         };
         let rolled_back = disk.rollback.borrow().as_ref().map(|it| recover(it, records.clone()));
@@ -99,6 +117,7 @@ impl Database {
             views: Vec::new(),
             tasks: VecDeque::new(),
             report: None,
+            is_restoring: false,
             worker_due: None,
             pending: Vec::new(),
             installed: 0,
@@ -162,9 +181,20 @@ impl Database {
                     let keep = |index, result| results.push((index, result));
                     self.state.machine.apply_batch(&batch, keep);
                     self.state.position = Position { term: batch.term(), index: batch.last() };
-                    if cx.choose(4) == 3 {
+                    if self.disk.snapshots == SnapshotKind::Ordinary || cx.choose(4) == 3 {
                         self.plan_rollback(cx);
                         self.sync();
+                    }
+                }
+                Effect::Emit {
+                    event: raft_core::Event::Restore { position, commands, is_first, is_last },
+                    ..
+                } => {
+                    self.restore_chunk(&commands, is_first, cx);
+                    if is_last {
+                        self.state.machine.loaded(position.index);
+                        self.state.position = position;
+                        self.installed += 1;
                     }
                 }
                 Effect::Emit { event, after } => {
@@ -226,8 +256,28 @@ impl Database {
         })
     }
 
+    /// Loads a chunk, and commits a prefix of it under the old position.
+    fn restore_chunk(&mut self, chunk: &Entries<Command>, is_first: bool, cx: &mut Cx<'_>) {
+        let mut commands = chunk.batches().flat_map(|batch| batch.entries()).cloned();
+        let committed = cx.choose(chunk.len().max(1) as u64) as usize;
+        self.state.machine.load(commands.by_ref().take(committed), is_first);
+        self.sync();
+
+        self.is_restoring = true;
+        self.state.machine.load(commands, false);
+    }
+
+    /// The commands that rebuild the state.
+    fn commands(&self) -> Vec<Command> {
+        let mut copy = self.state.machine.clone();
+        copy.freeze();
+        copy.next_part(usize::MAX, usize::MAX).0
+    }
+
     fn sync(&mut self) {
-        self.disk.durable.replace(self.state.clone());
+        if !self.is_restoring {
+            self.disk.durable.replace(self.state.clone());
+        }
     }
 
     /// Occasionally schedules a rollback at the next start, to the current durable state or to an
@@ -247,7 +297,11 @@ impl Database {
         if compacted.plus(self.disk.snapshot_entries) <= index && index <= self.raft.applied() {
             self.sync();
             // No client uses this ID.
-            let (id, commands) = (RequestId(u64::MAX), Vec::new());
+            let id = RequestId(u64::MAX);
+            let commands = match self.disk.snapshots {
+                SnapshotKind::Ordinary => self.commands(),
+                SnapshotKind::External => Vec::new(),
+            };
             let request = raft_core::Request::Snapshot { id, index, commands, is_last: true };
             self.step_raft(Input::Request(request), cx);
         }
@@ -260,8 +314,9 @@ impl Database {
         }
 
         let delay_ns = match (&self.report, self.tasks.front()) {
-            (None, None) => return,
             _ if self.worker_due.is_some() => return,
+            _ if self.is_restoring => INSTALLATION_NS,
+            (None, None) => return,
             (Some(SnapshotReport::Installed), _) | (None, Some(SnapshotTask::Install { .. })) => {
                 INSTALLATION_NS
             }
@@ -272,7 +327,9 @@ impl Database {
 
     fn work(&mut self, cx: &mut Cx<'_>) {
         self.worker_due = None;
-        if let Some(report) = self.report.take() {
+        if mem::take(&mut self.is_restoring) {
+            self.sync();
+        } else if let Some(report) = self.report.take() {
             cx.nested(&mut self.effects, |cx| self.raft.report_snapshot(report, cx));
             self.handle_effects(cx);
         } else if let Some(task) = self.tasks.pop_front() {
@@ -288,9 +345,7 @@ impl Database {
         match task {
             SnapshotTask::Read { view, is_first, .. } => {
                 if is_first {
-                    let mut copy = self.state.machine.clone();
-                    copy.freeze();
-                    let (mut commands, _) = copy.next_part(usize::MAX, usize::MAX);
+                    let mut commands = self.commands();
                     let first = cx.choose(commands.len() as u64 + 1) as usize;
                     let mut rotated = commands.split_off(first);
                     rotated.append(&mut commands);

@@ -13,12 +13,12 @@ use transport::{
     Context, Describe, Effects, Input, LimitError, Limits, Process, Recover, Stored, Summary, Time,
 };
 
-use super::database::{Database, Disk, State};
+use super::database::{Database, Disk, SnapshotKind, State};
 
 pub(crate) enum KvNode {
     /// The unmodified `kv` store, and its effect buffer.
     InMemory(Box<Kv>, Effects<Kv>),
-    /// Its state machine on Raft with external snapshots.
+    /// Its state machine in a database.
     OnDisk(Box<Database>),
 }
 
@@ -34,10 +34,19 @@ impl KvConfig {
     }
 
     /// A node with an empty database, which compacts its log after `snapshot_entries`.
-    pub(super) fn on_disk(kv: kv::Config, snapshot_entries: u64) -> Self {
+    pub(super) fn on_disk(kv: kv::Config, snapshots: SnapshotKind, snapshot_entries: u64) -> Self {
         let empty = Machine::new(&kv);
         let durable = Rc::new(RefCell::new(State::new(empty.clone())));
-        Self { kv, disk: Some(Disk { durable, rollback: Rc::default(), empty, snapshot_entries }) }
+        Self {
+            kv,
+            disk: Some(Disk {
+                durable,
+                rollback: Rc::default(),
+                empty,
+                snapshots,
+                snapshot_entries,
+            }),
+        }
     }
 
     /// The state machine before the first entry.

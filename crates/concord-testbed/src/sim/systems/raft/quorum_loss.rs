@@ -22,7 +22,7 @@ use concord_harness::situations::Situations;
 use kv::Command;
 use raft_core::forced_recovery::ForcedRecovery;
 use raft_core::invariants::agreement;
-use raft_core::{Index, Log, Members, Raft, Record};
+use raft_core::{Index, Log, Members, Position, Raft, Record};
 use simulator::{Cluster, Violation};
 use transport::{NodeId, Stored};
 
@@ -59,6 +59,8 @@ pub(super) struct QuorumLoss {
 
 struct StoppedNode {
     raft: Raft<Command>,
+    /// The last entry in its database, if it has one.
+    applied: Option<Position>,
     records: Vec<Stored<Record<Command>>>,
 }
 
@@ -69,7 +71,11 @@ impl StoppedNode {
 
     /// Plans a forced recovery of this node. `None` if its database is ahead of its log.
     fn plan(&self, members: &Members) -> Option<ForcedRecovery<Command>> {
-        ForcedRecovery::plan(self.raft.config(), self.records.clone(), members.clone()).ok()
+        let plan = ForcedRecovery::plan(self.raft.config(), self.records.clone(), members.clone());
+        match self.applied {
+            Some(applied) => plan.ok()?.verify_applied(applied).ok(),
+            None => plan.ok(),
+        }
     }
 
     /// Whether the survivors can commit in any membership that this node's log has.
@@ -181,8 +187,13 @@ impl QuorumLoss {
         committed: &Log<Command>,
         cluster: &Cluster<'_, KvNode>,
     ) -> Result<(), Violation> {
-        let raft = recover(node, cluster)?.raft().clone();
-        self.stopped.insert(node, StoppedNode { raft, records: cluster.durable(node).to_vec() });
+        let process = recover(node, cluster)?;
+        let applied = match &process {
+            KvNode::InMemory(..) => None,
+            KvNode::OnDisk(database) => Some(database.state.position),
+        };
+        let records = cluster.durable(node).to_vec();
+        self.stopped.insert(node, StoppedNode { raft: process.raft().clone(), applied, records });
         self.history.clone_from(committed);
         Ok(())
     }

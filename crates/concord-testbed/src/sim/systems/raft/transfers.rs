@@ -1,7 +1,8 @@
-//! The invariant and the coverage counters of external snapshots.
+//! The invariant and the coverage counters of databases.
 //!
 //! After a start and after a snapshot installation, a database must equal a state machine that has
-//! applied the committed log up to the database's position.
+//! applied the committed log up to the database's position. The exception is a database that starts
+//! behind the node's snapshot, which replaces it.
 
 use concord_harness::situations::Situations;
 use kv::{Command, Machine};
@@ -22,6 +23,7 @@ struct NodeState {
     installed: u64,
     is_sending: bool,
     is_receiving: bool,
+    is_restoring: bool,
 }
 
 impl Transfers {
@@ -40,10 +42,13 @@ impl Transfers {
             installed: *installed,
             is_sending: !database.views.is_empty(),
             is_receiving: raft.is_receiving_snapshot(),
+            is_restoring: database.is_restoring,
         };
 
+        let is_external = raft.config().has_external_snapshots();
         let mut count = |name, happened: bool| situations.add(name, happened.into());
         match self.slot(node).replace(now) {
+            None if state.position.index < now.compacted && !is_external => return Ok(()),
             None => count("database ahead of log", state.position > raft.log().last()),
             Some(before) => {
                 let is_interrupted = before.is_receiving && now.term > before.term;
@@ -52,8 +57,11 @@ impl Transfers {
                 if now.installed == before.installed {
                     return Ok(());
                 }
-                count("database installed", true);
-                count("database installed without a leader", raft.leader().is_none());
+                count("database installed", is_external);
+                count(
+                    "database installed without a leader",
+                    is_external && raft.leader().is_none(),
+                );
             }
         }
 
@@ -73,6 +81,7 @@ impl Transfers {
     pub(super) fn crashed(&mut self, node: NodeId, situations: &mut Situations) {
         if let Some(seen) = self.slot(node).take() {
             situations.add("crash while streaming", (seen.is_sending || seen.is_receiving).into());
+            situations.add("crash while restoring", seen.is_restoring.into());
         }
     }
 
@@ -107,7 +116,8 @@ mod tests {
                 fixed: None,
             };
             let setup = scenario.setup(seed).expect("valid setup");
-            if setup.limits.get("transfer_log_bytes_max").is_some() {
+            let databases = ["transfer_log_bytes_max", "has_persistent_machine"];
+            if databases.iter().any(|limit| setup.limits.get(limit).is_some()) {
                 let run = scenario
                     .run(&setup, Tape::seeded(seed).unrecorded())
                     .expect("the scenario runs");
@@ -118,6 +128,7 @@ mod tests {
 
         for situation in [
             "crash while streaming",
+            "crash while restoring",
             "new term while streaming",
             "database ahead of log",
             "database installed without a leader",
