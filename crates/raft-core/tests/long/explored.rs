@@ -44,7 +44,7 @@ fn two_elections_are_safe() {
         })
         .run()
         .unwrap();
-    expect!["188361"].assert_eq(&states(&explored).to_string());
+    expect!["189451"].assert_eq(&states(&explored).to_string());
 }
 
 #[test]
@@ -75,5 +75,5 @@ fn log_catch_up_is_safe() {
         })
         .run()
         .unwrap();
-    expect!["1657806"].assert_eq(&states(&explored).to_string());
+    expect!["1663610"].assert_eq(&states(&explored).to_string());
 }
