@@ -10,7 +10,11 @@
 //! - A heap allocation has `start` padding entries, followed by enough whole lines for the slots.
 //!   The alignment of `start` affects only speed.
 //! - No counter on the heap exceeds `bound`, which lets AVX2 merge counters below 2^32 with fewer
-//!   instructions. To maintain the bound, every write goes through a method.
+//!   instructions, and suggests the counter size of the packed encoding. To maintain the bound,
+//!   every write goes through a method.
+
+#[cfg(feature = "serde")]
+mod serial;
 
 use alloc::vec::Vec;
 use core::ops::Deref;
@@ -36,14 +40,12 @@ enum Storage {
 
 impl Counters {
     /// Creates `slots` counters, all zero.
+    #[inline(always)]
     pub(crate) fn zeros(slots: usize) -> Self {
         let storage = if slots <= LINE {
             Storage::Inline([0; LINE])
         } else {
-            let length = slots.next_multiple_of(LINE);
-            let mut entries: Vec<u64> = Vec::with_capacity(length.saturating_add(PADDING_MAX));
-            let start = entries.as_ptr().align_offset(size_of::<Line>()).min(PADDING_MAX);
-            entries.resize(start.saturating_add(length), 0);
+            let (entries, start) = allocate(slots);
             Storage::Heap { entries, start, bound: 0 }
         };
         Self { slots, storage }
@@ -51,6 +53,25 @@ impl Counters {
 
     pub(crate) fn new(counters: &[u64]) -> Self {
         Self::bounded(counters, bound_of(counters))
+    }
+
+    /// Creates `slots` counters, which `fill` writes. It returns an upper bound on them.
+    #[inline]
+    pub(crate) fn filled<E>(
+        slots: usize,
+        fill: impl FnOnce(&mut [u64]) -> Result<u64, E>,
+    ) -> Result<Self, E> {
+        // The value is assembled last: moving it right after writing a field stalls the processor.
+        if slots <= LINE {
+            let mut line = [0; LINE];
+            fill(&mut line[..slots])?;
+            return Ok(Self { slots, storage: Storage::Inline(line) });
+        }
+
+        let (mut entries, start) = allocate(slots);
+        let bound = fill(&mut entries[start..][..slots])?;
+        debug_assert!(entries.iter().all(|&entry| entry <= bound), "no counter exceeds the bound");
+        Ok(Self { slots, storage: Storage::Heap { entries, start, bound } })
     }
 
     /// A copy of `counters`, none of which exceeds `bound`.
@@ -81,7 +102,7 @@ impl Counters {
 
     /// An upper bound on all counters.
     #[inline]
-    fn bound(&self) -> u64 {
+    pub(crate) fn bound(&self) -> u64 {
         match &self.storage {
             Storage::Inline(line) => bound_of(line),
             Storage::Heap { bound, .. } => *bound,
@@ -130,6 +151,15 @@ impl Counters {
         }
     }
 
+    /// The counters, without the padding. The caller must update `bound`.
+    #[inline]
+    fn as_mut_slice(&mut self) -> &mut [u64] {
+        match &mut self.storage {
+            Storage::Inline(line) => &mut line[..self.slots],
+            Storage::Heap { entries, start, .. } => &mut entries[*start..][..self.slots],
+        }
+    }
+
     /// The mutable version of [`lines`](Self::lines). The caller must keep the padding at zero, and
     /// update `bound`.
     #[inline]
@@ -144,10 +174,21 @@ impl Counters {
     }
 }
 
+/// Allocates zeroed lines for `slots` counters. Also returns the index of the first line.
+#[inline(always)]
+fn allocate(slots: usize) -> (Vec<u64>, usize) {
+    let length = slots.next_multiple_of(LINE);
+    // `vec![0; n]` would call `calloc`, which bypasses the per-thread cache of glibc.
+    let mut entries: Vec<u64> = Vec::with_capacity(length + PADDING_MAX);
+    let start = entries.as_ptr().align_offset(size_of::<Line>()).min(PADDING_MAX);
+    entries.resize(start + length, 0);
+    (entries, start)
+}
+
 /// The bitwise OR of all counters. This upper bound has the same bit length as the maximum, and is
 /// cheaper to compute.
 #[inline]
-fn bound_of(counters: &[u64]) -> u64 {
+pub(crate) fn bound_of(counters: &[u64]) -> u64 {
     counters.iter().fold(0, |bound, counter| bound | counter)
 }
 
@@ -213,6 +254,18 @@ impl Counters {
     fn join_mixed(&mut self, other: &Self) -> bool {
         self.set_bound(|bound| bound | other.bound());
         kernel::join_lines(self.lines_mut(), other.lines(), u64::MAX)
+    }
+
+    /// [`join`](Self::join) with at most `self.slots` little-endian counters, none of which exceeds
+    /// `packed_bound`.
+    #[inline(always)]
+    pub(crate) fn join_packed<const SIZE: usize>(
+        &mut self,
+        packed: &[[u8; SIZE]],
+        packed_bound: u64,
+    ) -> bool {
+        self.set_bound(|bound| bound | packed_bound);
+        kernel::join_packed(&mut self.as_mut_slice()[..packed.len()], packed)
     }
 
     /// Compares the counters pointwise.
@@ -323,7 +376,15 @@ mod tests {
         let (small, large) = (Counters::new(&[1; 20]), Counters::new(&[LARGE; 20]));
         assert_eq!((small.bound(), large.bound()), (1, LARGE));
 
-        let writes: [&dyn Fn(&mut Counters); 7] = [
+        let writes: [&dyn Fn(&mut Counters); 9] = [
+            &|own| assert!(own.join_packed(&[LARGE.to_le_bytes()], LARGE)),
+            &|own| {
+                let fill = |entries: &mut [u64]| {
+                    entries.fill(LARGE);
+                    Ok::<_, ()>(LARGE)
+                };
+                *own = Counters::filled(20, fill).unwrap();
+            },
             &|own| own.set(19, LARGE),
             &|own| assert!(own.join(&large)),
             &|own| assert!(own.join(&Counters::new(&[LARGE]))),

@@ -82,6 +82,9 @@ mod text;
 mod serial;
 
 #[cfg(feature = "serde")]
+pub mod as_packed;
+
+#[cfg(feature = "serde")]
 pub mod as_text;
 
 #[cfg(feature = "serde")]

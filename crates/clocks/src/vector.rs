@@ -14,6 +14,8 @@
 //! of the value, because slots of different epochs may belong to different actors. Merging or
 //! comparing across epochs is a typed error.
 
+mod bytes;
+
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
@@ -497,6 +499,7 @@ impl VectorClock {
     }
 
     /// Creates a zero clock. The caller must have validated `slots`.
+    #[inline]
     pub(crate) fn zeros(epoch: u64, slots: usize) -> Self {
         Self { epoch, counters: Counters::zeros(slots) }
     }
@@ -504,6 +507,24 @@ impl VectorClock {
     /// Like [`from_counters`](Self::from_counters), with an epoch.
     pub(crate) fn from_vec(epoch: u64, counters: Vec<u64>) -> Result<Self, ClockError> {
         Ok(Self::from_counters(&counters)?.with_epoch(epoch))
+    }
+
+    /// Creates a clock whose counters `fill` writes, as in [`Counters::filled`]. The caller must have
+    /// validated `slots`.
+    #[inline]
+    pub(crate) fn filled(
+        epoch: u64,
+        slots: usize,
+        fill: impl FnOnce(&mut [u64]) -> Result<u64, ClockError>,
+    ) -> Result<Self, ClockError> {
+        Ok(Self { epoch, counters: Counters::filled(slots, fill)? })
+    }
+
+    /// The epoch and the counters, for a decoder that enforces the maximum width.
+    #[cfg(feature = "serde")]
+    #[inline]
+    pub(crate) const fn parts_mut(&mut self) -> (&mut u64, &mut Counters) {
+        (&mut self.epoch, &mut self.counters)
     }
 
     /// Sets the counter in `slot`, for decoders. Does nothing if `slot` is out of range.

@@ -18,6 +18,7 @@
 //! There is deliberately no pruning. A vector that dropped an actor would treat that actor's old
 //! events as new, and its new events as concurrent with everything.
 
+mod bytes;
 mod entries;
 mod iter;
 mod merge;
@@ -33,7 +34,7 @@ use core::borrow::Borrow;
 
 use crate::delta::{Delta, Span};
 use crate::{Causality, ClockError, Dot, kernel};
-use entries::{Entries, search};
+use entries::{Entries, INLINE, search};
 pub use iter::{VersionVectorIntoIter, VersionVectorIter};
 
 /// A sparse vector clock: maps each actor to the number of its known events.
@@ -507,6 +508,15 @@ impl<A: Ord + Clone> VersionVector<A> {
             Some(Some(dot)) => dot.number(),
             _ => 0,
         }
+    }
+
+    /// Like [`from_sorted`](Self::from_sorted), but reuses the allocation.
+    pub(crate) fn from_sorted_vec(dots: Vec<Dot<A>>) -> Self {
+        if dots.len() <= INLINE {
+            return Self::from_sorted(dots.into_iter());
+        }
+        debug_assert!(dots.is_sorted_by(|a, b| a.actor < b.actor), "dots are sorted by actor");
+        Self { entries: Entries::Heap(dots.into_iter().map(Some).collect()) }
     }
 
     /// Creates a vector from dots that are strictly sorted by actor.

@@ -20,6 +20,9 @@
 //!
 //! Decoding is safe for untrusted input: it never panics, and allocates at most a small multiple of
 //! the input size.
+//!
+//! A vector clock also has a faster, [packed](crate::VectorClock::encode_packed) encoding, and can
+//! [merge](crate::VectorClock::merge_bytes) either one without decoding it first.
 
 mod actor;
 mod bloom;
@@ -30,7 +33,9 @@ mod dvv_set;
 mod events;
 mod hlc;
 mod itc;
+pub(crate) mod leb128;
 mod matrix;
+pub(crate) mod packed;
 mod reader;
 mod roster;
 mod sparse;
@@ -95,15 +100,12 @@ pub trait Wire: Sized {
 /// assert_eq!(out, [0xac, 0x02]);
 /// ```
 #[inline]
-pub fn write_u64(mut number: u64, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push((number & 0x7f) as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
+pub fn write_u64(number: u64, out: &mut Vec<u8>) {
+    leb128::write(number, out);
 }
 
 /// Appends an item count as LEB128.
+#[inline]
 pub fn write_count(count: usize, out: &mut Vec<u8>) {
     write_u64(count as u64, out);
 }

@@ -29,6 +29,43 @@ pub(super) fn join(own: &mut [u64], other: &[u64]) -> bool {
     difference != 0
 }
 
+/// [`join`] with little-endian counters.
+#[inline(always)]
+pub(super) fn join_packed<const SIZE: usize>(own: &mut [u64], other: &[[u8; SIZE]]) -> bool {
+    let mut difference = 0;
+    for index in 0..own.len().min(other.len()) {
+        difference |= raise(&mut own[index], widen(other[index]));
+    }
+    difference != 0
+}
+
+/// [`join_packed`] for less than a line. The constant limit makes the compiler unroll the loop.
+#[inline(always)]
+pub(super) fn join_packed_scalar<const SIZE: usize>(own: &mut [u64], other: &[[u8; SIZE]]) -> bool {
+    let mut increases = 0;
+    for index in 0..super::LINE - 1 {
+        let (Some(own), Some(&other)) = (own.get_mut(index), other.get(index)) else { break };
+        increases |= raise(own, widen(other));
+    }
+    increases != 0
+}
+
+/// Reads a little-endian counter of at most eight bytes.
+#[inline(always)]
+pub(crate) fn widen<const SIZE: usize>(packed: [u8; SIZE]) -> u64 {
+    let mut bytes = [0; 8];
+    bytes[..SIZE].copy_from_slice(&packed);
+    u64::from_le_bytes(bytes)
+}
+
+/// The inverse of [`widen`], for a counter that fits.
+#[inline(always)]
+pub(crate) fn narrow<const SIZE: usize>(counter: u64) -> [u8; SIZE] {
+    let mut packed = [0; SIZE];
+    packed.copy_from_slice(&counter.to_le_bytes()[..SIZE]);
+    packed
+}
+
 /// Sets `own` to the pointwise minimum with `other`, up to the shorter length. Returns whether any
 /// entry changed.
 #[inline(always)]

@@ -394,3 +394,30 @@ fn join_into_stops_at_shortest_slice() {
         }
     }
 }
+
+#[test]
+fn packed_join_matches_reference() {
+    fn check<const SIZE: usize>(target: Target, own: &[u64], other: &[u64]) {
+        // Half of the own entries are in the range of the packed ones.
+        let shift = 64 - 8 * SIZE;
+        let own: Vec<u64> = (0..own.len()).map(|at| own[at] >> (shift * (at % 2))).collect();
+        let packed: Vec<[u8; SIZE]> = other.iter().map(|other| narrow(other >> shift)).collect();
+        let expected: Vec<u64> = own.iter().zip(other).map(|(&a, b)| a.max(b >> shift)).collect();
+
+        let mut joined = own.clone();
+        let has_changed = target.join_packed(joined.as_chunks_mut().0, packed.as_chunks().0);
+        assert_eq!(joined, expected, "{}, {SIZE} bytes", target.kernel());
+        assert_eq!(has_changed, expected != own, "{}, {SIZE} bytes", target.kernel());
+    }
+
+    for target in targets() {
+        for length in (0..=LENGTH_MAX).step_by(LINE) {
+            let pairs = (0..4).map(|pattern| pair(length, 3, pattern));
+            for (own, other) in pairs.chain([(entries(length, 1), entries(length, 2))]) {
+                for check in [check::<1>, check::<2>, check::<4>, check::<8>] {
+                    check(target, &own, &other);
+                }
+            }
+        }
+    }
+}

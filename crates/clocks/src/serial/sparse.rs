@@ -49,7 +49,7 @@ impl<'de, A: Deserialize<'de> + Ord + Clone> Visitor<'de> for VectorVisitor<A> {
     fn visit_seq<S: SeqAccess<'de>>(self, sequence: S) -> Result<Self::Value, S::Error> {
         let sorted = SortedVisitor::<Dot<A>>::new(VersionVector::<A>::ENTRIES_MAX);
         let dots = sorted.visit_seq(sequence)?;
-        Ok(VersionVector::from_sorted(dots.into_iter()))
+        Ok(VersionVector::from_sorted_vec(dots))
     }
 
     fn visit_map<M: MapAccess<'de>>(self, mut map: M) -> Result<Self::Value, M::Error> {

@@ -3,7 +3,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use super::{Reader, write_count, write_u64};
+use super::{Reader, leb128, write_count, write_u64};
 use crate::{Actor, ClockError, Defect};
 
 /// An actor ID that can be encoded as part of a strictly sorted list.
@@ -37,11 +37,29 @@ pub trait WireActor: Ord + Clone {
     ///
     /// [`ClockError::Malformed`]; with [`Defect::NotSorted`] if it does not come after `previous`.
     fn decode_after(previous: Option<&Self>, input: &mut Reader<'_>) -> Result<Self, ClockError>;
+
+    /// If `bytes` begin with what [`encode_after`](Self::encode_after) writes for this name, returns
+    /// the bytes after it. `previous` must be less than `self`.
+    ///
+    /// It lets [`VersionVector::merge_bytes`](crate::VersionVector::merge_bytes) recognize a known
+    /// actor without allocating. `None`, the default, is always correct: the caller then decodes.
+    ///
+    /// ```
+    /// use clocks::wire::WireActor;
+    ///
+    /// assert_eq!(String::from("bob").strip_after(None, b"\x03bob!"), Some(&b"!"[..]));
+    /// assert_eq!(String::from("bo").strip_after(None, b"\x03bob!"), None);
+    /// ```
+    fn strip_after<'a>(&self, previous: Option<&Self>, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        let _ = (previous, bytes);
+        None
+    }
 }
 
 macro_rules! numbers {
     ($($number:ty),*) => {$(
         impl WireActor for $number {
+            #[inline]
             fn encode_after(&self, previous: Option<&Self>, out: &mut Vec<u8>) {
                 let gap = match previous {
                     None => *self,
@@ -61,6 +79,16 @@ macro_rules! numbers {
                     Some(previous) => previous.checked_add(1)?.checked_add(gap),
                 });
                 number.ok_or_else(|| input.malformed_before(Defect::TooLarge))
+            }
+
+            #[inline]
+            fn strip_after<'a>(
+                &self,
+                previous: Option<&Self>,
+                bytes: &'a [u8],
+            ) -> Option<&'a [u8]> {
+                let smallest = previous.map_or(Some(0), |previous| previous.checked_add(1))?;
+                strip_number(self.checked_sub(smallest)? as u64, bytes)
             }
         }
     )*};
@@ -84,9 +112,14 @@ impl<const N: usize> WireActor for [u8; N] {
         }
         Ok(name)
     }
+
+    fn strip_after<'a>(&self, _previous: Option<&Self>, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        bytes.strip_prefix(self)
+    }
 }
 
 impl WireActor for String {
+    #[inline]
     fn encode_after(&self, _previous: Option<&Self>, out: &mut Vec<u8>) {
         write_count(self.len(), out);
         out.extend_from_slice(self.as_bytes());
@@ -102,6 +135,11 @@ impl WireActor for String {
             return Err(input.malformed(Defect::NotSorted));
         }
         Ok(Self::from(name))
+    }
+
+    #[inline]
+    fn strip_after<'a>(&self, _previous: Option<&Self>, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        strip_number(self.len() as u64, bytes)?.strip_prefix(self.as_bytes())
     }
 }
 
@@ -144,4 +182,24 @@ impl<I: WireActor> WireActor for Actor<I> {
             _ => Err(input.malformed_before(Defect::UnknownTag)),
         }
     }
+
+    fn strip_after<'a>(&self, previous: Option<&Self>, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        match (bytes.split_first()?, previous.filter(|previous| previous.id == self.id)) {
+            ((1, rest), Some(previous)) => {
+                self.incarnation.strip_after(Some(&previous.incarnation), rest)
+            }
+            ((0, rest), None) => {
+                let rest = self.id.strip_after(previous.map(|previous| &previous.id), rest)?;
+                strip_number(self.incarnation, rest)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The bytes after the first number, if that is `expected`.
+#[inline(always)]
+fn strip_number(expected: u64, bytes: &[u8]) -> Option<&[u8]> {
+    let (number, rest) = leb128::read(bytes)?;
+    (number == expected).then_some(rest)
 }

@@ -1,12 +1,7 @@
 //! A bounds-checked reader for untrusted input.
 
+use super::leb128::{self, BYTES_MAX, CONTINUES};
 use crate::{ClockError, Defect};
-
-/// The maximum length of a LEB128-encoded `u64`.
-const BYTES_MAX: usize = 10;
-
-/// The shift of the tenth byte, which holds only the top bit of a `u64`.
-const LAST_SHIFT: u32 = 63;
 
 /// A cursor over encoded bytes that tracks its offset for error messages.
 ///
@@ -50,53 +45,35 @@ impl<'a> Reader<'a> {
     ///
     /// [`Defect::Ended`]; [`Defect::TooLarge`] above 64 bits; [`Defect::Overlong`] if the last byte
     /// is a redundant zero.
-    #[inline]
+    #[inline(always)]
     pub fn u64(&mut self) -> Result<u64, ClockError> {
-        match self.bytes.get(self.offset..) {
-            // Fast paths for up to three bytes. They exclude overlong forms, which end in a zero.
-            Some(&[first @ ..0x80, ..]) => {
-                self.offset += 1;
-                Ok(u64::from(first))
-            }
-            Some(&[first, second @ 1..0x80, ..]) => {
-                self.offset += 2;
-                Ok(u64::from(first & 0x7f) | u64::from(second) << 7)
-            }
-            Some(&[first, second @ 0x80..=0xff, third @ 1..0x80, ..]) => {
-                self.offset += 3;
-                let low = u64::from(first & 0x7f) | u64::from(second & 0x7f) << 7;
-                Ok(low | u64::from(third) << 14)
-            }
-            _ => self.long_u64(),
-        }
+        let Some((number, rest)) = leb128::read(self.rest()) else {
+            return Err(self.reject_number());
+        };
+        self.advance_to(rest);
+        Ok(number)
     }
 
-    /// The slow path of [`u64`](Self::u64), which handles every length and all errors.
-    fn long_u64(&mut self) -> Result<u64, ClockError> {
-        let rest = self.bytes.get(self.offset..).unwrap_or_default();
-        let mut number = 0_u64;
-        for (shift, &byte) in (0..u64::BITS).step_by(7).zip(rest) {
-            self.offset += 1;
-            let bits = u64::from(byte & 0x7f);
-            if shift == LAST_SHIFT && bits > 1 {
-                return Err(self.malformed_before(Defect::TooLarge));
-            }
-
-            number |= bits << shift;
-            if byte & 0x80 == 0 {
-                return if bits == 0 && shift > 0 {
-                    Err(self.malformed_before(Defect::Overlong))
-                } else {
-                    Ok(number)
-                };
-            }
+    /// Reads a LEB128 number into each item of `out`, and returns the bitwise OR of the numbers.
+    #[inline]
+    pub(crate) fn fill<T>(
+        &mut self,
+        out: &mut [T],
+        convert: impl Fn(u64) -> T,
+    ) -> Result<u64, ClockError> {
+        let mut rest = self.rest();
+        let mut bound = 0;
+        for item in out {
+            let Some((number, after)) = leb128::read(rest) else {
+                self.advance_to(rest);
+                return Err(self.reject_number());
+            };
+            *item = convert(number);
+            bound |= number;
+            rest = after;
         }
-
-        if rest.len() < BYTES_MAX {
-            Err(self.malformed(Defect::Ended))
-        } else {
-            Err(self.malformed_before(Defect::TooLarge))
-        }
+        self.advance_to(rest);
+        Ok(bound)
     }
 
     /// Reads an item count of at most `count_max`, for items of at least `bytes_min` bytes each.
@@ -107,6 +84,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     ///
     /// Any error of [`u64`](Self::u64); [`Defect::TooMany`].
+    #[inline(always)]
     pub fn count(&mut self, bytes_min: usize, count_max: usize) -> Result<usize, ClockError> {
         let count = self.u64()?;
         let possible = self.left().checked_div(bytes_min).unwrap_or(usize::MAX);
@@ -121,6 +99,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     ///
     /// [`Defect::Ended`].
+    #[inline]
     pub fn bytes(&mut self, length: usize) -> Result<&'a [u8], ClockError> {
         let end = self.offset.checked_add(length);
         let bytes = end.and_then(|end| self.bytes.get(self.offset..end));
@@ -134,6 +113,7 @@ impl<'a> Reader<'a> {
     /// # Errors
     ///
     /// [`Defect::Surplus`] if bytes are left.
+    #[inline]
     pub fn finish(&self) -> Result<(), ClockError> {
         if self.left() == 0 { Ok(()) } else { Err(self.malformed(Defect::Surplus)) }
     }
@@ -162,5 +142,33 @@ impl<'a> Reader<'a> {
     pub const fn malformed_before(&self, defect: Defect) -> ClockError {
         let offset = self.offset.saturating_sub(1);
         ClockError::Malformed { offset, defect }
+    }
+
+    /// The unread bytes.
+    #[inline]
+    pub(crate) fn rest(&self) -> &'a [u8] {
+        &self.bytes[self.offset..]
+    }
+
+    /// Consumes everything before `rest`, which is a suffix of the input.
+    #[inline]
+    const fn advance_to(&mut self, rest: &[u8]) {
+        self.offset = self.bytes.len() - rest.len();
+    }
+
+    /// Consumes an invalid number up to its defect, and returns the error.
+    #[cold]
+    fn reject_number(&mut self) -> ClockError {
+        for (index, &byte) in self.rest().iter().enumerate() {
+            self.offset += 1;
+            if byte == 0 {
+                return self.malformed_before(Defect::Overlong);
+            }
+            if index + 1 == BYTES_MAX {
+                return self.malformed_before(Defect::TooLarge);
+            }
+            debug_assert!(byte >= CONTINUES, "the number is invalid");
+        }
+        self.malformed(Defect::Ended)
     }
 }

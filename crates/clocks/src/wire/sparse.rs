@@ -31,7 +31,7 @@ impl<A: WireActor> Wire for VersionVector<A> {
             let dot = Dot::new(actor, input.u64()?);
             dots.push(dot.ok_or_else(|| input.malformed_before(Defect::ZeroCounter))?);
         }
-        Ok(Self::from_sorted(dots.into_iter()))
+        Ok(Self::from_sorted_vec(dots))
     }
 }
 

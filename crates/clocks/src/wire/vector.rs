@@ -2,8 +2,10 @@
 //! counters.
 
 use alloc::vec::Vec;
+use core::convert::identity;
 
-use super::{Reader, Wire, write_count, write_u64};
+use super::{Reader, Wire, leb128, write_count, write_u64};
+use crate::counters::bound_of;
 use crate::{ArrayClock, ClockError, VectorClock};
 
 impl Wire for VectorClock {
@@ -18,11 +20,7 @@ impl Wire for VectorClock {
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError> {
         let epoch = input.u64()?;
         let slots = input.count(1, Self::SLOTS_MAX)?;
-        let mut clock = Self::zeros(epoch, slots);
-        for slot in 0..slots {
-            clock.set(slot, input.u64()?);
-        }
-        Ok(clock)
+        Self::filled(epoch, slots, |counters| input.fill(counters, identity))
     }
 }
 
@@ -35,9 +33,7 @@ impl<const N: usize> Wire for ArrayClock<N> {
 
     fn decode(input: &mut Reader<'_>) -> Result<Self, ClockError> {
         let mut counters = [0; N];
-        for counter in &mut counters {
-            *counter = input.u64()?;
-        }
+        input.fill(&mut counters, identity)?;
         Ok(Self::from_counters(counters))
     }
 }
@@ -45,13 +41,9 @@ impl<const N: usize> Wire for ArrayClock<N> {
 /// The capacity reserved for a typical epoch and width.
 const HEADER_BYTES: usize = 6;
 
-/// The encoded size of the largest counter, capped at 3 bytes because larger ones are rare.
+/// The encoded size of the largest counter, capped at 5 bytes because larger ones are rare.
 fn estimate_counter_bytes(counters: &[u64]) -> usize {
-    match counters.iter().fold(0, |bits, counter| bits | counter) {
-        0..0x80 => 1,
-        0x80..0x4000 => 2,
-        _ => 3,
-    }
+    leb128::length(bound_of(counters)).min(5)
 }
 
 /// Appends the counters as LEB128. `counter_bytes` comes from [`estimate_counter_bytes`].
@@ -62,6 +54,6 @@ fn write_counters(counters: &[u64], counter_bytes: usize, out: &mut Vec<u8>) {
         return;
     }
     for &counter in counters {
-        write_u64(counter, out);
+        leb128::write(counter, out);
     }
 }

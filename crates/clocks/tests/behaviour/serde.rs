@@ -131,3 +131,50 @@ fn non_u64_counters_are_rejected() {
         assert!(serde_json::from_str::<VectorClock>(&text).is_err(), "{text}");
     }
 }
+
+#[test]
+fn any_length_hint_gives_same_clock() {
+    let lengths = [0, 1, 8, 9, 32, 33, 256, 257, 1_100];
+    for slots in lengths {
+        // The first counter is small, so packing relies on the bound that decoding has stored.
+        for last in [1, 1 << 20, 1 << 40] {
+            let counter = |slot| if slot + 1 == slots { last } else { 1 };
+            let counters: Vec<u64> = (0..slots).map(counter).collect();
+            let expected = crate::packed::packed(&VectorClock::from_counters(&counters).unwrap());
+            for hint in lengths {
+                let clock = decode(WithSizeHint(counters.iter().copied(), hint)).unwrap();
+                assert_eq!(crate::packed::packed(&clock), expected, "{slots} slots, hint {hint}");
+            }
+        }
+    }
+}
+
+#[test]
+fn decoding_allocates_once_and_distrusts_hint() {
+    let measure = |slots, hint| {
+        allocation_counter::measure(|| drop(decode(WithSizeHint(0..slots, hint)).unwrap()))
+    };
+    assert_eq!(measure(8, 8).count_total, 0);
+    assert_eq!(measure(256, 256).count_total, 1);
+    assert!(measure(2, VectorClock::SLOTS_MAX).bytes_total < 2_200);
+}
+
+#[test]
+fn each_field_is_required_exactly_once() {
+    let read = serde_json::from_str::<VectorClock>;
+    for text in [r#"{"counters":[4],"epoch":3}"#, "[3,[4]]"] {
+        assert_eq!(format!("{:#}", read(text).unwrap()), "epoch 3: [4]");
+    }
+
+    for (text, reason) in [
+        (r#"{"epoch":3}"#, "missing field `counters`"),
+        (r#"{"counters":[]}"#, "missing field `epoch`"),
+        (r#"{"epoch":3,"epoch":3}"#, "duplicate field `epoch`"),
+        (r#"{"counters":[],"counters":[]}"#, "duplicate field `counters`"),
+        (r#"{"slots":1}"#, "unknown field `slots`"),
+        ("[3]", "invalid length 1"),
+    ] {
+        let error = read(text).unwrap_err().to_string();
+        assert!(error.contains(reason), "{error}");
+    }
+}
