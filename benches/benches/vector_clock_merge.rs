@@ -1,18 +1,18 @@
 //! Criterion benchmark of vector clock merges: `cargo bench`.
 //!
 //! It uses the same implementations, batches and result checks as `cargo xtask bench merge`, and
-//! ends with that command's table. Criterion measures the implementations sequentially in
-//! wall-clock time, including one copy of the clock per batch of up to 16 merges. The table is
+//! ends with that command's tables. Criterion measures the implementations sequentially in
+//! wall-clock time, including one copy of the clock per batch of up to 16 merges. The tables are
 //! measured afterwards, in CPU time and in interleaved rounds.
 //!
 //! Without a filter, criterion measures only [`DEFAULT_CONTENDERS`]. A filter selects among all
-//! implementations, as in `cargo bench -- crdts`. The table always includes all of them.
+//! implementations, as in `cargo bench -- crdts`. The tables always include all of them.
 
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Plot, Versions, merge};
+use benches::clocks::{Chain, Changing, Contender, Curve, Effort, Messages, Plot, Versions, merge};
 use benches::{Error, Options, ended, has_filter, print_line};
 use criterion::{AxisScale, BenchmarkId, Criterion, PlotConfiguration, Throughput};
 
@@ -37,7 +37,9 @@ fn table() -> Result<(), Error> {
     let effort = Effort::of(Options::default());
     let curve = Curve::measure(effort)?;
     plot.draw(&curve)?;
-    print_line(&format!("{}\n\n{}", curve.table(&plot), Versions::measure(effort)?.table()))
+    let versions = Versions::measure(effort)?;
+    let messages = Messages::measure(effort)?;
+    print_line(&[curve.table(&plot), versions.table(), messages.table()].join("\n\n"))
 }
 
 fn merges(criterion: &mut Criterion, is_included: impl Fn(&Contender) -> bool) {

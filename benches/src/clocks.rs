@@ -20,6 +20,9 @@ pub use data::{Chain, Changing, Meeting, Random, at_line, meetings};
 mod map;
 pub use map::{Fx, FxClock, MapClock, SipClock};
 
+mod messages;
+pub use messages::Messages;
+
 #[cfg(feature = "suite")]
 mod page;
 #[cfg(feature = "suite")]

@@ -109,7 +109,7 @@ pub(crate) fn run(args: &Args) -> TaskResult {
 
 fn benchmark(workspace: &Workspace, name: &str, args: &Args) -> Command {
     let profile = match name {
-        // This profile optimises only the code that a merge runs.
+        // This profile optimises only the code that a merge or a message runs.
         "merge" | "crdt" => "bench",
         // This benchmark only measures other processes.
         "state" => "release",

@@ -1,14 +1,14 @@
-//! The `merge` benchmark binary: vector clock merges, compared with memcpy, a hash map, `crdts` and
-//! `vclock`.
+//! The `merge` benchmark binary: vector clock merges, alone and in messages, compared with memcpy, a
+//! plain vector, a hash map, `crdts` and `vclock`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benches::clocks::{Curve, Effort, Plot, Versions, kernels};
+use benches::clocks::{Curve, Effort, Messages, Plot, Versions, kernels};
 use benches::{Error, Options, ended, print_json, print_line};
 use clap::Parser;
 
-/// Benchmarks vector clock merges against memcpy, a hash map, crdts and vclock
+/// Benchmarks vector clock merges and messages against memcpy, a Vec, a hash map, crdts and vclock
 #[derive(Parser)]
 #[command(after_help = "Example: cargo xtask bench merge -- --svg merge.svg")]
 struct Command {
@@ -43,13 +43,15 @@ fn run(Command { options, svg, targets, .. }: Command) -> Result<(), Error> {
     let curve = Curve::measure(Effort::of(options))?;
     plot.draw(&curve)?;
     let versions = Versions::measure(Effort::of(options))?;
+    let messages = Messages::measure(Effort::of(options))?;
 
     if options.json {
-        return curve.rows(targets).iter().chain(&versions.rows()).try_for_each(print_json);
+        let rows = [curve.rows(targets), versions.rows(), messages.rows(targets)];
+        return rows.iter().flatten().try_for_each(print_json);
     }
-    print_line(&format!("{}\n\n{}", curve.table(&plot), versions.table()))?;
+    print_line(&[curve.table(&plot), versions.table(), messages.table()].join("\n\n"))?;
     if targets {
-        print_line(&format!("\n{}", curve.targets()))?;
+        print_line(&format!("\n{}\n\n{}", curve.targets(), messages.targets()))?;
     }
     Ok(())
 }

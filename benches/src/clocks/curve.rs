@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clocks::kernel::Kernel;
 
-use super::merge::{self, CRDTS, HASH_MAP, MEMCPY, VCLOCK};
+use super::merge::{self, CRDTS, HASH_MAP, MEMCPY, PLAIN, VCLOCK};
 use super::row::{nanoseconds, times};
 use super::{Chain, Changing, Effort, Picture, Row, Timed, chart, merge_targets, time_anew};
 use crate::Error;
@@ -16,8 +16,13 @@ use crate::Error;
 const CASE: &str = "dense merge, half changing";
 
 /// The competitors of the table, each with its heading.
-const COLUMNS: [(&str, &str); 4] =
-    [(MEMCPY, "memcpy"), (HASH_MAP, "HashMap clock"), (CRDTS, "crdts 7.3.2"), (VCLOCK, VCLOCK)];
+const COLUMNS: [(&str, &str); 5] = [
+    (MEMCPY, "memcpy"),
+    (PLAIN, "Vec<u64>"),
+    (HASH_MAP, "HashMap"),
+    (CRDTS, "crdts 7.3.2"),
+    (VCLOCK, VCLOCK),
+];
 
 /// The measurements of each size, ours first.
 #[derive(Clone, Debug)]
@@ -50,16 +55,16 @@ impl Curve {
         let mut names = format!("{:5}{:>8}", "", "clocks");
         let mut units = format!("{:5}{:>8}", "slots", "ns");
         for (peer, heading) in COLUMNS {
-            let ratio = if peer == MEMCPY { "cost" } else { "speedup" };
-            let _ = write!(names, "{heading:>16}");
-            let _ = write!(units, "{:>8}{ratio:>8}", "ns");
+            let ratio = if peer == MEMCPY { "cost" } else { "gain" };
+            let _ = write!(names, "{heading:>13}");
+            let _ = write!(units, "{:>7}{ratio:>6}", "ns");
         }
         lines.extend([names, units]);
         lines.extend(self.0.iter().filter_map(|(slots, timed)| line(*slots, timed)));
 
         lines.extend([
             String::new(),
-            "cost: our time / that of memcpy.  speedup: the peer's time / ours.".to_owned(),
+            "cost: our time / that of memcpy.  gain: the peer's time / ours.".to_owned(),
             "Medians of interleaved rounds. crdts merges by value, so it pays for a clone."
                 .to_owned(),
             format!("Plot: {}", plot.path.display()),
@@ -107,7 +112,7 @@ fn line(slots: usize, timed: &[Timed]) -> Option<String> {
     for (name, _) in COLUMNS {
         let peer = timed.iter().find(|timed| timed.name == name)?;
         let ratio = if name == MEMCPY { ours.ratio(peer) } else { peer.ratio(ours) }?;
-        let _ = write!(line, "{:>8}{:>8}", nanoseconds(peer.median()), times(ratio.median));
+        let _ = write!(line, "{:>7}{:>6}", nanoseconds(peer.median()), times(ratio.median));
     }
     Some(line)
 }
@@ -168,8 +173,8 @@ mod tests {
     use super::*;
 
     fn curve() -> Curve {
-        let names = [merge::OURS, MEMCPY, HASH_MAP, CRDTS, VCLOCK];
-        let timed = names.into_iter().zip([200.0, 160.0, 20_000.0, 120_000.0, 30_000.0]);
+        let names = [merge::OURS, MEMCPY, PLAIN, HASH_MAP, CRDTS, VCLOCK];
+        let timed = names.into_iter().zip([200.0, 160.0, 800.0, 20_000.0, 120_000.0, 30_000.0]);
         let timed =
             timed.map(|(name, ns)| Timed { name: name.to_owned(), ns: vec![ns], allocations: 0.0 });
         Curve(vec![(1024, timed.collect())])
@@ -179,7 +184,10 @@ mod tests {
     fn line_shows_cost_and_speedups() {
         let line = line(1024, &curve().0[0].1).unwrap();
         let cells: Vec<&str> = line.split_whitespace().collect();
-        assert_eq!(cells.join(" "), "1024 200 160 1.25x 20000 100x 120000 600x 30000 150x");
+        assert_eq!(
+            cells.join(" "),
+            "1024 200 160 1.25x 800 4.00x 20000 100x 120000 600x 30000 150x"
+        );
         assert!(line.len() < 80, "{line}");
     }
 

@@ -19,6 +19,8 @@ pub const OUR_BASELINE: &str = "clocks, forced baseline kernel";
 pub const OUR_AVX2: &str = "clocks, forced AVX2 kernel";
 /// The lower bound: a copy of the same number of bytes.
 pub const MEMCPY: &str = "memcpy of the same bytes";
+/// The simplest dense clock: a loop that takes each maximum.
+pub const PLAIN: &str = "loop over Vec<u64>";
 /// The textbook hash map clock.
 pub const HASH_MAP: &str = "HashMap<usize, u64>";
 /// The textbook clock with a faster hasher.
@@ -38,6 +40,7 @@ pub const LINES: &[Line<'_>] = &[
     line(MINERVA, MINERVA, [173, 100, 190], 2, false),
     line(VCLOCK, VCLOCK, [150, 130, 30], 2, false),
     line(HASH_MAP, HASH_MAP, [196, 60, 80], 2, false),
+    line(PLAIN, PLAIN, [0, 145, 140], 2, false),
     line(OUR_BASELINE, "clocks without std", [60, 130, 190], 2, true),
     line(OURS, OURS, [0, 120, 215], 4, false),
     line(MEMCPY, MEMCPY, [70, 135, 45], 2, true),
@@ -73,17 +76,18 @@ pub fn contenders(chain: &Chain) -> Vec<Contender> {
     [ours(chain)]
         .into_iter()
         .chain(forced)
-        .chain([memcpy(chain)])
+        .chain([memcpy(chain), plain(chain)])
         .chain(maps(chain, &(0..chain.start.len()).collect::<Vec<_>>()))
         .collect()
 }
 
-/// The contenders of the merge table: ours, memcpy, the textbook clock, `crdts` and `vclock`.
+/// The contenders of the merge table: ours, memcpy, a plain vector, the textbook clock, `crdts`
+/// and `vclock`.
 #[must_use]
 pub fn main_contenders(chain: &Chain) -> Vec<Contender> {
     let ids: Vec<usize> = (0..chain.start.len()).collect();
     let peers = [sip, crdts_by_value, vclock].map(|peer| peer(chain, &ids));
-    [ours(chain), memcpy(chain)].into_iter().chain(peers).collect()
+    [ours(chain), memcpy(chain), plain(chain)].into_iter().chain(peers).collect()
 }
 
 /// The map-based competitors, for a chain over the ascending actor IDs `ids`.
@@ -184,6 +188,24 @@ pub(super) fn memcpy(chain: &Chain) -> Contender {
             if copied { end.clone() } else { own.clone() }
         },
     )
+}
+
+fn plain(chain: &Chain) -> Contender {
+    let make = |counters: &[u64]| at_line(|| counters.to_vec(), Vec::as_slice);
+    State::of(chain, make).contender(
+        PLAIN,
+        |own, start| own.copy_from_slice(start),
+        |own, other| merge_plain(own, other),
+        Vec::clone,
+    )
+}
+
+/// The merge of a plain vector. It checks nothing, and does not report a change.
+#[inline]
+pub(super) fn merge_plain(own: &mut [u64], other: &[u64]) {
+    for (own, &other) in own.iter_mut().zip(other) {
+        *own = (*own).max(other);
+    }
 }
 
 fn sip(chain: &Chain, ids: &[usize]) -> Contender {
