@@ -24,6 +24,7 @@ pub mod guarantees {}
 /// [reads]: crate::docs::reads
 /// [snapshots]: crate::docs::snapshots
 /// [storage]: crate::docs::storage
+/// [testing-storage]: crate::docs::testing_storage
 /// [tuning]: crate::docs::tuning
 ///
 #[doc = include_str!("../docs/guide.md")]
@@ -66,6 +67,11 @@ pub mod snapshots {}
 ///
 #[doc = include_str!("../docs/storage.md")]
 pub mod storage {}
+
+/// [storage]: crate::docs::storage
+///
+#[doc = include_str!("../docs/testing-storage.md")]
+pub mod testing_storage {}
 
 /// [reads]: crate::docs::reads
 ///

@@ -246,8 +246,8 @@ pub(crate) fn ignored_tests(workspace: &Workspace) -> Result<bool, String> {
     let runner = Runner::find(workspace);
     let packages = with_ignored_tests(workspace)?;
     let mut have_passed = true;
-    // Cargo ignores `--test NAME` when it is combined with `--tests`.
-    for programs in ["--tests", "--test=long"] {
+    // Cargo ignores `--test NAME` when it is combined with `--tests`, which omits examples too.
+    for programs in ["--tests", "--test=long", "--example=raft_tokio"] {
         let mut selection = vec!["--all-features".to_owned(), programs.to_owned()];
         selection.extend(packages.iter().map(|name| format!("--package={name}")));
         let mut command = runner.command(workspace, Some("long"), &selection);

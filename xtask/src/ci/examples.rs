@@ -21,7 +21,7 @@ const NOT_RUN: &[Example<'static>] = &[("redis-machine", "serve"), ("simulator",
 /// The package of the examples that have large dependencies.
 const EXAMPLES: &str = "service-examples";
 /// The tests of [`EXAMPLES`], which the ordinary test run omits.
-const TESTS: [&str; 2] = ["--test=ledger", "--example=store"];
+const TESTS: [&str; 3] = ["--test=ledger", "--example=store", "--example=raft_tokio"];
 
 const LIMIT: Duration = Duration::from_secs(300);
 
