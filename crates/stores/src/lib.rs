@@ -19,6 +19,8 @@ mod compat;
 #[cfg(any(doc, doctest))]
 pub mod docs;
 
+mod flow;
+
 mod pages;
 
 mod purge;

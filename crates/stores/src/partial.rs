@@ -38,7 +38,7 @@
 //! expires, even after the client has its response. If every write is delivered within that time,
 //! the replicas converge. After a longer partition only *read repair* helps, which is off by
 //! default. A read then sends the newest version to the replicas that returned an older one, when
-//! all have responded or at its first retransmission timeout.
+//! all have responded or at its next retransmission timeout. Concurrent reads send one repair.
 //!
 //! # Rules
 //!

@@ -11,11 +11,16 @@
 //! A member determines its report once per purge, when it enters. Messages that could resurrect a
 //! value carry the sender's latest purge number, and a replica that has dropped keys in a purge
 //! rejects messages from before it. Each store's `purge` module has the safety argument.
+//!
+//! The leader repeats its request with exponential backoff. However short the interval is, the
+//! copies together take no more than the slowest supported link carries (`src/flow.rs`).
 
 use alloc::vec::Vec;
 use core::mem;
 
 use transport::{Bytes, NodeId, Time, Token};
+
+use crate::flow::transmission_ns;
 
 /// The maximum number of keys per purge, which bounds the work of a step.
 pub(crate) const KEYS_MAX: usize = 4_096;
@@ -110,6 +115,22 @@ impl<T: Clone> Purge<T> {
     pub(crate) fn pending_requests(&self) -> impl Iterator<Item = (NodeId, Vec<T>)> {
         let missing = self.missing.iter();
         missing.map(|&member| (member, self.candidates.clone()))
+    }
+
+    /// Postpones the timer until the slowest link would have carried the pending requests.
+    pub(crate) fn pace_requests(&mut self, now: Time, item_bytes: impl Fn(&T) -> usize) {
+        let request_bytes: usize = self.candidates.iter().map(item_bytes).sum();
+        self.pace(now, request_bytes.saturating_mul(self.missing.len()));
+    }
+
+    /// Postpones the timer until the slowest link would have carried this many bytes.
+    pub(crate) fn pace(&mut self, now: Time, bytes: usize) {
+        self.due = self.due.map(|due| due.max(now.plus_nanos(transmission_ns(bytes))));
+    }
+
+    /// The candidates in the order of their keys, until this node learns that the purge has ended.
+    pub(crate) fn candidates(&self) -> &[T] {
+        &self.candidates
     }
 
     /// Doubles the retransmission backoff, and returns it in purge intervals.

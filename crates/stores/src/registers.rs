@@ -19,6 +19,18 @@
 //! 6. *Counters and incarnation numbers are at most 2⁴⁸.* Otherwise one flipped bit could exhaust a
 //!    key's timestamps.
 //!
+//! # Slow links
+//!
+//! After `resend_after` without a response, a coordinator sends a small probe, and repeats its
+//! request only if the probe's reply arrives first. A slow link therefore carries each value once,
+//! and a lost message costs `resend_after` and about one round trip. A few small writes are
+//! repeated without a probe.
+//!
+//! Set `request_timeout` above twice the time that the values of all concurrent operations take on
+//! the busiest link, or lower `operations_max`. For example, 32 values of 1 MB take 2.6 s at
+//! 100 Mbit/s, but 51 s at 5 Mbit/s. Otherwise requests time out until the load ends and the queues
+//! have drained.
+//!
 //! # Write-ahead log
 //!
 //! Each incarnation and each stored version is one record. A checkpoint replaces the records when
@@ -63,7 +75,10 @@ pub use crate::purge::Purges;
 
 mod operation;
 pub use operation::OperationName;
-pub(crate) use operation::{Members, Operation, Operations};
+pub(crate) use operation::{Due, Members, Operation, Operations};
+
+mod probe;
+pub(crate) use probe::{Probe, Probes};
 
 mod record;
 pub use record::{Record, RecoverError, Standing};
@@ -73,6 +88,9 @@ pub(crate) use replica::Replica;
 
 mod request;
 pub use request::{Event, Refusal, Request};
+
+mod retransmission;
+pub(crate) use retransmission::Retry;
 
 mod version;
 pub use version::{Timestamp, Version};

@@ -83,6 +83,9 @@
 //! pending operation. After an outage, the repair of missed deletes starts within about 64
 //! intervals, and then handles 4,096 tombstones or 1 MiB of values every four intervals. It may
 //! briefly take a full replica beyond its limit.
+//!
+//! The interval may be shorter than a round trip. Repeated tombstones use at most 0.5 Mbit/s, so a
+//! lost or blocked batch waits for at least 16 ms per kB and peer.
 
 mod config;
 pub use config::{Config, Intersecting};

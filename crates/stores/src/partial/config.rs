@@ -13,8 +13,8 @@ pub enum ReadFanout {
     /// All N replicas. The first R responses count, as in Dynamo.
     #[default]
     All,
-    /// A random read quorum, built by adding uniformly chosen replicas. A retransmission goes to
-    /// all replicas.
+    /// A random read quorum, built by adding uniformly chosen replicas. After `resend_after`, the
+    /// read also goes to each other replica that replies to a probe.
     Quorum,
 }
 

@@ -10,7 +10,8 @@
 //! | read or write from a peer | responds once the replica's state is durable |
 //! | response | counts it: the R-th or W-th completes the request, and the last ends the operation |
 //! | durable | releases the local replica's responses |
-//! | wake | retransmits, or times operations out |
+//! | reply to a probe | schedules the retransmission of the requests that it has overtaken |
+//! | wake | probes silent peers, retransmits lost requests, or times operations out |
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -20,12 +21,15 @@ use transport::{
     Bytes, Context, Input, LimitError, Limits, NodeId, Process, Recover, Stored, Time,
 };
 
-use super::operation::{Operation, Progress};
+use super::operation::{Operation, Progress, Repair};
 use super::{
     Answer, Config, Event, Message, ReadFanout, Record, RecoverError, Refusal, Request, Timestamp,
     Version,
 };
-use crate::registers::{Capacity, Members, Operations, Replica, StoreOutcome, store_accessors};
+use crate::registers::{
+    Capacity, Due, Members, Operations, Probe, Probes, Replica, Retry, StoreOutcome,
+    store_accessors,
+};
 
 /// The wall time of one counter step. The counters last until the year 2192, and keep pace with the
 /// wall clock up to 40,000 writes a second.
@@ -58,6 +62,7 @@ pub struct Store {
     /// The greatest counter that this node has received, for any key.
     counter: u64,
     operations: Operations<Progress, Answer>,
+    probes: Probes,
     /// The operations whose client has its response.
     repairing: BTreeSet<u64>,
     ignored: u64,
@@ -127,11 +132,22 @@ impl Store {
 
         let (operation, answer) = match message {
             Message::Reply { operation, answer } => {
+                if let Some(probe) = Probe::of(operation) {
+                    self.operations.on_probe_reply(index, probe, cx.now(), &self.config);
+                    return self.on_wake(cx);
+                }
+
                 // No client waits for an operation of an earlier incarnation.
                 if operation.incarnation != self.replica.incarnation {
                     return;
                 }
                 return self.on_response(index, operation.number, answer, cx);
+            }
+            // The reply to a probe must be small, even if the empty key has a large value.
+            Message::Read { operation, key }
+                if key.is_empty() && Probe::of(operation).is_some() =>
+            {
+                (operation, Answer::Version(Version::default()))
             }
             Message::Read { operation, key } => {
                 if key.len() > self.config.limits.key_bytes_max {
@@ -210,15 +226,15 @@ impl Store {
         };
 
         let contacted = self.initial_targets(&request, cx);
-        let has_replied = false;
-        let mut operation = Operation::new(request, Progress { contacted, has_replied }, gate);
+        let progress = Progress { contacted, has_replied: false, repair: None };
+        let mut operation = Operation::new(request, progress, gate);
         operation.best = version;
         let number = self.operations.begin(operation, cx.now(), &self.config);
 
         if contacted.contains(self.config.own_index()) {
             self.operations.respond_when_durable(cx.last_token(), number, answer);
         }
-        self.send_requests(number, cx);
+        self.send_requests(contacted, number, cx);
     }
 
     /// The wall clock in ticks. An out-of-range clock is ignored, so that it cannot exhaust the
@@ -317,12 +333,20 @@ impl Store {
         let Some(operation) = self.take(number) else {
             return;
         };
+        let timestamp = operation.best.timestamp;
         let stale = operation.responded.without(operation.holders);
+        let stale = stale.without(operation.state.repaired(timestamp));
         if operation.is_write() || !self.config.quorums.read_repair || stale.len() == 0 {
             return;
         }
 
+        // Pending reads of the key are ahead of this repair, and will find the same replicas stale.
         let (key, version) = (operation.request.key().clone(), operation.best);
+        for other in self.operations.iter_mut().filter(|other| *other.request.key() == key) {
+            let targets = stale.with(other.state.repaired(timestamp));
+            other.state.repair = Some(Repair { timestamp, targets });
+        }
+
         let operation = self.replica.name(number);
         if stale.contains(self.config.own_index()) {
             self.store_version(&key, &version, cx);
@@ -337,15 +361,15 @@ impl Store {
         }
     }
 
-    /// Sends the request to every chosen peer that has not responded.
-    fn send_requests(&self, number: u64, cx: &mut Context<'_, Self>) {
+    /// Sends the request to those of `targets` that have not responded.
+    fn send_requests(&self, targets: Members, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
         };
 
         let name = self.replica.name(number);
         for (index, to) in self.config.others() {
-            if !operation.state.contacted.contains(index) || operation.has_responded(index) {
+            if !targets.contains(index) || operation.has_responded(index) {
                 continue;
             }
 
@@ -363,34 +387,45 @@ impl Store {
     }
 
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        while let Some((number, has_timed_out)) = self.operations.next_due(cx.now(), &self.config) {
+        while let Some((number, due)) = self.operations.next_due(cx.now(), &self.config) {
             let Some(operation) = self.operations.get(number) else {
                 continue;
             };
-            if operation.state.has_replied && (has_timed_out || !operation.is_write()) {
-                self.repair_and_end(number, cx);
-            } else if has_timed_out {
-                self.give_up(number, cx);
-            } else {
-                self.resend_to_all(number, cx);
+            let has_replied = operation.state.has_replied;
+            match due {
+                Due::Retry(retry) if !has_replied || operation.is_write() => {
+                    self.retry(number, retry, cx);
+                }
+                _ if has_replied => self.repair_and_end(number, cx),
+                _ => self.give_up(number, cx),
             }
         }
     }
 
-    /// Retransmits the request, also to the members that were not chosen at first.
-    fn resend_to_all(&mut self, number: u64, cx: &mut Context<'_, Self>) {
+    /// Probes and retransmits. A member that was not chosen at first is treated as if its request
+    /// were lost, so it is asked only if it replies to a probe while the read still waits.
+    fn retry(&mut self, number: u64, retry: Retry, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get_mut(number) else {
             return;
         };
 
-        let contacted_before = operation.state.contacted;
-        operation.state.contacted = Members::first(self.config.members().len());
-        if !contacted_before.contains(self.config.own_index()) {
+        let silent = retry.silent.without(operation.full);
+        for (index, to) in self.config.others().filter(|&(index, _)| silent.contains(index)) {
+            let sent_at = operation.sent_at(index);
+            if let Some(probe) = self.probes.begin(to, sent_at, cx.now(), &self.config) {
+                cx.send(to, Message::Read { operation: probe.name(), key: Bytes::default() });
+            }
+        }
+
+        let contacted = &mut operation.state.contacted;
+        *contacted = contacted.with(retry.lost);
+        if !contacted.contains(self.config.own_index()) {
+            contacted.insert(self.config.own_index());
             let key = operation.request.key().clone();
             let answer = self.look_up(&key);
             self.operations.respond_when_durable(cx.last_token(), number, answer);
         }
-        self.send_requests(number, cx);
+        self.send_requests(retry.lost, number, cx);
     }
 
     /// Ends an operation that cannot continue, or has taken too long.
@@ -425,6 +460,7 @@ impl Recover for Store {
             counter: counters.max().unwrap_or(0),
             replica,
             operations: Operations::new(),
+            probes: Probes::new(),
             repairing: BTreeSet::new(),
             ignored: 0,
         })

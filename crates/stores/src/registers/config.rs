@@ -9,7 +9,7 @@ use super::versions::Versions;
 use super::{Members, Timestamp, Version};
 
 /// Upper bound on a message's overhead: an operation ID, a timestamp, tags and lengths.
-const OVERHEAD_BYTES: usize = 64;
+pub(super) const OVERHEAD_BYTES: usize = 64;
 
 const DEFAULT_LIMITS: Limits = Limits {
     keys_max: 65_536,
@@ -32,7 +32,7 @@ pub const MEMBERS_MAX: usize = 64;
 /// |---|---|---|
 /// | `resend_after` | 50 ms | A round trip plus an fsync takes longer. |
 /// | `resend_interval_max` | 1 s | To change the cap on the retransmission backoff. |
-/// | `request_timeout` | 10 s | Requests should time out sooner. |
+/// | `request_timeout` | 10 s | Requests should time out sooner, or [links are slow](super#slow-links). |
 /// | `operations_max` | 1,024 | More clients are active at once. |
 /// | `keys_max` | 65,536 | There are more keys, including tombstones. A replica holds up to members × this. |
 /// | `key_bytes_max` | 1 KiB | Keys are longer. |
@@ -139,7 +139,8 @@ impl<Q> Config<Q> {
         })
     }
 
-    /// Sets the initial retransmission timeout, which doubles with each attempt.
+    /// Sets the initial retransmission timeout, which doubles while a peer is silent. It need not
+    /// allow for large values or [slow links](super#slow-links).
     ///
     /// # Errors
     ///
@@ -308,6 +309,11 @@ impl<Q> Config<Q> {
             key_bytes_max: self.limits.key_bytes_max.min(room),
             value_bytes_max: self.limits.value_bytes_max.min(room.saturating_sub(key_bytes)),
         }
+    }
+
+    /// Limits a backoff to the maximum retransmission timeout.
+    pub(crate) fn capped_wait_ns(&self, wait_ns: u64) -> u64 {
+        wait_ns.min(self.resend_interval_max_ns.max(self.resend_after_ns))
     }
 
     /// The index of a member.

@@ -6,8 +6,9 @@ use core::{fmt, mem};
 
 use transport::{Bytes, RequestId, Time, Token};
 
+use super::retransmission::{Cost, Retransmission};
 use super::versions::Versions;
-use super::{Config, Refusal, Request, Version};
+use super::{Config, Probe, Refusal, Request, Retry, Version};
 
 /// The ID of an operation, unique among all operations of its node, across restarts.
 ///
@@ -51,9 +52,8 @@ pub(crate) struct Operation<S> {
     pub(crate) holders: Members,
     /// The record that must be durable before the operation's messages are sent.
     pub(crate) gate: Token,
-    /// The current retransmission backoff.
-    wait_ns: u64,
-    /// The time of the next retransmission, or of the timeout.
+    retransmission: Retransmission,
+    /// The time of the next probe or retransmission, or of the timeout.
     timer: Time,
     expires_at: Time,
 }
@@ -68,7 +68,7 @@ impl<S> Operation<S> {
             best: Version::default(),
             holders: Members::NONE,
             gate,
-            wait_ns: 0,
+            retransmission: Retransmission::default(),
             timer: Time::ZERO,
             expires_at: Time::ZERO,
         }
@@ -89,6 +89,27 @@ impl<S> Operation<S> {
         }
         self.holders.insert(index);
     }
+
+    /// The time at which the current request was last sent to a member.
+    pub(crate) fn sent_at(&self, index: usize) -> Time {
+        self.retransmission.sent_at(index)
+    }
+
+    /// Moves the operation's entry in `timers` to its next deadline.
+    fn set_timer(&mut self, number: u64, timers: &mut BTreeSet<(Time, u64)>) {
+        timers.remove(&(self.timer, number));
+        self.timer = self.retransmission.deadline().min(self.expires_at);
+        timers.insert((self.timer, number));
+    }
+}
+
+/// The reason why an operation's timer has expired.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Due {
+    /// The caller removes the operation.
+    Timeout,
+    /// The caller sends these messages. The next timer is already set.
+    Retry(Retry),
 }
 
 /// The operations of a node's clients, by number, with a timer for each. `A` is the type of a
@@ -168,34 +189,44 @@ impl<S, A> Operations<S, A> {
         number
     }
 
-    /// Resets the retransmission backoff.
+    /// Restarts the loss detection, because the caller sends a new request to all peers.
     pub(crate) fn reset_backoff<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
         if let Some(operation) = self.pending.get_mut(&number) {
-            operation.wait_ns = config.resend_after_ns;
-            self.schedule_retry(number, now, config);
+            operation.retransmission = Retransmission::new(now, config);
+            operation.set_timer(number, &mut self.timers);
         }
     }
 
-    /// Sets the timer of the next attempt, and doubles the backoff.
-    fn schedule_retry<Q>(&mut self, number: u64, now: Time, config: &Config<Q>) {
-        if let Some(operation) = self.pending.get_mut(&number) {
-            self.timers.remove(&(operation.timer, number));
-            operation.timer = now.plus_nanos(operation.wait_ns).min(operation.expires_at);
-            self.timers.insert((operation.timer, number));
-            let longest = config.resend_interval_max_ns.max(config.resend_after_ns);
-            operation.wait_ns = operation.wait_ns.saturating_mul(2).min(longest);
+    /// Schedules the retransmission of every request to this member that the probe has overtaken.
+    pub(crate) fn on_probe_reply<Q>(
+        &mut self,
+        index: usize,
+        probe: Probe,
+        now: Time,
+        config: &Config<Q>,
+    ) {
+        for (&number, operation) in &mut self.pending {
+            if !operation.responded.contains(index) {
+                operation.retransmission.on_probe_reply(index, probe, now, config);
+                operation.set_timer(number, &mut self.timers);
+            }
         }
     }
 
-    /// The next operation whose timer has expired, and whether it has timed out. If so, the caller
-    /// removes it. Otherwise the caller retransmits, and the next timer is already set.
-    pub(crate) fn next_due<Q>(&mut self, now: Time, config: &Config<Q>) -> Option<(u64, bool)> {
+    /// The next operation whose timer has expired.
+    pub(crate) fn next_due<Q>(&mut self, now: Time, config: &Config<Q>) -> Option<(u64, Due)> {
         let &(_, number) = self.timers.first().filter(|&&(timer, _)| timer <= now)?;
-        let has_timed_out = self.pending.get(&number)?.expires_at <= now;
-        if !has_timed_out {
-            self.schedule_retry(number, now, config);
+        let operations = self.pending.len();
+        let operation = self.pending.get_mut(&number)?;
+        if operation.expires_at <= now {
+            return Some((number, Due::Timeout));
         }
-        Some((number, has_timed_out))
+
+        let missing = Members::first(config.members().len()).without(operation.responded);
+        let cost = Cost::of(&operation.request, operations, config);
+        let retry = operation.retransmission.retry(missing, cost, now, config);
+        operation.set_timer(number, &mut self.timers);
+        Some((number, Due::Retry(retry)))
     }
 
     /// Frees the request ID after the client has its response. The operation continues.
@@ -236,6 +267,10 @@ impl<S, A> Operations<S, A> {
 
     pub(crate) fn get_mut(&mut self, number: u64) -> Option<&mut Operation<S>> {
         self.pending.get_mut(&number)
+    }
+
+    pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = &mut Operation<S>> {
+        self.pending.values_mut()
     }
 
     /// Discards the responses of a member that lost its storage. All operations are renumbered, so
@@ -319,6 +354,10 @@ impl Members {
     /// The indices in order.
     pub(crate) fn indices(self) -> impl Iterator<Item = usize> {
         (0..64).filter(move |index| self.contains(*index))
+    }
+
+    pub(crate) const fn with(self, others: Self) -> Self {
+        Self(self.0 | others.0)
     }
 
     pub(crate) const fn without(self, others: Self) -> Self {

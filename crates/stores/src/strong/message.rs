@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use transport::Bytes;
 
 use super::{OperationName, Purges, Timestamp, Version};
+use crate::registers::Probe;
 
 /// The ID in messages that belong to no operation. Incarnations count from 1.
 pub(super) const NO_OPERATION: OperationName = OperationName { incarnation: 0, number: 0 };
@@ -67,7 +68,8 @@ pub enum Message {
         /// The deleted keys, with the timestamps of their deletes.
         items: Vec<(Bytes, Timestamp)>,
     },
-    /// The response to [`Purge`](Self::Purge).
+    /// The response to [`Purge`](Self::Purge). A member repeats it to request a missing
+    /// [`PurgeEnd`](Self::PurgeEnd).
     PurgeHeld {
         /// The last purge that the sender has entered.
         purge: u64,
@@ -115,6 +117,10 @@ pub enum Message {
 }
 
 impl Message {
+    pub(super) fn probe(probe: Probe) -> Self {
+        Self::Query { operation: probe.name(), key: Bytes::default(), wanted: Wanted::Timestamp }
+    }
+
     /// The ID of the message's operation, or the zero ID for purge and rejoin messages.
     #[must_use]
     pub const fn operation(&self) -> OperationName {

@@ -32,6 +32,20 @@ use crate::purge::{KEYS_MAX, NUMBER_MAX};
 /// A deleted key, with the timestamp of its delete.
 pub(super) type Deleted = (Bytes, Timestamp);
 
+/// An upper bound on the encoded size of a tombstone, without its key.
+const TOMBSTONE_BYTES: usize = 32;
+
+pub(super) fn estimated_bytes((key, _): &Deleted) -> usize {
+    key.len() + TOMBSTONE_BYTES
+}
+
+/// The result of a purge: the indices of the candidates that every member held.
+#[derive(Clone, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Outcome {
+    purge: u64,
+    places: Vec<u32>,
+}
+
 impl Store {
     /// Builds an update message, tagged with the last purge that this replica has entered.
     pub(super) fn update_message(
@@ -90,7 +104,7 @@ impl Store {
     fn next_candidates(&mut self) -> Vec<Deleted> {
         let (mut candidates, mut bytes, mut has_more) = (Vec::new(), 0_usize, false);
         for (key, timestamp) in self.replica.versions.deleted(self.purge.last.as_ref()) {
-            bytes = bytes.saturating_add(key.len()).saturating_add(32);
+            bytes = bytes.saturating_add(key.len()).saturating_add(TOMBSTONE_BYTES);
             has_more = candidates.len() >= KEYS_MAX
                 || bytes > self.config.frame_bytes_max() && !candidates.is_empty();
             if has_more {
@@ -114,7 +128,8 @@ impl Store {
         self.replica.persist_purges(Vec::new(), cx);
     }
 
-    fn send_purge_requests(&self, cx: &mut Context<'_, Self>) {
+    fn send_purge_requests(&mut self, cx: &mut Context<'_, Self>) {
+        self.purge.pace_requests(cx.now(), estimated_bytes);
         let purge = self.replica.purges.entered;
         for (peer, items) in self.purge.pending_requests() {
             cx.send(peer, Message::Purge { purge, items });
@@ -169,6 +184,11 @@ impl Store {
         } else if purge > entered {
             // This node led later purges before it lost its disk.
             self.enter(purge, Vec::new(), cx);
+        } else if !self.purge.is_leading() {
+            // The member may have missed the end. If the outcome is forgotten, it drops nothing.
+            let outcome = &self.repair.outcome;
+            let places = if outcome.purge == purge { outcome.places.clone() } else { Vec::new() };
+            cx.send(from, Message::PurgeEnd { purge, places });
         } else if purge == entered {
             self.purge.record_held(from, indices);
             self.try_complete_purge(cx);
@@ -183,13 +203,14 @@ impl Store {
         };
 
         self.drop_candidates(&places, cx);
+        let purge = self.replica.purges.entered;
         if !places.is_empty() {
-            let purge = self.replica.purges.entered;
             for (_, peer) in self.config.others() {
                 let places = places.clone();
                 cx.send(peer, Message::PurgeEnd { purge, places });
             }
         }
+        self.repair.outcome = Outcome { purge, places };
 
         // Start the next purge immediately if candidates remain.
         let has_more = self.purge.last.is_some();

@@ -36,10 +36,8 @@
 //!
 //! # Flow control
 //!
-//! Each peer has one page in flight. A timeout cannot distinguish a lost page from a slow link, so
-//! it only triggers a *probe*: a small query, whose reply queues behind the page. The node repeats
-//! its request only if that reply arrives first. A link that neither loses nor reorders messages
-//! therefore carries each page once, however slow it is.
+//! Each peer has one page in flight. A timeout only triggers a probe (`src/flow.rs`), and the node
+//! repeats its request if the probe's reply arrives before the page.
 //!
 //! # No timestamp or purge number is reused
 //!
@@ -78,9 +76,8 @@ use alloc::vec::Vec;
 
 use transport::{Bytes, Context, NodeId, Time, Warning};
 
-use super::message::NO_OPERATION;
-use super::{Event, Message, OperationName, Store, Timestamp, Version, Wanted};
-use crate::registers::{Capacity, Purges, Standing, StoreOutcome};
+use super::{Event, Message, OperationName, Store, Timestamp, Version};
+use crate::registers::{Capacity, Probe, Purges, Standing, StoreOutcome};
 
 /// The distance between the counters before and after a loss.
 const GAP: u64 = 1 << 32;
@@ -112,29 +109,14 @@ struct Source {
     member: NodeId,
     /// The last key received.
     last: Option<Bytes>,
-    /// The number of requests for a page so far, and the time of the latest.
-    requests: u64,
+    /// The time of the latest request for a page.
     requested_at: Time,
 }
 
 impl Source {
     fn request_page(&mut self, number: u64, cx: &mut Context<'_, Store>) {
-        self.requests += 1;
         self.requested_at = cx.now();
         cx.send(self.member, Message::Copy { number, after: self.last.clone() });
-    }
-
-    /// The ID of the probes that follow the latest request. No operation has its incarnation.
-    const fn probe_name(&self) -> OperationName {
-        OperationName { number: self.requests, ..NO_OPERATION }
-    }
-
-    fn probe(&self) -> Message {
-        Message::Query {
-            operation: self.probe_name(),
-            key: Bytes::default(),
-            wanted: Wanted::Timestamp,
-        }
     }
 }
 
@@ -172,8 +154,7 @@ impl Store {
     }
 
     fn all_others(&self) -> Vec<Source> {
-        let source =
-            |(_, member)| Source { member, last: None, requests: 0, requested_at: Time::ZERO };
+        let source = |(_, member)| Source { member, last: None, requested_at: Time::ZERO };
         self.config.others().map(source).collect()
     }
 
@@ -187,14 +168,13 @@ impl Store {
         };
 
         rejoin.due = cx.now().plus_nanos(rejoin.wait_ns);
-        let longest_ns = self.config.resend_interval_max_ns.max(self.config.resend_after_ns);
-        rejoin.wait_ns = rejoin.wait_ns.saturating_mul(2).min(longest_ns);
+        rejoin.wait_ns = self.config.capped_wait_ns(rejoin.wait_ns.saturating_mul(2));
 
         for source in &rejoin.missing {
             if !rejoin.is_acknowledged {
                 cx.send(source.member, Message::DiskLost { number: rejoin.number });
             } else if source.requested_at.plus_nanos(self.config.resend_after_ns) <= cx.now() {
-                cx.send(source.member, source.probe());
+                cx.send(source.member, Message::probe(Probe { sent_at: cx.now() }));
             }
         }
     }
@@ -203,12 +183,12 @@ impl Store {
     pub(super) fn on_probe_reply(
         &mut self,
         from: NodeId,
-        probe: OperationName,
+        name: OperationName,
         cx: &mut Context<'_, Self>,
     ) {
         if let Some(rejoin) = self.rejoin.as_mut().filter(|rejoin| rejoin.is_acknowledged)
             && let Some(source) = rejoin.missing.iter_mut().find(|source| source.member == from)
-            && source.probe_name() == probe
+            && Probe::of(name).is_some_and(|probe| probe.follows(source.requested_at, cx.now()))
         {
             source.request_page(rejoin.number, cx);
         }
@@ -226,6 +206,7 @@ impl Store {
             self.operations.discard_responses(index);
             self.purge.discard_responses();
             for operation in self.operations.numbers() {
+                self.operations.reset_backoff(operation, cx.now(), &self.config);
                 self.send_requests(operation, cx);
             }
         }

@@ -5,7 +5,8 @@
 //! | difference | cause | repair |
 //! |---|---|---|
 //! | a member lacks a tombstone of the leader | it missed the delete | it stores the tombstones of each `Purge` |
-//! | the leader lacks a tombstone of a member | it missed the delete, or the member missed `PurgeEnd` | the member writes back the tombstones that have outlived [`AGE_INTERVALS`] |
+//! | the leader lacks a tombstone of a member | it missed the delete, or the member could not drop it | the member writes back the tombstones that have outlived [`AGE_INTERVALS`] |
+//! | a member still has a candidate of its latest purge | `PurgeEnd` is lost, or yet to come | the member repeats `PurgeHeld`; if the purge has ended, the leader repeats `PurgeEnd` |
 //! | the receiver of a tombstone has a newer version | the sender missed a write | the receiver writes that version back |
 //!
 //! A *write-back* is an update that belongs to no operation, and gets no response. It carries its
@@ -15,17 +16,28 @@
 //! Each repair repeats while the tombstone remains, so any message may be lost. Tombstones are
 //! stored even in a full replica. They then count towards `keys_max` on every member, which stops
 //! the admission of new keys until they are purged.
+//!
+//! # Quiescence
+//!
+//! A member never writes back a candidate of a purge whose end it has not seen. The leader may just
+//! have dropped it, and would hand it to every member again. A write-back from before the purge
+//! arrives while the leader holds the tombstone, or is rejected. Neither rule depends on a time.
+//!
+//! A member has one batch in flight: the next waits for the reply to a probe (`src/flow.rs`).
+//!
+//! A leader of release 0.1.3 or earlier does not repeat `PurgeEnd`. A member that misses it keeps
+//! those tombstones until the next purge.
 
 use alloc::vec::Vec;
 use core::iter;
 
-use transport::{Bytes, Context, NodeId};
+use transport::{Bytes, Context, NodeId, Time};
 
 use super::message::NO_OPERATION;
-use super::purge::Deleted;
-use super::{Standing, Store, Timestamp, Version};
+use super::purge::{Deleted, Outcome, estimated_bytes};
+use super::{Message, Standing, Store, Timestamp, Version};
 use crate::purge::{KEYS_MAX, WAIT_INTERVALS_MAX};
-use crate::registers::Capacity;
+use crate::registers::{Capacity, Probe};
 
 /// The number of purge intervals after which a tombstone is overdue. Most last for less than one.
 const AGE_INTERVALS: u64 = 4;
@@ -40,35 +52,103 @@ pub(super) struct Repair {
     /// One tombstone of the last batch. While it remains, purges are probably blocked.
     sample: Option<Deleted>,
     wait_intervals: u64,
+    /// The time of the last batch, while it or the leader's responses may be in flight.
+    sent_at: Option<Time>,
+    /// Whether the next batch is due, and only waits for the reply to a probe.
+    is_probing: bool,
+    /// The last purge that this node has completed as the leader.
+    pub(super) outcome: Outcome,
     /// The size of the newer versions sent since the last purge or timer.
     pub(super) sent_bytes: usize,
 }
 
 impl Store {
-    /// Sends the next batch of overdue tombstones to the leader.
+    /// Handles a member's timer: sends the next batch of overdue tombstones, or a probe.
     pub(super) fn write_back_overdue(&mut self, leader: NodeId, cx: &mut Context<'_, Self>) {
-        let versions = &self.replica.versions;
-        let remains = |(key, timestamp): &Deleted| versions.is_deleted(key, *timestamp);
-        let repair = &mut self.repair;
-
         // While a member is down, every tombstone is overdue, and sending them cannot help.
-        repair.wait_intervals = match repair.sample.as_ref().is_some_and(remains) {
-            true => (repair.wait_intervals * 2).min(WAIT_INTERVALS_MAX),
+        self.repair.wait_intervals = match self.is_repair_blocked() {
+            true => (self.repair.wait_intervals * 2).min(WAIT_INTERVALS_MAX),
             false => AGE_INTERVALS,
         };
-
-        let visited = iter::from_fn(|| repair.sweep.pop());
-        let batch: Vec<Deleted> = visited.filter(remains).take(KEYS_MAX).collect();
-        repair.sample = batch.first().cloned();
-        if repair.sweep.is_empty() {
-            let deleted = versions.deleted(None);
-            repair.sweep = deleted.map(|(key, timestamp)| (key.clone(), timestamp)).collect();
-        }
-
-        for (key, timestamp) in batch {
-            self.write_back(leader, key, Version { timestamp, value: None }, cx);
-        }
         self.schedule_purge(self.repair.wait_intervals, cx);
+
+        let has_overdue = self.repair.sweep.iter().any(|deleted| self.holds_tombstone(deleted));
+        let Some(sent_at) = self.repair.sent_at.filter(|_| has_overdue) else {
+            return self.write_back_batch(leader, cx);
+        };
+        self.repair.is_probing = true;
+        if let Some(probe) = self.probes.begin(leader, sent_at, cx.now(), &self.config) {
+            cx.send(leader, Message::probe(probe));
+        }
+    }
+
+    /// Handles the reply to a probe, which may show that the last batch has left the network.
+    pub(super) fn settle_write_backs(
+        &mut self,
+        from: NodeId,
+        probe: Probe,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let is_settled = self.repair.sent_at.is_some_and(|at| probe.follows(at, cx.now()));
+        if self.leader() == Some(from) && is_settled {
+            self.repair.sent_at = None;
+            if self.repair.is_probing {
+                self.write_back_batch(from, cx);
+            }
+        }
+    }
+
+    fn write_back_batch(&mut self, leader: NodeId, cx: &mut Context<'_, Self>) {
+        let is_blocked = self.is_repair_blocked();
+        let batch = self.next_overdue();
+        self.repair.sample = batch.first().cloned();
+        self.repair.is_probing = false;
+        if batch.is_empty() {
+            return;
+        }
+        self.repair.sent_at = Some(cx.now());
+
+        // During an outage, all members repeat their batches over the leader's link.
+        if is_blocked {
+            let bytes: usize = batch.iter().map(estimated_bytes).sum();
+            self.purge.pace(cx.now(), bytes.saturating_mul(self.config.members().len() - 1));
+        }
+
+        let mut awaits_end = false;
+        for deleted in batch {
+            if self.purge.candidates().binary_search(&deleted).is_ok() {
+                awaits_end = true;
+            } else {
+                let (key, timestamp) = deleted;
+                self.write_back(leader, key, Version { timestamp, value: None }, cx);
+            }
+        }
+        if awaits_end {
+            let purge = self.replica.purges.entered;
+            cx.send(leader, Message::PurgeHeld { purge, places: self.purge.held() });
+        }
+    }
+
+    /// Takes a batch from the current sweep. If that ends it, the next sweep begins.
+    fn next_overdue(&mut self) -> Vec<Deleted> {
+        let versions = &self.replica.versions;
+        let remains = |(key, timestamp): &Deleted| versions.is_deleted(key, *timestamp);
+        let sweep = &mut self.repair.sweep;
+
+        let batch = iter::from_fn(|| sweep.pop()).filter(remains).take(KEYS_MAX).collect();
+        if sweep.is_empty() {
+            let deleted = versions.deleted(None);
+            *sweep = deleted.map(|(key, timestamp)| (key.clone(), timestamp)).collect();
+        }
+        batch
+    }
+
+    fn is_repair_blocked(&self) -> bool {
+        self.repair.sample.as_ref().is_some_and(|deleted| self.holds_tombstone(deleted))
+    }
+
+    fn holds_tombstone(&self, (key, timestamp): &Deleted) -> bool {
+        self.replica.versions.is_deleted(key, *timestamp)
     }
 
     /// Ends a member's backoff, because purges complete again.

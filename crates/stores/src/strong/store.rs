@@ -9,7 +9,8 @@
 //! | query or update from a peer | responds once the replica's state is durable |
 //! | response | counts it; the operation may enter phase 2 or complete |
 //! | durable | releases the local replica's responses |
-//! | wake | retransmits, or times operations out |
+//! | reply to a probe | schedules the retransmission of the requests that it has overtaken |
+//! | wake | probes silent peers, retransmits lost requests, or times operations out |
 
 use alloc::vec::Vec;
 use core::mem;
@@ -31,7 +32,8 @@ use super::{
 };
 use crate::purge::Purge;
 use crate::registers::{
-    Capacity, Members, Operations, Purges, Replica, Standing, StoreOutcome, store_accessors,
+    Capacity, Due, Members, Operations, Probe, Probes, Purges, Replica, Retry, Standing,
+    StoreOutcome, store_accessors,
 };
 
 /// One node of the strong store: a replica, and the coordinator of its clients' operations.
@@ -61,6 +63,7 @@ pub struct Store {
     pub(super) config: Config,
     pub(super) replica: Replica,
     pub(super) operations: Operations<Phase, Answer>,
+    pub(super) probes: Probes,
     pub(super) purge: Purge<Deleted>,
     pub(super) repair: Repair,
     /// The storage was lost, and the first step starts or restarts the rejoin.
@@ -202,6 +205,12 @@ impl Store {
 
         let (operation, answer) = match message {
             Message::Reply { operation, answer } => {
+                if let Some(probe) = Probe::of(operation) {
+                    self.operations.on_probe_reply(index, probe, cx.now(), &self.config);
+                    self.on_wake(cx);
+                    return self.settle_write_backs(from, probe, cx);
+                }
+
                 // No client waits for an operation of an earlier incarnation.
                 if operation.incarnation != self.replica.incarnation {
                     return;
@@ -500,13 +509,17 @@ impl Store {
 
     /// Sends the request to every peer that has not responded in this phase.
     pub(super) fn send_requests(&self, number: u64, cx: &mut Context<'_, Self>) {
+        self.send_requests_to(Members::ALL, number, cx);
+    }
+
+    fn send_requests_to(&self, targets: Members, number: u64, cx: &mut Context<'_, Self>) {
         let Some(operation) = self.operations.get(number) else {
             return;
         };
 
         let name = self.replica.name(number);
         for (index, to) in self.config.others() {
-            if operation.responded.contains(index) {
+            if !targets.contains(index) || operation.responded.contains(index) {
                 continue;
             }
 
@@ -524,13 +537,26 @@ impl Store {
     }
 
     fn on_wake(&mut self, cx: &mut Context<'_, Self>) {
-        while let Some((number, has_timed_out)) = self.operations.next_due(cx.now(), &self.config) {
-            if has_timed_out {
-                self.give_up(number, Refusal::NoQuorum, cx);
-            } else {
-                self.send_requests(number, cx);
+        while let Some((number, due)) = self.operations.next_due(cx.now(), &self.config) {
+            match due {
+                Due::Timeout => self.give_up(number, Refusal::NoQuorum, cx),
+                Due::Retry(retry) => self.retry(number, retry, cx),
             }
         }
+    }
+
+    fn retry(&mut self, number: u64, retry: Retry, cx: &mut Context<'_, Self>) {
+        let Some(operation) = self.operations.get(number) else {
+            return;
+        };
+
+        for (index, to) in self.config.others().filter(|&(index, _)| retry.silent.contains(index)) {
+            let sent_at = operation.sent_at(index);
+            if let Some(probe) = self.probes.begin(to, sent_at, cx.now(), &self.config) {
+                cx.send(to, Message::probe(probe));
+            }
+        }
+        self.send_requests_to(retry.lost, number, cx);
     }
 
     fn complete(&mut self, number: u64, cx: &mut Context<'_, Self>) {
@@ -602,6 +628,7 @@ impl Recover for Store {
             config: config.clone(),
             replica,
             operations: Operations::new(),
+            probes: Probes::new(),
             purge: Purge::default(),
             repair: Repair::default(),
             must_rejoin,

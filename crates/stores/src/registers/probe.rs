@@ -1,0 +1,61 @@
+//! Probes of the register stores. `src/flow.rs` explains their purpose.
+//!
+//! A probe is a query for the empty key. Its ID has incarnation 0, which no operation has, and the
+//! sender's local time, which the reply echoes. It must wait for all earlier records, so that it
+//! overtakes no request that waits for the disk.
+
+use transport::sorted::SortedMap;
+use transport::{NodeId, Time};
+
+use super::{Config, OperationName};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Probe {
+    pub(crate) sent_at: Time,
+}
+
+impl Probe {
+    /// The probe with this ID, unless the ID belongs to an operation.
+    pub(crate) fn of(name: OperationName) -> Option<Self> {
+        (name.incarnation == 0).then(|| Self { sent_at: Time::ZERO.plus_nanos(name.number) })
+    }
+
+    pub(crate) const fn name(self) -> OperationName {
+        OperationName { incarnation: 0, number: self.sent_at.as_nanos() }
+    }
+
+    /// Whether the probe was sent after a message. One from the future predates a restart.
+    pub(crate) fn follows(self, message_sent_at: Time, now: Time) -> bool {
+        message_sent_at < self.sent_at && self.sent_at <= now
+    }
+}
+
+/// The time of the latest probe to each peer.
+#[derive(Clone, Debug, Eq, Hash, PartialEq)]
+pub(crate) struct Probes(SortedMap<NodeId, Time>);
+
+impl Probes {
+    pub(crate) fn new() -> Self {
+        Self(SortedMap::new())
+    }
+
+    /// Starts a probe behind a message, unless a recent one follows it. So the rate of probes does
+    /// not grow with the number of operations.
+    pub(crate) fn begin<Q>(
+        &mut self,
+        peer: NodeId,
+        message_sent_at: Time,
+        now: Time,
+        config: &Config<Q>,
+    ) -> Option<Probe> {
+        if let Some(&latest) = self.0.get(&peer)
+            && message_sent_at < latest
+            && now < latest.plus_nanos(config.resend_after_ns)
+        {
+            return None;
+        }
+
+        self.0.insert(peer, now);
+        Some(Probe { sent_at: now })
+    }
+}
