@@ -92,7 +92,7 @@
 //!
 //! With [`Config::purge_interval`], replicas garbage-collect the tombstones that all of them hold.
 //! Nothing is purged while a member is down, or without that setting. Tombstones count towards
-//! `keys_max` until they are purged.
+//! `keys_max` until they are purged. A lost batch is repeated after at least 16 ms per kB and peer.
 //!
 //! # Anti-entropy
 //!
@@ -100,6 +100,10 @@
 //! fingerprints of key ranges, narrow them down to the keys that differ, and merge those in both
 //! directions. A lagging replica receives each key about once, on links from 1 Mbit/s. For that, it
 //! waits for a large page before it turns to another peer: a lost page delays it by 16 ms per kB.
+//!
+//! A replica does not repair a key that may still be queued for the peer, which it checks with a
+//! small probe. Writes have no backpressure: beyond the rate of the links, the replicas lag until
+//! the load ends. Sessions then need a `wait_max` above that lag.
 //!
 //! # Write-ahead log
 //!
@@ -155,6 +159,8 @@ mod fingerprint;
 mod fit;
 
 mod forms;
+
+mod in_flight;
 
 pub mod invariants;
 

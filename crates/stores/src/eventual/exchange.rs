@@ -28,6 +28,7 @@ use transport::Bytes;
 use super::sums::Sum;
 use super::table::Table;
 use super::{Config, Content, KeyVersions, Part, Span, Versions};
+use crate::flow::transmission_ns;
 
 /// The number of parts into which a differing range is split.
 pub(super) const SPLIT: usize = 16;
@@ -46,12 +47,10 @@ const PAGES_MAX: usize = 32;
 /// The maximum total size of these pages, in full pages.
 const PAGES_BYTES_MAX: usize = 4;
 
-/// The transmission time of one byte on the slowest supported link, 0.5 Mbit/s.
-const BYTE_NS_MAX: u64 = 16_000;
 /// The part of a page that one announcement stands for. A size field would change the format.
 const ANNOUNCED_BYTES: usize = 16 << 10;
 /// How long the receiver waits for that part.
-pub(super) const ANNOUNCED_NS: u64 = ANNOUNCED_BYTES as u64 * BYTE_NS_MAX;
+pub(super) const ANNOUNCED_NS: u64 = transmission_ns(ANNOUNCED_BYTES);
 
 /// Upper bounds on the encoded size of a part and of a listed key, without the keys themselves.
 const PART_BYTES_MAX: usize = 24;
@@ -94,8 +93,13 @@ pub(super) fn is_well_formed(parts: &[Part]) -> bool {
         })
 }
 
-/// The response to a well-formed comparison.
-pub(super) fn respond(table: &Table, config: &Config, parts: &[Part]) -> Response {
+/// The response to a well-formed comparison. It omits the keys that are in flight to the peer.
+pub(super) fn respond(
+    table: &Table,
+    config: &Config,
+    parts: &[Part],
+    is_in_flight: impl Fn(&Bytes) -> bool,
+) -> Response {
     let mut response = Response::default();
     let end = parts.last().and_then(|part| part.span.to.clone());
     let leaf_keys_max = if is_dense(table, parts) { DENSE_LEAF_KEYS_MAX } else { LEAF_KEYS_MAX };
@@ -112,7 +116,9 @@ pub(super) fn respond(table: &Table, config: &Config, parts: &[Part]) -> Respons
                     response.narrow(table, &part.span, *sum, leaf_keys_max);
                     None
                 }
-                Content::Keys(keys) => response.repair(table, config, &part.span, keys),
+                Content::Keys(keys) => {
+                    response.repair(table, config, &part.span, keys, &is_in_flight)
+                }
             }
         };
 
@@ -252,6 +258,7 @@ impl Response {
         config: &Config,
         span: &Span,
         theirs: &[(Bytes, u64)],
+        is_in_flight: impl Fn(&Bytes) -> bool,
     ) -> Option<Bytes> {
         let mut ours = table.span(span).peekable();
         let mut theirs = theirs.iter().peekable();
@@ -263,7 +270,7 @@ impl Response {
                 (Some((a, _)), Some((b, _))) => (a.min(b), true),
                 (Some((key, _)), None) | (None, Some((key, _))) => (key, true),
             };
-            if differs && !self.push(table, config, key) {
+            if differs && !is_in_flight(key) && !self.push(table, config, key) {
                 return Some(key.clone());
             }
 
@@ -332,8 +339,7 @@ impl Page {
     /// The number of empty pages that announce this one. It is zero unless the page may take a good
     /// part of its receiver's timeout.
     pub(super) fn announcements(&self, config: &Config) -> usize {
-        let transmission_ns = (self.bytes as u64).saturating_mul(BYTE_NS_MAX);
-        let is_slow = transmission_ns > config.exchange_interval_ns / 4;
+        let is_slow = transmission_ns(self.bytes) > config.exchange_interval_ns / 4;
         if is_slow { self.bytes / ANNOUNCED_BYTES } else { 0 }
     }
 

@@ -18,7 +18,8 @@ pub enum Message {
         /// Whether the receiver should respond with its merged versions if they differ.
         is_answer_wanted: bool,
     },
-    /// An anti-entropy message: a summary of the sender's state in some key ranges.
+    /// An anti-entropy message: a summary of the sender's state in some key ranges. A range
+    /// without keys also serves as a probe, whose reply shows that earlier messages are not queued.
     Compare {
         /// The ranges, ordered and disjoint. The keys between them are known to be equal.
         parts: Vec<Part>,

@@ -101,7 +101,8 @@ impl EventualStore {
         self.persist(Record::Purged { purges: self.purges, keys }, cx);
     }
 
-    fn send_purge_requests(&self, cx: &mut Context<'_, Self>) {
+    fn send_purge_requests(&mut self, cx: &mut Context<'_, Self>) {
+        self.purge.pace_requests(cx.now(), estimated_bytes);
         let purge = self.purges.entered;
         for (peer, items) in self.purge.pending_requests() {
             cx.send_after(peer, Message::Purge { purge, items }, self.newest);

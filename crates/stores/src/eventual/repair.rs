@@ -9,6 +9,7 @@ use transport::{Bytes, Context, NodeId, Warning};
 
 use super::exchange::{self, Page, estimated_bytes};
 use super::forms::Values;
+use super::in_flight::Probe;
 use super::partner::Comparison;
 use super::{
     Content, Event, EventualStore, KeyVersions, Message, Part, Record, Span, Versions, fingerprint,
@@ -17,8 +18,9 @@ use super::{
 impl EventualStore {
     /// Sends the versions to every peer as soon as they are durable. Anti-entropy repairs lost
     /// messages.
-    pub(super) fn replicate(&self, item: &KeyVersions, cx: &mut Context<'_, Self>) {
+    pub(super) fn replicate(&mut self, item: &KeyVersions, cx: &mut Context<'_, Self>) {
         for peer in self.config.peers() {
+            self.in_flight.insert_versions(peer, item, cx.now());
             let message = self.versions_message(vec![item.clone()], false);
             cx.send_after(peer, message, self.newest);
         }
@@ -51,6 +53,7 @@ impl EventualStore {
             let span = Span::all();
             let content = Content::Sum(self.table.total());
             let parts = vec![Part { span, content }];
+            self.probe(peer, &[], cx);
             cx.send_after(peer, Message::Compare { parts }, self.newest);
         }
     }
@@ -83,6 +86,9 @@ impl EventualStore {
             return;
         }
 
+        if let Some(probe) = Probe::of(&message) {
+            return self.on_probe(from, &probe, cx);
+        }
         if is_announcement(&message) {
             return self.partner.expect_page(from, cx.now(), exchange::ANNOUNCED_NS);
         }
@@ -131,7 +137,10 @@ impl EventualStore {
 
             let key = item.key.clone();
             let ours = KeyVersions { key, versions: merged.versions };
-            if is_answer_wanted && ours.versions != item.versions {
+            if is_answer_wanted
+                && ours.versions != item.versions
+                && !self.in_flight.contains_versions(from, &ours.key, cx.now())
+            {
                 // The next exchange finds the keys that do not fit.
                 let _ = response.push(ours.clone(), &self.config);
             }
@@ -144,6 +153,7 @@ impl EventualStore {
                     changed_bytes = 0;
                 }
                 changed_bytes = changed_bytes.saturating_add(bytes);
+                self.in_flight.insert_received(&ours.key, bytes, cx.now());
                 self.set_versions(&ours, false);
                 changed.push(ours);
             }
@@ -273,8 +283,9 @@ impl EventualStore {
             return;
         }
 
+        let is_in_flight = |key: &Bytes| self.in_flight.contains_versions(from, key, now);
         let exchange::Response { mut parts, pages, .. } =
-            exchange::respond(&self.table, &self.config, parts);
+            exchange::respond(&self.table, &self.config, parts, is_in_flight);
         if parts.is_empty() && pages.is_empty() {
             return;
         }
@@ -292,12 +303,13 @@ impl EventualStore {
             self.send_versions(from, page, true, cx);
         }
         if !parts.is_empty() {
+            self.probe(from, &[], cx);
             cx.send_after(from, Message::Compare { parts }, self.newest);
         }
     }
 
     fn send_versions(
-        &self,
+        &mut self,
         to: NodeId,
         page: Page,
         is_answer_wanted: bool,
@@ -308,6 +320,7 @@ impl EventualStore {
         }
 
         let items = page.into_items();
+        items.iter().for_each(|item| self.in_flight.insert_versions(to, item, cx.now()));
         if !items.is_empty() {
             let message = self.versions_message(items, is_answer_wanted);
             cx.send_after(to, message, self.newest);

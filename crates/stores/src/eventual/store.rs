@@ -10,6 +10,7 @@ use transport::{
 };
 
 use super::fit::WriteLimits;
+use super::in_flight::InFlight;
 use super::partner::Partner;
 use super::record;
 use super::table::Table;
@@ -41,6 +42,7 @@ pub struct EventualStore {
     /// The time of the next comparison with a peer.
     pub(super) exchange_at: Option<Time>,
     pub(super) partner: Partner,
+    pub(super) in_flight: InFlight,
     pub(super) purges: Purges<u64>,
     pub(super) purge: Purge<KeyVersions>,
     /// This node has detected that it lost its storage.
@@ -423,6 +425,7 @@ impl Recover for EventualStore {
             table: durable.table,
             exchange_at: None,
             partner: Partner::default(),
+            in_flight: InFlight::new(config),
             purges: durable.purges,
             purge: Purge::default(),
             is_disk_lost: durable.is_disk_lost,

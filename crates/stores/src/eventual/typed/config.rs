@@ -19,7 +19,7 @@ const BATCH_WRITES: usize = 16;
 ///
 /// | setting | default | when to change it |
 /// |---|---|---|
-/// | `wait_max` | 2 s | Clients should fail over sooner, or wait through longer partitions. |
+/// | `wait_max` | 2 s | Clients should fail over sooner, or wait through longer partitions, or a value takes longer on its link. |
 /// | `waiting_max` | 1,024 | More requests wait for missing versions on one node. |
 /// | `session_keys_max` | 256 | Sessions should last longer while a member is down. A stored token counts towards `value_bytes_max`. Must be the same on all nodes. |
 /// | `session_contexts_max` | 64 | A session touches more keys between a read and the update that is based on it. |

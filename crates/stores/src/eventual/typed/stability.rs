@@ -7,7 +7,7 @@
 //! | state of a write | input | next state |
 //! |---|---|---|
 //! | unknown, or its query has expired | it appears in the token of a response | wanted |
-//! | wanted | a batch is full, the delay has passed, or a request waits | queried: `Confirm` goes to all peers |
+//! | wanted | a batch is full, the delay has passed, or a request waits | queried: `Confirm` goes to each peer whose response is needed, unless one is in flight |
 //! | queried | this node has it, and all peers have sent `Confirmed` | stable: `Stable` goes to all peers |
 //! | queried | the node that accepted it has purged it | stable: `Stable` goes to all peers |
 //! | any | `Stable` | stable |
@@ -170,6 +170,13 @@ impl Stability {
         self.recent.entry(key.clone()).or_default().witness(*dot);
     }
 
+    /// Whether a peer's response can advance the query. The node that accepted the write may have
+    /// purged it since it confirmed it.
+    pub(super) fn awaits(&self, peer: NodeId, write: &Write) -> bool {
+        write.1.actor == peer
+            || self.queries.get(write).is_some_and(|it| it.missing.contains(&peer))
+    }
+
     /// Whether no query is pending.
     pub(super) fn is_idle(&self) -> bool {
         self.queries.is_empty()
@@ -196,6 +203,10 @@ pub(super) fn confirmed(store: &EventualStore, writes: Vec<Write>) -> Option<Mes
     (!held.is_empty() || !purged.is_empty()).then_some(Message::Confirmed { held, purged })
 }
 
+pub(super) fn estimated_bytes((key, _): &Write) -> usize {
+    key.len() + WRITE_BYTES_MAX
+}
+
 /// Splits `writes` into batches that each fit the environment's message size limit.
 pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
     let room = bytes_max.min(MESSAGE_BYTES_MAX).saturating_sub(HEADER_BYTES_MAX);
@@ -203,7 +214,7 @@ pub(super) fn batches(writes: Vec<Write>, bytes_max: usize) -> Vec<Vec<Write>> {
     let mut used = 0;
 
     for write in writes {
-        let bytes = write.0.len() + WRITE_BYTES_MAX;
+        let bytes = estimated_bytes(&write);
         match batches.last_mut() {
             Some(batch) if used + bytes <= room => batch.push(write),
             _ => {

@@ -6,7 +6,8 @@
 //! | request | some are missing | wait, and send `Fetch` to all peers |
 //! | request | its token, or the response's token, is too large | wait, and query which of its writes are stable |
 //! | versions from a peer | | merge; emit `Changed`; execute the requests whose writes have all arrived |
-//! | `Fetch` | this node has seen one of the writes | send the key's versions |
+//! | `Fetch` | this node has seen one of the writes | send the key's versions, or a probe if they are in flight |
+//! | that probe | the writes are still missing | reply, and repeat the `Fetch` |
 //! | `Fetch` | this node accepted one of the writes, and has purged it | send `Purged` |
 //! | `Purged` | | the write is no longer missing |
 //! | `Confirmed`, `Stable` | writes have become stable | drop them from the tokens that are too large, and retry those requests |
@@ -41,6 +42,7 @@ use super::value::Value;
 use super::waiting::{Waiter, Waiting};
 use super::{Action, Config, Event, Message, Refusal, Request, Session};
 use crate::crdt::Crdt;
+use crate::eventual::in_flight::{Item, Probe};
 use crate::eventual::store::Deletes;
 use crate::eventual::{self, EventualStore, KeyVersions, Record, RecoverError, forms};
 
@@ -335,7 +337,16 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     ) {
         let items = super::message::versions(&message).iter();
         let before: Vec<_> = items.map(|it| (it.key.clone(), self.siblings(&it.key))).collect();
+        let fetched_key = Probe::of(&message).and_then(|probe| probe.fetched_key());
         self.nested(cx, |store, cx| store.step(Input::Message { from, message }, cx));
+
+        // The peer has withheld these versions, and sends them once it has the probe's reply.
+        if let Some(key) = fetched_key {
+            let missing = self.waiting.missing(&key);
+            if !missing.is_empty() {
+                cx.send_after(from, Message::Fetch { key, missing }, self.store.newest);
+            }
+        }
 
         for (key, siblings) in before {
             if self.siblings(&key) != siblings {
@@ -353,13 +364,24 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         versions.iter().flat_map(|it| it.siblings()).map(|sibling| sibling.dot).collect()
     }
 
-    fn on_fetch(&self, to: NodeId, key: Bytes, dots: &[Dot<NodeId>], cx: &mut Context<'_, Self>) {
+    fn on_fetch(
+        &mut self,
+        to: NodeId,
+        key: Bytes,
+        dots: &[Dot<NodeId>],
+        cx: &mut Context<'_, Self>,
+    ) {
         if dots.iter().any(|dot| self.store.has_seen(&key, dot))
             && let Some(versions) = self.store.versions(&key)
         {
-            let item = KeyVersions { key: key.clone(), versions: versions.clone() };
-            let message = self.store.versions_message(vec![item], false);
-            cx.send_after(to, Message::Store(message), self.store.newest);
+            if self.store.in_flight.contains_versions(to, &key, cx.now()) {
+                self.nested(cx, |store, cx| store.probe(to, &key, cx));
+            } else {
+                let item = KeyVersions { key: key.clone(), versions: versions.clone() };
+                self.store.in_flight.insert_versions(to, &item, cx.now());
+                let message = self.store.versions_message(vec![item], false);
+                cx.send_after(to, Message::Store(message), self.store.newest);
+            }
         }
         if let Some(dot) = dots.iter().find(|dot| self.store.has_purged(&key, dot)) {
             cx.send_after(to, Message::Purged { key, number: dot.number() }, self.store.newest);
@@ -384,30 +406,48 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
     fn confirm_if_due(&mut self, cx: &mut Context<'_, Self>) {
         if self.stability.query_at.is_some_and(|due| due <= cx.now()) {
             let queried = self.stability.start_queries(&self.store, cx.now(), self.config.timing());
-            self.broadcast(queried.open, |writes| Message::Confirm { writes }, cx);
+            for peer in Vec::from_iter(self.store.config.peers()) {
+                self.send_queries(peer, &queried.open, cx);
+            }
             self.announce(queried.stable, cx);
+        }
+    }
+
+    /// Asks a peer which of these writes it holds. A probe replaces the queries that are in flight.
+    fn send_queries(&mut self, peer: NodeId, open: &[Write], cx: &mut Context<'_, Self>) {
+        let in_flight = &mut self.store.in_flight;
+        let mut writes = Vec::new();
+        let mut needs_probe = false;
+        for write in open.iter().filter(|write| self.stability.awaits(peer, write)) {
+            let item = Item::Query(write.0.clone(), write.1);
+            if in_flight.contains(peer, &item, cx.now()) {
+                needs_probe = true;
+            } else {
+                in_flight.insert(peer, item, stability::estimated_bytes(write), cx.now());
+                writes.push(write.clone());
+            }
+        }
+
+        for writes in stability::batches(writes, self.store.config.bytes_max) {
+            cx.send_after(peer, Message::Confirm { writes }, self.store.newest);
+        }
+        if needs_probe {
+            self.nested(cx, |store, cx| store.probe(peer, &[], cx));
         }
     }
 
     /// Announces stable writes to the peers, because the session's next request may go to any node.
     fn announce(&mut self, stable: Vec<Write>, cx: &mut Context<'_, Self>) {
-        if !stable.is_empty() {
-            self.broadcast(stable.clone(), |writes| Message::Stable { writes }, cx);
-            self.retry_too_large(&stable, cx);
+        if stable.is_empty() {
+            return;
         }
-    }
 
-    fn broadcast(
-        &self,
-        writes: Vec<Write>,
-        message: fn(Vec<Write>) -> Message,
-        cx: &mut Context<'_, Self>,
-    ) {
-        for batch in stability::batches(writes, self.store.config.bytes_max) {
+        for batch in stability::batches(stable.clone(), self.store.config.bytes_max) {
             for peer in self.store.config.peers() {
-                cx.send_after(peer, message(batch.clone()), self.store.newest);
+                cx.send_after(peer, Message::Stable { writes: batch.clone() }, self.store.newest);
             }
         }
+        self.retry_too_large(&stable, cx);
     }
 
     /// Retries the requests whose oversized tokens may fit now that these writes are stable.

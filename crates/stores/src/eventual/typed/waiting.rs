@@ -121,6 +121,16 @@ impl<U> Waiting<U> {
         Some(waiter)
     }
 
+    /// The earliest write of a key by each node that a request waits for.
+    pub(super) fn missing(&self, key: &Bytes) -> Vec<Dot<NodeId>> {
+        let range = (key.clone(), RequestId(0))..=(key.clone(), RequestId(u64::MAX));
+        let dots = self.keys.range(range).flat_map(|(_, id)| &self.waiters[id].0.missing);
+        let mut missing: Vec<_> = dots.copied().collect();
+        missing.sort_unstable_by_key(|dot| (dot.actor, dot.number()));
+        missing.dedup_by_key(|dot| dot.actor);
+        missing
+    }
+
     pub(super) fn contains(&self, id: RequestId) -> bool {
         self.waiters.contains_key(&id)
     }
