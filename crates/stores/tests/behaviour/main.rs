@@ -10,6 +10,8 @@ mod load;
 mod log_size;
 mod partial;
 mod registers;
+#[cfg(feature = "codec")]
+mod slow_links;
 mod stored;
 mod strong;
 #[cfg(feature = "codec")]

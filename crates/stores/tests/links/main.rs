@@ -11,4 +11,5 @@
 mod paxos;
 mod raft;
 mod snapshot;
+#[cfg(feature = "codec")]
 mod stores;
