@@ -50,7 +50,8 @@ pub struct SnapshotConfig<C> {
     /// participant. Default: 10 s.
     ///
     /// It must exceed the latency of a marker plus a report on the slowest path, and the longest
-    /// pause that should not abort a snapshot.
+    /// pause that should not abort a snapshot. On slow links, include the messages queued before a
+    /// marker, and all reports that share a link.
     pub timeout_ns: u64,
     /// The configuration of the inner process.
     pub process: C,

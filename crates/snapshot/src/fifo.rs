@@ -21,6 +21,8 @@ pub use frame::{FifoCounts, FifoEvent, FifoRecord, Frame, FrameBody, SessionEnd}
 
 mod frame_limit;
 
+mod loss;
+
 mod retransmit;
 
 mod session;
@@ -243,7 +245,7 @@ where
             return;
         }
 
-        session.push(Outgoing { message, after, bytes });
+        session.push(Outgoing::new(message, after, bytes));
         self.transmit(index, cx);
     }
 
@@ -341,12 +343,15 @@ where
         }
 
         match body {
-            FrameBody::Hello | FrameBody::Outdated => session.backoff.on_reply(),
+            FrameBody::Hello | FrameBody::Outdated => self.on_reply(index, cx),
             FrameBody::Acknowledge { session: number, sequence } => {
-                session.backoff.on_reply();
-                match session.acknowledge(number, sequence) {
+                let position = Position { session: number, sequence };
+                match session.acknowledge(position, cx.now(), self.repeat_ns) {
                     Some(0) => {}
-                    Some(_) => self.on_progress(index, cx),
+                    Some(count) => {
+                        self.on_progress(index, cx);
+                        self.repair_next(index, count, cx);
+                    }
                     None => increment(&mut self.counts.frames_refused),
                 }
             }
@@ -507,6 +512,7 @@ where
                         Token::NONE,
                         cx,
                     );
+                    session.probes.on_probe(cx.now());
                     session.retransmit_at = Some(retransmit_at);
                 }
 

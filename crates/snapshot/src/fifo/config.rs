@@ -45,7 +45,8 @@ pub struct FifoConfig<C> {
     /// including that overhead.
     pub message_bytes_max: usize,
     /// The initial retransmission timeout in nanoseconds, which backs off exponentially to 16 times
-    /// this value. It must exceed a round trip plus an fsync at the peer. Default: 50 ms.
+    /// this value. It must exceed a round trip plus an fsync at the peer, but need not cover the
+    /// time to transmit or queue large messages. Default: 50 ms.
     pub repeat_ns: u64,
     /// Whether an acknowledgement waits for the receiver's disk. Default: `true`.
     ///

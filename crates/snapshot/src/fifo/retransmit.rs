@@ -2,74 +2,90 @@
 //! messages.
 //!
 //! A *round* ends when the timer expires. The first three rounds last `repeat_ns`. Each later one
-//! doubles, up to 16 times that. An acknowledgement resets the backoff.
+//! doubles, up to 16 times that. An acknowledgement resets the backoff, and a detected loss lowers
+//! it to the number of lost copies.
 //!
-//! | round | condition | action |
+//! | event | condition | action |
 //! |---|---|---|
-//! | any | the handshake is incomplete | send `Hello` |
-//! | 1 | | retransmit every message in flight |
-//! | from 2 | | retransmit only the oldest, which blocks all others |
-//! | from [`PROBED_FROM`] | | also probe with a `Hello` for incarnation 0, to which a live peer replies |
-//! | from [`STALLED_AFTER`] | a message is waiting | notify the client once |
-//! | any | the peer replied without acknowledging in [`UNACKED_ROUNDS_MAX`] rounds | drop the oldest message, and start a new session |
+//! | a round ends | the oldest message is [small](is_small) | retransmit it |
+//! | a round ends | | probe with a `Hello` for incarnation 0, to which a live peer replies; for a lone small message, only from round [`PROBED_FROM`] |
+//! | a reply | it shows that the oldest message is lost (see `loss.rs`) | retransmit it, at most once a round |
+//! | an acknowledgement | it stops short of a message sent before that loss | retransmit that too |
+//! | round [`STALLED_AFTER`] ends | a message is waiting | notify the client once |
+//! | a reply | the oldest message is lost after [`COPIES_MAX`] copies | drop it, and start a new session |
 //!
-//! A peer that is down costs two frames per 16 × `repeat_ns`, regardless of the queue length.
+//! The probes also repeat the handshake. A peer that is down soon costs at most two small frames
+//! per 16 × `repeat_ns`, regardless of the queue length.
 //!
-//! A deliverable message is dropped only if it is lost in every one of those rounds while the probe
-//! and its reply arrive. With 50% frame loss, that affects one message in millions. A peer with a
-//! hung disk delays its replies along with its acknowledgements.
+//! A deliverable message is dropped only if all those copies are lost while probes and replies
+//! arrive. A peer with a hung disk delays its replies along with its acknowledgements.
+
+use core::mem;
 
 use transport::{Context, Process, Time, Token};
 
+use super::loss::Verdict;
+use super::session::Outgoing;
 use super::{Fifo, FifoEvent, FrameBody, SessionEnd, Weigh, increment, send_frame};
 
 /// The number of rounds before the backoff starts.
 const ROUNDS_BEFORE_BACKOFF: u32 = 2;
 /// The maximum number of times that the timeout doubles.
 const DOUBLINGS_MAX: u32 = 4;
-/// The first round that probes whether the peer is up.
+/// The first round that probes even if all messages in flight are retransmitted.
 const PROBED_FROM: u32 = 3;
-/// The number of rounds after which a link is reported as stalled: 2.5 s with the default
+/// The number of rounds after which a link is reported as stalled: up to 2.5 s with the default
 /// `repeat_ns`.
 const STALLED_AFTER: u32 = 8;
-/// The number of rounds with a reply but no acknowledgement after which a message is dropped: 15 s
-/// with the default `repeat_ns`.
-const UNACKED_ROUNDS_MAX: u32 = 24;
+/// The number of lost copies after which a message is dropped: about 15 s with the default
+/// `repeat_ns`.
+const COPIES_MAX: u32 = 24;
+/// Up to this size, a copy costs little more than a probe and its reply with their headers.
+const SMALL_BYTES_MAX: usize = 256;
+/// The maximum number of probes that replies trigger per `repeat_ns`.
+const EXTRA_PROBES_MAX: u32 = 4;
 
 /// The backoff state of a session since its last progress.
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
 pub(super) struct Backoff {
     /// The number of completed rounds.
     rounds: u32,
-    /// Whether the peer has replied in this round.
-    has_replied: bool,
-    /// The number of rounds in which the peer replied without acknowledging.
-    unacked_rounds: u32,
+    /// The number of rounds that count for the backoff.
+    failures: u32,
+    /// Whether a round has ended since the last detected loss.
+    is_overdue: bool,
+    /// The number of probes that replies may still trigger in this round.
+    extra_probes: u32,
     /// Whether `LinkStalled` has been emitted.
     is_reported: bool,
 }
 
 impl Backoff {
     pub(super) const NEW: Self =
-        Self { rounds: 0, has_replied: false, unacked_rounds: 0, is_reported: false };
-
-    pub(super) const fn on_reply(&mut self) {
-        self.has_replied = true;
-    }
+        Self { rounds: 0, failures: 0, is_overdue: false, extra_probes: 0, is_reported: false };
 
     /// The duration of the current round.
     pub(super) fn wait_ns(&self, repeat_ns: u64) -> u64 {
-        let doublings = self.rounds.saturating_sub(ROUNDS_BEFORE_BACKOFF).min(DOUBLINGS_MAX);
-        repeat_ns.saturating_mul(1 << doublings)
+        repeat_ns.saturating_mul(1 << self.doublings())
     }
 
-    const fn end_round(&mut self) {
-        self.rounds = self.rounds.saturating_add(1);
-        if self.has_replied {
-            self.unacked_rounds = self.unacked_rounds.saturating_add(1);
-        }
-        self.has_replied = false;
+    fn doublings(&self) -> u32 {
+        self.failures.saturating_sub(ROUNDS_BEFORE_BACKOFF).min(DOUBLINGS_MAX)
     }
+
+    fn end_round(&mut self) {
+        self.rounds = self.rounds.saturating_add(1);
+        self.failures = self.failures.saturating_add(1);
+        self.is_overdue = true;
+        self.extra_probes = EXTRA_PROBES_MAX << self.doublings();
+    }
+}
+
+/// Whether a message is known to be cheap to repeat. The inline size, which is the default weight,
+/// says nothing about a type that may own heap data.
+const fn is_small<M>(outgoing: &Outgoing<M>) -> bool {
+    let is_unweighed = mem::needs_drop::<M>() && outgoing.bytes == size_of::<M>();
+    outgoing.bytes <= SMALL_BYTES_MAX && !is_unweighed
 }
 
 impl<P, W> Fifo<P, W>
@@ -89,68 +105,107 @@ where
     }
 
     fn end_round(&mut self, index: usize, now: Time, cx: &mut Context<'_, Self>) {
-        let Some(session) = self.sessions.get_mut(index) else {
-            return;
-        };
-        let peer = session.peer;
-        let peer_incarnation = session.peer_incarnation;
-
-        // A peer that keeps replying without acknowledging is up, so the oldest message itself must
-        // be undeliverable. Retransmitting it forever would block the link.
-        let can_retransmit = session.can_retransmit(self.incarnation.durable);
+        let session = &mut self.sessions[index];
         session.backoff.end_round();
-        if !can_retransmit {
-            // The message waits for the disk of this node, and not for the peer.
-            session.backoff.unacked_rounds = 0;
-        }
-        if session.backoff.unacked_rounds >= UNACKED_ROUNDS_MAX {
-            return self.skip_undeliverable(index, cx);
-        }
-
-        let rounds = session.backoff.rounds;
         session.retransmit_at = Some(now.plus_nanos(session.backoff.wait_ns(self.repeat_ns)));
 
-        // No peer has incarnation 0, so one that is up always replies to the probe.
-        if !session.is_established {
-            send_frame(
-                &self.incarnation,
-                peer,
-                peer_incarnation,
-                FrameBody::Hello,
-                Token::NONE,
-                cx,
-            );
-        } else if can_retransmit && rounds >= PROBED_FROM {
-            send_frame(&self.incarnation, peer, 0, FrameBody::Hello, Token::NONE, cx);
-        }
-
-        // After one full retransmission the peer is probably down or overloaded, and more copies of
-        // the whole window would only add load.
-        let count = if rounds > 1 { 1 } else { usize::MAX };
-        let mut next = 0;
-        while next < count
-            && let Some((sequence, outgoing)) = session.in_flight(next)
-        {
-            next = next.saturating_add(1);
-            // The original is still held back for the disk, so it cannot have been lost.
-            if outgoing.after > self.incarnation.durable {
-                continue;
-            }
-
-            increment(&mut self.counts.frames_repeated);
-            let body = FrameBody::Message {
-                session: session.outgoing(),
-                sequence,
-                message: outgoing.message,
-            };
-            send_frame(&self.incarnation, peer, peer_incarnation, body, outgoing.after, cx);
-        }
-
+        let rounds = session.backoff.rounds;
         let messages_waiting = session.unacknowledged_len();
         if rounds >= STALLED_AFTER && messages_waiting > 0 && !session.backoff.is_reported {
             session.backoff.is_reported = true;
-            cx.emit_early(FifoEvent::LinkStalled { peer, messages_waiting });
+            cx.emit_early(FifoEvent::LinkStalled { peer: session.peer, messages_waiting });
         }
+
+        let oldest = session.oldest_sent(self.incarnation.durable);
+        let repeats = oldest.is_some_and(is_small);
+        let copy_suffices = repeats && session.in_flight().len() == 1 && rounds < PROBED_FROM;
+        let probes = !session.is_established || oldest.is_some() && !copy_suffices;
+        if repeats {
+            self.send_again(index, 0, cx);
+        }
+        if probes {
+            for _ in 0..self.sessions[index].probes.on_timeout() {
+                self.probe(index, cx);
+            }
+        }
+    }
+
+    /// Handles a `Hello`, which is the reply to a probe.
+    pub(super) fn on_reply(&mut self, index: usize, cx: &mut Context<'_, Self>) {
+        let session = &mut self.sessions[index];
+        session.probes.on_reply();
+        let oldest = session.oldest_sent(self.incarnation.durable).map(|it| it.transmissions);
+        let Some(oldest) = oldest.filter(|_| session.backoff.is_overdue) else {
+            return;
+        };
+
+        match session.probes.verdict(oldest, cx.now(), self.repeat_ns) {
+            // The peer is up, so the message itself must be undeliverable. Retransmitting it
+            // forever would block the link.
+            Verdict::Lost if oldest.copies >= COPIES_MAX => self.skip_undeliverable(index, cx),
+            Verdict::Lost => {
+                // The peer is up, so only lost copies count for the backoff, and not lost probes.
+                session.backoff.failures = oldest.copies;
+                session.backoff.is_overdue = false;
+                let wait_ns = session.backoff.wait_ns(self.repeat_ns);
+                session.retransmit_at = Some(cx.now().plus_nanos(wait_ns));
+
+                session.record_copy(0, cx.now());
+                self.send_again(index, 0, cx);
+            }
+            Verdict::ProbeAgain if session.backoff.extra_probes > 0 => {
+                session.backoff.extra_probes -= 1;
+                self.probe(index, cx);
+            }
+            Verdict::ProbeAgain | Verdict::Wait => {}
+        }
+    }
+
+    /// Continues a repair after `acknowledged` messages have left the window.
+    ///
+    /// The peer lacks the oldest message, but may have buffered the others. Progress by a single
+    /// message suggests a run of losses, so the number of copies then doubles with each round trip.
+    pub(super) fn repair_next(
+        &mut self,
+        index: usize,
+        acknowledged: usize,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let is_run = acknowledged == 1;
+        for _ in 0..2 {
+            let session = &mut self.sessions[index];
+            let probes = session.probes;
+
+            // Messages are repaired in order, so only the first without a copy can be next.
+            let has_left = |it: &Outgoing<_>| probes.has_left_network(it.transmissions);
+            let is_repaired = |it: &Outgoing<_>| it.transmissions.copies > 0 && !has_left(it);
+            let next = session.in_flight().enumerate().find(|(_, it)| !(is_run && is_repaired(it)));
+            let Some((position, _)) = next.filter(|(_, it)| has_left(it)) else {
+                return;
+            };
+
+            session.record_copy(position, cx.now());
+            self.send_again(index, position, cx);
+        }
+    }
+
+    /// No peer has incarnation 0, so one that is up always replies.
+    fn probe(&mut self, index: usize, cx: &mut Context<'_, Self>) {
+        let session = &mut self.sessions[index];
+        session.on_probe(self.incarnation.durable, cx.now());
+        send_frame(&self.incarnation, session.peer, 0, FrameBody::Hello, Token::NONE, cx);
+    }
+
+    /// Retransmits the message at `position` among those in flight.
+    fn send_again(&mut self, index: usize, position: usize, cx: &mut Context<'_, Self>) {
+        let session = &self.sessions[index];
+        let Some((sequence, Outgoing { message, after, .. })) = session.numbered(position) else {
+            return;
+        };
+
+        increment(&mut self.counts.frames_repeated);
+        let body = FrameBody::Message { session: session.outgoing(), sequence, message };
+        send_frame(&self.incarnation, session.peer, session.peer_incarnation, body, after, cx);
     }
 
     fn skip_undeliverable(&mut self, index: usize, cx: &mut Context<'_, Self>) {

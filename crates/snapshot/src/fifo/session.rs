@@ -28,6 +28,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 
 use transport::{NodeId, Time, Token};
 
+use super::loss::{Probes, Transmissions};
 use super::retransmit::Backoff;
 use crate::incarnation::{NUMBER_MAX, is_valid_number};
 
@@ -38,9 +39,10 @@ pub(crate) struct Session<M> {
     pub(crate) peer_incarnation: u64,
     /// Rule 5: whether the peer has addressed this incarnation, which completes the handshake.
     pub(crate) is_established: bool,
-    /// When to retransmit the in-flight messages or the `Hello`.
+    /// When the current round of the retransmission timer ends.
     pub(crate) retransmit_at: Option<Time>,
     pub(super) backoff: Backoff,
+    pub(super) probes: Probes,
     unacknowledged: VecDeque<Outgoing<M>>,
     unacknowledged_bytes: usize,
     /// The number of the outgoing session.
@@ -62,6 +64,14 @@ pub(crate) struct Outgoing<M> {
     pub(crate) message: M,
     pub(crate) after: Token,
     pub(crate) bytes: usize,
+    /// Meaningful once the message is in flight.
+    pub(super) transmissions: Transmissions,
+}
+
+impl<M> Outgoing<M> {
+    pub(super) fn new(message: M, after: Token, bytes: usize) -> Self {
+        Self { message, after, bytes, transmissions: Transmissions::default() }
+    }
 }
 
 /// The position of a message among those from one incarnation to another.
@@ -85,13 +95,14 @@ pub(crate) enum Arrival<M> {
 }
 
 impl<M: Clone> Session<M> {
-    pub(crate) const fn new(peer: NodeId) -> Self {
+    pub(crate) fn new(peer: NodeId) -> Self {
         Self {
             peer,
             peer_incarnation: 0,
             is_established: false,
             retransmit_at: None,
             backoff: Backoff::NEW,
+            probes: Probes::default(),
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
             outgoing: 1,
@@ -206,26 +217,38 @@ impl<M: Clone> Session<M> {
         if self.peer_incarnation == 0 || self.sent >= window {
             return None;
         }
+        self.unacknowledged.get_mut(self.sent)?.transmissions = self.probes.first_transmission();
         let next = self.numbered(self.sent)?;
         self.sent = self.sent.saturating_add(1);
         Some(next)
     }
 
-    /// Rule 2: whether the oldest message is in flight and depends only on records up to `durable`.
-    pub(super) fn can_retransmit(&self, durable: Token) -> bool {
-        let first = self.unacknowledged.front();
-        self.sent > 0 && first.is_some_and(|first| first.after <= durable)
+    /// Rule 2: the oldest message, if it is in flight and depends only on records up to `durable`.
+    /// One that is still held back for the disk cannot have been lost.
+    pub(super) fn oldest_sent(&self, durable: Token) -> Option<&Outgoing<M>> {
+        self.in_flight().next().filter(|first| first.after <= durable)
     }
 
-    /// Rule 2: the message at `index` among those in transit.
-    pub(crate) fn in_flight(&self, index: usize) -> Option<(u64, Outgoing<M>)> {
-        if index >= self.sent {
-            return None;
+    /// Rule 2: the messages in flight, oldest first.
+    pub(super) fn in_flight(&self) -> impl ExactSizeIterator<Item = &Outgoing<M>> {
+        self.unacknowledged.range(..self.sent)
+    }
+
+    /// Counts a probe. It overtakes the messages that wait for records after `durable`.
+    pub(super) fn on_probe(&mut self, durable: Token, now: Time) {
+        self.probes.on_probe(now);
+        for held in self.unacknowledged.range_mut(..self.sent).filter(|it| it.after > durable) {
+            held.transmissions = self.probes.first_transmission();
         }
-        self.numbered(index)
     }
 
-    fn numbered(&self, index: usize) -> Option<(u64, Outgoing<M>)> {
+    /// Notes the retransmission of the lost message at `position` among those in flight.
+    pub(super) fn record_copy(&mut self, position: usize, now: Time) {
+        self.probes.record_copy(&mut self.unacknowledged[position].transmissions, now);
+    }
+
+    /// A copy of the unacknowledged message at `index`, with its sequence number.
+    pub(super) fn numbered(&self, index: usize) -> Option<(u64, Outgoing<M>)> {
         let outgoing = self.unacknowledged.get(index)?.clone();
         let number = u64::try_from(index).ok()?.checked_add(1)?;
         Some((self.acknowledged.checked_add(number)?, outgoing))
@@ -233,7 +256,12 @@ impl<M: Clone> Session<M> {
 
     /// Rule 2: handles a cumulative acknowledgement. Returns the number of newly acknowledged
     /// messages, or `None` if it covers a message that was never sent.
-    pub(crate) fn acknowledge(&mut self, session: u64, sequence: u64) -> Option<usize> {
+    pub(crate) fn acknowledge(
+        &mut self,
+        Position { session, sequence }: Position,
+        now: Time,
+        repeat_ns: u64,
+    ) -> Option<usize> {
         if session != self.outgoing {
             // An earlier session is merely stale, but a later one cannot exist.
             return (session < self.outgoing).then_some(0);
@@ -249,9 +277,10 @@ impl<M: Clone> Session<M> {
         }
 
         if count > 0 {
-            let acknowledged = self.unacknowledged.drain(..count);
-            let bytes = acknowledged.fold(0_usize, |sum, it| sum.saturating_add(it.bytes));
-            self.unacknowledged_bytes = self.unacknowledged_bytes.saturating_sub(bytes);
+            for message in self.unacknowledged.drain(..count) {
+                self.unacknowledged_bytes = self.unacknowledged_bytes.saturating_sub(message.bytes);
+                self.probes.on_acknowledged(message.transmissions, now, repeat_ns);
+            }
             self.sent = self.sent.saturating_sub(count);
             self.acknowledged = sequence;
         }
@@ -323,7 +352,7 @@ mod tests {
     fn session_numbers_are_exhausted_after_maximum() {
         let mut session = Session::new(NodeId(1));
         session.outgoing = NUMBER_MAX;
-        session.push(Outgoing { message: 'a', after: Token::NONE, bytes: 1 });
+        session.push(Outgoing::new('a', Token::NONE, 1));
         assert!(!session.is_exhausted());
         assert_eq!(session.end(), 1);
         assert!(session.is_exhausted());

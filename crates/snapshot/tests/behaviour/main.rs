@@ -18,6 +18,7 @@ mod order;
 mod oversized;
 mod restored;
 mod sim;
+mod slow_links;
 mod stored;
 mod traced;
 mod verifier;

@@ -1,0 +1,136 @@
+//! Loss detection: tells a lost message from one that waits on a slow link.
+//!
+//! A timeout cannot, and copies of a waiting message only lengthen the queue. So a timeout sends a
+//! small *probe*, which queues behind the message. If its reply arrives before the acknowledgement,
+//! the message or the acknowledgement was lost. On a network that reorders, a wrong verdict costs a
+//! duplicate.
+//!
+//! A reply does not name its probe, so both are counted: reply `n` answers probe `n` or a later
+//! one. Each transmission notes the number of probes before it. Lost probes make the count of
+//! replies lag, and duplicates make it lead. These rules correct it:
+//!
+//! | event | conclusion |
+//! |---|---|
+//! | an acknowledgement | exactly the probes before that message have left the network |
+//! | a probe, its reply, a copy and its acknowledgement in quick succession | the link has no queue, so all probes before the copy have left it; the next timeouts send several probes |
+//! | a quick reply that proves nothing | the count may lag: probe again at once |
+//! | a reply long after a copy | the link is known to lose frames, so the copy counts as lost; this wait grows exponentially |
+
+use transport::Time;
+
+/// Further consecutive probes without a reply are not counted, which bounds the lag after a long
+/// outage. No queue explains such a silence: 14 minutes with the default `repeat_ns`.
+const SILENT_PROBES_MAX: u32 = 1_024;
+/// The number of probes per timeout on a fast link that loses frames.
+const REDUNDANT_PROBES: u32 = 4;
+/// The number of timeouts after a quick repair for which the link counts as such.
+const REDUNDANT_TIMEOUTS: u32 = 16;
+/// The number of copies of a message that such a link gets without backoff.
+const REDUNDANT_COPIES: u32 = 4;
+
+/// The probes to one peer.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Probes {
+    sent: u64,
+    sent_at: Time,
+    /// The number of probes since the last reply or acknowledgement.
+    silent: u32,
+    /// The number of probes that have left the network. Between `settled` and `sent`.
+    answered: u64,
+    /// The value of `answered` at the last loss. Whatever was sent earlier has arrived or is lost.
+    settled: u64,
+    /// The number of further timeouts with [`REDUNDANT_PROBES`].
+    redundant_timeouts: u32,
+}
+
+/// The transmissions of one message.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+pub(super) struct Transmissions {
+    probes_before_first: u64,
+    probes_before_last: u64,
+    /// The number of retransmissions after a detected loss.
+    pub(super) copies: u32,
+    copied_at: Time,
+}
+
+/// What a reply says about the oldest message.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Verdict {
+    Lost,
+    ProbeAgain,
+    Wait,
+}
+
+impl Probes {
+    /// Returns the number of probes to send. With a single one, a repair would need three frames in a
+    /// row to arrive.
+    pub(super) const fn on_timeout(&mut self) -> u32 {
+        if self.redundant_timeouts == 0 {
+            return 1;
+        }
+        self.redundant_timeouts -= 1;
+        REDUNDANT_PROBES
+    }
+
+    pub(super) const fn on_probe(&mut self, now: Time) {
+        if self.silent < SILENT_PROBES_MAX {
+            self.silent += 1;
+            self.sent = self.sent.saturating_add(1);
+        }
+        self.sent_at = now;
+    }
+
+    pub(super) fn on_reply(&mut self) {
+        self.silent = 0;
+        self.answered = self.answered.saturating_add(1).min(self.sent);
+    }
+
+    /// Interprets the last reply, given that `oldest` is overdue.
+    pub(super) fn verdict(&mut self, oldest: Transmissions, now: Time, repeat_ns: u64) -> Verdict {
+        // The wait has no upper limit, so no queue can make a message look undeliverable.
+        let free_copies = if self.redundant_timeouts > 0 { REDUNDANT_COPIES } else { 0 };
+        let factor = 4_u64.saturating_pow(oldest.copies.saturating_sub(free_copies));
+        let wait_ns = repeat_ns.saturating_mul(factor);
+        let is_copy_old = oldest.copies > 0 && now >= oldest.copied_at.plus_nanos(wait_ns);
+        if self.answered > oldest.probes_before_last || is_copy_old {
+            self.settled = self.answered;
+            Verdict::Lost
+        } else if now < self.sent_at.plus_nanos(repeat_ns) {
+            Verdict::ProbeAgain
+        } else {
+            Verdict::Wait
+        }
+    }
+
+    /// Corrects the counts with a newly acknowledged message.
+    pub(super) fn on_acknowledged(&mut self, message: Transmissions, now: Time, repeat_ns: u64) {
+        let is_quick =
+            message.probes_before_last == self.sent && now < self.sent_at.plus_nanos(repeat_ns);
+        if message.copies > 0 && is_quick {
+            self.settled = self.sent;
+            self.redundant_timeouts = REDUNDANT_TIMEOUTS;
+        }
+        self.silent = 0;
+        self.answered = self.settled.max(message.probes_before_first);
+    }
+
+    /// The record of a message that is first sent now.
+    pub(super) fn first_transmission(&self) -> Transmissions {
+        Transmissions {
+            probes_before_first: self.sent,
+            probes_before_last: self.sent,
+            ..Transmissions::default()
+        }
+    }
+
+    pub(super) const fn record_copy(&self, message: &mut Transmissions, now: Time) {
+        message.probes_before_last = self.sent;
+        message.copies = message.copies.saturating_add(1);
+        message.copied_at = now;
+    }
+
+    /// Whether a message has either arrived or been lost.
+    pub(super) const fn has_left_network(&self, message: Transmissions) -> bool {
+        message.probes_before_last < self.settled
+    }
+}
