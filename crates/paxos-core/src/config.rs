@@ -19,7 +19,7 @@ const VALUE_BYTES_MAX: usize = (1 << 20) - OVERHEAD_BYTES;
 /// | `resend_interval` | 50 ms | A round trip plus an fsync takes longer. |
 /// | `backoff` | 10 ms to 1 s | Raise both if many nodes propose at once over a slow network. |
 /// | `poll_interval` | 1 s | To reduce idle traffic, or to let lagging nodes learn the decision sooner. |
-/// | `request_timeout` | 10 s | Requests should time out sooner. |
+/// | `request_timeout` | 10 s | Requests should time out sooner, or large values need longer on slow links. |
 /// | `requests_max` | 1,024 | To limit the memory of pending requests. |
 /// | `value_bytes_max` | 1 MiB, less overhead | Values are larger. [`fit`](transport::Process::fit) lowers it to the limit of the environment. |
 /// | `records_max` | 64 | To trade the size of the log against the frequency of checkpoints. |

@@ -11,6 +11,7 @@
 //! | preparing | retransmission timeout, with no pending request and nothing accepted | quiet |
 //! | preparing, accepting | preempted by a higher ballot, or a member rejoins | backing off |
 //! | backing off | the backoff expires | preparing, with a ballot above all known ones |
+//! | quiet, backing off | a ballot is due while a large value may be in transit | backing off |
 //! | any | a write quorum accepts one ballot, or a peer announces the decision | decided |
 //! | rejoining | every other member has sent its state | quiet |
 //! | any but decided and rejoining | a peer reports a ballot of this node of which it has no record | stopped, durably |
@@ -34,12 +35,14 @@
 //! |---|---|
 //! | `proposing` | both phases as a proposer, backoff and retransmission |
 //! | `accepting` | prepare and accept requests from peers |
+//! | `pacing` | flow control for large values |
 //! | `query` | quorum reads without a ballot |
 //! | `rejoining` | recovery from storage loss, and its detection |
 //! | `requests` | pending client requests |
 //! | `sizing` | the value size limit |
 
 mod accepting;
+mod pacing;
 mod proposing;
 mod query;
 mod rejoining;
@@ -58,6 +61,7 @@ use crate::{
     Acceptor, Ballot, Config, Event, Learner, Message, Proposal, Proposer, Record, RecoverError,
     Refusal, Request, Value,
 };
+use pacing::Pacing;
 use query::Query;
 use rejoining::RejoinState;
 use requests::Waiting;
@@ -113,6 +117,7 @@ pub struct Paxos<V> {
     sequence: u64,
     /// Records since the last checkpoint.
     records: usize,
+    pacing: Pacing,
     sizer: Sizer<V>,
     ignored: u64,
 }
@@ -167,7 +172,7 @@ struct Offer<V> {
 pub enum Phase {
     /// Not proposing.
     Quiet,
-    /// Preempted, and waiting before the next ballot.
+    /// Waiting before the next ballot: preempted, or leaving time for a large transfer.
     BackingOff,
     /// Phase 1: collecting promises.
     Preparing,
@@ -362,6 +367,10 @@ impl<V: Value> Paxos<V> {
             return self.ignore();
         }
 
+        if self.pace(from, &message, cx) {
+            return;
+        }
+
         // A node that has lost records may have forgotten a promise, so it must not act as an
         // acceptor. That no longer matters once it knows the decision.
         if self.decided().is_none() {
@@ -459,13 +468,16 @@ impl<V: Value> Paxos<V> {
         self.waiting.is_empty() && self.acceptor.accepted().is_none()
     }
 
-    /// Sends the decision to `to`, if it is known.
-    fn send_decision(&self, to: NodeId, cx: &mut Context<'_, Self>) -> bool {
+    /// Sends the decision to `to` if it is known, or offers it if it is large.
+    fn send_decision(&mut self, to: NodeId, cx: &mut Context<'_, Self>) -> bool {
         let Some(value) = self.learner.decided() else {
             return false;
         };
-        let value = value.clone();
-        cx.send_early(to, Message::Decided { value });
+        if pacing::is_large(value) {
+            self.pacing.offer(to, cx);
+        } else {
+            cx.send_early(to, Message::Decided { value: value.clone() });
+        }
         true
     }
 
@@ -489,20 +501,10 @@ impl<V: Value> Paxos<V> {
     }
 
     /// Sends a message to all other nodes.
-    fn broadcast(&self, message: &Message<V>, cx: &mut Context<'_, Self>) {
-        self.send_where(message, |_| true, cx);
-    }
-
-    /// Sends a message to those other nodes for which `is_recipient` is true.
-    fn send_where(
-        &self,
-        message: &Message<V>,
-        is_recipient: impl Fn(NodeId) -> bool,
-        cx: &mut Context<'_, Self>,
-    ) {
+    fn broadcast(&mut self, message: &Message<V>, cx: &mut Context<'_, Self>) {
         for &node in self.config.quorums().members() {
-            if node != self.config.id() && is_recipient(node) {
-                cx.send(node, message.clone());
+            if node != self.config.id() {
+                self.pacing.send(node, message.clone(), cx);
             }
         }
     }
@@ -553,7 +555,8 @@ impl<V: Value> Recover for Paxos<V> {
             learner,
             activity,
             offer: None,
-            waiting: VecDeque::new(),
+            // Most instances serve one request. The decision frees the queue.
+            waiting: VecDeque::with_capacity(1),
             query: None,
             first_query: None,
             last_rejoins: BTreeMap::new(),
@@ -562,6 +565,7 @@ impl<V: Value> Recover for Paxos<V> {
             attempts: 0,
             sequence: 0,
             records: count,
+            pacing: Pacing::new(config),
             sizer: Sizer::NONE,
             ignored: 0,
         })

@@ -23,6 +23,7 @@ impl<V: Value> Paxos<V> {
                     if !weakness("promise-not-recorded") {
                         self.persist(Record::Promised(ballot), cx);
                     }
+                    self.expect_value(cx);
                     self.yield_to(ballot, cx);
                 }
 
@@ -33,7 +34,7 @@ impl<V: Value> Paxos<V> {
                 if weakness("promise-told-before-durable") {
                     return cx.send_early(from, Message::Promise { ballot, accepted });
                 }
-                cx.send(from, Message::Promise { ballot, accepted });
+                self.pacing.send(from, Message::Promise { ballot, accepted }, cx);
             }
             Err(Preempted { promised }) => cx.send(from, Message::Refused { ballot, promised }),
         }

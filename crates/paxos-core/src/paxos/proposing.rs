@@ -1,7 +1,5 @@
 //! The node as a proposer: phases 1a and 2a, backoff and retransmission.
 
-use core::mem;
-
 use transport::{Context, NodeId, Time, weakness};
 
 use super::{Activity, Attempt, Offer, Paxos};
@@ -20,6 +18,10 @@ impl<V: Value> Paxos<V> {
         let Some(ballot) = self.next_ballot() else {
             return self.stop_proposing(cx);
         };
+
+        if self.defer_ballot(cx) {
+            return;
+        }
 
         // Rule 5 of `rejoin.rs`: after a storage loss, this node could reuse a ballot that is far
         // above the promises of all peers. Repeating the last one lets them catch up.
@@ -41,6 +43,7 @@ impl<V: Value> Paxos<V> {
             self.persist(Record::Promised(ballot), cx)
         });
 
+        self.expect_value(cx);
         self.attempts = self.attempts.saturating_add(1);
         let sequence = self.next_sequence();
         let resend_wait_ns = self.config.resend_interval_ns;
@@ -256,6 +259,11 @@ impl<V: Value> Paxos<V> {
 
         // The announcement of the decision is never retransmitted, so a node that missed it has to
         // poll.
+        self.poll_random_peer(cx);
+        self.become_quiet(cx);
+    }
+
+    pub(super) fn poll_random_peer(&self, cx: &mut Context<'_, Self>) {
         let id = self.config.id();
         let quorums = self.config.quorums();
         let index = cx.choose(quorums.size().saturating_sub(1) as u64);
@@ -265,9 +273,6 @@ impl<V: Value> Paxos<V> {
         {
             cx.send_early(peer, Message::Ask);
         }
-        drop(peers);
-
-        self.become_quiet(cx);
     }
 
     /// Retransmits to the acceptors that have not responded, with exponential backoff.
@@ -281,19 +286,14 @@ impl<V: Value> Paxos<V> {
         attempt.resend_due = cx.now().plus_nanos(attempt.resend_wait_ns);
 
         let ballot = attempt.proposer.ballot();
-        let activity = mem::replace(&mut self.activity, Activity::Quiet { poll_due: Time::MAX });
-        if let Activity::Attempting(attempt) = &activity {
+        for &node in self.config.quorums().members().filter(|&&node| node != ballot.node) {
             match attempt.proposer.proposal() {
-                None => {
-                    let is_pending = |node| attempt.proposer.awaits(node);
-                    self.send_where(&Message::Prepare { ballot }, is_pending, cx);
+                None if attempt.proposer.awaits(node) => cx.send(node, Message::Prepare { ballot }),
+                Some(proposal) if !self.learner.has_accepted(node, ballot) => {
+                    self.pacing.send(node, Message::Accept(proposal.clone()), cx);
                 }
-                Some(proposal) => {
-                    let is_pending = |node| !self.learner.has_accepted(node, ballot);
-                    self.send_where(&Message::Accept(proposal.clone()), is_pending, cx);
-                }
+                _ => {}
             }
         }
-        self.activity = activity;
     }
 }

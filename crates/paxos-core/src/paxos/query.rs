@@ -92,7 +92,7 @@ impl<V: Value> Paxos<V> {
         }
     }
 
-    pub(super) fn on_question(&self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
+    pub(super) fn on_question(&mut self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
         if self.send_decision(from, cx) {
             return;
         }

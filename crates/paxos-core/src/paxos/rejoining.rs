@@ -16,6 +16,7 @@ use core::mem;
 
 use transport::{Context, NodeId, Time};
 
+use super::pacing::is_large;
 use super::{Activity, Paxos};
 use crate::{
     Acceptor, Ballot, Change, Config, Event, Message, Proposal, Record, Refusal, Rejoin, Value,
@@ -149,6 +150,14 @@ impl<V: Value> Paxos<V> {
 
     /// Handles a `Rejoin` request. The response waits until the promise in it is durable.
     pub(super) fn on_rejoin(&mut self, from: NodeId, number: u64, cx: &mut Context<'_, Self>) {
+        // A rejoining node of an earlier release would ignore an offer of the decision.
+        let is_repeated = self.last_rejoins.insert(from, number) == Some(number);
+        let value = self.decided().or(self.acceptor.accepted().map(|proposal| &proposal.value));
+        let needs_no_receipt =
+            value.is_some_and(is_large) && self.pacing.on_rejoin(from, is_repeated);
+        if needs_no_receipt && let Some(value) = self.decided() {
+            return cx.send_early(from, Message::Decided { value: value.clone() });
+        }
         if self.send_decision(from, cx) {
             return;
         }
@@ -156,7 +165,7 @@ impl<V: Value> Paxos<V> {
         // Rule 3: the sender may have promised or accepted this node's ballot and forgotten it, so
         // that ballot must end. A retransmitted request must not preempt ballots that started after
         // the original.
-        if self.last_rejoins.insert(from, number) != Some(number) {
+        if !is_repeated {
             self.promise_later_ballot(cx);
             self.abandon_ballot(cx);
         }
@@ -164,7 +173,7 @@ impl<V: Value> Paxos<V> {
         let promised = self.acceptor.promised();
         let accepted = self.acceptor.accepted().cloned();
         let state = Message::State { number, promised, accepted };
-        cx.send(from, state);
+        self.pacing.send(from, state, cx);
     }
 
     /// Promises a higher ballot of this node, which it never uses.

@@ -13,4 +13,5 @@ mod protocol;
 mod recovery;
 mod rejoining;
 mod serde;
+mod slow_links;
 mod stored;

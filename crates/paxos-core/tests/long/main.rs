@@ -5,4 +5,5 @@ mod common;
 
 mod explore;
 mod explore_loss;
+mod large_values;
 mod random;

@@ -1,0 +1,202 @@
+//! Large values: slow links carry few copies, and losses on fast links stay cheap.
+
+use std::time::Duration;
+
+use paxos_core::{Config, Message, Paxos, Phase, Request, Value};
+use testkit::links::{Links, Shape, Sharing};
+use transport::cluster::Cluster;
+use transport::{NodeId, RequestId};
+
+use crate::common::majority;
+
+const NODES: [NodeId; 3] = [NodeId(0), NodeId(1), NodeId(2)];
+const PROPOSER: NodeId = NODES[0];
+const LAST: NodeId = NODES[2];
+const VALUE_BYTES: usize = 1_000_000;
+/// A copy takes 1.6 s.
+const SLOW: Shape = Shape::new(Sharing::Separate, 5);
+const FAST: Shape = Shape::new(Sharing::Separate, 10_000);
+
+type Net = Links<Paxos<Large>>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Large(NodeId);
+
+impl Value for Large {
+    fn weight_bytes(&self) -> usize {
+        VALUE_BYTES
+    }
+}
+
+fn size(message: &Message<Large>) -> usize {
+    match message {
+        Message::Accept(_)
+        | Message::Decided { .. }
+        | Message::Promise { accepted: Some(_), .. }
+        | Message::State { accepted: Some(_), .. } => VALUE_BYTES,
+        _ => 50,
+    }
+}
+
+fn config(id: NodeId) -> Config {
+    Config::new(id, majority(3)).unwrap()
+}
+
+fn start(shape: Shape) -> Net {
+    Links::new(Cluster::new(NODES, config).start().unwrap(), shape, size)
+}
+
+fn propose(net: &mut Net, node: NodeId) {
+    net.request(node, Request::Propose { id: RequestId(1), value: Large(node) }).unwrap();
+}
+
+fn learn(net: &mut Net, node: NodeId) {
+    net.request(node, Request::Learn { id: RequestId(2) }).unwrap();
+}
+
+fn replace_disk(net: &mut Net, node: NodeId) {
+    net.replace_disk(node, []).unwrap();
+    net.configure(node, config(node).replaces_lost_disk(true)).unwrap();
+    net.restart(node).unwrap();
+}
+
+/// A cluster whose last node has missed the decision.
+fn lagging(shape: Shape) -> Net {
+    let mut net = start(shape);
+    net.stop(LAST);
+    propose(&mut net, PROPOSER);
+    net.settle().unwrap();
+    net.restart(LAST).unwrap();
+    net
+}
+
+/// A cluster whose proposer has crashed just after sending its proposal.
+fn abandoned(shape: Shape) -> Net {
+    let mut net = start(shape);
+    propose(&mut net, PROPOSER);
+    let has_accepted = |net: &mut Net| net.running(LAST).unwrap().acceptor().accepted().is_some();
+    net.time_until(Duration::from_secs(60), has_accepted).unwrap();
+    net.stop(PROPOSER);
+    net
+}
+
+#[track_caller]
+fn assert_decides_within(net: &mut Net, millis: u64) {
+    net.run_for(Duration::from_millis(millis));
+    for node in NODES.iter().filter_map(|&id| net.process(id)) {
+        assert_eq!(node.phase(), Phase::Decided, "{}", node.config().id());
+    }
+}
+
+fn copies(net: &Net) -> usize {
+    net.sent_bytes() / VALUE_BYTES
+}
+
+#[test]
+fn proposal_and_decision_are_sent_once() {
+    let mut net = start(SLOW);
+    propose(&mut net, PROPOSER);
+    assert_decides_within(&mut net, 3_300);
+    assert_eq!(copies(&net), 4);
+}
+
+#[test]
+fn competing_proposers_let_one_finish() {
+    let mut net = start(SLOW);
+    NODES.into_iter().for_each(|node| propose(&mut net, node));
+    assert_decides_within(&mut net, 9_000);
+
+    let ballots = NODES.map(|node| net.running(node).unwrap().attempts());
+    assert!(ballots.iter().sum::<u64>() <= 8, "{ballots:?}");
+}
+
+#[test]
+fn preempted_proposer_waits_for_its_copies() {
+    let mut net = start(SLOW);
+    propose(&mut net, PROPOSER);
+    net.run_for(Duration::from_millis(500));
+
+    // A ballot queued behind the first proposal would arrive just in time to preempt the second.
+    propose(&mut net, LAST);
+    assert_decides_within(&mut net, 3_300);
+    assert_eq!(net.running(PROPOSER).unwrap().attempts(), 1);
+}
+
+#[test]
+fn lagging_node_receives_one_copy() {
+    let mut net = lagging(Shape { sharing: Sharing::Receiver, ..SLOW });
+    learn(&mut net, LAST);
+    assert_decides_within(&mut net, 1_700);
+    assert_eq!(copies(&net), 1);
+}
+
+#[test]
+fn repeated_prepare_gets_one_promise() {
+    let mut net = abandoned(FAST);
+    net.set_rate(SLOW.mbit_per_second);
+    learn(&mut net, LAST);
+    net.run_for(Duration::from_millis(900));
+    assert_eq!(net.sent_bytes_where(|source, _| source != PROPOSER) / VALUE_BYTES, 1);
+}
+
+#[test]
+fn rejoin_copies_each_state_once() {
+    let mut net = abandoned(SLOW);
+    let before = copies(&net);
+    replace_disk(&mut net, PROPOSER);
+    net.run_for(Duration::from_millis(1_700));
+    assert_eq!(net.running(PROPOSER).unwrap().phase(), Phase::Quiet);
+    assert_eq!(copies(&net) - before, 2);
+}
+
+#[test]
+fn lost_proposal_costs_one_interval() {
+    for loses_probe in [false, true] {
+        let mut net = start(FAST);
+        net.drop_if(move |envelope| match envelope.message {
+            Message::Accept(_) => true,
+            Message::Question { .. } => loses_probe,
+            _ => false,
+        });
+        propose(&mut net, PROPOSER);
+        net.run_for(Duration::from_millis(10));
+        net.drop_if(|_| false);
+        assert_decides_within(&mut net, 55);
+    }
+}
+
+#[test]
+fn lost_decision_costs_one_interval() {
+    let mut net = lagging(FAST);
+    net.drop_if(|envelope| matches!(envelope.message, Message::Decided { .. }));
+    learn(&mut net, LAST);
+    net.run_for(Duration::from_millis(10));
+    net.drop_if(|_| false);
+    assert_decides_within(&mut net, 55);
+}
+
+#[test]
+fn client_soon_replaces_crashed_proposer() {
+    for (shape, millis) in [(FAST, 120), (SLOW, 5_200)] {
+        let mut net = abandoned(shape);
+        net.set_rate(FAST.mbit_per_second);
+        learn(&mut net, LAST);
+        assert_decides_within(&mut net, millis);
+    }
+}
+
+/// A rejoining node of release 0.1.3 responds to no probe.
+#[test]
+fn rejoin_needs_no_receipt() {
+    for (lost_copies, millis) in [(0, 5), (2, 70_000)] {
+        let mut net = lagging(FAST);
+        let mut losses = 0..lost_copies;
+        net.drop_if(move |envelope| match envelope.message {
+            Message::Answer { .. } => true,
+            Message::Decided { .. } => losses.next().is_some(),
+            _ => false,
+        });
+        replace_disk(&mut net, LAST);
+        assert_decides_within(&mut net, millis);
+    }
+}
