@@ -224,8 +224,8 @@ impl Config {
     /// With this setting, a node without records does not participate until every other member has
     /// sent its acceptor state. Until then it rejects requests with
     /// [`Refusal::Rejoining`](crate::Refusal::Rejoining). A node with records rejoins only if it
-    /// has detected a loss itself, so the setting can stay on. Do not set it in a new cluster,
-    /// where the nodes would wait for each other forever.
+    /// has detected a loss itself, so the setting can stay on for this instance. Do not set it for
+    /// a new instance, such as a new key, where the nodes would wait for each other forever.
     ///
     /// ```
     /// use paxos_core::quorum::QuorumSystem;
