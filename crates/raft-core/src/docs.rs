@@ -64,6 +64,7 @@ pub mod snapshots {}
 
 /// [external-snapshots]: crate::docs::external_snapshots
 /// [membership]: crate::docs::membership
+/// [testing-storage]: crate::docs::testing_storage
 ///
 #[doc = include_str!("../docs/storage.md")]
 pub mod storage {}

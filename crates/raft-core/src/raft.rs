@@ -35,7 +35,7 @@
 //! | subject | modules |
 //! |---|---|
 //! | elections | `election`, `transfer`, `keepalive` |
-//! | timeouts on slow links | `link_delay`, `congestion` |
+//! | slow links | `slow_start`, `link_delay`, `congestion` |
 //! | log catch-up from a peer | `catch_up`, `sources` |
 //! | log replication | `leader`, `follower`, `appends`, `progress`, `durability`, `sizing`, `lost_entries` |
 //! | client requests | `requests`, `reads`, `rounds`, `apply`, `status` |
@@ -67,6 +67,7 @@ mod reads;
 mod requests;
 mod rounds;
 mod sizing;
+mod slow_start;
 mod snapshots;
 mod sources;
 mod staging;

@@ -232,8 +232,8 @@ pub enum RecoverError {
     },
     /// A record follows one with a higher token. Replaying it could drop acknowledged entries.
     #[error(
-        "record {} follows record {}: the storage must return each record once, in the numeric \
-         order of the tokens; text keys and little-endian keys sort differently",
+        "record {} follows record {}: the storage must return the records in the numeric \
+         order of the tokens; look for text keys, little-endian keys or a repeated write",
         .token.0, .after.0
     )]
     OutOfOrder {

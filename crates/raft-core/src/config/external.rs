@@ -63,7 +63,8 @@ impl Config {
     /// Sets how long a node retains a snapshot view and log entries for an unresponsive peer. The
     /// effective value is at least two election timeouts.
     ///
-    /// With either kind of snapshot, it also limits the waits on
+    /// With either kind of snapshot, it also limits the wait for a stalled catch-up, and for a
+    /// congested leader: see
     /// [slow links](crate::docs::tuning#slow-links).
     #[must_use]
     pub fn snapshot_transfer_timeout(mut self, timeout: Duration) -> Self {

@@ -8,6 +8,7 @@
 //! | state | event | to |
 //! |---|---|---|
 //! | none, measured | the node steps down while a large transfer is unacknowledged | suspected |
+//! | none | the node leads, and a large chunk silences a lagging peer | measured |
 //! | suspected, measured | a late response shows that its messages were delayed, not lost | measured: timeouts allow for that delay |
 //! | suspected, measured | for [`CALM_TIMEOUTS`] election timeouts, it gets regular heartbeats, or leads without a transfer | none |
 //!
@@ -20,6 +21,7 @@ use transport::Time;
 
 use super::leader::Leadership;
 use super::link_delay::transmit_ns_max;
+use super::progress::{Mode, Progress};
 use super::{Raft, RoleState};
 use crate::config::nanos;
 use crate::{Command, Term};
@@ -40,16 +42,41 @@ pub(super) struct Congestion {
 impl<T: Command> Raft<T> {
     /// Notes the end of `leadership`, which this node held in `term`.
     pub(super) fn suspect_congestion(&mut self, leadership: &Leadership, term: Term, now: Time) {
-        let Some(delay_ns_max) = self.transfer_delay_ns_max(leadership, term, now) else {
+        let Some(mut delay_ns_max) = self.transfer_delay_ns_max(leadership, term, now) else {
             return;
         };
+
+        // If the link was fast until now, an outage is the more likely cause.
+        let delay_ns = self.congestion.as_ref().map_or(0, |it| it.delay_ns);
+        if leadership.peers.iter().filter_map(|peer| peer.slow_start).any(|it| it.has_grown()) {
+            delay_ns_max = delay_ns_max.min(self.outlier_ns_max(delay_ns));
+        }
+
         let congestion = Congestion {
-            delay_ns: self.congestion.as_ref().map_or(0, |it| it.delay_ns),
+            delay_ns,
             delay_ns_max,
             silent_since: earlier_by(now, self.leader_timeout_ns()),
             late_at: now,
         };
         self.congestion = Some(congestion.into());
+    }
+
+    /// Notes that a chunk has occupied this leader's link for `silence_ns`. If that is close to the
+    /// election timeout, CheckQuorum would otherwise fail by chance, late in the transfer.
+    pub(super) fn expect_congestion(&mut self, silence_ns: u64, now: Time) {
+        let delay_ns = silence_ns.min(self.config.election_timeout_ns);
+        let new = Congestion { delay_ns, delay_ns_max: delay_ns, silent_since: now, late_at: now };
+        let congestion = self.congestion.get_or_insert_with(|| new.into());
+        congestion.delay_ns = congestion.delay_ns.max(delay_ns);
+        congestion.late_at = now;
+    }
+
+    /// Queues heartbeats directly behind a snapshot chunk, so that they arrive before the pre-votes
+    /// that its silence provokes.
+    pub(super) const fn heartbeat_after_chunk(&mut self, now: Time) {
+        if let (Some(_), RoleState::Leader(leadership)) = (&self.congestion, &mut self.role) {
+            leadership.heartbeat_due = now;
+        }
     }
 
     /// Notes a response to an append or a heartbeat.
@@ -100,7 +127,9 @@ impl<T: Command> Raft<T> {
         let checked_at = self.check_quorum_time(now);
         let peers =
             leadership.peers.iter().filter(|it| self.is_recent(it.last_contact, checked_at));
-        let transfers = peers.map(|peer| peer.transfer_bytes(inherited));
+        let transfers = peers
+            .filter(|it| it.matched < inherited || matches!(it.mode, Mode::Installing(_)))
+            .map(Progress::unacknowledged_bytes);
         let bytes = transfers.fold(0, usize::saturating_add);
         let delay_ns = transmit_ns_max(bytes).min(self.config.transfer_timeout_ns);
         (delay_ns >= self.config.election_timeout_ns).then_some(delay_ns)

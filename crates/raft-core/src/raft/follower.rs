@@ -65,11 +65,12 @@ impl<T: Command> Raft<T> {
         }
 
         // Only a lagging node allows for a slow link. Any other detects a dead leader on time.
+        // The silence before an append that leaves a gap was a loss.
         let last = self.log.last();
-        if last.term < self.term || last.index < commit {
-            self.measure_leader_link(term, payload.weight_bytes(), cx.now());
-        } else {
+        if last.term == self.term && last.index >= commit {
             self.link_delay = LinkDelay::default();
+        } else if previous.index <= last.index {
+            self.measure_leader_link(term, payload.weight_bytes(), cx.now());
         }
 
         if term < self.term {

@@ -5,7 +5,7 @@
 //!
 //! | condition | action of the leader |
 //! |---|---|
-//! | fewer than [`IN_FLIGHT_MAX`] chunks are unacknowledged | sends the next chunk |
+//! | fewer than [`IN_FLIGHT_MAX`] chunks are unacknowledged, and `slow_start` allows another | sends the next chunk |
 //! | no progress for an election timeout | sends a *probe*: an empty chunk in a new round, queued behind the others |
 //! | a response in that round or later lacks commands sent before the probe | resumes from the peer's offset |
 //! | a response has a lower offset than an earlier one | resumes from that offset, because the peer has restarted |
@@ -15,6 +15,7 @@
 use transport::Time;
 
 use super::link_delay::transmit_ns_max;
+use super::slow_start::SlowStart;
 use crate::{Index, Position};
 
 /// The maximum number of unacknowledged chunks. It is small so that they do not delay heartbeats
@@ -102,8 +103,15 @@ impl Install {
 
     /// Whether another chunk of a snapshot with `end` commands may be sent. The last chunk is sent
     /// even if it is empty.
-    pub(super) fn may_send(&self, end: Index) -> bool {
-        self.in_flight.contains(&None) && self.sent.is_none_or(|sent| sent < end)
+    pub(super) fn may_send(&self, end: Index, slow_start: Option<SlowStart>) -> bool {
+        self.has_room(self.in_flight.iter().flatten().count(), slow_start)
+            && self.sent.is_none_or(|sent| sent < end)
+    }
+
+    /// Whether another chunk may follow this many unacknowledged ones.
+    pub(super) fn has_room(&self, chunks: usize, slow_start: Option<SlowStart>) -> bool {
+        let bytes = self.part_bytes.saturating_mul(chunks);
+        chunks < IN_FLIGHT_MAX && slow_start.is_none_or(|it| it.allows(chunks, bytes))
     }
 
     /// The offset of the next chunk.

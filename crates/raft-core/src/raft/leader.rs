@@ -21,6 +21,7 @@ use super::progress::{Mode, Progress};
 use super::rounds::RoundStarts;
 use super::transfer::Transfer;
 use super::{Raft, RoleState};
+use crate::config::nanos;
 use crate::parts::{AppendResult, Entries};
 use crate::{Batch, Command, Index, Message, Term};
 
@@ -36,7 +37,7 @@ const RESENT_PROBE_BYTES_MAX: usize = 1 << 10;
 pub(super) struct Leadership {
     /// Indexed by slot in the current configuration. The leader's own slot is unused.
     pub(super) peers: Vec<Progress>,
-    heartbeat_due: Time,
+    pub(super) heartbeat_due: Time,
     quorum_due: Time,
     /// The latest heartbeat round.
     pub(super) round: u64,
@@ -345,6 +346,7 @@ impl<T: Command> Raft<T> {
             return false;
         };
 
+        let previous_contact = progress.last_contact;
         progress.last_contact = cx.now();
         // A lease is measured from the start of the round, not from this response: the peer's timer
         // may have started at any moment in between (dissertation §6.4.1).
@@ -353,6 +355,10 @@ impl<T: Command> Raft<T> {
             if let Some(began) = leadership.starts.at_or_before(round) {
                 progress.round_began = began;
             }
+        }
+
+        if progress.slow_start.is_some() {
+            self.pace_transfer(slot, nanos(cx.now().since(previous_contact)), cx.now());
         }
         true
     }
@@ -384,6 +390,9 @@ impl<T: Command> Raft<T> {
             AppendResult::Matched { index } if index > last => return self.ignore(),
             AppendResult::Matched { index } => {
                 progress.matches(index);
+                if progress.is_fully_sent(last) {
+                    progress.slow_start = None;
+                }
                 if index > self.commit {
                     self.leader_commit(cx);
                 }

@@ -6,7 +6,7 @@
 //!
 //! | event | estimate |
 //! |---|---|
-//! | a large message ends a longer silence | rises to that silence |
+//! | a large message ends a longer silence | rises to that silence; only about doubles if such a size was measured before |
 //! | a message of similar size ends a shorter silence | falls, by at most half |
 //! | the first large message of a deposed leader arrives | rises, because that election was premature |
 //! | the node has caught up with a leader, or leads | zero |
@@ -62,13 +62,23 @@ impl<T: Command> Raft<T> {
             return;
         }
 
-        // A quick small message says nothing about the next large one.
+        // The estimate and a message of a very different size say nothing about each other.
+        let mut waited_ns = waited_ns.min(transmit_ns_max(bytes));
+        if bytes / 2 < self.link_delay.bytes {
+            waited_ns = waited_ns.min(self.outlier_ns_max(self.link_delay.delay_ns));
+        }
         let link = &mut self.link_delay;
         if bytes > link.bytes / 2 {
             link.delay_ns /= 2;
         }
-        link.delay_ns = link.delay_ns.max(waited_ns.min(transmit_ns_max(bytes)));
+        link.delay_ns = link.delay_ns.max(waited_ns);
         link.bytes = link.bytes.max(bytes);
+    }
+
+    /// How far one measurement may raise an estimate, so that an outage is not mistaken for the
+    /// speed of the link.
+    pub(super) const fn outlier_ns_max(&self, delay_ns: u64) -> u64 {
+        delay_ns.saturating_add(self.config.election_timeout_ns).saturating_mul(2)
     }
 
     /// Notes a message from the leader of `term`.

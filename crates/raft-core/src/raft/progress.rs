@@ -6,7 +6,8 @@
 //! | streaming | pipelined appends up to the window, advancing `next` optimistically | conflict → probing |
 //! | installing | a snapshot, a few chunks at a time: see `install` | the peer's log reaches the snapshot → streaming |
 //!
-//! In any mode, a peer whose next entry has been compacted gets a snapshot.
+//! In any mode, a peer whose next entry has been compacted gets a snapshot. Until a peer has been
+//! sent the whole log, `slow_start` limits its window.
 
 use alloc::collections::VecDeque;
 
@@ -14,6 +15,7 @@ use transport::Time;
 
 use super::install::Install;
 use super::lost_entries::SuspectedLoss;
+use super::slow_start::SlowStart;
 use crate::{Index, Position};
 
 /// The leader's replication state for one peer.
@@ -42,6 +44,8 @@ pub(super) struct Progress {
     in_flight_bytes: usize,
     /// The size of the unacknowledged probe.
     pub(super) probe_bytes: usize,
+    /// `None` once the peer has caught up.
+    pub(super) slow_start: Option<SlowStart>,
     pub(super) suspected_loss: Option<SuspectedLoss>,
 }
 
@@ -74,6 +78,7 @@ impl Progress {
             in_flight: VecDeque::new(),
             in_flight_bytes: 0,
             probe_bytes: 0,
+            slow_start: Some(SlowStart::INITIAL),
             suspected_loss: None,
         }
     }
@@ -88,19 +93,30 @@ impl Progress {
         match self.mode {
             Mode::Probing { waiting } => !waiting,
             Mode::Streaming => {
-                self.in_flight.len() < appends_max && self.in_flight_bytes < bytes_max
+                self.in_flight.len() < appends_max
+                    && self.in_flight_bytes < bytes_max
+                    && self
+                        .slow_start
+                        .is_none_or(|it| it.allows(self.in_flight.len(), self.in_flight_bytes))
             }
             Mode::Installing(_) => false,
         }
     }
 
-    /// An upper bound on the unacknowledged bytes of a snapshot, or of entries if the peer lacks
-    /// the one at `end`.
-    pub(super) fn transfer_bytes(&self, end: Index) -> usize {
+    /// An upper bound on the unacknowledged bytes of entries or of a snapshot.
+    pub(super) const fn unacknowledged_bytes(&self) -> usize {
         match &self.mode {
             Mode::Installing(install) => install.window_bytes(),
-            _ if self.matched < end => self.in_flight_bytes,
-            _ => 0,
+            _ => self.in_flight_bytes,
+        }
+    }
+
+    /// Widens the window of a lagging peer, which has acknowledged a message.
+    #[inline]
+    pub(super) const fn widen_window(&mut self) {
+        let bytes = self.unacknowledged_bytes();
+        if let Some(slow_start) = &mut self.slow_start {
+            slow_start.on_acknowledged(bytes);
         }
     }
 
@@ -149,6 +165,7 @@ impl Progress {
         while let Some(&Extent { last, bytes }) = self.in_flight.front()
             && last <= self.matched
         {
+            self.widen_window();
             self.in_flight_bytes = self.in_flight_bytes.saturating_sub(bytes);
             self.in_flight.pop_front();
         }
@@ -182,6 +199,7 @@ impl Progress {
     }
 
     fn clear_in_flight(&mut self) {
+        self.slow_start = Some(SlowStart::INITIAL);
         self.in_flight.clear();
         self.in_flight_bytes = 0;
         self.probe_bytes = 0;

@@ -380,12 +380,16 @@ impl<T: Command> Raft<T> {
         };
 
         let end = snapshot.commands.last().index;
-        while install.may_send(end) {
+        let sent_before = install.previous();
+        while install.may_send(end, progress.slow_start) {
             let previous = install.previous();
             let Outgoing { message, last, weight_bytes } =
                 next_part(snapshot, previous, &self.config, &self.sizer, self.term, round);
             install.sent(last, weight_bytes);
             cx.send_early(peer, message);
+        }
+        if install.previous() > sent_before {
+            self.heartbeat_after_chunk(cx.now());
         }
     }
 
@@ -438,7 +442,11 @@ impl<T: Command> Raft<T> {
             && let Mode::Installing(install) = &mut progress.mode
             && install.position == position
         {
+            let has_advanced = held > install.held;
             install.on_response(round, held, cx.now());
+            if has_advanced {
+                progress.widen_window();
+            }
             self.send_snapshot(slot, cx);
         }
 
@@ -458,7 +466,7 @@ impl<T: Command> Raft<T> {
     ) {
         let Source { node: from, term, .. } = chunk.source;
         let position = chunk.head.position;
-        if round != CATCH_UP {
+        if round != CATCH_UP && !self.has_snapshot(position) {
             self.measure_leader_link(term, chunk.commands.weight_bytes(), cx.now());
         }
         if term < self.term && round != CATCH_UP {

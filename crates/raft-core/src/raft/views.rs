@@ -349,12 +349,17 @@ impl<T: Command> Raft<T> {
         // in the peer's progress, from which heartbeats detect a stall.
         let mut envelope = Envelope { term: self.log.last().term, round: CATCH_UP };
         let mut install = None;
+        let mut slow_start = None;
         if let (Some(term), RoleState::Leader(leadership)) = (view.term, &mut self.role)
             && let Some(slot) = self.members.roster().slot(view.peer)
             && let Some(progress) = leadership.peers.get_mut(slot)
         {
             envelope = Envelope { term, round: leadership.round };
             progress.install(position, cx.now());
+            if matches!(progress.mode, Mode::Installing(it) if it.held < view.held) {
+                progress.widen_window();
+            }
+            slow_start = progress.slow_start;
             if let Mode::Installing(it) = &mut progress.mode {
                 it.held = view.held;
                 it.advanced_at = it.advanced_at.max(view.advanced_at);
@@ -363,8 +368,11 @@ impl<T: Command> Raft<T> {
         }
 
         let end = view.acknowledged + view.parts.len() as u64;
+        let sent_before = view.sent;
         while view.sent < view.acknowledged + view.window()
-            && let Some(part) = view.parts.get((view.sent - view.acknowledged) as usize)
+            && let in_flight = (view.sent - view.acknowledged) as usize
+            && install.as_ref().is_none_or(|it| it.has_room(in_flight, slow_start))
+            && let Some(part) = view.parts.get(in_flight)
         {
             let is_last = view.reading == ReadState::Complete && view.sent + 1 == end;
             match (view.message(envelope, view.sent, part.clone(), is_last), &mut install) {
@@ -381,12 +389,16 @@ impl<T: Command> Raft<T> {
             }
             view.sent += 1;
         }
+        let has_sent = view.sent > sent_before;
 
         // Reading no further ahead than the window keeps a large state out of memory.
         if view.reading == ReadState::Idle && (view.parts.len() as u64) < view.window() {
             view.reading = ReadState::Requested;
             let id = view.id;
             self.request_read(id, false);
+        }
+        if has_sent {
+            self.heartbeat_after_chunk(cx.now());
         }
     }
 

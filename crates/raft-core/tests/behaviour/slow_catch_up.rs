@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use raft_core::{Command, Config, Index, Message, Raft, Request, Role};
+use raft_core::{Command, Config, Index, Message, Raft, Request, Role, Term};
 use testkit::links::{Links, Shape, Sharing};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId};
@@ -120,6 +120,42 @@ fn unreliable_sources_abandon_few_snapshots() {
 fn receiver_keeps_leader_during_slow_chunk() {
     let chunks = chunks_to_catch_up(&mut star(3, Shape::new(Sharing::Separate, 5), true));
     assert!(chunks <= CHUNKS + 8, "{chunks}");
+}
+
+#[test]
+fn slow_start_leaves_room_for_heartbeats() {
+    for is_compacted in [false, true] {
+        let mut net = lagging(5, Shape::new(Sharing::Sender, 100), is_compacted);
+        net.restart(LAGGING).unwrap();
+        chunks_to_catch_up(&mut net);
+        assert_eq!(net.running(LAGGING).unwrap().term(), Term(1));
+    }
+}
+
+#[test]
+fn slow_start_fills_long_fast_link() {
+    let latency = Duration::from_millis(50);
+    for is_compacted in [false, true] {
+        let mut net =
+            lagging(3, Shape { latency, ..Shape::new(Sharing::Separate, 10_000) }, is_compacted);
+        net.restart(LAGGING).unwrap();
+        let round_trips = CHUNKS as u32 * 2 / 3;
+        assert!(net.time_until(2 * latency * round_trips, has_state).is_some());
+    }
+}
+
+#[test]
+fn one_stall_is_not_mistaken_for_slow_link() {
+    let mut net = star(5, Shape::new(Sharing::Separate, 1_000), true);
+    let source = await_source(&mut net).unwrap();
+
+    // One chunk takes eight seconds, and then its source fails.
+    let stored = |net: &Net| net.nodes()[&LAGGING].disk().durable_to();
+    let before = stored(&net);
+    net.advance(8 * SECOND);
+    net.time_until(SECOND, |net| stored(net) > before).unwrap();
+    net.stop(source);
+    assert!(net.time_until(2 * SECOND, has_state).is_some());
 }
 
 #[test]

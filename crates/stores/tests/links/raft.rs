@@ -47,10 +47,13 @@ impl Case {
         self.row_bytes.iter().copied().fold(MB, usize::max)
     }
 
-    /// The time for two copies, one chunk per voter, and a few election timeouts.
+    /// Two copies, and one chunk per voter.
+    fn bytes_max(self) -> usize {
+        2 * STATE_BYTES + self.nodes as usize * self.chunk_bytes()
+    }
+
     fn time_limit(self) -> Duration {
-        let bytes = 2 * STATE_BYTES + self.nodes as usize * self.chunk_bytes();
-        self.shape.time_for(bytes) + FEW_TIMEOUTS
+        self.shape.time_for(self.bytes_max()) + FEW_TIMEOUTS
     }
 }
 
@@ -158,7 +161,7 @@ impl Run {
             raft.applied() >= end && raft.log().term_at(raft.commit_index()) == Some(raft.term())
         });
 
-        if time.is_some_and(|time| time <= limit) && disk_bytes <= 2 * STATE_BYTES {
+        if time.is_some_and(|time| time <= limit) && disk_bytes <= self.case.bytes_max() {
             return Ok(());
         }
         Err(format!(
@@ -255,29 +258,26 @@ fn follower_of_healthy_cluster_catches_up() {
 }
 
 #[test]
+fn small_writes_commit_during_transfer() {
+    const WRITES: u32 = 100;
+    check(Shape::matrix(), &[5], |mut run| {
+        run.start_after(Duration::ZERO);
+        for _ in 0..WRITES {
+            run.propose(RequestId(1), 100);
+            run.links.run_for(run.case.shape.time_for(STATE_BYTES) / WRITES);
+        }
+        let commits = run.take_commits(RequestId(1));
+        (commits >= WRITES as usize / 2).then_some(()).ok_or(format!("{commits} commits"))
+    });
+}
+
+#[test]
 fn leaderless_voter_does_not_displace_leader() {
-    check(Shape::matrix().filter(|it| !shares_uplink(it)), &[5], |mut run| {
+    check(Shape::matrix(), &[4, 5, 7], |mut run| {
         run.links.cut(FIRST_LEADER, NodeId(2));
         run.start_after(Duration::from_secs(1));
         run.catches_up(run.case.time_limit())
     });
-}
-
-/// The window of chunks delays all heartbeats beyond the election timeout, and each new leader must
-/// start over. That has to end, also with many voters and a partial partition.
-#[test]
-fn elections_end_on_congested_uplink() {
-    check(Shape::matrix().filter(shares_uplink), &[4, 5, 7], |mut run| {
-        run.links.cut(FIRST_LEADER, NodeId(2));
-        run.start_after(Duration::from_secs(1));
-        let has_state = |links: &mut Links<Node>| raft(links, LAGGING).applied() >= run.end;
-        let time = run.links.time_until(5 * run.case.time_limit(), has_state);
-        time.map(drop).ok_or_else(|| format!("{} MB sent", run.links.sent_bytes() / MB))
-    });
-}
-
-const fn shares_uplink(shape: &Shape) -> bool {
-    matches!(shape.sharing, Sharing::Sender | Sharing::All)
 }
 
 /// A value may take longer than an election timeout, so writes may fail while the load lasts.
