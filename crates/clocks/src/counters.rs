@@ -199,7 +199,7 @@ const SCALAR_SLOTS_MAX: usize = 4;
 impl Counters {
     /// Takes the pointwise maximum with `other`, and returns whether any counter changed. `other`
     /// must have no events beyond `self.slots`.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn join(&mut self, other: &Self) -> bool {
         let (Storage::Inline(own), Storage::Inline(other)) = (&mut self.storage, &other.storage)
         else {

@@ -237,7 +237,8 @@ impl VectorClock {
     /// # Ok::<(), clocks::ClockError>(())
     /// ```
     #[doc(alias = "join")]
-    #[inline]
+    // With a mere hint, a program with several merges calls it, which slows a small one by a third.
+    #[inline(always)]
     pub fn merge(&mut self, other: &Self) -> Result<bool, ClockError> {
         self.check_fits(other)?;
         Ok(self.counters.join(&other.counters))
