@@ -88,7 +88,7 @@ fn draw(
         .margin_right(MARGIN_RIGHT)
         .x_label_area_size(52)
         .y_label_area_size(74)
-        .build_cartesian_2d(1.7..10.3, (low / 1.5..high * 1.6).log_scale())?;
+        .build_cartesian_2d(1.4..10.3, (low / 1.5..high * 1.6).log_scale())?;
     chart
         .configure_mesh()
         .light_line_style(TRANSPARENT)
