@@ -152,6 +152,8 @@ pub use config::{Config, ConfigError};
 
 mod display;
 
+mod dropped;
+
 mod exchange;
 
 mod fingerprint;

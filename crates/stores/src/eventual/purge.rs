@@ -16,10 +16,12 @@
 //! of any key gets a higher counter. A context from before the purge therefore covers no later
 //! write of this node.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use transport::{Bytes, Context, NodeId};
 
+use super::dropped::Dropped;
 use super::exchange::estimated_bytes;
 use super::{EventualStore, KeyVersions, Message, Record};
 use crate::purge::{KEYS_MAX, NUMBER_MAX};
@@ -195,19 +197,30 @@ impl EventualStore {
 
     /// Drops the candidates with these indexes, unless they were written again.
     fn drop_candidates(&mut self, indices: &[u32], cx: &mut Context<'_, Self>) {
-        let mut keys = Vec::new();
+        let mut tombstones = BTreeMap::new();
         for KeyVersions { key, versions } in self.purge.take(indices) {
             if self.table.get(&key) == Some(&versions) {
                 let number = versions.context().get(self.config.slot());
                 self.purges.floor = self.purges.floor.max(number);
                 self.table.remove(&key);
-                keys.push(key);
+                tombstones.insert(key, versions);
             }
         }
 
-        if !keys.is_empty() {
+        if !tombstones.is_empty() {
             self.purges.dropped = self.purges.entered;
-            self.persist_purges(keys, cx);
+            self.persist_purges(tombstones.keys().cloned().collect(), cx);
+            if self.leader() != Some(self.config.id()) {
+                self.dropped = Dropped::new(tombstones, cx.now());
+            }
         }
+    }
+
+    /// Whether this is a purged tombstone that its sender is about to drop too (`dropped.rs`).
+    pub(super) fn is_purged_copy(&self, from: NodeId, purge: u64, item: &KeyVersions) -> bool {
+        self.dropped.contains(item)
+            && purge == self.purges.dropped
+            && self.leader() != Some(from)
+            && self.table.get(&item.key).is_none()
     }
 }

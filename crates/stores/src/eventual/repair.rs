@@ -40,6 +40,7 @@ impl EventualStore {
             return;
         }
         self.schedule(cx);
+        self.dropped.expire(cx.now());
 
         let interval_ns = self.config.exchange_interval_ns;
         if self.partner.is_busy(cx.now(), interval_ns) {
@@ -129,6 +130,9 @@ impl EventualStore {
         let mut changed_bytes = 0_usize;
         let mut response = Page::default();
         for item in items {
+            if self.is_purged_copy(from, purge, &item) {
+                continue;
+            }
             let Some(merged) = self.merged(&item) else {
                 self.reject_versions(from, item, cx);
                 continue;

@@ -9,6 +9,7 @@ use transport::{
     Bytes, Context, Input, LimitError, Limits, Process, Recover, RequestId, Stored, Time, Token,
 };
 
+use super::dropped::Dropped;
 use super::fit::WriteLimits;
 use super::in_flight::InFlight;
 use super::partner::Partner;
@@ -45,6 +46,7 @@ pub struct EventualStore {
     pub(super) in_flight: InFlight,
     pub(super) purges: Purges<u64>,
     pub(super) purge: Purge<KeyVersions>,
+    pub(super) dropped: Dropped,
     /// This node has detected that it lost its storage.
     pub(super) is_disk_lost: bool,
     /// Whether the log records that the CRDT store's cluster version 1 is in force.
@@ -428,6 +430,7 @@ impl Recover for EventualStore {
             in_flight: InFlight::new(config),
             purges: durable.purges,
             purge: Purge::default(),
+            dropped: Dropped::default(),
             is_disk_lost: durable.is_disk_lost,
             is_upgraded: durable.is_upgraded,
             log: durable.log,

@@ -1,5 +1,6 @@
 //! Repeated sending does not crowd out progress. `tests/links` has the full matrix.
 
+mod distances;
 mod harness;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,7 +17,7 @@ use transport::{FinalEvent, Input, NodeId, RequestId};
 
 use self::harness::{
     Access, Clients, Layout, MB, MILLISECOND, Registers, SECOND, Store, Stream, Texts,
-    assert_purges_end, eventual_config, ids, is_empty, key, latency, log, partial_config,
+    assert_purges_end, eventual_config, ids, is_empty, key, latency, log, partial_config, size,
     strong_config, traffic, value, write_text,
 };
 
@@ -79,6 +80,24 @@ fn loss_costs_one_timeout_after_a_bad_spell() {
                 let time = latency(&mut links, clients.request(0));
                 assert!((50..60).contains(&time.as_millis()), "{access:?}: {time:?}");
             }
+        }
+    }
+    check::<strong::Store>(strong_config);
+    check::<partial::Store>(partial_config);
+}
+
+/// In a read, the value is in the response. In a strong write, it is in the second phase.
+#[test]
+fn lost_value_costs_one_timeout() {
+    fn check<P: Registers>(config: fn(NodeId, u32) -> P::Config) {
+        for access in [Access::Read, Access::Write] {
+            let clients = Clients { layout: FAST, access, values: vec![value(MB)] };
+            let mut links = clients.start::<P>(config);
+            let mut lossy = BTreeSet::new();
+            links.drop_if(move |it| size(&it.message) > MB && lossy.insert((it.source, it.target)));
+
+            let time = latency(&mut links, clients.request(0));
+            assert!((50..60).contains(&time.as_millis()), "{access:?}: {time:?}");
         }
     }
     check::<strong::Store>(strong_config);

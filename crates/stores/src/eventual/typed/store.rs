@@ -338,6 +338,13 @@ impl<T: Crdt + DeserializeOwned + Serialize> CrdtStore<T> {
         let items = super::message::versions(&message).iter();
         let before: Vec<_> = items.map(|it| (it.key.clone(), self.siblings(&it.key))).collect();
         let fetched_key = Probe::of(&message).and_then(|probe| probe.fetched_key());
+
+        // A request must not wait for a purged tombstone that a peer still offers.
+        for item in super::message::versions(&message) {
+            if self.store.dropped.contains(item) && !self.waiting.missing(&item.key).is_empty() {
+                self.store.dropped.remove(&item.key);
+            }
+        }
         self.nested(cx, |store, cx| store.step(Input::Message { from, message }, cx));
 
         // The peer has withheld these versions, and sends them once it has the probe's reply.

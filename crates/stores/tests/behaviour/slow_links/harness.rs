@@ -76,11 +76,13 @@ pub(super) fn start<P: Store>(
 ) -> Links<P> {
     let mut cluster = Cluster::new(ids(nodes), |id| config(id, nodes));
     ids(nodes).for_each(|id| cluster.replace_disk(id, disk(id)).unwrap());
-    Links::new(cluster.start().unwrap(), shape, |message| {
-        let mut encoded = Vec::new();
-        Bincode.encode(message, &mut encoded, usize::MAX).unwrap();
-        HEADER_BYTES + encoded.len()
-    })
+    Links::new(cluster.start().unwrap(), shape, size)
+}
+
+pub(super) fn size<M: Serialize>(message: &M) -> usize {
+    let mut encoded = Vec::new();
+    Bincode.encode(message, &mut encoded, usize::MAX).unwrap();
+    HEADER_BYTES + encoded.len()
 }
 
 /// The bytes that a cluster sends in this time.

@@ -1,7 +1,10 @@
 //! Interaction of deletes and purges with concurrent updates and sessions.
 
+use std::time::Duration;
+
 use stores::crdt::Counter;
-use stores::eventual::typed::{Request, Session};
+use stores::eventual;
+use stores::eventual::typed::{Message, Request, Session};
 use transport::NodeId;
 
 use super::harness::{ID, TestCluster};
@@ -70,6 +73,54 @@ fn purged_dependency_is_satisfied_and_dropped() {
         let (value, next) = cluster.outcome(node).unwrap().unwrap();
         assert_eq!((value, next.unwrap().keys().len()), (None, 0));
     }
+}
+
+/// Node 1 deletes a key in a session, and is the only one to miss the end of its purge.
+fn after_lost_purge_end() -> (TestCluster<Counter>, Session) {
+    let mut cluster = TestCluster::<Counter>::new();
+    let mut session = Session::new();
+    cluster.run(1, Request::update(ID, "x", 1), &mut session);
+    cluster.run(1, Request::delete(ID, "x"), &mut session);
+    cluster.0.settle().unwrap();
+
+    cluster.0.advance(Duration::from_secs(10));
+    cluster.0.wake(NodeId(0)).unwrap();
+    while !cluster.0.wire.is_empty() {
+        cluster.0.deliver(0).unwrap();
+        cluster.0.wire.retain(|it| {
+            let is_end = matches!(it.message, Message::Store(eventual::Message::PurgeEnd { .. }));
+            !is_end || it.target != NodeId(1)
+        });
+    }
+    assert_eq!(keys(&cluster), [0, 1, 0]);
+    (cluster, session)
+}
+
+fn keys(cluster: &TestCluster<Counter>) -> [usize; 3] {
+    [0, 1, 2].map(|node| cluster.store(node).store().keys_len())
+}
+
+#[test]
+fn lost_purge_end_costs_one_more_purge() {
+    let (mut cluster, _) = after_lost_purge_end();
+    cluster.run_secs(11);
+    assert_eq!(keys(&cluster), [0; 3]);
+}
+
+#[test]
+fn lost_purge_end_blocks_no_session() {
+    let (mut cluster, session) = after_lost_purge_end();
+    assert_eq!(cluster.send(2, Request::get(ID, "x").in_session(session)), None);
+    cluster.0.settle().unwrap();
+    assert_eq!(cluster.outcome(2).unwrap().unwrap().0, None);
+}
+
+#[test]
+fn lost_purge_end_is_repaired_without_the_leader() {
+    let (mut cluster, _) = after_lost_purge_end();
+    cluster.0.partition(&[NodeId(0)]);
+    cluster.run_secs(70);
+    assert_eq!(keys(&cluster), [0, 1, 1]);
 }
 
 #[test]
