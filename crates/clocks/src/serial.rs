@@ -53,7 +53,8 @@ impl<'de> Deserialize<'de> for VectorClock {
 }
 
 /// Reads the fields in place. A derived visitor moves the counters through several `Result`s, which
-/// for a small clock takes longer than reading them.
+/// for a small clock takes longer than reading them. The errors are those of a visitor derived for
+/// the serialized `Form`.
 struct ClockVisitor<'a> {
     epoch: &'a mut u64,
     counters: &'a mut Counters,
@@ -70,12 +71,12 @@ impl<'de> Visitor<'de> for ClockVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("struct VectorClock")
+        f.write_str("struct Form")
     }
 
     #[inline]
     fn visit_seq<S: SeqAccess<'de>>(self, mut fields: S) -> Result<(), S::Error> {
-        let too_short = |length| S::Error::invalid_length(length, &"an epoch and counters");
+        let too_short = |length| S::Error::invalid_length(length, &"struct Form with 2 elements");
         *self.epoch = fields.next_element()?.ok_or_else(|| too_short(0))?;
         fields.next_element_seed(self.counters)?.ok_or_else(|| too_short(1))
     }

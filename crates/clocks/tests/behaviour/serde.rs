@@ -172,7 +172,8 @@ fn each_field_is_required_exactly_once() {
         (r#"{"epoch":3,"epoch":3}"#, "duplicate field `epoch`"),
         (r#"{"counters":[],"counters":[]}"#, "duplicate field `counters`"),
         (r#"{"slots":1}"#, "unknown field `slots`"),
-        ("[3]", "invalid length 1"),
+        ("[3]", "invalid length 1, expected struct Form with 2 elements"),
+        ("null", "invalid type: null, expected struct Form"),
     ] {
         let error = read(text).unwrap_err().to_string();
         assert!(error.contains(reason), "{error}");
