@@ -15,13 +15,13 @@ use crate::Error;
 /// The name of the case in JSON rows.
 const CASE: &str = "dense merge, half changing";
 
-/// The competitors of the table, each with its heading.
-const COLUMNS: [(&str, &str); 5] = [
-    (MEMCPY, "memcpy"),
-    (PLAIN, "Vec<u64>"),
-    (HASH_MAP, "HashMap"),
-    (CRDTS, "crdts 7.3.2"),
-    (VCLOCK, VCLOCK),
+/// The competitors of the table, each with its heading and the width of its times.
+const COLUMNS: [(&str, &str, usize); 5] = [
+    (MEMCPY, "memcpy", 4),
+    (PLAIN, "Vec<u64>", 4),
+    (HASH_MAP, "HashMap clock", 5),
+    (CRDTS, "crdts 7.3.2", 6),
+    (VCLOCK, VCLOCK, 5),
 ];
 
 /// The measurements of each size, ours first.
@@ -52,19 +52,20 @@ impl Curve {
             String::new(),
         ];
 
-        let mut names = format!("{:5}{:>8}", "", "clocks");
-        let mut units = format!("{:5}{:>8}", "slots", "ns");
-        for (peer, heading) in COLUMNS {
-            let ratio = if peer == MEMCPY { "cost" } else { "gain" };
-            let _ = write!(names, "{heading:>13}");
-            let _ = write!(units, "{:>7}{ratio:>6}", "ns");
+        let mut names = format!("{:5}{:>7}", "", "clocks");
+        let mut units = format!("{:5}{:>7}", "slots", "ns");
+        for (peer, heading, time_width) in COLUMNS {
+            let ratio = if peer == MEMCPY { "cost" } else { "speedup" };
+            let cells = cells(peer, time_width, "ns", ratio);
+            let _ = write!(names, "{heading:>0$}", cells.len());
+            units += &cells;
         }
         lines.extend([names, units]);
         lines.extend(self.0.iter().filter_map(|(slots, timed)| line(*slots, timed)));
 
         lines.extend([
             String::new(),
-            "cost: our time / that of memcpy.  gain: the peer's time / ours.".to_owned(),
+            "cost: our time / that of memcpy.  speedup: the peer's time / ours.".to_owned(),
             "Medians of interleaved rounds. crdts merges by value, so it pays for a clone."
                 .to_owned(),
             format!("Plot: {}", plot.path.display()),
@@ -108,13 +109,19 @@ impl Curve {
 
 fn line(slots: usize, timed: &[Timed]) -> Option<String> {
     let ours = timed.first()?;
-    let mut line = format!("{slots:>5}{:>8}", nanoseconds(ours.median()));
-    for (name, _) in COLUMNS {
+    let mut line = format!("{slots:>5}{:>7}", nanoseconds(ours.median()));
+    for (name, _, time_width) in COLUMNS {
         let peer = timed.iter().find(|timed| timed.name == name)?;
         let ratio = if name == MEMCPY { ours.ratio(peer) } else { peer.ratio(ours) }?;
-        let _ = write!(line, "{:>7}{:>6}", nanoseconds(peer.median()), times(ratio.median));
+        line += &cells(name, time_width, &nanoseconds(peer.median()), &times(ratio.median));
     }
     Some(line)
+}
+
+/// The two cells of a competitor. They stay apart even if a value exceeds its width.
+fn cells(peer: &str, time_width: usize, time: &str, ratio: &str) -> String {
+    let ratio_width = if peer == MEMCPY { "1.00x".len() } else { "speedup".len() };
+    format!(" {time:>time_width$} {ratio:>ratio_width$}")
 }
 
 /// The SVG file of a curve.
