@@ -6,6 +6,7 @@
 //! [guarantees]: crate::docs::guarantees
 //! [guide]: crate::docs::guide
 //! [membership]: crate::docs::membership
+//! [restarts]: crate::docs::restarts
 //! [serialization]: crate::docs::serialization
 //!
 // Rustdoc copies no images, so they are embedded. The first definition of a link wins.

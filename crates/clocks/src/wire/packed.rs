@@ -1,13 +1,6 @@
 //! The packed encoding of a vector clock, in which all counters have the same size.
 //!
-//! | field | encoding |
-//! |---|---|
-//! | marker | the two bytes `0x80 + size` and `0x00` |
-//! | epoch | LEB128 |
-//! | slots | LEB128, at most [`VectorClock::SLOTS_MAX`] |
-//! | counters | `size` bytes each, little-endian |
-//!
-//! `size` is the smallest of 1, 2, 4 and 8 that holds every counter, so the encoding is canonical.
+//! `docs/serialization.md` specifies it: a marker, the epoch, the number of slots, and the counters.
 //!
 //! The [`Wire`](super::Wire) encoding begins with the epoch. As LEB128, the marker is overlong, so
 //! no release writes or accepts it there.
