@@ -12,9 +12,15 @@
 //! | event | conclusion |
 //! |---|---|
 //! | an acknowledgement | exactly the probes before that message have left the network |
-//! | a probe, its reply, a copy and its acknowledgement in quick succession | the link has no queue, so all probes before the copy have left it; the next timeouts send several probes |
+//! | a probe, its reply, a copy and its acknowledgement in quick succession | the link has no queue, so all probes before the copy have left it |
 //! | a quick reply that proves nothing | the count may lag: probe again at once |
 //! | a reply long after a copy | the link is known to lose frames, so the copy counts as lost; this wait grows exponentially |
+//!
+//! Under heavy loss the count always lags. So after a loss, and while the link shows no queue, each
+//! timeout sends several probes, and any reply counts as theirs. A queue shows in a late reply, or
+//! in a round with more replies than it and the previous one had probes.
+
+use core::mem;
 
 use transport::Time;
 
@@ -22,11 +28,13 @@ use transport::Time;
 /// outage. No queue explains such a silence: 14 minutes with the default `repeat_ns`.
 const SILENT_PROBES_MAX: u32 = 1_024;
 /// The number of probes per timeout on a fast link that loses frames.
-const REDUNDANT_PROBES: u32 = 4;
-/// The number of timeouts after a quick repair for which the link counts as such.
+const REDUNDANT_PROBES: u32 = 8;
+/// The number of timeouts after a loss for which the link counts as such.
 const REDUNDANT_TIMEOUTS: u32 = 16;
-/// The number of copies of a message that such a link gets without backoff.
-const REDUNDANT_COPIES: u32 = 4;
+/// The delay of a reply that jitter does not explain, in `repeat_ns`.
+const LATE_TIMEOUTS: u64 = 6;
+/// The number of rounds with a reply for which a sign of a queue counts.
+const QUEUE_ROUNDS: u32 = 4;
 
 /// The probes to one peer.
 #[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
@@ -41,6 +49,17 @@ pub(super) struct Probes {
     settled: u64,
     /// The number of further timeouts with [`REDUNDANT_PROBES`].
     redundant_timeouts: u32,
+    /// The rest of [`QUEUE_ROUNDS`]. A quick acknowledgement ends them.
+    queue_rounds: u32,
+    round: Round,
+    previous_round: Round,
+}
+
+/// The frames between two timeouts.
+#[derive(Clone, Copy, Debug, Default, Eq, Hash, PartialEq)]
+struct Round {
+    probes: u32,
+    replies: u32,
 }
 
 /// The transmissions of one message.
@@ -64,8 +83,13 @@ pub(super) enum Verdict {
 impl Probes {
     /// Returns the number of probes to send. With a single one, a repair would need three frames in a
     /// row to arrive.
-    pub(super) const fn on_timeout(&mut self) -> u32 {
-        if self.redundant_timeouts == 0 {
+    pub(super) fn on_timeout(&mut self) -> u32 {
+        if self.round.replies > 0 {
+            self.queue_rounds = self.queue_rounds.saturating_sub(1);
+        }
+        self.previous_round = mem::take(&mut self.round);
+
+        if !self.is_fast_and_lossy() {
             return 1;
         }
         self.redundant_timeouts -= 1;
@@ -78,21 +102,34 @@ impl Probes {
             self.sent = self.sent.saturating_add(1);
         }
         self.sent_at = now;
+        self.round.probes = self.round.probes.saturating_add(1);
     }
 
-    pub(super) fn on_reply(&mut self) {
+    pub(super) fn on_reply(&mut self, now: Time, repeat_ns: u64) {
+        self.round.replies = self.round.replies.saturating_add(1);
+        let is_late = now >= self.sent_at.plus_nanos(repeat_ns.saturating_mul(LATE_TIMEOUTS));
+        let replies_max = self.round.probes.saturating_add(self.previous_round.probes);
+        if is_late || self.round.replies > replies_max {
+            self.queue_rounds = QUEUE_ROUNDS;
+            self.redundant_timeouts = 0;
+        }
+
         self.silent = 0;
         self.answered = self.answered.saturating_add(1).min(self.sent);
     }
 
     /// Interprets the last reply, given that `oldest` is overdue.
     pub(super) fn verdict(&mut self, oldest: Transmissions, now: Time, repeat_ns: u64) -> Verdict {
-        // The wait has no upper limit, so no queue can make a message look undeliverable.
-        let free_copies = if self.redundant_timeouts > 0 { REDUNDANT_COPIES } else { 0 };
-        let factor = 4_u64.saturating_pow(oldest.copies.saturating_sub(free_copies));
+        // The wait has no upper limit, so it outgrows any queue.
+        let factor = 4_u64.saturating_pow(oldest.copies);
         let wait_ns = repeat_ns.saturating_mul(factor);
         let is_copy_old = oldest.copies > 0 && now >= oldest.copied_at.plus_nanos(wait_ns);
-        if self.answered > oldest.probes_before_last || is_copy_old {
+        let is_reply_fresh =
+            self.is_fast_and_lossy() || oldest.copies > 0 && self.queue_rounds == 0;
+        if self.answered > oldest.probes_before_last || is_copy_old || is_reply_fresh {
+            if self.queue_rounds == 0 {
+                self.redundant_timeouts = REDUNDANT_TIMEOUTS;
+            }
             self.settled = self.answered;
             Verdict::Lost
         } else if now < self.sent_at.plus_nanos(repeat_ns) {
@@ -108,8 +145,12 @@ impl Probes {
             message.probes_before_last == self.sent && now < self.sent_at.plus_nanos(repeat_ns);
         if message.copies > 0 && is_quick {
             self.settled = self.sent;
-            self.redundant_timeouts = REDUNDANT_TIMEOUTS;
+            self.queue_rounds = 0;
         }
+        if message.probes_before_first == self.sent {
+            self.queue_rounds = 0;
+        }
+
         self.silent = 0;
         self.answered = self.settled.max(message.probes_before_first);
     }
@@ -127,6 +168,15 @@ impl Probes {
         message.probes_before_last = self.sent;
         message.copies = message.copies.saturating_add(1);
         message.copied_at = now;
+    }
+
+    const fn is_fast_and_lossy(&self) -> bool {
+        self.redundant_timeouts > 0
+    }
+
+    /// Whether at least half of the probes of the previous round were answered.
+    pub(super) const fn is_link_healthy(&self) -> bool {
+        self.previous_round.replies >= self.previous_round.probes.div_ceil(2)
     }
 
     /// Whether a message has either arrived or been lost.

@@ -3,7 +3,7 @@
 //!
 //! A *round* ends when the timer expires. The first three rounds last `repeat_ns`. Each later one
 //! doubles, up to 16 times that. An acknowledgement resets the backoff, and a detected loss lowers
-//! it to the number of lost copies.
+//! it to the number of *rejections*: losses of the oldest message while most probes were answered.
 //!
 //! | event | condition | action |
 //! |---|---|---|
@@ -12,13 +12,14 @@
 //! | a reply | it shows that the oldest message is lost (see `loss.rs`) | retransmit it, at most once a round |
 //! | an acknowledgement | it stops short of a message sent before that loss | retransmit that too |
 //! | round [`STALLED_AFTER`] ends | a message is waiting | notify the client once |
-//! | a reply | the oldest message is lost after [`COPIES_MAX`] copies | drop it, and start a new session |
+//! | a reply | the oldest message is lost after [`REJECTIONS_MAX`] rejections | drop it, and start a new session |
 //!
 //! The probes also repeat the handshake. A peer that is down soon costs at most two small frames
 //! per 16 × `repeat_ns`, regardless of the queue length.
 //!
-//! A deliverable message is dropped only if all those copies are lost while probes and replies
-//! arrive. A peer with a hung disk delays its replies along with its acknowledgements.
+//! A deliverable message is dropped only if all those copies or their acknowledgements are lost
+//! while probes and replies arrive. A peer with a hung disk delays its replies along with its
+//! acknowledgements.
 
 use core::mem;
 
@@ -37,9 +38,9 @@ const PROBED_FROM: u32 = 3;
 /// The number of rounds after which a link is reported as stalled: up to 2.5 s with the default
 /// `repeat_ns`.
 const STALLED_AFTER: u32 = 8;
-/// The number of lost copies after which a message is dropped: about 15 s with the default
+/// The number of rejections after which a message is dropped: about 15 s with the default
 /// `repeat_ns`.
-const COPIES_MAX: u32 = 24;
+const REJECTIONS_MAX: u32 = 24;
 /// Up to this size, a copy costs little more than a probe and its reply with their headers.
 const SMALL_BYTES_MAX: usize = 256;
 /// The maximum number of probes that replies trigger per `repeat_ns`.
@@ -52,6 +53,8 @@ pub(super) struct Backoff {
     rounds: u32,
     /// The number of rounds that count for the backoff.
     failures: u32,
+    /// The number of losses that the state of the link does not explain.
+    rejections: u32,
     /// Whether a round has ended since the last detected loss.
     is_overdue: bool,
     /// The number of probes that replies may still trigger in this round.
@@ -61,8 +64,14 @@ pub(super) struct Backoff {
 }
 
 impl Backoff {
-    pub(super) const NEW: Self =
-        Self { rounds: 0, failures: 0, is_overdue: false, extra_probes: 0, is_reported: false };
+    pub(super) const NEW: Self = Self {
+        rounds: 0,
+        failures: 0,
+        rejections: 0,
+        is_overdue: false,
+        extra_probes: 0,
+        is_reported: false,
+    };
 
     /// The duration of the current round.
     pub(super) fn wait_ns(&self, repeat_ns: u64) -> u64 {
@@ -133,7 +142,7 @@ where
     /// Handles a `Hello`, which is the reply to a probe.
     pub(super) fn on_reply(&mut self, index: usize, cx: &mut Context<'_, Self>) {
         let session = &mut self.sessions[index];
-        session.probes.on_reply();
+        session.probes.on_reply(cx.now(), self.repeat_ns);
         let oldest = session.oldest_sent(self.incarnation.durable).map(|it| it.transmissions);
         let Some(oldest) = oldest.filter(|_| session.backoff.is_overdue) else {
             return;
@@ -142,10 +151,13 @@ where
         match session.probes.verdict(oldest, cx.now(), self.repeat_ns) {
             // The peer is up, so the message itself must be undeliverable. Retransmitting it
             // forever would block the link.
-            Verdict::Lost if oldest.copies >= COPIES_MAX => self.skip_undeliverable(index, cx),
+            Verdict::Lost if session.backoff.rejections >= REJECTIONS_MAX => {
+                self.skip_undeliverable(index, cx)
+            }
             Verdict::Lost => {
-                // The peer is up, so only lost copies count for the backoff, and not lost probes.
-                session.backoff.failures = oldest.copies;
+                // Random loss is no reason to wait longer, or to give up on the message.
+                session.backoff.failures = session.backoff.rejections;
+                session.backoff.rejections += u32::from(session.probes.is_link_healthy());
                 session.backoff.is_overdue = false;
                 let wait_ns = session.backoff.wait_ns(self.repeat_ns);
                 session.retransmit_at = Some(cx.now().plus_nanos(wait_ns));

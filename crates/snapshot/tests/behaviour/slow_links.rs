@@ -172,20 +172,38 @@ fn lost_probes_barely_delay_next_repair() {
     }
 }
 
-/// Even a copy on each timeout, without backoff, would take about 40 ms per message.
+/// The mean time until a batch is acknowledged, on new links that lose frames at random.
+fn mean_latency(loss_percent: u64, batch: u64) -> Duration {
+    const LINKS: u64 = 20;
+    const BATCHES: u64 = 50;
+    let is_idle = |net: &mut Net| net.running(SOURCE).unwrap().unacknowledged_len(TARGET) == 0;
+
+    let mut total = Duration::ZERO;
+    for seed in 0..LINKS {
+        let mut net = start(FAST);
+        let mut random = Seeded::new(seed);
+        net.drop_if(move |_| random.choose(100) < loss_percent);
+        for index in 0..BATCHES {
+            send(&mut net, index * batch..(index + 1) * batch);
+            total += net.time_until(3_600_000 * MS, is_idle).unwrap();
+        }
+        assert_eq!(received(&net), Vec::from_iter(0..BATCHES * batch), "seed {seed}");
+    }
+    total / (LINKS * BATCHES) as u32
+}
+
 #[test]
 fn heavy_loss_costs_few_timeouts() {
-    let mut net = start(FAST);
-    let mut random = Seeded::new(1);
-    net.drop_if(move |_| random.choose(4) == 0);
-    for number in 0..1_000 {
-        send(&mut net, number..number + 1);
-        let is_idle = |net: &mut Net| net.running(SOURCE).unwrap().unacknowledged_len(TARGET) == 0;
-        net.time_until(60_000 * MS, is_idle).unwrap();
+    for (loss_percent, batch, millis) in [(25, 1, 60), (25, 8, 160), (50, 1, 300), (50, 8, 1_000)] {
+        let mean = mean_latency(loss_percent, batch);
+        assert!(mean < millis * MS, "{loss_percent}% loss, batches of {batch}: {mean:?}");
     }
+}
 
-    let mean = net.now().since(Time::ZERO) / 1_000;
-    assert!(mean < 75 * MS, "{mean:?}");
+/// A skipped message may have arrived, and its successors would then be delivered twice.
+#[test]
+fn heavy_loss_skips_no_message() {
+    mean_latency(65, 2);
 }
 
 #[test]
@@ -223,5 +241,23 @@ fn random_faults_lose_no_message() {
         net.delay_max_ns = 1_000_000;
         net.run_for(2_500 * MS);
         assert_eq!(received(&net), Vec::from_iter(0..80), "seed {seed}");
+    }
+}
+
+/// A delayed or duplicated reply looks like one from a queue.
+#[test]
+fn jitter_does_not_stall_lossy_link() {
+    for seed in 0..20 {
+        let config = |id| FifoConfig::new(id, [SOURCE, TARGET], ());
+        let mut net = Network::start(Cluster::new([SOURCE, TARGET], config), seed);
+        net.loss_per_mille = 500;
+        net.repeat_per_mille = 100;
+        net.delay_max_ns = 35_000_000;
+        for number in 0..50 {
+            net.act(|cluster| cluster.request(SOURCE, (TARGET, number)));
+            net.run_for(100 * MS);
+        }
+        net.run_for(30_000 * MS);
+        assert_eq!(received(&net), Vec::from_iter(0..50), "seed {seed}");
     }
 }
