@@ -25,6 +25,8 @@ impl<V: Value> Paxos<V> {
                     }
                     self.expect_value(cx);
                     self.yield_to(ballot, cx);
+                } else {
+                    self.on_repetition(from, cx);
                 }
 
                 // `send` holds the response until the record is durable. A promise that a crash

@@ -13,6 +13,7 @@
 //! | the receipt of an offer | sends the decision |
 //! | a ballot is due, and every write quorum has a peer without a receipt | probes instead |
 //! | a ballot is due soon after a slow transfer | polls instead: another proposer needs as long |
+//! | a quick transfer | ends that hold: the link had only stalled |
 //!
 //! # Invariants
 //!
@@ -22,7 +23,7 @@
 //! - Small values cause no probe and no delay.
 //!
 //! A node of release 0.1.3 or earlier responds to a probe as to any `Question`, which serves as a
-//! receipt. While it rejoins, it responds to none: see [`REJOINS_BEFORE_COPY`].
+//! receipt. While it rejoins, it responds to none: see [`NONCE_TAG`].
 
 use core::hash::{Hash, Hasher};
 
@@ -34,13 +35,18 @@ use crate::{Config, Message, Value};
 
 /// Up to this size, a copy costs little more than a probe and its receipt with their headers.
 const SMALL_BYTES_MAX: usize = 256;
-/// The number of repeated `Rejoin` requests that release a copy without a receipt. Each further
-/// copy needs twice as many.
+/// The first bytes of the nonce of a rejoining node that responds to probes. Any other node gets a
+/// copy without a receipt when it has repeated its request 1, 2, 4, … times.
+const NONCE_TAG: [u8; 2] = *b"pr";
+/// Where that series starts for a tagged nonce, which an earlier release can draw by chance.
 const REJOINS_BEFORE_COPY: u32 = 64;
 /// The longest delay of a ballot, in maximum retransmission timeouts. An outage can look like a
 /// slow transfer of any length.
 const HOLD_TIMEOUTS_MAX: u64 = 256;
-/// The same while a client waits. It doubles with each ballot that it starts early.
+/// The same for the first ballot, because a crashed proposer is as silent as one behind a queue. It
+/// doubles with each ballot that it starts early.
+const HOLD_TIMEOUTS_IDLE: u64 = 12;
+/// The same while a client waits.
 const HOLD_TIMEOUTS_WITH_CLIENTS: u64 = 4;
 
 /// The flow control state of a node.
@@ -71,7 +77,7 @@ struct Link {
 struct Hold {
     from: Time,
     until: Time,
-    /// The number of ballots that started before `until`, because a client waited.
+    /// The number of ballots that started before `until`.
     early_ballots: u32,
 }
 
@@ -127,6 +133,13 @@ pub(super) fn is_large(value: &impl Value) -> bool {
     value.weight_bytes() > SMALL_BYTES_MAX
 }
 
+/// The nonce of a rejoin. It keeps 48 random bits.
+pub(super) fn tag_nonce(random: u64) -> u64 {
+    let mut bytes = random.to_be_bytes();
+    bytes[..NONCE_TAG.len()].copy_from_slice(&NONCE_TAG);
+    u64::from_be_bytes(bytes)
+}
+
 fn has_large_proposal<V: Value>(message: &Message<V>) -> bool {
     match message {
         Message::Accept(proposal)
@@ -171,11 +184,13 @@ impl Pacing {
     }
 
     /// Counts a `Rejoin` request with a large response. Returns whether that needs no receipt.
-    pub(super) fn on_rejoin(&mut self, from: NodeId, is_repeated: bool) -> bool {
+    pub(super) fn on_rejoin(&mut self, from: NodeId, nonce: u64, is_repeated: bool) -> bool {
         let link = self.links.entry(from).or_default();
         let repeats = if is_repeated { link.repeated_rejoins.saturating_add(1) } else { 0 };
         link.repeated_rejoins = repeats;
-        let is_due = !is_repeated || repeats >= REJOINS_BEFORE_COPY && repeats.is_power_of_two();
+
+        let repeats_min = if tag_nonce(nonce) == nonce { REJOINS_BEFORE_COPY } else { 1 };
+        let is_due = !is_repeated || repeats >= repeats_min && repeats.is_power_of_two();
         if is_due {
             link.busy_since = None;
         }
@@ -223,6 +238,18 @@ impl<V: Value> Paxos<V> {
         }
     }
 
+    /// Restarts the timing if the proposer repeats itself before its value arrives. The time so far
+    /// was spent on a loss, and not on the transfer.
+    pub(super) fn on_repetition(&mut self, from: NodeId, cx: &Context<'_, Self>) {
+        let is_proposer = self.acceptor.promised().is_some_and(|ballot| ballot.node == from);
+        if is_proposer
+            && self.failures == 0
+            && let Some(since) = &mut self.pacing.expected_since
+        {
+            *since = cx.now();
+        }
+    }
+
     /// Postpones the next ballot if it would disturb a transfer. Returns whether it did.
     pub(super) fn defer_ballot(&mut self, cx: &mut Context<'_, Self>) -> bool {
         let Some(due) = self.await_receipts(cx).or_else(|| self.await_proposer(cx)) else {
@@ -243,6 +270,8 @@ impl<V: Value> Paxos<V> {
             self.pacing.source = Some(Source { peer: from, exclusive_until });
         } else if self.send_decision(from, cx) {
             return;
+        } else {
+            self.on_repetition(from, cx);
         }
 
         // The receipt must not overtake an `Accepted` that waits for the disk.
@@ -289,6 +318,9 @@ impl<V: Value> Paxos<V> {
         let wait_ns = ballot_ns.min(half_max_ns);
 
         let hold = &mut self.pacing.hold;
+        if ballot_ns < self.config.resend_interval_ns {
+            *hold = Hold::default();
+        }
         hold.from = now;
         hold.until = hold.until.max(now.plus_nanos(wait_ns).plus_nanos(cx.choose(wait_ns)));
     }
@@ -320,8 +352,9 @@ impl<V: Value> Paxos<V> {
 
         let timeout_ns = self.resend_wait_max_ns();
         let timeouts =
-            HOLD_TIMEOUTS_WITH_CLIENTS.saturating_mul(2_u64.saturating_pow(early_ballots));
-        if !self.waiting.is_empty() && now >= from.plus_nanos(timeout_ns.saturating_mul(timeouts)) {
+            if self.waiting.is_empty() { HOLD_TIMEOUTS_IDLE } else { HOLD_TIMEOUTS_WITH_CLIENTS };
+        let timeouts = timeouts.saturating_mul(2_u64.saturating_pow(early_ballots));
+        if now >= from.plus_nanos(timeout_ns.saturating_mul(timeouts)) {
             self.pacing.hold.early_ballots = early_ballots.saturating_add(1);
             return None;
         }

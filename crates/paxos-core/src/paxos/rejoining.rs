@@ -16,7 +16,7 @@ use core::mem;
 
 use transport::{Context, NodeId, Time};
 
-use super::pacing::is_large;
+use super::pacing::{is_large, tag_nonce};
 use super::{Activity, Paxos};
 use crate::{
     Acceptor, Ballot, Change, Config, Event, Message, Proposal, Record, Refusal, Rejoin, Value,
@@ -50,7 +50,7 @@ impl<V> RejoinState<V> {
 impl<V: Value> Paxos<V> {
     /// Requests the state of every other member.
     pub(super) fn begin_rejoin(&mut self, cx: &mut Context<'_, Self>) {
-        let number = Self::random_nonce(cx);
+        let number = tag_nonce(Self::random_nonce(cx));
         let wait_ns = self.config.resend_interval_ns;
         self.activity = Activity::Rejoining(RejoinState {
             rejoin: Some(Rejoin::new(self.config.id(), number)),
@@ -154,7 +154,7 @@ impl<V: Value> Paxos<V> {
         let is_repeated = self.last_rejoins.insert(from, number) == Some(number);
         let value = self.decided().or(self.acceptor.accepted().map(|proposal| &proposal.value));
         let needs_no_receipt =
-            value.is_some_and(is_large) && self.pacing.on_rejoin(from, is_repeated);
+            value.is_some_and(is_large) && self.pacing.on_rejoin(from, number, is_repeated);
         if needs_no_receipt && let Some(value) = self.decided() {
             return cx.send_early(from, Message::Decided { value: value.clone() });
         }

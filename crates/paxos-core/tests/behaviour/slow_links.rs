@@ -74,10 +74,14 @@ fn lagging(shape: Shape) -> Net {
 fn abandoned(shape: Shape) -> Net {
     let mut net = start(shape);
     propose(&mut net, PROPOSER);
+    crash_after_proposal(&mut net);
+    net
+}
+
+fn crash_after_proposal(net: &mut Net) {
     let has_accepted = |net: &mut Net| net.running(LAST).unwrap().acceptor().accepted().is_some();
     net.time_until(Duration::from_secs(60), has_accepted).unwrap();
     net.stop(PROPOSER);
-    net
 }
 
 #[track_caller]
@@ -185,7 +189,68 @@ fn client_soon_replaces_crashed_proposer() {
     }
 }
 
-/// A rejoining node of release 0.1.3 responds to no probe.
+#[test]
+fn acceptors_soon_replace_crashed_proposer() {
+    let mut net = abandoned(Shape::new(Sharing::Separate, 1));
+    net.set_rate(FAST.mbit_per_second);
+    assert_decides_within(&mut net, 13_200);
+}
+
+#[test]
+fn outage_is_not_taken_for_slow_transfer() {
+    for loses_promises in [false, true] {
+        let mut net = start(FAST);
+        net.drop_if(move |envelope| match envelope.message {
+            Message::Prepare { .. } => false,
+            Message::Promise { .. } => loses_promises,
+            _ => true,
+        });
+        propose(&mut net, PROPOSER);
+        net.run_for(Duration::from_secs(5));
+        net.drop_if(|_| false);
+
+        crash_after_proposal(&mut net);
+        learn(&mut net, LAST);
+        assert_decides_within(&mut net, 120);
+    }
+}
+
+#[test]
+fn quick_transfer_ends_hold() {
+    let mut net = abandoned(SLOW);
+    net.set_rate(FAST.mbit_per_second);
+
+    // The proposer returns, sends its proposal again, and crashes again.
+    net.drop_if(|envelope| matches!(envelope.message, Message::Accepted { .. }));
+    net.restart(PROPOSER).unwrap();
+    propose(&mut net, PROPOSER);
+    net.run_for(Duration::from_millis(20));
+    net.stop(PROPOSER);
+    net.drop_if(|_| false);
+
+    learn(&mut net, LAST);
+    assert_decides_within(&mut net, 120);
+}
+
+/// A rejoining node of release 0.1.3 has an arbitrary nonce, and responds to no probe.
+#[test]
+fn earlier_release_soon_gets_another_response() {
+    for mut net in [lagging(FAST), abandoned(FAST)] {
+        replace_disk(&mut net, LAST);
+        let mut request = net.wire.pop_back().unwrap();
+        request.message = Message::Rejoin { number: 7 };
+
+        let copies = [(); 6].map(|()| {
+            net.wire.clear();
+            net.wire.push_back(request.clone());
+            net.deliver(0).unwrap();
+            net.wire.iter().filter(|it| size(&it.message) == VALUE_BYTES).count()
+        });
+        assert_eq!(copies, [1, 1, 1, 0, 1, 0]);
+    }
+}
+
+/// The nonce of such a node can have the tag of later releases by chance.
 #[test]
 fn rejoin_needs_no_receipt() {
     for (lost_copies, millis) in [(0, 5), (2, 70_000)] {
