@@ -235,6 +235,8 @@ fn response_is_ignored_with_leader_or_candidacy() {
 
     let mut net = awaiting_catch_up(1, &[1]);
     net.inject(1, 2, append(1, at(1, 1), &[], 0));
+    // This holds until its own timer fires, even if the leader has been silent.
+    net.advance(Duration::from_millis(151));
     net.inject(1, 3, log_response());
     assert_eq!((net.node(1).leader(), net.log(1)), (Some(NodeId(2)), vec![1]));
 }
