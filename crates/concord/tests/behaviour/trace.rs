@@ -59,11 +59,11 @@ fn golden_hashes_of_one_seed() {
 
     let line = |row: &serde_json::Value| format!("{}: {}\n", row["protocol"], row["trace_hash"]);
     expect![[r#"
-        "raft": "ee913cc6cc40004f"
-        "paxos": "4cd8c06be42295e5"
-        "strong": "b81a387d6df88f31"
+        "raft": "9c505bcd1094b9e2"
+        "paxos": "51b015f1598f0e46"
+        "strong": "2756297868cd1cf0"
         "eventual": "a9c03269e119bfa6"
-        "snapshot": "b5e86f8f224f515c"
+        "snapshot": "a88b9fa4e0a0d590"
     "#]]
     .assert_eq(&String::from_iter(output.json().iter().map(line)));
 }

@@ -44,7 +44,7 @@ fn two_elections_are_safe() {
         })
         .run()
         .unwrap();
-    expect!["189451"].assert_eq(&states(&explored).to_string());
+    expect!["204465"].assert_eq(&states(&explored).to_string());
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn crash_with_slow_disks_is_safe() {
         })
         .run()
         .unwrap();
-    expect!["15945"].assert_eq(&states(&explored).to_string());
+    expect!["19227"].assert_eq(&states(&explored).to_string());
 }
 
 /// The node that had the command restarts as a follower, and the next candidate lacks the entry.
@@ -75,5 +75,5 @@ fn log_catch_up_is_safe() {
         })
         .run()
         .unwrap();
-    expect!["1663610"].assert_eq(&states(&explored).to_string());
+    expect!["1803224"].assert_eq(&states(&explored).to_string());
 }

@@ -74,13 +74,13 @@ fn transfer_is_safe_with_crash() {
         .sometimes("an entry commits", |view| {
             view.process(SENDER).unwrap().raft.commit_index() > COMPACTED.index
         });
-    expect!["73760"].assert_eq(&states(explorer).to_string());
+    expect!["76196"].assert_eq(&states(explorer).to_string());
 }
 
 #[test]
 fn transfer_is_safe_with_reordering_and_loss() {
     let explorer = pair().with_wakes(4).with_wakes_only_at([SENDER]).with_losses(1);
-    expect!["31391"].assert_eq(&states(explorer).to_string());
+    expect!["32839"].assert_eq(&states(explorer).to_string());
 }
 
 #[test]
@@ -93,5 +93,5 @@ fn catch_up_is_safe_with_duplicate_and_crash() {
         .with_crashes(1)
         .with_slow_disks()
         .sometimes("the receiver leads", |view| receiver(view).raft.role() == Role::Leader);
-    expect!["6518"].assert_eq(&states(explorer).to_string());
+    expect!["6552"].assert_eq(&states(explorer).to_string());
 }
