@@ -8,7 +8,7 @@ use alloc::string::{String, ToString};
 use transport::{Describe, Summary};
 
 use super::{Answer, Message, Standing, Store, Wanted};
-use crate::registers::{Event, Request, Version};
+use crate::registers::{Event, Probe, Request, Version};
 
 /// The maximum number of registers shown.
 const KEYS_SHOWN: usize = 6;
@@ -16,6 +16,10 @@ const KEYS_SHOWN: usize = 6;
 impl Describe for Store {
     fn message(message: &Message) -> String {
         match message {
+            Message::Query { operation, .. } if Probe::of(*operation).is_some() => "probe".into(),
+            Message::Reply { operation, .. } if Probe::of(*operation).is_some() => {
+                "probe-ack".into()
+            }
             Message::Query { operation, key, wanted } => {
                 let key = key.escape_ascii();
                 let wanted = match wanted {
