@@ -162,7 +162,12 @@ impl QuorumLoss {
         let log = survivor.raft.log();
         let loss = rescue.loss();
         let committed = self.history.last();
-        let is_certain = self.history.term_at(loss.certain) == log.term_at(loss.certain);
+
+        // The history lacks the commits of a long step that the stop has interrupted.
+        let is_unobserved = loss.certain > committed.index
+            && survivor.applied.is_some_and(|it| it.index == loss.certain);
+        let is_certain =
+            is_unobserved || self.history.term_at(loss.certain) == log.term_at(loss.certain);
         if !is_certain || loss.last.index != kept {
             return Err(violation(format!(
                 "{} keeps entry {kept}, and {committed} is committed, but the plan has {loss:?}",

@@ -10,11 +10,16 @@ use raft_core::{Index, Log, Term};
 use simulator::Violation;
 use transport::NodeId;
 
-use super::database::Database;
+use super::database::{Database, State};
 
-/// The last observed state of each running node.
 #[derive(Default)]
-pub(super) struct Transfers(Vec<Option<NodeState>>);
+pub(super) struct Transfers {
+    /// The last observed state of each running node.
+    nodes: Vec<Option<NodeState>>,
+    /// Databases whose last entry is not known to be committed yet. A crash during a long step hides
+    /// that step from the checks, although the database has stored its entries.
+    postponed: Vec<(NodeId, State)>,
+}
 
 #[derive(Clone, Copy)]
 struct NodeState {
@@ -34,6 +39,11 @@ impl Transfers {
         empty: &dyn Fn() -> Option<Machine>,
         situations: &mut Situations,
     ) -> Result<(), Violation> {
+        let is_known = |state: &State| state.position.index <= committed.last().index;
+        for (node, state) in self.postponed.extract_if(.., |(_, state)| is_known(state)) {
+            compare(node, &state, committed, empty)?;
+        }
+
         let Database { raft, state, installed, .. } = database;
         let node = raft.config().id();
         let now = NodeState {
@@ -65,16 +75,10 @@ impl Transfers {
             }
         }
 
-        let Some(mut expected) = empty() else {
-            return Ok(());
-        };
-        for batch in committed.range(Index(1), state.position.index) {
-            expected.apply_batch(&batch, |_, _| {});
+        if is_known(state) {
+            return compare(node, state, committed, empty);
         }
-        if expected != state.machine {
-            let detail = format!("the database of {node} is not the state at {}", state.position);
-            return Err(Violation::new("snapshot-safety", detail));
-        }
+        self.postponed.push((node, state.clone()));
         Ok(())
     }
 
@@ -87,11 +91,30 @@ impl Transfers {
 
     fn slot(&mut self, node: NodeId) -> &mut Option<NodeState> {
         let index = node.0 as usize;
-        if index >= self.0.len() {
-            self.0.resize(index + 1, None);
+        if index >= self.nodes.len() {
+            self.nodes.resize(index + 1, None);
         }
-        &mut self.0[index]
+        &mut self.nodes[index]
     }
+}
+
+fn compare(
+    node: NodeId,
+    state: &State,
+    committed: &Log<Command>,
+    empty: &dyn Fn() -> Option<Machine>,
+) -> Result<(), Violation> {
+    let Some(mut expected) = empty() else {
+        return Ok(());
+    };
+    for batch in committed.range(Index(1), state.position.index) {
+        expected.apply_batch(&batch, |_, _| {});
+    }
+    if expected != state.machine {
+        let detail = format!("the database of {node} is not the state at {}", state.position);
+        return Err(Violation::new("snapshot-safety", detail));
+    }
+    Ok(())
 }
 
 #[cfg(test)]
