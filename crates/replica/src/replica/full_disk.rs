@@ -2,28 +2,42 @@
 //!
 //! Such a leader rejects its clients' writes, so its log stops growing, and Raft sees no stall. It
 //! therefore offers the leadership to one caught-up voter after another. A voter whose own disk is
-//! full ignores the offer, which then times out.
+//! full ignores the offer, which then times out. Voters may gain room, so a new *round* of offers
+//! begins [`ROUND_PAUSE`] after the last one, and in each term.
 //!
 //! # Invariants
 //!
-//! - **Each voter is tried at most once while the disk stays full**, across terms. So handovers end
-//!   even if all disks are full, and the voters run an earlier release that accepts every offer.
-//! - **No offer depends on a vote that this node cannot store.** The election would depose a leader
+//! - **Each voter is tried at most once per round.** If all disks are full, the leader stays.
+//! - **No offer depends on the vote of a node whose log is blocked.** The election would depose a leader
 //!   that still serves reads, and elect none.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
+use raft_core::{Index, Term};
 use transport::{Context, NodeId, Process, Time, Token};
 
 use super::Replica;
 use crate::Machine;
 
+/// An ignored offer delays proposals by an election timeout, so rounds are rare.
+const ROUND_PAUSE: Duration = Duration::from_secs(10);
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct FullDisk {
-    /// The voters that were offered the leadership since the disk last had room.
-    tried: Vec<NodeId>,
+    round: Option<Round>,
+    paused_until: Time,
     /// The newest record that has become durable since the start.
     pub(super) durable: Token,
+}
+
+#[derive(Clone, Debug)]
+struct Round {
+    term: Term,
+    /// The end of the log when the round began. A voter that cannot store it cannot vote either.
+    last: Index,
+    tried: Vec<NodeId>,
+    ends_at: Time,
 }
 
 impl<M: Machine, W> Replica<M, W> {
@@ -31,20 +45,42 @@ impl<M: Machine, W> Replica<M, W> {
     #[inline]
     pub(super) fn watch_disk_space<P: Process>(&mut self, cx: &Context<'_, P>) {
         if !cx.is_disk_full() {
-            self.full_disk.0.tried.clear();
+            self.full_disk.0.round = None;
+        } else if self.handover.is_some_and(|it| !it.is_offer()) {
+            // That handover tries the voters itself, and further offers would delay a stop.
+            self.full_disk.0.paused_until = cx.now() + ROUND_PAUSE;
         } else if self.leads()
             && !self.is_handing_over()
-            && let Some(voter) = self.untried_voter(cx.last_token(), cx.now())
+            && cx.now() >= self.full_disk.0.paused_until
         {
-            debug_assert!(!self.full_disk.0.tried.contains(&voter), "each voter is tried once");
-            self.full_disk.0.tried.push(voter);
-            self.offer_leadership(voter);
+            self.make_next_offer(cx.last_token(), cx.now());
         }
     }
 
-    /// The next voter to try. `written` is this node's newest record.
+    /// `written` is this node's newest record.
     #[cold]
-    fn untried_voter(&self, written: Token, now: Time) -> Option<NodeId> {
+    fn make_next_offer(&mut self, written: Token, now: Time) {
+        let term = self.raft.term();
+        let current =
+            self.full_disk.0.round.take().filter(|it| it.term == term && now < it.ends_at);
+        let mut round = current.unwrap_or_else(|| Round {
+            term,
+            last: self.raft.log().last().index,
+            tried: Vec::new(),
+            ends_at: now + ROUND_PAUSE,
+        });
+
+        if let Some(voter) = self.untried_voter(&round, written, now) {
+            round.tried.push(voter);
+            round.ends_at = now + self.raft.config().election_timeout_min() + ROUND_PAUSE;
+            self.offer_leadership(voter);
+        }
+        self.full_disk.0.round = Some(round);
+    }
+
+    fn untried_voter(&self, round: &Round, written: Token, now: Time) -> Option<NodeId> {
+        let Round { last, tried, .. } = round;
+
         // Until its first commit, a leader does not know which voters have caught up.
         if self.raft.log().term_at(self.raft.commit_index()) != Some(self.raft.term()) {
             return None;
@@ -53,9 +89,9 @@ impl<M: Machine, W> Replica<M, W> {
         let mut voters = self.raft.status().peers;
         voters.retain(|peer| peer.is_voter);
         let voter_count = voters.len() + 1;
-        voters.retain(|peer| self.is_responsive(peer, now));
+        voters.retain(|peer| self.is_responsive(peer, now) && peer.matched >= *last);
 
-        let FullDisk { tried, durable } = &self.full_disk.0;
+        let durable = &self.full_disk.0.durable;
         let votes = voters.len() + usize::from(written <= *durable);
         if 2 * votes <= voter_count {
             return None;

@@ -9,7 +9,7 @@
 //! | draining | responds to forwarded requests until its peers know the next leader | done |
 //!
 //! The handover also ends after [`HANDOVER_MAX`], or if the node loses the leadership while
-//! confirming.
+//! confirming. A single offer lasts as long as its transfer.
 
 use core::time::Duration;
 
@@ -55,6 +55,11 @@ impl Handover {
     const fn new(target: Target) -> Self {
         Self { phase: Phase::Paused(Time::ZERO), timer: None, target }
     }
+
+    /// Whether it tries one voter once.
+    pub(super) const fn is_offer(&self) -> bool {
+        matches!(self.target, Target::Only(_) | Target::Exhausted)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Eq, Hash, PartialEq)]
@@ -80,8 +85,9 @@ impl<M: Machine> Routed<M> {
     /// As [`hand_over`](Self::hand_over), but tries the `preferred` voter first.
     pub fn hand_over_to(&mut self, preferred: Option<NodeId>) {
         if let Some(handover) = &mut self.handover {
-            if matches!(handover.target, Target::Only(_) | Target::Exhausted) {
+            if handover.is_offer() {
                 handover.target = Target::First(preferred);
+                handover.timer = None;
             }
         } else if self.successor().is_some() {
             self.handover = Some(Handover::new(Target::First(preferred)));
@@ -145,7 +151,9 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
         }
 
         let timer = timer.unwrap_or_else(|| self.start_timer(cx));
-        if self.has_expired(timer, HANDOVER_MAX, cx) {
+        // Raft ends this transfer after an election timeout, and rejects another one until then.
+        let awaits_offer = target == Target::Exhausted && phase == Phase::Transferring;
+        if !awaits_offer && self.has_expired(timer, HANDOVER_MAX, cx) {
             return;
         }
 

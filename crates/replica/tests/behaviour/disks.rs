@@ -61,15 +61,20 @@ struct Cluster {
 
 impl Cluster {
     fn start(size: u32) -> Self {
+        Self::with_election_timeout(size, Duration::from_millis(150))
+    }
+
+    fn with_election_timeout(size: u32, timeout: Duration) -> Self {
         let node = |id: NodeId| {
             let raft = raft_core::Config::new(id, (0..size).map(NodeId)).unwrap();
+            let raft = raft.timeouts(timeout / 5, timeout).unwrap();
             let config = Config::new(raft, Register::default()).track_health();
             let driver = Driver::recover(id, &config, Vec::new(), id.0.into()).unwrap();
             Node { driver, latency: Duration::ZERO, pending: VecDeque::new(), is_down: false }
         };
         let mut cluster =
             Self { nodes: (0..size).map(NodeId).map(node).collect(), ..Self::default() };
-        cluster.run(2 * SECOND);
+        cluster.run((4 * timeout).max(2 * SECOND));
         cluster
     }
 
@@ -171,6 +176,68 @@ fn all_full_disks_end_handovers_and_keep_reads() {
     cluster.fill(leader);
     cluster.run(2 * SECOND);
     assert_eq!(cluster.offers.len(), 4);
+}
+
+// canonical/dqlite#589.
+#[test]
+fn full_node_hands_over_after_each_election() {
+    let mut cluster = Cluster::start(3);
+    let full = cluster.leader();
+    cluster.nodes[full].driver.set_disk_full(true);
+    for _ in 0..20 {
+        cluster.run(SECOND / 2);
+        let leader = cluster.leader();
+        assert_ne!(leader, full);
+
+        cluster.nodes[leader].is_down = true;
+        cluster.run(SECOND);
+        cluster.nodes[leader].is_down = false;
+    }
+    assert!(cluster.offers.len() > 4, "it has won several elections: {:?}", cluster.offers);
+}
+
+// canonical/go-dqlite#271.
+#[test]
+fn ignored_offer_with_long_timeout_skips_no_voter() {
+    for distance in 1..5 {
+        let mut cluster = Cluster::with_election_timeout(5, 15 * SECOND);
+        let full = [cluster.leader(), (cluster.leader() + distance) % 5];
+        full.into_iter().for_each(|index| cluster.fill(index));
+        cluster.run(16 * SECOND);
+        assert!(!full.contains(&cluster.leader()), "{full:?}");
+    }
+}
+
+#[test]
+fn voter_that_gains_room_takes_over() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    let term = cluster.replica(leader).raft().term();
+    cluster.nodes.iter_mut().for_each(|node| node.driver.set_disk_full(true));
+    for second in 0..35 {
+        assert!(cluster.serves(second % 3, READ), "after {second} s");
+    }
+    assert_eq!(cluster.replica(leader).raft().term(), term);
+
+    let voter = (leader + 1) % 3;
+    cluster.nodes[voter].driver.set_disk_full(false);
+    cluster.run(11 * SECOND);
+    assert_eq!(cluster.leader(), voter);
+}
+
+#[test]
+fn voter_with_room_gets_no_offer_without_votes() {
+    let mut cluster = Cluster::start(3);
+    let leader = cluster.leader();
+    (0..3).for_each(|index| cluster.fill(index));
+    assert!(!cluster.serves(leader, WRITE));
+
+    let voter = &mut cluster.nodes[(leader + 1) % 3];
+    voter.driver.set_disk_full(false);
+    voter.latency = Duration::ZERO;
+    cluster.offers.clear();
+    cluster.run(25 * SECOND);
+    assert_eq!(cluster.offers, [0; 0]);
 }
 
 #[test]
