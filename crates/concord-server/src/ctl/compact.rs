@@ -15,6 +15,8 @@ use crate::say::say;
 
 /// How long one member may take.
 const TIMEOUT: Duration = Duration::from_secs(3_600);
+/// How long a member with a full disk may take. A small snapshot can still fit, and make room.
+const FULL_DISK_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(super) fn run(client: &mut Client, router: &Router<'_>) -> Result<(), BadInput> {
     let members = members(client).map_err(|error| BadInput::at("compact", error))?;
@@ -43,6 +45,9 @@ fn compact(router: &Router<'_>, member: &Entry) -> io::Result<String> {
             Err(error) if error.to_string().starts_with("ERR unknown subcommand") => {
                 return Err(Error::other("its release cannot compact on request: upgrade it"));
             }
+            Err(error)
+                if error.to_string().starts_with("MISCONF")
+                    && begin.elapsed() < FULL_DISK_TIMEOUT => {}
             Err(error) if is_retryable(&error) => {}
             Err(error) => return Err(error),
         }

@@ -6,7 +6,8 @@
 //! | `CLUSTER COMPACT index` | that entry, or the last applied one if it is earlier |
 //!
 //! The reply is `done index` or `pending index`. A client repeats the call with that index, so that
-//! later writes do not start one snapshot after another.
+//! later writes do not start one snapshot after another. While the disk is full, the reply is the
+//! error `MISCONF`. The snapshot stays requested, and may still fit into the open segment.
 
 use std::time::Duration;
 
@@ -44,6 +45,10 @@ pub(super) fn compact(arguments: &[&[u8]], runtime: &NodeHandle, replies: &mut R
             let calls = Calls::new([&["PING"][..]]);
             let _ = runtime.request(Request { id: NO_OP, calls, is_read: false });
             replies.error("TRYAGAIN the node is preparing to replace a deleted segment");
+        }
+        // Even a complete snapshot may never become durable.
+        Ok((Compacting::Done | Compacting::Pending, _)) if runtime.is_disk_full() => {
+            replies.error("MISCONF the disk is full: free space, and compact again");
         }
         Ok((Compacting::Done, index)) => replies.status(&format!("done {index}")),
         // The index of the snapshot that is being loaded is not known yet.
