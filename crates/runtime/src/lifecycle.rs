@@ -563,10 +563,10 @@ impl Lifecycle {
         }
     }
 
-    /// Warns once if the cluster has an ID, and the configuration lacks it.
+    /// Warns once a minute while the cluster has an ID, and the configuration lacks it.
     fn warn_if_id_unconfigured(&mut self) {
         const KIND: &str = "cluster-id-unstated";
-        if self.settings.cluster_id.is_some() || self.last_warned_at.contains_key(KIND) {
+        if self.settings.cluster_id.is_some() || !self.is_warning_due(KIND) {
             return;
         }
 
@@ -578,14 +578,14 @@ impl Lifecycle {
 
     /// Issues a warning, rate-limited for each kind.
     pub(crate) fn warn(&mut self, warning: Warning) {
-        if self
-            .last_warned_at
-            .get(warning.kind)
-            .is_none_or(|last| self.now >= *last + WARNING_INTERVAL)
-        {
+        if self.is_warning_due(warning.kind) {
             self.last_warned_at.insert(warning.kind, self.now);
             self.actions.push_back(Action::Warn(warning));
         }
+    }
+
+    fn is_warning_due(&self, kind: &str) -> bool {
+        self.last_warned_at.get(kind).is_none_or(|last| self.now >= *last + WARNING_INTERVAL)
     }
 
     /// Ends the rate limit of a warning whose cause is over, so that a new cause is reported at once.

@@ -9,7 +9,7 @@ pub(super) const RESTORE_IGNORED: &str = "`Config::restore` is ignored, because 
 /// Appends a remedy to a runtime warning, in terms of this crate's configuration options.
 pub(super) fn with_remedy(warning: &Warning) -> String {
     match warning.kind {
-        "cluster-id-unstated" => {
+        super::warnings::ID_UNSTATED => {
             let id = warning.message.rsplit(' ').next().unwrap_or_default();
             format!("{warning}: add `Config::cluster_id(NonZeroU64::new(0x{id}).unwrap())`")
         }

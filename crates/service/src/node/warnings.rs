@@ -4,6 +4,7 @@
 //! |---|---|
 //! | a problem that persists, such as a full disk | it is over |
 //! | a node that waits for its cluster | the node is ready |
+//! | a missing cluster ID | the node restarts with it |
 //! | an event, such as a slow command | it has not recurred for [`EVENT_LIFETIME`] |
 
 use std::time::{Duration, Instant, SystemTime};
@@ -14,6 +15,7 @@ const EVENT_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The warning kind used while a node waits for its cluster.
 pub(super) const STARTING: &str = "starting";
+pub(super) const ID_UNSTATED: &str = "cluster-id-unstated";
 
 /// At most one warning of each kind, with the most recently raised last.
 #[derive(Default)]
@@ -31,7 +33,8 @@ impl Warnings {
         self.0.retain(|active| active.is_active(now));
         let old = self.position(kind).map(|position| self.0.remove(position));
 
-        let persists = kind == STARTING || old.as_ref().is_some_and(|old| old.expiry.is_none());
+        let persists = matches!(kind, STARTING | ID_UNSTATED)
+            || old.as_ref().is_some_and(|old| old.expiry.is_none());
         let since = old.map_or_else(SystemTime::now, |old| old.warning.since);
         let expiry = (!persists).then(|| now + EVENT_LIFETIME);
         self.0.push(ActiveWarning { warning: Warning { kind, message, since }, expiry });
@@ -77,6 +80,14 @@ impl ActiveWarning {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn missing_cluster_id_stays_visible() {
+        let mut warnings = Warnings::default();
+        let start = Instant::now();
+        warnings.raise(ID_UNSTATED, "set it".into(), start);
+        assert_eq!(warnings.active(start + 100 * EVENT_LIFETIME).len(), 1);
+    }
 
     #[test]
     fn events_expire_and_held_warnings_persist() {

@@ -353,5 +353,9 @@ fn expanded_cluster_warns_without_configured_id() {
         network.host(1).standing = member(&[1, 2], Some(ONE));
         network.run(1);
         assert_eq!(network.has_warned(1, "cluster-id-unstated"), warns);
+
+        network.host(1).actions.clear();
+        network.run(61);
+        assert_eq!(network.has_warned(1, "cluster-id-unstated"), warns, "a minute later");
     }
 }
