@@ -258,6 +258,9 @@ impl Error {
             Self::GivenUp { .. } => Some(
                 "to undo the forced recovery, after you have permanently stopped the recovered node and all that joined it",
             ),
+            Self::OtherSurvivor { .. } => {
+                Some("after you have permanently stopped all nodes of the other side")
+            }
             _ => None,
         }
     }

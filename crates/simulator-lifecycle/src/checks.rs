@@ -4,6 +4,8 @@
 //! cluster and of each data directory. They never read a node's files.
 
 mod membership;
+mod rejected_recovery;
+pub(crate) use rejected_recovery::ExcludedHistory;
 mod watch;
 pub(crate) use watch::ProcessWatcher;
 
@@ -60,6 +62,10 @@ impl Environment {
     }
 
     pub(crate) fn exempt(&mut self, cluster: usize, situation: Undetectable) {
+        // Only the exemption of excluded nodes can end.
+        if !matches!(situation, Undetectable::ExcludedQuorum) {
+            self.clusters[cluster].excluded_history = None;
+        }
         if self.clusters[cluster].exemption.is_none() {
             self.clusters[cluster].exemption = Some(situation);
             self.coverage.count(situation.name());
@@ -350,10 +356,14 @@ impl Environment {
             matches!(situation, Some(coverage::WITNESS_EXIT | coverage::SECOND_CLUSTER_EXIT));
         // Without a cluster ID, the rejection may come from another cluster.
         let is_rejected = matches!(error, Error::OldFolder { .. } | Error::GivenUp { .. })
-            && watch.has_cluster_id;
+            && watch.has_cluster_id
+            || matches!(error, Error::OtherSurvivor { .. });
         let is_stored =
             (has_only_copy || is_rejected) && !volume.is_full && volume.members.is_some();
         situation.into_iter().for_each(|situation| self.coverage.count(situation));
+        if is_stored && matches!(error, Error::OtherSurvivor { .. }) {
+            self.return_to_excluded_history(host);
+        }
 
         let machine = self.machine_mut(host);
         // A rejection for a lost disk must survive the restart.
@@ -406,6 +416,9 @@ impl Environment {
                 true
             }
             Error::Removed { .. } => is_removed,
+            Error::OtherSurvivor { .. } => {
+                matches!(machine.volume.verdict, Some(Error::OtherSurvivor { .. }))
+            }
             Error::GivenUp { .. } => {
                 machine.node().is_some_and(|it| history.excluded.contains(&it))
             }
@@ -472,6 +485,9 @@ impl Environment {
         match (operation, outcome) {
             (Operation::Write | Operation::Read, Outcome::Done(count)) if self.is_checked(host) => {
                 self.check_count(host, operation, request.count_before, *count);
+            }
+            (Operation::Write | Operation::Read, Outcome::Done(count)) => {
+                self.note_excluded_count(host, request.cluster, *count);
             }
             (Operation::Reserve(address), Outcome::Done(node)) => {
                 self.assign(address, NodeId(*node as u32));

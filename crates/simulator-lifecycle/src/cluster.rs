@@ -7,6 +7,7 @@ use raft_core::{Index, Members};
 use transport::NodeId;
 
 use crate::Backup;
+use crate::checks::ExcludedHistory;
 use crate::coverage::Undetectable;
 
 /// One cluster of a run: the original, a copy, a successor, or an unrelated cluster.
@@ -36,6 +37,7 @@ pub(crate) struct Cluster {
     pub(crate) removed: BTreeSet<NodeId>,
     /// The removed nodes that a forced recovery has excluded.
     pub(crate) excluded: BTreeSet<NodeId>,
+    pub(crate) excluded_history: Option<ExcludedHistory>,
     /// The nodes removed since the cluster version that records removals was committed. `None`
     /// before that.
     pub(crate) retired: Option<BTreeSet<NodeId>>,

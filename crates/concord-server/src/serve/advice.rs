@@ -43,9 +43,9 @@ Then choose:
 const REMOVED: &str = "Clients connect to {server}. To make it a member again, join under a new number with a new data directory:
   {join}";
 const SURVIVOR: &str = "Only one of the two can continue, and each may have writes that the other one lacks. Choose:
-- to keep the data of node {peer}, leave this node off, start node {peer}, and join with a new data directory:
+- to keep the data of node {peer}, leave this node off. If node {peer} has exited too, delete the file `verdict` in its data directory, and start it. Then join with a new data directory:
   {join}
-- to keep the data in {data}, stop node {peer} for good, move its data directory away, and start this node again";
+- to keep the data in {data}, stop node {peer} and the other members of its cluster for good, move their data directories away, delete {data}/verdict, and start this node again";
 
 const WOULD_FOUND: &str = "If this node has lost its data directory, remove it at a running member, and join under a new number:
   {remove} {node}
@@ -77,8 +77,10 @@ const WRONG_CALLER: &str = "
 If it has never lost a disk, another cluster has its address by mistake: correct that, delete the file, and set --cluster-id.";
 
 /// Advice for a damaged data directory. It precedes the steps that replace a member.
-const DAMAGED: &str = "The data directory {data} has lost data. Keep it, and put back any files that were moved. If no other member has the data, start with an empty directory and without --cluster-id, and restore a backup: {program} ctl restore FILE";
-const TRUNCATED: &str = "\nOr continue alone, without the lost writes: {program} ctl rescue {data}";
+const DAMAGED: &str =
+    "The data directory {data} has lost data. Keep it, and put back any files that were moved.";
+const RESTORE: &str = "If no other member has the data, start with an empty directory and without --cluster-id, and restore a backup: {program} ctl restore FILE";
+const TRUNCATED: &str = "\nOnly if no majority can run, continue alone instead, without the lost writes: {program} ctl rescue {data}";
 const REPLACE: &str =
     "\nIf the cluster has other members, and a majority runs, replace this node. ";
 const REPLACE_WITHOUT_CONTACT: &str =
@@ -204,11 +206,6 @@ impl Serve {
     }
 
     fn after_damage(&self, error: &Error, own: &Endpoint, contacts: &Contacts) -> String {
-        let advice = match error {
-            Error::Truncated { .. } => format!("{DAMAGED}{TRUNCATED}"),
-            Error::Undecodable { .. } => format!("{UNDECODABLE}{DAMAGED}"),
-            _ => DAMAGED.to_owned(),
-        };
         let steps = if self.initial_members.is_empty() {
             match contacts.server(own, own.id()) {
                 None => REPLACE_WITHOUT_CONTACT.to_owned(),
@@ -217,7 +214,15 @@ impl Serve {
         } else {
             REJOIN.to_owned()
         };
-        format!("{advice}{REPLACE}{steps}")
+
+        match error {
+            // A forced recovery beside a running majority would split the cluster.
+            Error::Truncated { .. } => format!("{DAMAGED}{REPLACE}{steps}\n{RESTORE}{TRUNCATED}"),
+            Error::Undecodable { .. } => {
+                format!("{UNDECODABLE}{DAMAGED} {RESTORE}{REPLACE}{steps}")
+            }
+            _ => format!("{DAMAGED} {RESTORE}{REPLACE}{steps}"),
+        }
     }
 
     fn with_advice(&self, error: &Error, advice: &str) -> BadInput {

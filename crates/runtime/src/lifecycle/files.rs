@@ -10,6 +10,7 @@
 //! | `lost-disk PEER: …` | the peer has recorded a different data directory for it |
 //! | `old-copy PEER: …` | it has lost records that the peer has seen |
 //! | `excluded PEER: …` | a forced recovery of the peer has excluded it |
+//! | `other-survivor PEER: …` | its own forced recovery has excluded the peer, which continues |
 //!
 //! Nodes with one of the last three could otherwise form a quorum while that peer is down. They are
 //! not written by a process without members, or by a node with a log and no cluster ID, which
@@ -72,6 +73,7 @@ pub(super) enum Verdict {
     LostDisk { peer: NodeId },
     OldCopy { peer: NodeId },
     Excluded { peer: NodeId },
+    OtherSurvivor { peer: NodeId },
 }
 
 /// Gives a copied data directory another cluster ID: see
@@ -180,6 +182,9 @@ impl Verdict {
             Self::Excluded { peer } => {
                 format!("excluded {}: a forced recovery has excluded this node", peer.0)
             }
+            Self::OtherSurvivor { peer } => {
+                format!("other-survivor {}: a node that this one has excluded continues", peer.0)
+            }
         };
         let line = format!("{cause}. The node does not start while this file exists.\n");
         files.replace(File::Verdict, line.as_bytes())
@@ -193,6 +198,7 @@ impl Verdict {
             }
             Self::OldCopy { peer } => Error::OldFolder { node, peer },
             Self::Excluded { peer } => Error::GivenUp { node, peer },
+            Self::OtherSurvivor { peer } => Error::OtherSurvivor { node, peer },
         }
     }
 
@@ -213,6 +219,7 @@ impl Verdict {
             "second-cluster" => Some(Self::SecondCluster { peer }),
             "old-copy" => Some(Self::OldCopy { peer }),
             "excluded" => Some(Self::Excluded { peer }),
+            "other-survivor" => Some(Self::OtherSurvivor { peer }),
             _ => None,
         }
     }

@@ -563,6 +563,8 @@ impl Identity {
             Error::OtherFolder { peer, .. } if is_lost => Some(files::Verdict::LostDisk { peer }),
             Error::OldFolder { peer, .. } if is_lost => Some(files::Verdict::OldCopy { peer }),
             Error::GivenUp { peer, .. } if is_lost => Some(files::Verdict::Excluded { peer }),
+            // After a restart it would serve alone, and expel the peers whenever they lack a leader.
+            Error::OtherSurvivor { peer, .. } => Some(files::Verdict::OtherSurvivor { peer }),
             _ => None,
         }
     }

@@ -22,6 +22,7 @@ impl OperatorContext<'_, '_> {
                 if host == survivor { 0 } else { UNTIL_STARTED };
         }
 
+        self.env.remember_excluded_history(cluster);
         let program = self.env.program.clone();
         let volume = &mut self.env.machine_mut(survivor).volume;
         let Some(node) = volume.owner else { return };

@@ -211,13 +211,27 @@ fn conflicting_forced_recovery_exits_before_serving() {
     assert_exits_with(second(), &["which goes on too", "Choose", "to keep the data of node 1"]);
     assert_eq!(call(port, &["GET", "paid"]), ["$5", "twice"]);
 
-    // Each serves clients while it cannot reach the other.
+    // The rejection lasts while the other node is down.
     assert_eq!(one.terminate(), Some(0));
+    assert_exits_with(second(), &["which goes on too", "2/verdict, and start"]);
+
+    // Each serves clients while it cannot reach the other.
+    let lift_verdict = |node: &str| std::fs::remove_file(dir.join(node).join("verdict")).unwrap();
+    lift_verdict("2");
     let mut two = start(&dir, port, 2);
     set_paid(port + 1, "never");
     let first = start_expecting_exit(&dir, port, 1, &[1, 2, 3]);
     assert_exits_with(first, &["node 1 was rescued to go on without node 2", "Choose"]);
     assert_eq!(two.process.wait().expect("the process exits").code(), Some(2));
+
+    // Following the message revives either one with its writes.
+    for (node, node_port, value) in [(1, port, "twice"), (2, port + 1, "never")] {
+        lift_verdict(&node.to_string());
+        let mut revived = start(&dir, port, node);
+        wait_for_reply(node_port, "$5");
+        assert_eq!(call(node_port, &["GET", "paid"]), ["$5", value]);
+        assert_eq!(revived.terminate(), Some(0));
+    }
 }
 
 #[test]
