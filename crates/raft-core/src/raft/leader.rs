@@ -8,7 +8,7 @@
 //! |---|---|
 //! | it sees a higher term | another election has started |
 //! | no write quorum responded for an election timeout, or longer under `congestion` | it can neither commit nor serve reads |
-//! | its disk stalled for `disk_timeout`, and there is another voter | writes accumulate, and a healthy node should take over |
+//! | its disk stalled for `disk_timeout`, and there is another voter; with a full disk, only once the others have committed its log | writes accumulate, and a healthy node should take over |
 //! | its removal from the voters commits | it is not a voter |
 
 use alloc::vec::Vec;
@@ -155,6 +155,10 @@ impl<T: Command> Raft<T> {
 
         // No node could take over from a sole voter, and it can still serve reads.
         let must_yield = self.is_disk_stalled(cx) && self.successor(None, now).is_some();
+
+        // Followers that cannot commit without a full leader cannot elect without its vote either.
+        let is_irreplaceable = cx.is_disk_full() && self.commit < self.log.last().index;
+        let must_yield = must_yield && !is_irreplaceable;
         self.is_quorum_active(self.check_quorum_time(cx.caught_up_to())) && !must_yield
     }
 

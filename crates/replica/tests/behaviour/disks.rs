@@ -203,7 +203,7 @@ fn ignored_offer_with_long_timeout_skips_no_voter() {
         let mut cluster = Cluster::with_election_timeout(5, 15 * SECOND);
         let full = [cluster.leader(), (cluster.leader() + distance) % 5];
         full.into_iter().for_each(|index| cluster.fill(index));
-        cluster.run(16 * SECOND);
+        cluster.run(20 * SECOND);
         assert!(!full.contains(&cluster.leader()), "{full:?}");
     }
 }
@@ -238,6 +238,7 @@ fn voter_with_room_gets_no_offer_without_votes() {
     cluster.offers.clear();
     cluster.run(25 * SECOND);
     assert_eq!(cluster.offers, [0; 0]);
+    assert!(cluster.serves(leader, READ));
 }
 
 #[test]
