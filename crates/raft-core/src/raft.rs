@@ -65,6 +65,7 @@ mod membership;
 mod progress;
 mod reads;
 mod requests;
+mod rewrite;
 mod rounds;
 mod sizing;
 mod slow_start;

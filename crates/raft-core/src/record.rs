@@ -424,6 +424,8 @@ impl<T: Command> Durable<T> {
 #[derive(Default)]
 struct OrderCheck {
     previous: Token,
+    /// The first record, if it is a ballot.
+    first_ballot: Option<(Token, Term, Option<NodeId>)>,
     error: Option<RecoverError>,
 }
 
@@ -437,6 +439,18 @@ impl OrderCheck {
         let after = core::mem::replace(&mut self.previous, *token);
         if *token < after {
             self.error.get_or_insert(RecoverError::OutOfOrder { token: *token, after });
+        }
+
+        // A log that was rewritten without a snapshot repeats its ballot as the checkpoint, which
+        // comes first.
+        if let Record::Ballot { term, vote } = *record {
+            if after == Token::NONE {
+                self.first_ballot = Some((*token, term, vote));
+            } else if let Some(RecoverError::OutOfOrder { after, .. }) = self.error
+                && self.first_ballot == Some((after, term, vote))
+            {
+                self.error = None;
+            }
         }
     }
 }

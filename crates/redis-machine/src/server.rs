@@ -150,8 +150,12 @@ impl Server {
             own if own == config.node.id() => runtime.advertise(peer.peer()),
             id => runtime.peer_by_name(id, peer.peer()),
         });
-        let runtime =
-            Runtime::start_with_bulk(runtime, &config.node, writer, crate::Message::is_bulk)?;
+        let runtime = Runtime::start_with_bulk(
+            runtime.rewrite_lost_log(),
+            &config.node,
+            writer,
+            crate::Message::is_bulk,
+        )?;
         let runtime = Arc::new(runtime);
 
         let event_loop = SocketLoop::new(

@@ -30,6 +30,7 @@ mod members;
 mod pause;
 mod planner;
 mod recovery;
+mod rewrite;
 mod shutdown;
 mod stagger;
 mod storage;
@@ -318,6 +319,7 @@ impl<M: Machine, W: Wire<M>> Replica<M, W> {
                 self.snapshots.durable(token);
                 self.step_raft(Input::Durable(token), cx);
             }
+            Input::Wake if self.has_state() && cx.take_rewrite_request() => self.rewrite_log(cx),
             Input::Wake => {
                 let (has_backlog, leader) = (self.has_backlog(), self.raft.leader());
                 self.fire_alarm(cx);

@@ -45,7 +45,7 @@ pub(crate) mod text;
 use std::fs::File;
 use std::net::TcpListener;
 use std::num::NonZeroU64;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -55,7 +55,7 @@ use crate::lifecycle::{self, Lifecycle, Names, Settings};
 use crate::links::Directory;
 use crate::log::{Log, OsDir};
 use crate::sockets::Sockets;
-use crate::{Config, Error, Notice, Tls, host_of, runtime, stopped};
+use crate::{Config, DataDirectory, Error, Notice, Tls, host_of, runtime, stopped};
 use machine::ADDRESSES_MAX;
 
 const TICK: Duration = Duration::from_millis(10);
@@ -64,7 +64,6 @@ const TICK: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 pub struct Bootstrap {
     progress: Progress,
-    directory: PathBuf,
     tls: Option<Tls>,
     /// Held until the runtime takes the directory over.
     lock: Option<File>,
@@ -77,6 +76,7 @@ pub(crate) struct Progress {
     /// Time zero of the life cycle's clock.
     pub(crate) origin: Instant,
     pub(crate) mailbox: Arc<Mailbox>,
+    pub(crate) directory: DataDirectory,
 }
 
 /// The ID and the initial membership that a node starts with.
@@ -115,8 +115,9 @@ impl Bootstrap {
         let created = crate::files::create_private_directory(directory);
         created.map_err(Error::io(format!("create {}", directory.display())))?;
         let lock = Some(stopped::lock(directory)?);
+        let data = DataDirectory::new(directory);
 
-        let log_owner = match Log::owner(&OsDir::new(directory)) {
+        let log_owner = match Log::owner(&OsDir(data.clone())) {
             Ok(owner) => Ok(Some(owner.node)),
             Err(Error::Missing { .. }) => Ok(None),
             // Deferred, because only the runtime can determine whether the log is repairable.
@@ -127,13 +128,18 @@ impl Bootstrap {
         let mut lifecycle = Lifecycle::new(Settings::new(cluster), runtime::seed(), Time::ZERO);
         let names = Names { address, initial_members, peer_address };
         let owner = log_owner.clone().unwrap_or(None);
-        lifecycle.look_for_cluster(names, owner, &mut Directory::new(directory))?;
+        lifecycle.look_for_cluster(names, owner, &mut Directory::of(&data))?;
         if lifecycle.assignment().is_none() {
             log_owner?;
         }
 
-        let progress = Progress { lifecycle, origin: Instant::now(), mailbox: Arc::default() };
-        Ok(Self { progress, directory: directory.to_owned(), tls, lock })
+        let progress = Progress {
+            lifecycle,
+            origin: Instant::now(),
+            mailbox: Arc::default(),
+            directory: data,
+        };
+        Ok(Self { progress, tls, lock })
     }
 
     /// Sets the expected cluster ID, like [`Config::cluster_id`]. The node then never creates a
@@ -162,7 +168,7 @@ impl Bootstrap {
     ///
     /// # Errors
     ///
-    /// The data directory cannot be written, or the listener cannot be used.
+    /// The data directory cannot be written or was replaced, or the listener cannot be used.
     pub fn wait(
         &mut self,
         listener: &TcpListener,
@@ -187,7 +193,8 @@ impl Bootstrap {
         }
 
         let Progress { lifecycle, origin, .. } = self.progress.clone();
-        let directory = Directory::new(&self.directory);
+        let mut directory = Directory::of(&self.progress.directory);
+        directory.watch_log(Arc::default());
         let mut sockets = Sockets::open(lifecycle, origin, directory, listener, self.tls.clone())
             .map_err(Error::io("listen for peers"))?;
 
@@ -196,7 +203,10 @@ impl Bootstrap {
             sockets.poll(Some(TICK)).map_err(Error::io("wait for the sockets"))?;
             sockets.take_events();
             sockets.flush(Instant::now());
-            sockets.exit.take().map_or(Ok(()), Err)?;
+            sockets
+                .exit
+                .take()
+                .map_or(Ok(()), |error| Err(self.progress.directory.explain(error)))?;
 
             let warning = match sockets.notices.pop() {
                 Some(Notice::Warning(warning)) => Some(warning),

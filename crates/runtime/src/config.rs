@@ -62,6 +62,7 @@ pub struct Config {
     pub(crate) requests_max: usize,
     pub(crate) step_limit: Duration,
     pub(crate) may_lose_disks: bool,
+    pub(crate) rewrites_log: bool,
     pub(crate) tls: Option<Tls>,
     pub(crate) notifier: Notifier,
     pub(crate) bootstrap: Option<Box<Progress>>,
@@ -97,6 +98,7 @@ impl Config {
             requests_max: 65_536,
             step_limit: Duration::from_secs(10),
             may_lose_disks: false,
+            rewrites_log: false,
             tls: None,
             notifier: Notifier::default(),
             bootstrap: None,
@@ -224,6 +226,15 @@ impl Config {
     #[must_use]
     pub const fn allow_lost_disks(mut self) -> Self {
         self.may_lose_disks = true;
+        self
+    }
+
+    /// Declares that the process serves `Context::take_rewrite_request`, so that it can save its
+    /// state if a segment is lost.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn rewrite_lost_log(mut self) -> Self {
+        self.rewrites_log = true;
         self
     }
 

@@ -12,7 +12,7 @@ use transport::{Context, Effect, Effects, Input, NodeId, Process, Token, Warning
 use crate::log::{Frames, Writer};
 use crate::loopback::Loopback;
 use crate::notice::Notifier;
-use crate::sockets::{SharedSockets, wall};
+use crate::sockets::{Rewrite, SharedSockets, wall};
 use crate::steps::Monitor;
 use crate::{Error, Handler, Notice};
 
@@ -130,6 +130,26 @@ where
                 self.outputs.execute::<P>(effect, self.is_bulk)?;
             }
         }
+        Ok(())
+    }
+
+    /// Lets the process persist its whole state again, if a segment was lost. Later records follow
+    /// that state in the log, so none is acknowledged before a restart would succeed.
+    pub(crate) fn rewrite_log_if_due(&mut self) -> Result<(), Error> {
+        if self.outputs.sockets.lock().rewrite != Rewrite::Due {
+            return Ok(());
+        }
+
+        // A part of a rewrite must not reach the log, so it gets its mark before any flush.
+        let offset = self.outputs.frames.len();
+        self.monitor.requests_rewrite.set(true);
+        self.step(Input::Wake)?;
+        if self.monitor.requests_rewrite.take() {
+            return Err(Error::Deleted);
+        }
+
+        self.outputs.frames.mark_rewrite(offset);
+        self.outputs.sockets.lock().rewrite = Rewrite::Writing(self.effects.last_token());
         Ok(())
     }
 

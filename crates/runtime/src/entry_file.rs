@@ -11,13 +11,15 @@
 
 use std::cell::{Cell, RefCell};
 use std::fs::{self, File};
-use std::io::{Seek, Write};
-use std::path::{Path, PathBuf};
+use std::io::{self, Seek, Write};
+use std::path::PathBuf;
+
+use crate::DataDirectory;
 
 const NAME: &str = "applying";
 
 pub(crate) struct EntryFile {
-    path: PathBuf,
+    directory: DataDirectory,
     /// Open from the first recovered entry until the first new one.
     file: RefCell<Option<File>>,
     is_open: Cell<bool>,
@@ -25,11 +27,15 @@ pub(crate) struct EntryFile {
 
 impl EntryFile {
     /// Also returns the entry index that the previous run left in the file.
-    pub(crate) fn open(directory: &Path) -> (Self, Option<u64>) {
-        let path = directory.join(NAME);
-        let previous = fs::read_to_string(&path).ok().and_then(|text| text.trim().parse().ok());
-        let _ = fs::remove_file(&path);
-        (Self { path, file: RefCell::new(None), is_open: Cell::new(false) }, previous)
+    pub(crate) fn open(directory: DataDirectory) -> (Self, Option<u64>) {
+        let this = Self { directory, file: RefCell::new(None), is_open: Cell::new(false) };
+        let text = this.path().and_then(fs::read_to_string);
+        let _ = this.path().and_then(fs::remove_file);
+        (this, text.ok().and_then(|text| text.trim().parse().ok()))
+    }
+
+    fn path(&self) -> io::Result<PathBuf> {
+        Ok(self.directory.path()?.join(NAME))
     }
 
     #[inline]
@@ -46,7 +52,7 @@ impl EntryFile {
         }
         let mut file = self.file.borrow_mut();
         if !self.is_open.replace(true) {
-            *file = crate::files::create_private(&self.path).ok();
+            *file = self.path().and_then(|path| crate::files::create_private(&path)).ok();
         }
         if let Some(file) = &mut *file {
             let line =
@@ -60,7 +66,7 @@ impl EntryFile {
     pub(crate) fn remove(&self) {
         if self.is_open.replace(false) {
             self.file.take();
-            let _ = fs::remove_file(&self.path);
+            let _ = self.path().and_then(fs::remove_file);
         }
     }
 }

@@ -25,6 +25,7 @@ use transport::{Input, NodeId, Process, Warning};
 use crate::alarm::Alarm;
 use crate::bootstrap::Mailbox;
 use crate::core::Core;
+use crate::sockets::Rewrite;
 use crate::watchdog::Watchdog;
 use crate::{Error, Handler, LinkStatus, Notice};
 
@@ -126,8 +127,11 @@ where
 
         loop {
             self.core.release_durable()?;
+            self.core.rewrite_log_if_due()?;
             let mut was_slow = self.flush_if_slow()?;
             if self.handle_commands() {
+                self.core.outputs.sockets.lock().check_log_before_stop();
+                self.core.rewrite_log_if_due()?;
                 self.flush_output(Instant::now());
                 return Ok(());
             }
@@ -401,6 +405,7 @@ where
         !self.commands.is_empty()
             || (!self.requests.is_empty() && self.core.has_room())
             || self.core.has_log_progress()
+            || self.core.outputs.sockets.lock().rewrite == Rewrite::Due
             || self.core.outputs.change_outcome.is_some()
     }
 }

@@ -19,6 +19,10 @@ pub use config::Config;
 
 mod core;
 
+mod data_directory;
+#[doc(hidden)]
+pub use data_directory::DataDirectory;
+
 #[cfg(any(doc, doctest))]
 pub mod docs;
 

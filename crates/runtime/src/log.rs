@@ -3,8 +3,8 @@
 //! # Invariants
 //!
 //! 1. One fsync runs at a time, and covers everything that was appended before it began.
-//! 2. The first failed write or fsync of a segment closes the log. It is not retried: the kernel
-//!    may have marked the lost pages as clean, and a second fsync would report success.
+//! 2. The first failed write or fsync of an intact segment closes the log. It is not retried: the
+//!    kernel may have marked the lost pages as clean, and a second fsync would report success.
 //! 3. A segment is renamed to its final name once its header and full length are durable. The
 //!    directory is synced afterwards.
 //! 4. A segment is freed when all its records are older than the `keep_from` of a durable
@@ -12,6 +12,9 @@
 //! 5. A full disk is not an error. The next segment is allocated when the current one is half full,
 //!    so a full disk is detected in advance. Once the log runs out of space, it waits without
 //!    acknowledging any records.
+//! 6. A *rewrite*, which repeats the whole state after a segment was lost, begins a new segment and
+//!    skips one sequence number. So recovery never combines it with older records, even if the lost
+//!    file returns, and rejects the log until the rewrite's checkpoint is there.
 //!
 //! The submodules contain the layout (`format`), startup verification (`recovery`), reading
 //! (`stream`), the writer thread (`writer`), file system access (`files`) and the simulated log
@@ -54,6 +57,8 @@ pub(crate) struct Log {
     tail: Tail,
     /// The offset up to which the newest segment is durable.
     synced: usize,
+    /// Whether an append waits for room in a truncated segment.
+    awaits_room: bool,
     pub(crate) needed: Arc<NeededSegments>,
 }
 
@@ -81,6 +86,7 @@ struct Tail {
 #[derive(Clone, Copy)]
 struct Closed {
     sequence: u64,
+    file_bytes: u64,
     newest: Token,
 }
 
@@ -90,6 +96,10 @@ pub(crate) struct Frames {
     bytes: Vec<u8>,
     /// How many of the bytes are written. A full disk stops an append in the middle.
     written: usize,
+    /// How many bytes after those have complete headers, because their write must be repeated.
+    prepared: usize,
+    /// The offset at which a rewrite begins, until it has its segment.
+    rewrite_at: Option<usize>,
 }
 
 impl Frames {
@@ -119,6 +129,21 @@ impl Frames {
         };
         header.write(0, 0, &mut self.bytes[start..]);
         Ok(())
+    }
+
+    /// Marks the records from `offset` on as a rewrite. The previous rewrite must be durable.
+    pub(crate) fn mark_rewrite(&mut self, offset: usize) {
+        debug_assert!(self.rewrite_at.is_none() && offset < self.len());
+        self.rewrite_at = Some(offset);
+    }
+
+    /// Moves the records of `later` to the end.
+    fn append(&mut self, later: &mut Self) {
+        if let Some(offset) = later.rewrite_at.take() {
+            self.rewrite_at = Some(self.len() + offset);
+        }
+        self.bytes.append(&mut later.bytes);
+        later.clear();
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -175,9 +200,22 @@ impl VerifiedLog {
             }
         };
 
-        let oldest = tail.closed.front().map_or(tail.sequence, |oldest| oldest.sequence);
-        let needed = Arc::new(NeededSegments::new(&*dir, oldest, tail.sequence));
-        let mut log = Log { synced: tail.end, dir, owner, segment_bytes, spare, tail, needed };
+        let needed = Arc::new(NeededSegments::default());
+        for closed in &tail.closed {
+            needed.begin(&*dir, closed.sequence, closed.file_bytes);
+        }
+        needed.begin(&*dir, tail.sequence, tail.file_bytes);
+
+        let mut log = Log {
+            synced: tail.end,
+            awaits_room: false,
+            dir,
+            owner,
+            segment_bytes,
+            spare,
+            tail,
+            needed,
+        };
         log.free().map_err(Error::io("free a segment"))?;
         Ok(log)
     }
@@ -206,18 +244,33 @@ impl Log {
         while frames.written < frames.bytes.len() {
             let rest = &mut frames.bytes[frames.written..];
             let free_bytes = (self.tail.file_bytes as usize).saturating_sub(self.tail.end);
-            let fitting = self.finish_headers(rest, free_bytes);
+            let until_rewrite = frames.rewrite_at.map_or(usize::MAX, |at| at - frames.written);
+            let fitting = match std::mem::take(&mut frames.prepared) {
+                0 => self.finish_headers(rest, free_bytes.min(until_rewrite)),
+                prepared => prepared,
+            };
             if fitting == 0 {
                 self.sync()?;
-                match self.begin_next(frame_len(rest)) {
+                let is_rewrite = until_rewrite == 0;
+                let record_bytes = frame_len(rest);
+                let begun = if is_rewrite {
+                    self.begin(self.tail.sequence + 2, record_bytes)
+                } else {
+                    self.begin_next(record_bytes)
+                };
+                match begun {
                     Err(error) if spare::is_full(&error) => return Ok(None),
                     result => result?,
                 }
+                frames.rewrite_at.take_if(|_| is_rewrite);
                 continue;
             }
 
-            let offset = self.tail.end as u64;
-            self.tail.file.write_at(offset, &rest[..fitting])?;
+            self.awaits_room = !self.write_at_end(&rest[..fitting])?;
+            if self.awaits_room {
+                frames.prepared = fitting;
+                return Ok(None);
+            }
             self.tail.end += fitting;
             frames.written += fitting;
         }
@@ -252,13 +305,28 @@ impl Log {
         };
         let mut bytes = [0; RECORD_HEADER_BYTES];
         seal.write(self.tail.sequence, self.tail.end, &mut bytes);
-        self.tail.file.write_at(self.tail.end as u64, &bytes)
+        self.write_at_end(&bytes).map(drop)
+    }
+
+    /// Returns `false` if the segment was truncated, and its space is taken. That must not close the
+    /// log, because an exit would discard the state in memory.
+    fn write_at_end(&mut self, bytes: &[u8]) -> io::Result<bool> {
+        // A write of the last byte gives a truncated file its full length again.
+        if (self.tail.end + bytes.len()) as u64 == self.tail.file_bytes {
+            self.needed.verify_open(&*self.dir);
+        }
+
+        let is_lost = || self.needed.current().is_lost(&*self.dir, self.tail.sequence);
+        match self.tail.file.write_at(self.tail.end as u64, bytes) {
+            Err(error) if spare::is_full(&error) && is_lost() => Ok(false),
+            result => result.map(|()| true),
+        }
     }
 
     /// Whether there is no space for the next segment. The allocation is retried periodically.
     pub(crate) fn is_disk_full(&mut self) -> bool {
         self.prepare();
-        self.spare.is_disk_full()
+        self.spare.is_disk_full() || self.awaits_room
     }
 
     pub(crate) fn newest(&self) -> Token {
@@ -303,8 +371,12 @@ impl Log {
         Ok(())
     }
 
-    /// Closes the newest segment, which is durable, and begins one with room for `record_bytes`.
     fn begin_next(&mut self, record_bytes: usize) -> io::Result<()> {
+        self.begin(self.tail.sequence + 1, record_bytes)
+    }
+
+    /// Closes the newest segment, which is durable, and begins one with room for `record_bytes`.
+    fn begin(&mut self, sequence: u64, record_bytes: usize) -> io::Result<()> {
         let mut file = self.spare.take()?;
         let needed = (SEGMENT_HEADER_BYTES + record_bytes) as u64;
         if needed > self.segment_bytes {
@@ -313,19 +385,24 @@ impl Log {
 
         let header = SegmentHeader {
             owner: self.owner.clone(),
-            sequence: self.tail.sequence + 1,
+            sequence,
             file_bytes: self.segment_bytes.max(needed),
             previous_token: self.tail.newest,
             previous_end: self.tail.end as u64,
         };
         let file = begin_segment(&*self.dir, file, &header)?;
-        self.needed.begin(&*self.dir, header.sequence);
+        self.needed.verify_open(&*self.dir);
+        self.needed.begin(&*self.dir, sequence, header.file_bytes);
 
         let next = Tail::of(file, &header);
         let old = std::mem::replace(&mut self.tail, next);
         self.tail.keep_from = old.keep_from;
         self.tail.closed = old.closed;
-        self.tail.closed.push_back(Closed { sequence: old.sequence, newest: old.newest });
+        self.tail.closed.push_back(Closed {
+            sequence: old.sequence,
+            file_bytes: old.file_bytes,
+            newest: old.newest,
+        });
         self.synced = self.tail.end;
         Ok(())
     }

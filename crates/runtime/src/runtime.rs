@@ -21,11 +21,11 @@ use crate::lifecycle::{Lifecycle, Settings, find_log_loss};
 use crate::links::Directory;
 use crate::log::{Frames, Log, OsDir, Owner, Progress, VerifiedLog, Writer};
 use crate::loopback::Loopback;
-use crate::sockets::{Published, SharedSockets, Sockets};
+use crate::sockets::{Published, Rewrite, SharedSockets, Sockets};
 use crate::status::Status;
 use crate::steps::{Monitor, Steps};
 use crate::stopped;
-use crate::{Config, Error, Handler, Notice};
+use crate::{Config, DataDirectory, Error, Handler, Notice};
 
 const VIEW_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -129,12 +129,21 @@ where
         is_bulk: fn(&P::Message) -> bool,
     ) -> Result<Self, Error> {
         config.check()?;
+        let data = match &config.bootstrap {
+            Some(progress) => progress.directory.clone(),
+            None => DataDirectory::new(&config.directory),
+        };
+        if data.is_lost() {
+            return Err(Error::Deleted);
+        }
+
         let path = config.directory.display().to_string();
         crate::files::create_private_directory(&config.directory)
             .map_err(Error::io(format!("create {path}")))?;
         let lock = stopped::lock(&config.directory)?;
 
-        let (log, mut process) = recover::<P>(&config, protocol)?;
+        let (log, mut process) =
+            recover::<P>(&config, &data, protocol).map_err(|error| data.explain(error))?;
         let newest = log.newest();
         let standing = process.standing();
         let is_founding = !standing.is_founded && !standing.members.is_empty();
@@ -145,7 +154,7 @@ where
         process.fit_messages(config.message_limits());
 
         let mailbox = config.bootstrap.as_ref().map(|progress| Arc::clone(&progress.mailbox));
-        let (sockets, alarm, address) = open_sockets(&mut config, &process, &log)?;
+        let (sockets, alarm, address) = open_sockets(&mut config, &data, &process, &log)?;
         let published = Arc::clone(&sockets.published);
 
         let alarm = Arc::new(alarm);
@@ -162,7 +171,7 @@ where
         let is_closed = Arc::new(RwLock::new(false));
         let notifier = Arc::new(std::mem::take(&mut config.notifier));
         let steps = Arc::new(Steps::new(config.step_limit));
-        let (entry_file, aborted) = EntryFile::open(&config.directory);
+        let (entry_file, aborted) = EntryFile::open(data.clone());
         let monitor = Monitor::new(Arc::clone(&steps), entry_file, Arc::clone(&progress));
 
         let outputs = Outputs {
@@ -201,7 +210,7 @@ where
                         format_args!("the previous run exited while it applied log entry {index}");
                     notifier.notify(Notice::Warning(Warning::new("entry-aborted", text)));
                 }
-                let result = event_loop.run();
+                let result = event_loop.run().map_err(|error| data.explain(error));
                 drop(lock);
                 notifier.notify(Notice::Exited(result.clone()));
                 result
@@ -299,7 +308,7 @@ impl<P: Process> Runtime<P> {
         let (links, dropped, refused) = self.call(Command::Links(sender), &response, timeout)?;
         let dropped_inbound = self.dropped_inbound.load(Ordering::Relaxed);
         let dropped = dropped + dropped_inbound;
-        Ok(Status::new(&self.progress, links, dropped, refused, self.awaited()))
+        Ok(Status::new(&self.progress, &self.published, links, dropped, refused, self.awaited()))
     }
 
     /// Returns [`Config::step_limit`]. A timeout for a replicated command allows for twice this
@@ -358,11 +367,25 @@ impl<P: Process> Runtime<P> {
         self.progress.is_disk_full()
     }
 
-    /// Whether a segment that a restart needs was deleted. The call is cheap.
+    /// Whether a segment that a restart needs was deleted or truncated. The call is cheap.
     #[doc(hidden)]
     #[must_use]
     pub fn lacks_segment(&self) -> bool {
         self.published.lacks_segment.load(Ordering::Relaxed)
+    }
+
+    /// How often the log has become complete again after the loss of a segment. The call is cheap.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn log_repairs(&self) -> u64 {
+        self.published.log_repairs.load(Ordering::Relaxed)
+    }
+
+    /// Whether the writes of the file `identity` keep failing. The call is cheap.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_identity_unwritable(&self) -> bool {
+        self.published.is_identity_unwritable.load(Ordering::Relaxed)
     }
 
     /// Whether the node started as an empty initial member, and its new cluster has begun.
@@ -499,19 +522,23 @@ pub(crate) fn seed() -> u64 {
 }
 
 /// Opens the write-ahead log, and recovers the process from it.
-fn recover<P>(config: &Config, protocol: &P::Config) -> Result<(Log, P), Error>
+fn recover<P>(
+    config: &Config,
+    data: &DataDirectory,
+    protocol: &P::Config,
+) -> Result<(Log, P), Error>
 where
     P: Recover<Record: DeserializeOwned>,
 {
     let owner = Owner { cluster: config.cluster.clone(), node: config.node };
-    let verified = VerifiedLog::read(Arc::new(OsDir::new(&config.directory)), owner)?;
+    let verified = VerifiedLog::read(Arc::new(OsDir(data.clone())), owner)?;
     let stream = verified.stream();
     let replay = || {
         let recovered = stream.read(|records| P::recover_from(protocol, records))?;
         recovered.map_err(|error| Error::Recover { reason: error.to_string() })
     };
 
-    let files = &mut Directory::new(&config.directory);
+    let files = &mut Directory::of(data);
     let loss = find_log_loss(files, config.node, verified.newest())?;
     let Some(loss) = loss.filter(|_| !config.may_lose_disks) else {
         let log = verified.open(config.segment_bytes.into())?;
@@ -531,6 +558,7 @@ where
 /// the poll loop, and the listener address.
 fn open_sockets<P: Process>(
     config: &mut Config,
+    data: &DataDirectory,
     process: &P,
     log: &Log,
 ) -> Result<(Sockets, Alarm, SocketAddr), Error> {
@@ -552,7 +580,7 @@ fn open_sockets<P: Process>(
     });
     lifecycle.advance_clock(Time::ZERO + origin.elapsed());
 
-    let mut directory = Directory::new(&config.directory);
+    let mut directory = Directory::of(data);
     lifecycle.open(
         config.node,
         log.newest(),
@@ -565,7 +593,10 @@ fn open_sockets<P: Process>(
 
     let open = || {
         let tls = config.tls.clone();
-        let sockets = Sockets::open(lifecycle, origin, directory, &config.listener, tls)?;
+        let mut sockets = Sockets::open(lifecycle, origin, directory, &config.listener, tls)?;
+        if config.rewrites_log {
+            sockets.rewrite = Rewrite::Idle;
+        }
         let alarm = sockets.alarm()?;
         Ok((sockets, alarm, config.listener.local_addr()?))
     };

@@ -21,6 +21,7 @@ use transport::{Effects, NodeId, Process, Time, Token, Warning};
 
 use crate::lifecycle::{Action, ConnectionId, Lifecycle, LinkView, Route};
 use crate::links::{CHUNK_BYTES, Connection, Directory, Presence, Queue, Socket, Target};
+use crate::log::segment_name;
 use crate::{Alarm, Error, LinkStatus, Notice, Tls};
 
 /// Connection tokens start at 1.
@@ -81,6 +82,18 @@ pub(crate) struct Sockets {
     pub(crate) notices: Vec<Notice>,
     pub(crate) change: Option<Change>,
     pub(crate) exit: Option<Error>,
+    pub(crate) rewrite: Rewrite,
+}
+
+/// The state of the log rewrite that follows the loss of a segment.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Rewrite {
+    Unsupported,
+    Idle,
+    /// The event loop must request it from the process.
+    Due,
+    /// It is complete once this record is durable.
+    Writing(Token),
 }
 
 /// The state that the node's handle can read without involving the event loop.
@@ -92,6 +105,9 @@ pub(crate) struct Published {
     pub(crate) cluster_id: AtomicU64,
     pub(crate) origin: AtomicU64,
     pub(crate) lacks_segment: AtomicBool,
+    /// How often the log has become complete again.
+    pub(crate) log_repairs: AtomicU64,
+    pub(crate) is_identity_unwritable: AtomicBool,
     /// Rejected peers that the program has not fetched yet.
     pub(crate) rejections: Mutex<Vec<Error>>,
 }
@@ -175,6 +191,7 @@ impl Sockets {
             notices: Vec::new(),
             change: None,
             exit: None,
+            rewrite: Rewrite::Unsupported,
         };
         sockets.publish_cluster_id();
         Ok(sockets)
@@ -209,9 +226,22 @@ impl Sockets {
     }
 
     /// Records that every record up to `token` is durable.
-    pub(crate) const fn durable(&mut self, token: Token) {
+    pub(crate) fn durable(&mut self, token: Token) {
         self.durable_to = token;
         self.lifecycle.durable(token);
+        if matches!(self.rewrite, Rewrite::Writing(last) if last <= token) {
+            self.rewrite = Rewrite::Idle;
+            self.directory.restart_check();
+        }
+    }
+
+    /// Looks for a loss since the last periodic check, while the state can still be saved.
+    pub(crate) fn check_log_before_stop(&mut self) {
+        if self.rewrite == Rewrite::Idle
+            && let Some(presence) = self.directory.check_log_blocking()
+        {
+            self.handle_presence(presence);
+        }
     }
 
     /// Persists the state that the next start needs. The closed log ends with `durable`.
@@ -245,7 +275,12 @@ impl Sockets {
         let threads = (is_resolving || self.directory.is_writing()).then_some(THREAD_POLL);
         let timers = self.lifecycle.deadline().map(|deadline| deadline.since(self.time(now)));
         let accept = self.has_accept_backlog.then_some(ACCEPT_RETRY);
-        threads.into_iter().chain(timers).chain(accept).min()
+        threads
+            .into_iter()
+            .chain(timers)
+            .chain(accept)
+            .chain(self.directory.check_timeout(now))
+            .min()
     }
 
     /// Waits for events. [`take_events`](Self::take_events) must follow.
@@ -342,6 +377,8 @@ impl Sockets {
             self.lifecycle.stored(file, result);
         }
         self.publish_cluster_id();
+        let is_unwritable = self.directory.is_identity_unwritable();
+        self.published.is_identity_unwritable.store(is_unwritable, Ordering::Relaxed);
         if let Some(presence) = self.directory.check_log(now) {
             self.handle_presence(presence);
         }
@@ -404,21 +441,45 @@ impl Sockets {
     }
 
     fn handle_presence(&mut self, presence: Presence) {
+        // A file that returns does not complete a log whose rewrite has begun.
+        if presence == Presence::Complete && matches!(self.rewrite, Rewrite::Writing(_)) {
+            return;
+        }
+
         let was_missing =
             self.published.lacks_segment.swap(presence != Presence::Complete, Ordering::Relaxed);
         match presence {
-            Presence::Complete if was_missing => self.lifecycle.rearm_warning(SEGMENT_MISSING),
-            Presence::Complete => {}
-            Presence::LacksClosed(name) => {
-                let text = format!(
-                    "{name} was deleted from the write-ahead log. Do not stop this node: it cannot restart until a compaction has replaced that file"
-                );
-                self.lifecycle.warn(Warning::new(SEGMENT_MISSING, text));
+            Presence::Complete if was_missing => {
+                self.published.log_repairs.fetch_add(1, Ordering::Relaxed);
+                self.lifecycle.rearm_warning(SEGMENT_MISSING);
             }
-            Presence::LacksOpen => {
+            Presence::Complete => {}
+            Presence::LacksSegments { oldest, has_lock: true, .. }
+                if self.rewrite != Rewrite::Unsupported =>
+            {
+                self.warn_of_loss(
+                    oldest,
+                    "it has rewritten its log, which it does by itself if the disk has room",
+                );
+                if self.rewrite == Rewrite::Idle {
+                    self.rewrite = Rewrite::Due;
+                }
+            }
+            Presence::LacksSegments { oldest, lacks_open: false, .. } => {
+                self.warn_of_loss(oldest, "a compaction has replaced that file");
+            }
+            Presence::LacksSegments { .. } | Presence::LacksDirectory => {
                 self.exit.get_or_insert(Error::Deleted);
             }
         }
+    }
+
+    fn warn_of_loss(&mut self, sequence: u64, remedy: &str) {
+        let name = segment_name(sequence);
+        let text = format!(
+            "{name} was truncated or was deleted from the write-ahead log. Do not stop this node: it cannot restart until {remedy}"
+        );
+        self.lifecycle.warn(Warning::new(SEGMENT_MISSING, text));
     }
 
     /// Carries out the actions of the life cycle.

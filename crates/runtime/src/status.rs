@@ -1,11 +1,13 @@
 //! The status of a node, for monitoring.
 
 use std::net::SocketAddr;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use transport::NodeId;
 
 use crate::log::Progress;
+use crate::sockets::Published;
 
 /// Counters of a node's write-ahead log and links since its start.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -22,6 +24,10 @@ pub struct Status {
     pub syncs_within: [u64; 14],
     /// Whether the disk has no room for the next segment of the log.
     pub is_disk_full: bool,
+    /// Whether a segment of the log was deleted or truncated, so that a restart would fail.
+    pub is_segment_missing: bool,
+    /// Whether the writes of the file `identity` keep failing, as on a disk without a free byte.
+    pub is_identity_unwritable: bool,
     /// Messages that were dropped: their link was down or its buffer full, or the disk was behind.
     pub dropped: u64,
     /// Connections that were closed for malformed data or an invalid certificate.
@@ -56,6 +62,7 @@ pub struct LinkStatus {
 impl Status {
     pub(crate) fn new(
         progress: &Progress,
+        published: &Published,
         links: Vec<LinkStatus>,
         dropped: u64,
         refused: u64,
@@ -68,6 +75,8 @@ impl Status {
             syncs: progress.syncs(),
             sync_time: progress.sync_time(),
             is_disk_full: progress.is_disk_full(),
+            is_segment_missing: published.lacks_segment.load(Ordering::Relaxed),
+            is_identity_unwritable: published.is_identity_unwritable.load(Ordering::Relaxed),
             dropped,
             refused,
             links,

@@ -11,6 +11,7 @@
 //! Until then, missing messages do not indicate a failed peer. The fast path needs no additional
 //! clock reads.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -86,6 +87,8 @@ impl Steps {
 pub(crate) struct Monitor {
     pub(crate) steps: Arc<Steps>,
     pub(crate) entry_file: EntryFile,
+    /// Whether the process has yet to take the request to rewrite its log.
+    pub(crate) requests_rewrite: Cell<bool>,
     log: Arc<Progress>,
     busy: Duration,
     /// The time up to which all messages were processed, and the end of the last slow work.
@@ -94,7 +97,14 @@ pub(crate) struct Monitor {
 
 impl Monitor {
     pub(crate) const fn new(steps: Arc<Steps>, entry_file: EntryFile, log: Arc<Progress>) -> Self {
-        Self { steps, entry_file, log, busy: Duration::ZERO, backlog: None }
+        Self {
+            steps,
+            entry_file,
+            requests_rewrite: Cell::new(false),
+            log,
+            busy: Duration::ZERO,
+            backlog: None,
+        }
     }
 
     pub(crate) fn begin_work(&self, now: Instant) {
@@ -148,6 +158,14 @@ impl StepMonitor for Monitor {
 
     fn is_disk_full(&self) -> bool {
         self.log.is_disk_full()
+    }
+
+    fn has_rewrite_request(&self) -> bool {
+        self.requests_rewrite.get()
+    }
+
+    fn take_rewrite_request(&self) -> bool {
+        self.requests_rewrite.take()
     }
 
     fn applying(&self, index: Option<u64>, is_recovered: bool) {

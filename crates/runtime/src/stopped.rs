@@ -17,7 +17,7 @@ use crate::runtime::seed;
 use crate::{Error, lifecycle};
 
 const SEGMENT_BYTES: u32 = 16 << 20;
-const LOCK: &str = "lock";
+pub(crate) const LOCK: &str = "lock";
 
 /// The write-ahead log of a stopped node, for tools that inspect or repair it. It locks the data
 /// directory. Opening changes no data, and works on a read-only file system.

@@ -292,7 +292,9 @@ impl Config {
     pub(crate) fn open(self, build: Build, listener: TcpListener) -> Result<Parts, Failure> {
         let raft = self.raft().map_err(|error| Failure::Config(error.to_string()))?;
         let is_initial = self.initial_voters().contains(&raft.id());
-        let location = Location::new(&self.directory, self.imports && is_initial);
+        // The binding needs the directory. If this fails, the runtime reports the cause.
+        let _ = runtime::files::create_private_directory(&self.directory);
+        let location = Location::new(&self.directory, self.imports && is_initial).bound();
         let restore = self.backup().filter(|_| is_initial);
         let origin = self.origin();
 
@@ -300,6 +302,7 @@ impl Config {
             .supported_version(build.version)
             .advertise(&self.address)
             .origin(origin)
+            .rewrite_lost_log()
             .step_limit(self.step_limit)
             // Reserve one extra slot for the leadership transfer at shutdown.
             .requests_max(self.limits.requests_max + WATCH_READS_MAX + 1);

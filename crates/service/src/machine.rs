@@ -28,7 +28,6 @@ pub(crate) use tables::Tables;
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use raft_core::{Index, Raft};
@@ -69,8 +68,8 @@ pub(crate) struct StateMachine {
     is_timer_stuck: bool,
     incoming: Incoming,
     outgoing: Option<Outgoing>,
-    /// The path of the temporary file into which a large state is encoded.
-    spool: Option<PathBuf>,
+    /// The place of the temporary file into which a large state is encoded.
+    location: Location,
     snapshot_bytes: usize,
     /// The index and the cause of the last snapshot that could not be taken.
     snapshot_error: Option<(u64, String)>,
@@ -112,7 +111,7 @@ impl StateMachine {
             is_timer_stuck: false,
             incoming: Incoming::default(),
             outgoing: None,
-            spool: location.spool(),
+            location: location.clone(),
             snapshot_bytes: 0,
             snapshot_error: None,
             next_entry_version: Cell::new(None),

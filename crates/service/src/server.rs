@@ -236,6 +236,7 @@ impl Process for Server {
             }
             Input::Durable(token) => self.step_replica(Input::Durable(token), cx),
             Input::Request(request) => self.on_request(request, cx),
+            Input::Wake if cx.has_rewrite_request() => self.step_replica(Input::Wake, cx),
             Input::Wake => {
                 if self.resume_at.take_if(|at| *at <= cx.now()).is_some() {
                     self.resume(cx);

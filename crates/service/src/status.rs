@@ -47,6 +47,10 @@ pub struct Status {
     pub log_bytes: u64,
     /// Whether the disk has no room for the next segment of the log.
     pub is_disk_full: bool,
+    /// Whether a segment of the log was deleted or truncated, so that a restart would fail.
+    pub is_segment_missing: bool,
+    /// Whether the writes of the file `identity` keep failing, as on a disk without a free byte.
+    pub is_identity_unwritable: bool,
     /// The idempotency keys that the cluster remembered at the last applied entry.
     pub keys: u64,
     /// The size of the idempotency keys, as [`Config::key_bytes_max`](crate::Config::key_bytes_max)
@@ -129,6 +133,10 @@ impl Status {
         );
         let help = "Whether the disk has no room for the log.";
         page.add_flag("concord_disk_full", help, self.is_disk_full);
+        let help = "Whether a lost file of the log would prevent a restart.";
+        page.add_flag("concord_log_segment_missing", help, self.is_segment_missing);
+        let help = "Whether the writes of the identity file keep failing.";
+        page.add_flag("concord_identity_unwritable", help, self.is_identity_unwritable);
 
         for (name, help, value) in [
             ("concord_raft_term", "The term of this node.", self.term),

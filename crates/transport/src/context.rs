@@ -427,6 +427,21 @@ impl<P: Process> Context<'_, P> {
         self.monitor.is_some_and(StepMonitor::is_disk_full)
     }
 
+    /// Whether `take_rewrite_request` would return `true`. A wrapper must then wake its inner process.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_rewrite_request(&self) -> bool {
+        self.monitor.is_some_and(StepMonitor::has_rewrite_request)
+    }
+
+    /// Returns `true` once after durable records were lost. In the same step, the caller must persist
+    /// its state again, and complete it with a checkpoint that keeps no record of an earlier step.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn take_rewrite_request(&self) -> bool {
+        self.monitor.is_some_and(StepMonitor::take_rewrite_request)
+    }
+
     /// Declares the log entry that is about to be applied, or `None` when done, so that the
     /// environment can report it if the step hangs or the node fails.
     ///

@@ -48,6 +48,18 @@ pub trait StepMonitor {
         false
     }
 
+    /// See `Context::has_rewrite_request`.
+    #[doc(hidden)]
+    fn has_rewrite_request(&self) -> bool {
+        false
+    }
+
+    /// See `Context::take_rewrite_request`.
+    #[doc(hidden)]
+    fn take_rewrite_request(&self) -> bool {
+        false
+    }
+
     /// See [`Context::applying`](crate::Context::applying).
     fn applying(&self, index: Option<u64>, is_recovered: bool) {
         let _ = (index, is_recovered);

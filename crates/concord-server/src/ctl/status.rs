@@ -2,7 +2,7 @@
 //!
 //! | problem | detection |
 //! |---|---|
-//! | unreachable, disk full, or a deleted segment | the node's own `INFO` |
+//! | unreachable, disk full, an unwritable `identity`, or a lost segment | the node's own `INFO` |
 //! | not ready, or not linked | [`health::problems`], after [`LAG_MAX`]. An earlier release, which reports no readiness, has neither problem |
 //! | lagging | after [`LAG_MAX`], it still lacks entries that the leader had applied |
 //! | clock skew | its clock and the majority's, each measured against this machine's |
@@ -179,8 +179,14 @@ fn find_problems(rows: &mut Vec<Row>, router: &Router<'_>) -> bool {
             row.problems.push("its disk is full".into());
         }
         if field_equals(&response.info, "log_segment_missing", "1") {
+            row.problems.push(
+                "a file of its log was deleted or truncated: do not stop it, and run `ctl backup`"
+                    .into(),
+            );
+        }
+        if field_equals(&response.info, "identity_unwritable", "1") {
             row.problems
-                .push("a file of its log was deleted: run `ctl compact` before it stops".into());
+                .push("it cannot write its file `identity`: its disk is full or faulty".into());
         }
         if !field_equals(&response.info, "raft_is_voter", "1") || learners.contains(&row.entry.node)
         {

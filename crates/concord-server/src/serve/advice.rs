@@ -335,7 +335,10 @@ pub(super) fn with_steps(warning: &Warning) -> String {
                  --cluster-id {id} to the options of every node"
             )
         }
-        "segment-missing" => format!("{warning}. Run `{} ctl compact` now", program::name()),
+        "segment-missing" => format!(
+            "{warning}. Save the data with `{0} ctl backup`. If this lasts, make room and run `{0} ctl compact`",
+            program::name()
+        ),
         _ => warning.to_string(),
     }
 }

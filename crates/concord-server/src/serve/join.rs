@@ -26,7 +26,7 @@ use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
 use redis_machine::Endpoint;
-use runtime::{StoppedLog, Tls};
+use runtime::{DataDirectory, StoppedLog, Tls};
 use saved::Saved;
 pub(super) use saved::{file, read_toml};
 
@@ -54,16 +54,24 @@ impl Serve {
 
         let local = self.local(own, tls)?;
         let access = self.access()?;
+        let data = DataDirectory::new(&self.data);
+        // A volume can also appear where there was no directory.
+        let is_replaced = || data.is_lost() || has_log(&self.data);
         let attempt = || {
             let mut client = access.connect(contact)?;
             identity::expect(&mut client, self.cluster_id)?;
             Ok((identity::of(&mut client)?, reserve(&mut client, own, &local)?))
         };
         let outcome = boot::wait(stop, || match attempt() {
-            Err(error) if is_transient(&error) => Err(format!("its contact {contact}: {error}")),
+            Err(error) if is_transient(&error) && !is_replaced() => {
+                Err(format!("its contact {contact}: {error}"))
+            }
             outcome => Ok(outcome),
         });
         let Some(outcome) = outcome else { return Ok(None) };
+        if is_replaced() {
+            return Err(BadInput::at(self.data.display(), runtime::Error::Deleted));
+        }
         let (cluster_id, topology) = outcome.map_err(|error| at_contact(contact, error))?;
 
         let is_remote = |it: &Endpoint| {

@@ -34,7 +34,7 @@ pub(super) struct Watch<'a> {
     reached: Vec<(NodeId, IpAddr)>,
     last_poll: Option<Instant>,
     is_disk_full: bool,
-    lacks_segment: bool,
+    log_repairs: u64,
     has_founded: bool,
     members: String,
     clocks: Clocks,
@@ -53,7 +53,7 @@ impl<'a> Watch<'a> {
             reached: Vec::new(),
             last_poll: None,
             is_disk_full: false,
-            lacks_segment: false,
+            log_repairs: 0,
             has_founded: false,
             members: String::new(),
             clocks: (Instant::now(), SystemTime::now()),
@@ -79,9 +79,7 @@ impl<'a> Watch<'a> {
             _ => {}
         }
 
-        if std::mem::replace(&mut self.lacks_segment, runtime.lacks_segment())
-            && !self.lacks_segment
-        {
+        if std::mem::replace(&mut self.log_repairs, runtime.log_repairs()) < self.log_repairs {
             self.journal.info("the write-ahead log is complete again");
         }
         if !self.has_founded && runtime.has_founded() {

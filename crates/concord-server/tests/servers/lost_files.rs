@@ -34,10 +34,7 @@ fn compaction_replaces_deleted_segment_of_idle_node() {
     let site = Site::new();
     let node = start_compacted(&site);
     fs::remove_file(segments(&site).iter().nth_back(1).expect("a closed segment")).expect("a file");
-    node.wait("ctl compact` now", Node::log);
-    ctl(site.ports[0], &["status"]).expect(1, &["was deleted"]);
-
-    ctl(site.ports[0], &["compact"]).expect(0, &[]);
+    node.wait("ctl backup`", Node::log);
     node.wait("the write-ahead log is complete again", Node::log);
     drop(node);
     site.single(&[]).wait(":5", |node| node.request("DBSIZE"));
@@ -48,6 +45,8 @@ fn deleted_open_segment_stops_node_until_forced_recovery() {
     let site = Site::new();
     let mut node = start_compacted(&site);
     node.wait("+OK", |node| node.request("SET last x"));
+    // With its lock file, the node would rewrite the log.
+    fs::remove_file(site.data(1).join("lock")).expect("a file");
     fs::remove_file(segments(&site).last().expect("an open segment")).expect("a file");
     wait_for("an exit", || (!node.is_running()).then_some(()));
     assert!(node.log().contains("was deleted or moved"));

@@ -126,6 +126,11 @@ impl Durability {
         self.marks.0.push_back(Mark { first, token });
     }
 
+    /// Notes that all entries were written again, into the records that `marks` describes.
+    pub(super) fn rewritten(&mut self, marks: Marks) {
+        self.marks = marks;
+    }
+
     /// Drops the marks of compacted entries.
     pub(super) fn compacted(&mut self, index: Index) {
         self.marks.compacted(index);

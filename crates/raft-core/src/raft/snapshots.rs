@@ -146,6 +146,27 @@ impl<T> Snapshots<T> {
     }
 }
 
+impl<T: Command> Snapshot<T> {
+    /// Persists all chunks again, and returns the record of the first one.
+    pub(super) fn persist_chunks(&self, cx: &mut Context<'_, Raft<T>>) -> Option<Token> {
+        let mut first = None;
+        for commands in self.commands.batches().iter().cloned() {
+            first.get_or_insert(cx.persist(Record::Snapshot { position: self.position, commands }));
+        }
+        first
+    }
+}
+
+impl<T: Command> Snapshots<T> {
+    /// Makes the partial snapshots independent of earlier records. A transfer restarts.
+    pub(super) fn rewrite_partial(&mut self, cx: &mut Context<'_, Raft<T>>) {
+        self.incoming = None;
+        if let Some(draft) = &mut self.taking {
+            draft.first = draft.snapshot.persist_chunks(cx);
+        }
+    }
+}
+
 /// Taking snapshots.
 impl<T: Command> Raft<T> {
     #[cold]

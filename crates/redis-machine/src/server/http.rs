@@ -231,6 +231,17 @@ fn links(page: &mut Page, status: &Status) {
 fn log(page: &mut Page, status: &Status) {
     let is_full = u8::from(status.is_disk_full).into();
     page.add("concord_disk_full", "gauge", "Whether the disk has no room for the log.", is_full);
+    let help = "Whether a lost file of the log would prevent a restart.";
+    page.add(
+        "concord_log_segment_missing",
+        "gauge",
+        help,
+        u8::from(status.is_segment_missing).into(),
+    );
+    let help = "Whether the writes of the identity file keep failing.";
+    let is_unwritable = u8::from(status.is_identity_unwritable).into();
+    page.add("concord_identity_unwritable", "gauge", help, is_unwritable);
+
     let help = "Bytes written to the log.";
     page.add("etcd_disk_wal_write_bytes_total", "counter", help, status.log_bytes as f64);
 

@@ -1,19 +1,24 @@
-//! Detection of log segments that are deleted, moved or replaced while their node runs.
+//! Detection of a data directory or of log segments that are lost while their node runs.
 //!
-//! | missing | consequence | the node |
+//! A segment is *lost* if it is missing or too short, or if a copy has replaced the open one.
+//!
+//! | lost | a node that can rewrite its log, and has its lock file | any other node |
 //! |---|---|---|
-//! | the open segment, or the directory | writes to the deleted file still succeed, but are lost at the next restart | exits |
-//! | a closed segment that is still needed | the state is complete only in memory, and a checkpoint can save it | warns, and keeps running |
+//! | the directory | exits | exits |
+//! | the open segment | warns, and rewrites the log | exits, because its writes would be lost |
+//! | a closed segment that is still needed | warns, and rewrites the log | warns; a checkpoint can save its state |
 
-use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::log::{Dir, NeededSegments, segment_name};
+use crate::log::{Dir, NeededSegments};
+use crate::stopped::LOCK;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a running check is polled.
+const RESULT_POLL: Duration = Duration::from_millis(20);
 
 /// A periodic check that the needed segments exist. It runs on its own thread, because the event
 /// loop must not block on disk I/O.
@@ -28,14 +33,29 @@ pub(crate) struct DeletionCheck {
 #[derive(Debug, Eq, PartialEq)]
 pub(crate) enum Presence {
     Complete,
-    /// The name of the oldest missing segment.
-    LacksClosed(String),
-    LacksOpen,
+    LacksSegments { oldest: u64, lacks_open: bool, has_lock: bool },
+    LacksDirectory,
 }
 
 impl DeletionCheck {
     pub(crate) fn new(needed: Arc<NeededSegments>, now: Instant) -> Self {
         Self { needed, due: now + CHECK_INTERVAL, running: None }
+    }
+
+    /// The time from `now` until the next call of `poll` is due.
+    pub(crate) fn timeout(&self, now: Instant) -> Duration {
+        if self.running.is_some() { RESULT_POLL } else { self.due.saturating_duration_since(now) }
+    }
+
+    /// Discards the running check, whose result may be outdated, and makes the next one due.
+    pub(crate) fn restart(&mut self, now: Instant) {
+        self.running = None;
+        self.due = now;
+    }
+
+    /// Runs a check on the calling thread.
+    pub(crate) fn run(&self, dir: &dyn Dir) -> Option<Presence> {
+        check(dir, &self.needed)
     }
 
     /// Starts a check if one is due, and returns the result of one that has finished.
@@ -56,28 +76,37 @@ impl DeletionCheck {
 
 /// Returns `None` after an error other than `NotFound`, such as file descriptor exhaustion.
 fn check(dir: &dyn Dir, needed: &NeededSegments) -> Option<Presence> {
-    let before = needed.range();
-    let names: BTreeSet<String> = match dir.names() {
-        Ok(names) => names.into_iter().collect(),
-        Err(error) => return (error.kind() == ErrorKind::NotFound).then_some(Presence::LacksOpen),
-    };
-    let inodes = before.open_inode.zip(dir.inode(&segment_name(before.open)));
-    let is_replaced = inodes.is_some_and(|(open, named)| open != named);
-    let after = needed.range();
+    let before = needed.current();
+    let mut lost: Vec<u64> = before.lengths.keys().copied().collect();
+    lost.retain(|&sequence| before.is_lost(dir, sequence));
 
-    // The log keeps changing, so only the segments that were needed throughout must be listed.
-    let is_missing = |sequence: &u64| !names.contains(&segment_name(*sequence));
-    if before.open == after.open && (is_replaced || is_missing(&before.open)) {
-        return Some(Presence::LacksOpen);
-    }
-    let missing = (after.oldest..=before.open).find(is_missing);
-    Some(missing.map(segment_name).map_or(Presence::Complete, Presence::LacksClosed))
+    // The directory comes last, so that its loss is not mistaken for that of a segment.
+    let has_lock = match dir.names() {
+        Ok(names) => names.iter().any(|name| name == LOCK),
+        Err(error) => {
+            return (error.kind() == ErrorKind::NotFound).then_some(Presence::LacksDirectory);
+        }
+    };
+
+    // The log keeps changing, so only the segments that were needed throughout count.
+    let after = needed.current();
+    lost.retain(|sequence| after.lengths.contains_key(sequence));
+    let lacks_open = lost.contains(&after.open);
+    Some(lost.first().map_or(Presence::Complete, |&oldest| Presence::LacksSegments {
+        oldest,
+        lacks_open,
+        has_lock,
+    }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::OsDir;
+    use crate::log::{OsDir, segment_name};
+
+    fn lacks(oldest: u64, lacks_open: bool) -> Presence {
+        Presence::LacksSegments { oldest, lacks_open, has_lock: false }
+    }
 
     #[test]
     #[cfg(unix)]
@@ -85,11 +114,12 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let dir = OsDir::new(directory.path());
         let _open = dir.open(&segment_name(1)).unwrap();
-        let needed = NeededSegments::new(&dir, 1, 1);
+        let needed = NeededSegments::default();
+        needed.begin(&dir, 1, 0);
 
         dir.open("copy").unwrap();
         dir.rename("copy", &segment_name(1)).unwrap();
-        assert_eq!(check(&dir, &needed), Some(Presence::LacksOpen));
+        assert_eq!(check(&dir, &needed), Some(lacks(1, true)));
     }
 
     #[test]
@@ -100,11 +130,13 @@ mod tests {
             for &sequence in sequences {
                 dir.open(&segment_name(sequence)).unwrap();
             }
-            check(&dir, &NeededSegments::new(&dir, 2, 4)).unwrap()
+            let needed = NeededSegments::default();
+            (2..=4).for_each(|sequence| needed.begin(&dir, sequence, 0));
+            check(&dir, &needed).unwrap()
         };
         assert_eq!(presence(&[2, 3, 4]), Presence::Complete);
-        assert_eq!(presence(&[1, 2, 4]), Presence::LacksClosed(segment_name(3)));
-        assert_eq!(presence(&[2, 3]), Presence::LacksOpen);
-        assert_eq!(presence(&[]), Presence::LacksOpen);
+        assert_eq!(presence(&[1, 2, 4]), lacks(3, false));
+        assert_eq!(presence(&[2, 3]), lacks(4, true));
+        assert_eq!(presence(&[]), lacks(2, true));
     }
 }

@@ -5,11 +5,15 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 use std::thread::{self, JoinHandle};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::deletion::{DeletionCheck, Presence};
+use crate::DataDirectory;
 use crate::lifecycle::{File, Files};
 use crate::log::{Dir, NeededSegments, OsDir};
+
+/// The number of consecutive failed writes from which a failure counts as lasting.
+const LASTING_FAILURES: u32 = 2;
 
 pub(crate) struct Directory {
     dir: Arc<dyn Dir>,
@@ -17,21 +21,45 @@ pub(crate) struct Directory {
     written: Vec<(File, io::Result<()>)>,
     /// `None` if no node runs on the data directory.
     deletion: Option<DeletionCheck>,
+    /// The failed writes of `identity` since the last successful one.
+    identity_failures: u32,
 }
 
 impl Directory {
     pub(crate) fn new(path: &Path) -> Self {
-        let dir = Arc::new(OsDir::new(path));
-        Self { dir, writing: Vec::new(), written: Vec::new(), deletion: None }
+        Self::of(&DataDirectory::new(path))
     }
 
-    /// Enables the periodic check that the write-ahead log still exists.
+    pub(crate) fn of(data: &DataDirectory) -> Self {
+        let dir = Arc::new(OsDir(data.clone()));
+        Self { dir, writing: Vec::new(), written: Vec::new(), deletion: None, identity_failures: 0 }
+    }
+
+    /// Enables the periodic check that the directory and the needed segments still exist.
     pub(crate) fn watch_log(&mut self, needed: Arc<NeededSegments>) {
         self.deletion = Some(DeletionCheck::new(needed, Instant::now()));
     }
 
     pub(crate) fn check_log(&mut self, now: Instant) -> Option<Presence> {
         self.deletion.as_mut()?.poll(&self.dir, now)
+    }
+
+    pub(crate) fn check_log_blocking(&self) -> Option<Presence> {
+        self.deletion.as_ref()?.run(&*self.dir)
+    }
+
+    pub(crate) fn restart_check(&mut self) {
+        if let Some(deletion) = &mut self.deletion {
+            deletion.restart(Instant::now());
+        }
+    }
+
+    pub(crate) fn check_timeout(&self, now: Instant) -> Option<Duration> {
+        self.deletion.as_ref().map(|deletion| deletion.timeout(now))
+    }
+
+    pub(crate) const fn is_identity_unwritable(&self) -> bool {
+        self.identity_failures >= LASTING_FAILURES
     }
 
     pub(crate) fn begin_write(&mut self, file: File, bytes: Vec<u8>) {
@@ -46,7 +74,7 @@ impl Directory {
     /// Takes the result of a background write.
     pub(crate) fn take_written(&mut self) -> Option<(File, io::Result<()>)> {
         self.join(JoinHandle::is_finished);
-        self.written.pop()
+        self.written.pop().inspect(|(file, result)| self.count_write(*file, result))
     }
 
     pub(crate) fn finish_writes(&mut self) {
@@ -64,6 +92,13 @@ impl Directory {
         }
     }
 
+    fn count_write(&mut self, file: File, result: &io::Result<()>) {
+        if matches!(file, File::Identity) {
+            self.identity_failures =
+                if result.is_ok() { 0 } else { self.identity_failures.saturating_add(1) };
+        }
+    }
+
     fn exists(&self, file: File) -> io::Result<bool> {
         Ok(self.dir.names()?.iter().any(|name| name == file.name()))
     }
@@ -76,7 +111,9 @@ impl Files for Directory {
 
     fn replace(&mut self, file: File, bytes: &[u8]) -> io::Result<()> {
         self.finish_writes();
-        replace(&*self.dir, file, bytes)
+        let result = replace(&*self.dir, file, bytes);
+        self.count_write(file, &result);
+        result
     }
 
     fn remove(&mut self, file: File) -> io::Result<()> {

@@ -2,8 +2,9 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use crate::data_directory::{DataDirectory, FileId};
 use crate::files::{self, Readers};
 
 /// The directory of a log.
@@ -16,9 +17,13 @@ pub(crate) trait Dir: Send + Sync {
         self.open(name)?.read_all()
     }
     fn rename(&self, source: &str, target: &str) -> io::Result<()>;
-    /// The inode number of the file that has this name, if it is available.
-    fn inode(&self, _name: &str) -> Option<u64> {
+    /// The identity of the file that has this name, if it is available.
+    fn file_id(&self, _name: &str) -> Option<FileId> {
         None
+    }
+    /// Whether the file is known to be missing, or to have fewer than `bytes` bytes.
+    fn is_shorter(&self, _name: &str, _bytes: u64) -> bool {
+        false
     }
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Makes created, renamed and removed names durable.
@@ -36,19 +41,17 @@ pub(crate) trait Storage: Send {
 }
 
 /// A directory in the real file system.
-pub(crate) struct OsDir {
-    path: PathBuf,
-}
+pub(crate) struct OsDir(pub(crate) DataDirectory);
 
 impl OsDir {
     pub(crate) fn new(path: &Path) -> Self {
-        Self { path: path.into() }
+        Self(DataDirectory::new(path))
     }
 }
 
 impl Dir for OsDir {
     fn names(&self) -> io::Result<Vec<String>> {
-        let entries = fs::read_dir(&self.path)?;
+        let entries = fs::read_dir(self.0.path()?)?;
         let names = entries.map(|entry| Ok(entry?.file_name().into_string().unwrap_or_default()));
         names.collect()
     }
@@ -56,33 +59,39 @@ impl Dir for OsDir {
     fn open(&self, name: &str) -> io::Result<Box<dyn Storage>> {
         let mut options = files::options(Readers::Owner);
         options.read(true).create(true).truncate(false);
-        Ok(Box::new(options.open(self.path.join(name))?))
+        Ok(Box::new(options.open(self.0.path()?.join(name))?))
     }
 
     fn read(&self, name: &str) -> io::Result<Vec<u8>> {
-        fs::read(self.path.join(name))
+        fs::read(self.0.path()?.join(name))
     }
 
     fn rename(&self, source: &str, target: &str) -> io::Result<()> {
-        let source = self.path.join(source);
-        let target = self.path.join(target);
+        let source = self.0.path()?.join(source);
+        let target = self.0.path()?.join(target);
         files::inherit_access(&source, &target)?;
         fs::rename(source, target)
     }
 
-    #[cfg(unix)]
-    fn inode(&self, name: &str) -> Option<u64> {
-        fs::metadata(self.path.join(name)).ok().as_ref().map(std::os::unix::fs::MetadataExt::ino)
+    fn file_id(&self, name: &str) -> Option<FileId> {
+        fs::metadata(self.0.path().ok()?.join(name)).ok().as_ref().map(FileId::of)
+    }
+
+    fn is_shorter(&self, name: &str, bytes: u64) -> bool {
+        match self.0.path().and_then(|path| fs::metadata(path.join(name))) {
+            Ok(metadata) => metadata.len() < bytes,
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        }
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.path.join(name))
+        fs::remove_file(self.0.path()?.join(name))
     }
 
     fn sync(&self) -> io::Result<()> {
         // Other systems cannot open a directory, and make names durable by themselves.
         if cfg!(unix) {
-            File::open(&self.path)?.sync_all()?;
+            File::open(self.0.path()?)?.sync_all()?;
         }
         Ok(())
     }

@@ -16,6 +16,9 @@
 //! The same holds for the zeros that erase a torn tail. Its last nonzero byte is therefore erased
 //! only after they are durable, so that the next recovery repeats an interrupted repair.
 //!
+//! A damaged segment is ignored only if the intact ones after it prove that all its records precede
+//! the `keep_from` of the newest checkpoint.
+//!
 //! Recovery verifies every record and keeps none: `stream` reads them for the process afterwards.
 //! Verification changes no file, so it also serves inspections. The repair is a separate step.
 
@@ -47,7 +50,7 @@ pub(super) struct Contents {
     /// The newest segment, and the offset after its last intact record.
     last: Segment,
     end: usize,
-    /// Freed segments whose deletion a crash has undone.
+    /// Freed segments whose deletion a crash has undone, or that a copy has left behind.
     stray: Vec<u64>,
 }
 
@@ -63,7 +66,8 @@ impl Contents {
     /// The segments that the newest checkpoint needs, the oldest first.
     pub(super) fn segments(&self) -> impl Iterator<Item = Closed> {
         let needed = self.closed.iter().copied().filter(|it| it.newest >= self.scan.keep_from);
-        needed.chain([Closed { sequence: self.last.header.sequence, newest: self.scan.newest }])
+        let SegmentHeader { sequence, file_bytes, .. } = self.last.header;
+        needed.chain([Closed { sequence, file_bytes, newest: self.scan.newest }])
     }
 
     /// Repairs the tail, and deletes the stray segments.
@@ -88,6 +92,28 @@ pub(super) fn verify(dir: &dyn Dir, owner: &Owner) -> Result<Option<Contents>, E
     // contiguous run of segments is used.
     let gap = |pair: &[u64]| pair[0] + 1 != pair[1];
     let first = sequences.windows(2).rposition(gap).map_or(0, |index| index + 1);
+    let mut outcome = verify_from(dir, owner, &sequences, first);
+
+    while let Err(Error::Damaged { file, .. }) = &outcome
+        && let Some(damaged) = sequences.iter().position(|it| segment_name(*it) == *file)
+    {
+        match verify_from(dir, owner, &sequences, damaged + 1) {
+            Ok(Some(later)) if later.replay_start().checkpoint.is_some() => return Ok(Some(later)),
+            // Nothing proves that the damaged segment is obsolete.
+            Ok(_) | Err(Error::Missing { .. }) => break,
+            Err(error) => outcome = Err(error),
+        }
+    }
+    outcome
+}
+
+/// Verifies that the segments from the index `first` on are intact, and need no earlier one.
+fn verify_from(
+    dir: &dyn Dir,
+    owner: &Owner,
+    sequences: &[u64],
+    first: usize,
+) -> Result<Option<Contents>, Error> {
     let (stray, run) = sequences.split_at(first);
 
     let mut scan = Scan::default();
@@ -110,7 +136,11 @@ pub(super) fn verify(dir: &dyn Dir, owner: &Owner) -> Result<Option<Contents>, E
                 if intact_to != end || scan.newest != successor.header.previous_token {
                     return Err(segment.damaged(intact_to));
                 }
-                closed.push(Closed { sequence, newest: scan.newest });
+                closed.push(Closed {
+                    sequence,
+                    file_bytes: segment.header.file_bytes,
+                    newest: scan.newest,
+                });
             }
             None => {
                 let end = segment.scan(&mut scan, None)?;

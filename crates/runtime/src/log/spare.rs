@@ -62,7 +62,7 @@ impl Spare {
     pub(super) fn take(&mut self) -> io::Result<Box<dyn Storage>> {
         self.join_allocation(true);
         let outcome = match self.state {
-            State::Ready => Ok(()),
+            State::Ready if !self.dir.is_shorter(NAME, self.bytes) => Ok(()),
             _ => fill(&*self.dir, self.bytes),
         };
         if let Err(error) = outcome {

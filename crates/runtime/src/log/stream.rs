@@ -92,7 +92,7 @@ impl Stream {
 
     /// The next record that is still needed and is not a checkpoint, with its offset.
     fn next_in_order(&mut self) -> Result<Option<(Record, usize)>, Error> {
-        while let Some(&Closed { sequence, newest }) = self.remaining.front() {
+        while let Some(&Closed { sequence, newest, .. }) = self.remaining.front() {
             let offset = self.offset;
             let is_empty = self.load(sequence)?.header.previous_token == newest;
             let record = if is_empty { None } else { Some(self.record(sequence, offset)?) };

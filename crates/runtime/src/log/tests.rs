@@ -364,3 +364,50 @@ fn wrong_owner_version_or_missing_segment_fails() {
     let file = names[0].clone();
     assert_eq!(open(&disk).err(), Some(Error::Version { file, version: 2 }));
 }
+
+#[test]
+fn damaged_segment_is_ignored_only_if_obsolete() {
+    let disk = new_disk();
+    let (mut log, _) = open(&disk).unwrap();
+    log.append(&mut frames([1], None)).unwrap();
+    let name = disk.segments().remove(0);
+    let stale = disk.bytes(&name);
+    while disk.segments().len() < 2 {
+        log.append(&mut frames([log.newest().0 + 1], None)).unwrap();
+    }
+    let second = log.newest().0;
+
+    for keep_from in [None, Some(second - 1), Some(second)] {
+        for content in [&stale[..], &[]] {
+            let copy = disk.copy();
+            open(&copy).unwrap().0.append(&mut frames([second + 1], keep_from)).unwrap();
+            let mut file = copy.open(&name).unwrap();
+            file.set_len(0).unwrap();
+            file.write_at(0, content).unwrap();
+
+            let records = open(&copy).map(|(_, records)| records);
+            if keep_from == Some(second) {
+                assert_eq!(records, Ok(expected([second, second + 1])));
+            } else {
+                assert!(matches!(records, Err(Error::Damaged { file, .. }) if file == name));
+                assert_eq!(copy.bytes(&name), content);
+            }
+        }
+    }
+}
+
+#[test]
+fn incomplete_rewrite_is_rejected_even_with_all_older_segments() {
+    let disk = new_disk();
+    let (mut log, _) = open(&disk).unwrap();
+    let mut queued = frames(1..=3, None);
+    let mut rewrite = frames(4..=5, None);
+    rewrite.mark_rewrite(0);
+    queued.append(&mut rewrite);
+    log.append(&mut queued).unwrap();
+    assert!(matches!(open(&disk.copy()), Err(Error::Missing { .. })));
+
+    log.append(&mut frames([6], Some(4))).unwrap();
+    assert_eq!(disk.segments().len(), 1);
+    assert_eq!(open(&disk.copy()).unwrap().1, expected(4..=6));
+}

@@ -153,7 +153,7 @@ impl Writer {
         if queue.frames.is_empty() {
             std::mem::swap(&mut queue.frames, frames);
         } else {
-            queue.frames.bytes.append(&mut frames.bytes);
+            queue.frames.append(frames);
         }
         drop(queue);
         self.shared.not_empty.notify_one();

@@ -30,7 +30,7 @@ use std::path::PathBuf;
 
 use raft_core::parts::Checkpoint;
 use raft_core::{Batch, Index, Members, Position, Record, Term};
-use transport::{Context, NodeId, Process, Stored, Token};
+use transport::{Context, NodeId, Process, Stored};
 
 use super::format::{self, Reader, invalid};
 use super::{Backup, BackupError};
@@ -230,7 +230,7 @@ impl Seed {
             batches.filter_map(|(at, it)| Batch::commands(position.term, Index(at), [it]));
         let parts = batches.map(|commands| Record::Snapshot { position, commands });
 
-        let mut newest = preamble.records.last().map_or(Token::NONE, |it| it.token);
+        let mut newest = preamble.records.iter().map(|it| it.token).max().unwrap_or_default();
         let mut records = Vec::new();
         for record in [SEED_START].into_iter().chain(parts) {
             newest = newest.next();

@@ -15,6 +15,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use runtime::DataDirectory;
+
 /// Where a node keeps its database, and whether it may adopt an existing one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Location {
@@ -22,6 +24,8 @@ pub(crate) struct Location {
     pub(crate) imports: bool,
     /// `None` selects the real file system.
     file_system: Option<Arc<dyn FileSystem>>,
+    /// The directory that the path must keep naming, at a real node.
+    pub(crate) binding: Option<DataDirectory>,
 }
 
 /// The operations on directories, which a simulation replaces.
@@ -37,7 +41,17 @@ pub(crate) trait FileSystem: Debug + Send + Sync {
 
 impl Location {
     pub(crate) fn new(data: &Path, imports: bool) -> Self {
-        Self { data: data.to_owned(), imports, file_system: None }
+        Self { data: data.to_owned(), imports, file_system: None, binding: None }
+    }
+
+    /// Rejects all operations once the path names another directory.
+    pub(crate) fn bound(self) -> Self {
+        Self { binding: Some(DataDirectory::new(&self.data)), ..self }
+    }
+
+    /// Fails if the data directory was replaced. The error is never `NotFound`, which callers ignore.
+    pub(super) fn check(&self) -> io::Result<()> {
+        self.binding.as_ref().map_or(Ok(()), |it| it.path().map(drop).map_err(io::Error::other))
     }
 
     #[cfg(feature = "simulate")]
@@ -56,9 +70,9 @@ impl Location {
     }
 
     /// The path for a temporary file, or `None` for a simulated in-memory state, which has no
-    /// directory.
+    /// directory. It is also `None` once the data directory was replaced.
     pub(super) fn spool(&self) -> Option<PathBuf> {
-        (!self.data.as_os_str().is_empty()).then(|| self.data.join("spool"))
+        (!self.data.as_os_str().is_empty() && self.check().is_ok()).then(|| self.data.join("spool"))
     }
 
     /// Completes or undoes an interrupted installation. Returns whether a database exists.
@@ -69,14 +83,14 @@ impl Location {
         }
         self.discard()?;
         self.promote()?;
-        Ok(if_present(self.files().is_empty(&self.state()))? == Some(false))
+        Ok(if_present(self.files()?.is_empty(&self.state()))? == Some(false))
     }
 
     /// Creates an empty directory for the next database.
     pub(super) fn stage(&self) -> io::Result<PathBuf> {
         self.discard()?;
-        self.files().create(&self.data)?;
-        self.files().create(&self.incoming())?;
+        self.files()?.create(&self.data)?;
+        self.files()?.create(&self.incoming())?;
         Ok(self.incoming())
     }
 
@@ -86,44 +100,44 @@ impl Location {
 
     /// Replaces the database with the staged one. Both must be closed.
     pub(super) fn install(&self) -> io::Result<()> {
-        self.files().sync(&self.incoming())?;
-        self.files().rename(&self.incoming(), &self.complete())?;
+        self.files()?.sync(&self.incoming())?;
+        self.files()?.rename(&self.incoming(), &self.complete())?;
         self.promote()
     }
 
     /// Whether the database may come from a backup that the log does not record.
     pub(crate) fn is_marked_restored(&self) -> io::Result<bool> {
-        Ok(if_present(self.files().is_empty(&self.restore_marker()))?.is_some())
+        Ok(if_present(self.files()?.is_empty(&self.restore_marker()))?.is_some())
     }
 
     pub(crate) fn mark_restored(&self) -> io::Result<()> {
-        self.files().create(&self.restore_marker())?;
-        self.files().sync(&self.data)
+        self.files()?.create(&self.restore_marker())?;
+        self.files()?.sync(&self.data)
     }
 
     pub(crate) fn unmark_restored(&self) -> io::Result<()> {
         self.remove(&self.restore_marker())?;
-        self.files().sync(&self.data)
+        self.files()?.sync(&self.data)
     }
 
     fn promote(&self) -> io::Result<()> {
-        let files = self.files();
-        if if_present(files.is_empty(&self.complete()))?.is_some() {
+        if if_present(self.files()?.is_empty(&self.complete()))?.is_some() {
             // The commit point must be durable before the old database loses a file.
-            files.sync(&self.data)?;
+            self.files()?.sync(&self.data)?;
             self.remove(&self.state())?;
-            files.rename(&self.complete(), &self.state())?;
-            files.sync(&self.data)?;
+            self.files()?.rename(&self.complete(), &self.state())?;
+            self.files()?.sync(&self.data)?;
         }
         Ok(())
     }
 
     fn remove(&self, directory: &Path) -> io::Result<()> {
-        if_present(self.files().remove(directory)).map(drop)
+        if_present(self.files()?.remove(directory)).map(drop)
     }
 
-    fn files(&self) -> &dyn FileSystem {
-        self.file_system.as_deref().unwrap_or(&OsFileSystem)
+    fn files(&self) -> io::Result<&dyn FileSystem> {
+        self.check()?;
+        Ok(self.file_system.as_deref().unwrap_or(&OsFileSystem))
     }
 
     fn is_link_or_mount(&self) -> bool {

@@ -125,7 +125,7 @@ impl StateMachine {
 
         let mut failure = None;
         self.comparison.get_mut().begin(Index(index), || match &mut self.state {
-            State::Memory(state, _) => Scan::of(&**state, self.spool.as_deref()),
+            State::Memory(state, _) => Scan::of(&**state, self.location.spool().as_deref()),
             State::Disk(store) => {
                 let digest = store.database().and_then(|database| database.digest());
                 let hash = digest.map_err(|error| failure = Some(error)).unwrap_or_default();

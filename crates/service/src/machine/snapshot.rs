@@ -139,7 +139,7 @@ impl StateMachine {
             return Err("the state is on disk".to_owned());
         };
         application.check()?;
-        let state = Encoded::of(&**application, self.spool.as_deref())?;
+        let state = Encoded::of(&**application, self.location.spool().as_deref())?;
         Ok(Frozen { tables: codec::encode(&self.tables)?, state, load: *load })
     }
 }

@@ -153,12 +153,15 @@ impl Store {
         at: Position,
         is_durable: bool,
     ) -> Result<(), DiskError> {
+        // A database may open its files by path at any time.
+        self.location.check()?;
         self.database()?.commit(&tables.commit(at, is_durable)?)?;
         self.position = at;
         Ok(())
     }
 
     fn take_incoming(&mut self) -> Result<Incoming, DiskError> {
+        self.location.check()?;
         if let Some(incoming) = self.incoming.take() {
             return Ok(incoming);
         }

@@ -13,9 +13,7 @@ pub(super) fn with_remedy(warning: &Warning) -> String {
             let id = warning.message.rsplit(' ').next().unwrap_or_default();
             format!("{warning}: add `Config::cluster_id(NonZeroU64::new(0x{id}).unwrap())`")
         }
-        "segment-missing" => format!(
-            "{warning}. The next snapshot does that. Take a backup now, with `Node::backup`"
-        ),
+        "segment-missing" => format!("{warning}. Take a backup now, with `Node::backup`"),
         "waiting-for-caller" => {
             format!("{warning}: see `Config::cluster_id` and `Config::by_name`")
         }

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use replica::{Released, StartupPhase, StartupQueue};
 use runtime::bootstrap::{Bootstrap, Controller, Waiting};
-use runtime::{Notice, Refused, Runtime, Unavailable};
+use runtime::{DataDirectory, Notice, Refused, Runtime, Unavailable};
 use transport::{Bytes, NodeId, Time, Warning};
 
 use super::events;
@@ -66,6 +66,8 @@ struct Supervisor {
     timeout: Duration,
     /// The bootstrap controller, if the node was configured by name.
     controller: Option<Controller>,
+    /// Set when the runtime starts.
+    directory: Option<DataDirectory>,
     /// The fingerprint of the configured backup.
     backup: Option<u64>,
 }
@@ -95,6 +97,7 @@ impl Handle {
             queue: Arc::clone(&queue),
             timeout: limits.timeout,
             controller: None,
+            directory: None,
             backup,
         };
 
@@ -147,6 +150,10 @@ impl Handle {
     pub(super) fn status(&self) -> Status {
         let mut status = self.shared.status();
         status.origin = self.queue.runtime.get().map(Runtime::origin).unwrap_or_default();
+        if let Some(runtime) = self.queue.runtime.get() {
+            status.is_segment_missing = runtime.lacks_segment();
+            status.is_identity_unwritable = runtime.is_identity_unwritable();
+        }
         status.is_restore_ignored =
             self.backup.is_some_and(|it| is_restore_ignored(it, status.origin));
         status
@@ -243,7 +250,17 @@ impl Supervisor {
             result = result.and(self.stop_runtime(runtime));
         }
         self.queue.advance(StartupPhase::Running, &self.shared);
-        self.shared.finish(self.shared.halt.get().cloned().map_or(result, Err));
+
+        let result = match self.shared.halt.get().cloned().map_or(result, Err) {
+            // The database can notice the loss before the runtime does.
+            Err(Failure::Database(_))
+                if self.directory.as_ref().is_some_and(DataDirectory::is_lost) =>
+            {
+                Err(Failure::Runtime(runtime::Error::Deleted))
+            }
+            result => result,
+        };
+        self.shared.finish(result);
     }
 
     /// Starts the runtime once the node has an ID, unless the node is stopped before.
@@ -271,6 +288,7 @@ impl Supervisor {
         }
 
         let Parts { mut runtime, settings } = config.open(build, listener)?;
+        self.directory.clone_from(&settings.location.binding);
         if let Some(bootstrap) = &mut bootstrap {
             runtime = bootstrap.configure(runtime);
         }

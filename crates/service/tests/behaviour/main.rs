@@ -10,6 +10,8 @@ mod disk_simulation;
 mod health;
 mod journal;
 mod large;
+#[cfg(unix)]
+mod lost_files;
 mod nodes;
 #[cfg(feature = "simulate")]
 mod simulation;

@@ -4,7 +4,7 @@ use std::io;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-use runtime::StoppedLog;
+use runtime::{DataDirectory, StoppedLog};
 
 use super::Saved;
 use crate::ctl::client::{Access, Client};
@@ -23,6 +23,7 @@ struct Promotion {
     cluster: String,
     cluster_id: Option<NonZeroU64>,
     data: PathBuf,
+    binding: DataDirectory,
     topology: Topology,
     /// A learner never repeats its request to be added, because it may have been removed meanwhile.
     is_learner: bool,
@@ -46,6 +47,7 @@ impl Serve {
             cluster: self.cluster.clone(),
             cluster_id: self.cluster_id.or(saved.cluster_id),
             data: self.data.clone(),
+            binding: DataDirectory::new(&self.data),
             topology: topology.clone(),
             is_learner: false,
         };
@@ -58,7 +60,7 @@ impl Promotion {
     fn run(mut self) {
         let node = self.topology.own.id().0;
         let mut reminder = Reminder::default();
-        loop {
+        while !self.binding.is_lost() {
             // The node learns the ID from its peers, if the cluster had none at first.
             let stored = StoppedLog::cluster_id_in(&self.data).ok().flatten();
             self.cluster_id = stored.or(self.cluster_id);
@@ -105,7 +107,8 @@ impl Promotion {
 
         let saved =
             Saved { contact: Some(self.contact.clone()), cluster_id: None, has_joined: true };
-        saved.write(&self.data, &self.cluster, &self.topology).map_err(Failure::Unavailable)
+        let data = self.binding.path().map_err(Failure::Unavailable)?;
+        saved.write(data, &self.cluster, &self.topology).map_err(Failure::Unavailable)
     }
 
     fn report_success(&self) {

@@ -277,6 +277,7 @@ fn log(shared: &Shared, text: &mut String) -> fmt::Result {
     )?;
     let lacks_segment = shared.runtime.runtime().is_some_and(runtime::Runtime::lacks_segment);
     write!(text, "log_segment_missing:{}\r\n", u8::from(lacks_segment))?;
+    write!(text, "identity_unwritable:{}\r\n", u8::from(status.is_identity_unwritable))?;
     for link in status.links {
         let state = link.down.as_deref().unwrap_or("up");
         write!(text, "link_{}:{state}\r\n", link.peer)?;
