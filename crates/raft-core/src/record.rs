@@ -421,11 +421,15 @@ impl<T: Command> Durable<T> {
 /// Finds the first record whose token is lower than that of its predecessor.
 ///
 /// A gap proves nothing, because a wrapper or another group may own the tokens in between.
+///
+/// A rewrite without a snapshot begins with a ballot, and repeats it as its checkpoint, which
+/// recovery reads first. So a first ballot may precede an older, equal one. Only chunks, which
+/// wrappers use as markers, may lie between the two.
 #[derive(Default)]
 struct OrderCheck {
     previous: Token,
-    /// The first record, if it is a ballot.
-    first_ballot: Option<(Token, Term, Option<NodeId>)>,
+    /// The first record, while it can still be the checkpoint of a rewrite.
+    first_ballot: Option<(Token, (Term, Option<NodeId>))>,
     error: Option<RecoverError>,
 }
 
@@ -441,17 +445,25 @@ impl OrderCheck {
             self.error.get_or_insert(RecoverError::OutOfOrder { token: *token, after });
         }
 
-        // A log that was rewritten without a snapshot repeats its ballot as the checkpoint, which
-        // comes first.
-        if let Record::Ballot { term, vote } = *record {
-            if after == Token::NONE {
-                self.first_ballot = Some((*token, term, vote));
-            } else if let Some(RecoverError::OutOfOrder { after, .. }) = self.error
-                && self.first_ballot == Some((after, term, vote))
-            {
+        if after == Token::NONE {
+            self.first_ballot = ballot_in(record).map(|ballot| (*token, ballot));
+        } else if let Some((first, ballot)) = self.first_ballot.take()
+            && *token < first
+            && (after == first || after < *token)
+        {
+            if ballot_in(record) == Some(ballot) {
                 self.error = None;
+            } else if matches!(record, Record::Snapshot { .. }) {
+                self.first_ballot = Some((first, ballot));
             }
         }
+    }
+}
+
+const fn ballot_in<T>(record: &Record<T>) -> Option<(Term, Option<NodeId>)> {
+    match *record {
+        Record::Ballot { term, vote } => Some((term, vote)),
+        _ => None,
     }
 }
 

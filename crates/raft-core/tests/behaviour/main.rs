@@ -19,6 +19,7 @@ mod recovery;
 mod regressions;
 mod requests;
 mod restored;
+mod rewrite;
 mod serde;
 mod slow_catch_up;
 mod slow_links;
