@@ -12,9 +12,9 @@
 //! | `excluded PEER: …` | a forced recovery of the peer has excluded it |
 //! | `other-survivor PEER: …` | its own forced recovery has excluded the peer, which continues |
 //!
-//! Nodes with one of the last three could otherwise form a quorum while that peer is down. They are
-//! not written by a process without members, or by a node with a log and no cluster ID, which
-//! another cluster may have rejected.
+//! Nodes with one of the last four could otherwise form a quorum while that peer is down. Of those,
+//! only `other-survivor` is written by a process without members, or by a node with a log and no
+//! cluster ID, which another cluster may have rejected.
 
 use std::collections::BTreeMap;
 use std::io;
