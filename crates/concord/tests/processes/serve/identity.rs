@@ -216,7 +216,7 @@ fn conflicting_forced_recovery_exits_before_serving() {
     assert_exits_with(second(), &["which goes on too", "2/verdict, and start"]);
 
     // Each serves clients while it cannot reach the other.
-    let lift_verdict = |node: &str| std::fs::remove_file(dir.join(node).join("verdict")).unwrap();
+    let lift_verdict = |node: &str| fs::remove_file(dir.join(node).join("verdict")).unwrap();
     lift_verdict("2");
     let mut two = start(&dir, port, 2);
     set_paid(port + 1, "never");
