@@ -117,7 +117,9 @@ fn report_fits_phone_in_dark_mode() {
 #[test]
 fn long_run_is_truncated_with_notice() {
     let dir = temp_dir("run-long");
-    let flags = ["--protocol", "raft", "--seed", "5", "--nodes", "7", "--ops", "6000"];
+    // With faults, the length of the run would depend on how long this seed has a leader.
+    let flags =
+        ["--protocol", "raft", "--seed", "5", "--nodes", "7", "--ops", "6000", "--faults", "none"];
     let page = page(&dir, &flags);
     assert!(page.len() < 6 << 20, "{} bytes", page.len());
 
