@@ -10,6 +10,8 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
         locations: &[
             "processes::sim::golden_hashes_of_one_seed",
             "behaviour::trace::snapshot_trace_matches_golden_file",
+            "behaviour::trace::minority_read_is_stale_or_unavailable",
+            "processes::run_page::long_run_is_truncated_with_notice",
         ],
     },
     Change {
