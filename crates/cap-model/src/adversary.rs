@@ -18,6 +18,15 @@
 //! counts as unavailable, but the witness distinguishes it from a timeout. There is no search, so
 //! the cost is linear in the number of cases.
 //!
+//! # Warm runs
+//!
+//! A node may serve an observation only from a cache. So if the observation leaves the model's state
+//! unchanged, each case also has a *warm* run, which starts after one observation at each node. If
+//! that run is not linearizable, it replaces the finding of the *cold* run. Nothing else counts:
+//! neither its latencies, nor a request without a response.
+//!
+//! # Controls
+//!
 //! A *control* is the same procedure in a setting where the theorem does not apply. A witness there
 //! indicates a bug in the `Subject` implementation or in the adversary.
 
@@ -39,7 +48,9 @@ use crate::{CapError, Harness, Operation, Settings, Shape, Side, Subject, Witnes
 /// Shows that the subject is not both linearizable and available when `side` is partitioned from
 /// the other nodes.
 ///
-/// Cost: four runs of the cluster for each placement of two clients, 2 × |G1| × |G2| of them.
+/// Cost: four runs of the cluster for each placement of two clients, 2 × |G1| × |G2| of them. A
+/// read-only observation doubles that: each placement is also run after one at every node, which
+/// reveals stale caches.
 ///
 /// # Errors
 ///
@@ -78,6 +89,8 @@ pub fn refute<S: Subject>(
 /// ```
 pub struct Adversary<'s, S: Subject> {
     base: Harness<'s, S>,
+    /// The start of the warm runs, if they apply.
+    warm: Option<Harness<'s, S>>,
 }
 
 /// The adversary's findings for one split of the nodes into two sides.
@@ -186,7 +199,8 @@ impl<'s, S: Subject> Adversary<'s, S> {
     /// The cluster does not reach a steady state, or exceeds a limit.
     pub fn new(subject: &'s S, settings: &Settings) -> Result<Self, CapError> {
         let base = Harness::steady(subject, settings)?;
-        Ok(Self { base })
+        let warm = crate::client::warm_up(&base);
+        Ok(Self { base, warm })
     }
 
     /// The connected cluster in its steady state, from which all runs start.
@@ -195,14 +209,33 @@ impl<'s, S: Subject> Adversary<'s, S> {
         &self.base
     }
 
+    /// The cluster after an observation at each node, if warm runs apply.
+    pub(crate) const fn warm(&self) -> Option<&Harness<'s, S>> {
+        self.warm.as_ref()
+    }
+
     /// Runs the construction on one split.
     ///
     /// # Errors
     ///
     /// `side` is empty, or is not a proper subset of the nodes.
     pub fn refute(&self, side: Side) -> Result<Refutation<S::Model>, CapError> {
-        let nodes = self.base.shape().nodes();
-        let mut cut = self.base.clone();
+        let mut cases = self.run_cases(&self.base, side)?;
+        if let Some(warm) = &self.warm {
+            for (case, warm) in cases.iter_mut().zip(self.run_cases(warm, side)?) {
+                case.finding.replace_if_stale(warm.finding);
+            }
+        }
+        Ok(Refutation { side, cases })
+    }
+
+    fn run_cases(
+        &self,
+        start: &Harness<'s, S>,
+        side: Side,
+    ) -> Result<Vec<Case<S::Model>>, CapError> {
+        let nodes = start.shape().nodes();
+        let mut cut = start.clone();
         cut.cut(&Shape::split(nodes, side)?)?;
 
         let mut cases = Vec::new();
@@ -211,7 +244,7 @@ impl<'s, S: Subject> Adversary<'s, S> {
                 self.refute_from(&cut, update_at, update_side, &mut cases);
             }
         }
-        Ok(Refutation { side, cases })
+        Ok(cases)
     }
 
     /// Adds one case per observer on the other side, for the updating client at `home`.
@@ -333,10 +366,18 @@ impl<'s, S: Subject> Adversary<'s, S> {
         // Validate `side`.
         Shape::split(nodes, side)?;
 
-        let mut slow = self.base.clone();
-        slow.delay_across(side, extra_ns);
-        let kind = ControlKind::BoundedDelay(side);
-        Ok(self.run_controls(&slow, kind, Side::all(nodes)?, 0))
+        let all = Side::all(nodes)?;
+        let run = |start: &Harness<'s, S>| {
+            let mut slow = start.clone();
+            slow.delay_across(side, extra_ns);
+            self.run_controls(&slow, ControlKind::BoundedDelay(side), all, 0)
+        };
+
+        let mut controls = run(&self.base);
+        for (control, warm) in controls.iter_mut().zip(self.warm.iter().flat_map(run)) {
+            control.finding.replace_if_stale(warm.finding);
+        }
+        Ok(controls)
     }
 
     /// Runs a control for every pair of clients in `reach`, with no node frozen.
@@ -490,6 +531,14 @@ impl<M: Model> Finding<M> {
     #[must_use]
     pub const fn is_clear(&self) -> bool {
         matches!(self, Self::Clear { .. })
+    }
+
+    /// Takes the finding of a warm run, if only that one is not linearizable.
+    fn replace_if_stale(&mut self, warm: Self) {
+        let is_stale = |it: &Self| matches!(it, Self::Witness(Witness::NotLinearizable(_)));
+        if is_stale(&warm) && !is_stale(self) {
+            *self = warm;
+        }
     }
 }
 

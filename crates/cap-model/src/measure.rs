@@ -16,6 +16,9 @@
 //!    returns.
 //! 5. A [lagging](Shape::lagging) node is isolated beforehand, so that it misses another client's
 //!    *preparation*: a setup operation, such as opening a session.
+//! 6. If the observation is read-only, the pairs are repeated after one at each node, which may
+//!    have filled caches. A pair keeps its worse result. Availability and latency are those of the
+//!    first run.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -135,8 +138,15 @@ pub struct Cell {
     pub consistency: Option<Consistency>,
 }
 
+/// The runs of one shape, from a cold or a warm cluster.
+struct Runs<M: Model> {
+    trials: Vec<Trial<M::Output>>,
+    /// Sorted by the node of the update, and then by that of the observation.
+    pairs: Vec<Pair<M>>,
+}
+
 impl<S: Subject> Adversary<'_, S> {
-    /// Measures one shape. Cost: 2 × nodes trials, and up to 2 × nodes² pairs.
+    /// Measures one shape. Cost: up to 4 × nodes trials, and 4 × nodes² pairs.
     ///
     /// # Errors
     ///
@@ -153,7 +163,31 @@ impl<S: Subject> Adversary<'_, S> {
         shape: &Shape,
         late_delays: u64,
     ) -> Result<Measurement<S::Model>, CapError> {
-        let mut cut = self.base().clone();
+        let Runs { trials, mut pairs } = self.run_shape(self.base(), shape, late_delays)?;
+
+        let warm = self.warm().and_then(|warm| self.run_shape(warm, shape, late_delays).ok());
+        for warm in warm.into_iter().flat_map(|runs| runs.pairs) {
+            let clients = |pair: &Pair<S::Model>| (pair.update_at, pair.observe_at);
+            match pairs.binary_search_by_key(&clients(&warm), clients) {
+                Ok(index) if warm.consistency > pairs[index].consistency => pairs[index] = warm,
+                // Only a warm node serves this observation.
+                Err(index) if warm.evidence.is_some() => pairs.insert(index, warm),
+                _ => {}
+            }
+        }
+
+        let cells = summarize(shape, &trials, &pairs, self.base().settings());
+        Ok(Measurement { shape: shape.clone(), trials, pairs, cells })
+    }
+
+    /// Runs steps 2 to 5 from one start.
+    fn run_shape(
+        &self,
+        start: &Harness<'_, S>,
+        shape: &Shape,
+        late_delays: u64,
+    ) -> Result<Runs<S::Model>, CapError> {
+        let mut cut = start.clone();
         if let Some(node) = shape.lagging() {
             crate::client::prepare_without(&mut cut, node)?;
         }
@@ -193,8 +227,7 @@ impl<S: Subject> Adversary<'_, S> {
         }
 
         trials.sort_by_key(|trial| (trial.operation, trial.node));
-        let cells = summarize(shape, &trials, &pairs, self.base().settings());
-        Ok(Measurement { shape: shape.clone(), trials, pairs, cells })
+        Ok(Runs { trials, pairs })
     }
 
     /// Repeats a pair with the messages to the observer delayed.

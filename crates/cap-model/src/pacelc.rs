@@ -11,7 +11,8 @@
 //! such as a read. For every split into two sides, a client at each node issues both to the nodes
 //! on its side. Each completed update is paired with each completed observation on the other side,
 //! and the history of the pair is checked for linearizability. If its update gets no response, the
-//! client observes again, and counts as answered only if both observations complete.
+//! client observes again, and counts as answered only if both observations complete. A read-only
+//! observation may fill a cache, so the pairs are also checked after one at each node.
 //!
 //! | result | class |
 //! |---|---|

@@ -47,15 +47,30 @@ fn confirm_violation<S: Subject>(
     adversary: &Adversary<'_, S>,
     violation: &InvariantViolation<S::Model>,
 ) -> Result<Option<Doubt>, CapError> {
-    let InvariantViolation { update_side, splice } = violation;
+    let splice = &violation.splice;
     let subject = adversary.base().subject();
     if splice.update.at >= splice.observe.from || !is_violation(subject, &splice.history) {
         return Ok(Some(Doubt::NotBroken));
     }
 
+    // The violation comes from a cold or from a warm run.
     let fresh = Adversary::new(subject, adversary.base().settings())?;
-    let nodes = fresh.base().shape().nodes();
-    let mut cut = fresh.base().clone();
+    for start in [fresh.base()].into_iter().chain(fresh.warm()) {
+        if is_repeated(&fresh, start, violation)? {
+            return Ok(None);
+        }
+    }
+    Ok(Some(Doubt::NotRepeated))
+}
+
+/// Whether the same pair of clients gets the same responses from this start.
+fn is_repeated<S: Subject>(
+    adversary: &Adversary<'_, S>,
+    start: &Harness<'_, S>,
+    InvariantViolation { update_side, splice }: &InvariantViolation<S::Model>,
+) -> Result<bool, CapError> {
+    let nodes = start.shape().nodes();
+    let mut cut = start.clone();
     cut.cut(&Shape::split(nodes, *update_side)?)?;
 
     let client = |home, reach| Client { home, reach };
@@ -64,14 +79,13 @@ fn confirm_violation<S: Subject>(
     let mut alone = cut.clone();
     alone.keep_only(*update_side);
     let Ok(update) = updater.execute(&mut alone, Operation::Update)? else {
-        return Ok(Some(Doubt::NotRepeated));
+        return Ok(false);
     };
 
-    let is_repeated = match fresh.splice(&cut, updater, &update, observer) {
+    Ok(match adversary.splice(&cut, updater, &update, observer) {
         Ok(Finding::Witness(Witness::NotLinearizable(repeated))) => is_same(&repeated, splice),
         _ => false,
-    };
-    Ok((!is_repeated).then_some(Doubt::NotRepeated))
+    })
 }
 
 /// Whether two runs gave the same responses at the same times, compared by their `Debug` output.

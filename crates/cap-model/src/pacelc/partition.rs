@@ -112,12 +112,27 @@ struct Responses<O> {
 pub(super) fn measure<S: Subject>(
     adversary: &Adversary<'_, S>,
 ) -> Result<Splits<S::Model>, CapError> {
-    let nodes = adversary.base().shape().nodes();
+    let mut found = measure_from(adversary, adversary.base())?;
+
+    // Of the warm runs, only a violation counts.
+    if let Some(Ok(warm)) = adversary.warm().map(|warm| measure_from(adversary, warm)) {
+        for (half, warm) in found.halves.iter_mut().zip(warm.halves) {
+            half.broken = half.broken.take().or(warm.broken);
+        }
+    }
+    Ok(found)
+}
+
+fn measure_from<S: Subject>(
+    adversary: &Adversary<'_, S>,
+    start: &Harness<'_, S>,
+) -> Result<Splits<S::Model>, CapError> {
+    let nodes = start.shape().nodes();
     let none = || PartitionHalf { asked: Vec::new(), broken: None, unanswered: None };
     let mut found = Splits { halves: [none(), none()], doubts: Vec::new() };
 
     for side in splits(nodes)? {
-        let mut cut = adversary.base().clone();
+        let mut cut = start.clone();
         cut.cut(&Shape::split(nodes, side)?)?;
         let halves = [side, side.complement(nodes)];
         let responses = found.run_clients(&cut, halves)?;

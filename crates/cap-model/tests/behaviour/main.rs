@@ -4,6 +4,7 @@
 mod protocols;
 
 mod blocked_reads;
+mod caches;
 mod checker;
 mod harness;
 mod measure;
