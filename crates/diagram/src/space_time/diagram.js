@@ -37,8 +37,16 @@ const toValue = (x) => view.left + (x - gutter) / (width - gutter) * (view.right
 const toY = (node) => above() + (rowOf[node] + 0.5) * lane;
 /** A message that has not arrived is where it was sent. */
 const valueOf = (moment) => moment.kind === UNDER_WAY ? sentValue(moment) : view.isClock ? moment.at : moment.place;
-/** Messages leave after the moment that caused them. */
-const sentValue = (moment) => view.isClock ? moment.sentAt : moment.sentPlace - 0.5;
+/** Messages leave at the input that caused them, but stay on their side of a cut. Without such an input, they leave between two moments. */
+const departure = ({ from, sentAt, sentPlace }) => {
+  for (let place = sentPlace - 1; moments[place]?.node === from && moments[place].at === sentAt; place--) {
+    const { kind } = moments[place];
+    if (kind === RECEIVED || kind === ASKED) return place;
+    if (place === cutAt.get(from) || (kind !== NEWS && kind !== STEP && kind !== TOLD)) break;
+  }
+  return sentPlace - 0.5;
+};
+const sentValue = (moment) => view.isClock ? moment.sentAt : moment.departure ??= departure(moment);
 /** The ends of the whole diagram. */
 const ends = () => {
   const last = moments.findLast((moment) => moment.kind !== UNDER_WAY);
@@ -81,6 +89,12 @@ const drawLane = (pen, node) => {
     // The name of the phase, where it begins or where the picture does, and only if it is another one.
     const before = list[at - 1], isNew = !before || from === gutter || before.condition === DOWN || before.state.role !== phase.state.role || before.state.round !== phase.state.round;
     const label = [phase.state.role.replace(/^(a|an|at|the) /, ""), phase.state.round].filter(Boolean).join(", ");
+    if (isNew && from > gutter && to - from > 12) {
+      pen.fillStyle = colours.ink;
+      pen.beginPath();
+      pen.arc(from, y, 3, 0, 7);
+      pen.fill();
+    }
     if (!isNew || !label || from < free) return;
     const end = list.slice(at + 1).find((it) => it.state.role !== phase.state.role || it.state.round !== phase.state.round || it.condition === DOWN);
     const room = Math.min(width, end ? toX(valueOf(end)) : width) - from - 6;
@@ -96,7 +110,7 @@ const drawLane = (pen, node) => {
 const endsOf = (moment) => {
   const [x1, y1, x2, y2] = [toX(sentValue(moment)), toY(moment.from), toX(valueOf(moment)), toY(moment.node)];
   if (moment.kind === UNDER_WAY) return [x1, y1, x1 + 22, y1 + (y2 - y1) * 0.35];
-  return moment.kind === LOST ? [x1, y1, x1 + Math.max((x2 - x1) * 0.6, 7), y1 + (y2 - y1) * 0.45] : [x1, y1, x2, y2];
+  return moment.kind === LOST ? [x1, y1, x1 + Math.max((x2 - x1) * 0.6, 7), y2 - Math.sign(y2 - y1) * lane / 2] : [x1, y1, x2, y2];
 };
 const drawArrow = (pen, moment, isNow) => {
   const [x1, y1, ex, ey] = endsOf(moment), isLost = moment.kind === LOST;

@@ -38,7 +38,7 @@
       element.classList.toggle("commit", index === commit);
       return element;
     });
-    const behind = log.cells.length > 0 && lastIndex(log) < indexes[0] ? `log ends at ${lastIndex(log)}, ` : "";
+    const behind = log.cells.length > 0 && !indexes.includes(lastIndex(log)) ? `log ends at ${lastIndex(log)}, ` : "";
     return el("div", { class: "log" },
       hasRuler && el("div", { class: "ruler", "aria-hidden": "true" }, indexes.map((index) => el("span", {}, String(index)))),
       el("div", { class: "cells" }, entries), el("small", { class: "note" }, behind + log.note));

@@ -3,7 +3,7 @@
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
 
-use super::{EventKind, Moment, SpaceTime};
+use super::{Condition, EventKind, Moment, Node, SpaceTime};
 
 /// The width at which the text of a chapter is wrapped.
 const COLUMNS: usize = 78;
@@ -61,16 +61,14 @@ impl SpaceTime {
         text
     }
 
+    /// Returns the state of each node before the first event of the window, one per line.
+    pub fn first_states(&self) -> impl Iterator<Item = String> + use<> {
+        self.window().start.into_iter().map(|node| state_line(&node))
+    }
+
     /// Returns the state of each node at the end of the run, one per line.
     pub fn last_states(&self) -> impl Iterator<Item = String> + '_ {
-        self.nodes.iter().map(|node| {
-            let state = &node.state;
-            if node.condition == super::Condition::Down {
-                return format!("{} is down", node.name);
-            }
-            let line = format!("{} {:<15} {}  {}", node.name, state.role, state.round, state.rest);
-            line.trim_end().into()
-        })
+        self.nodes.iter().map(state_line)
     }
 
     fn line(&self, moment: &Moment, column: usize) -> String {
@@ -99,6 +97,14 @@ impl SpaceTime {
         };
         format!("{prefix:<column$}{text}")
     }
+}
+
+fn state_line(Node { name, state, condition, .. }: &Node) -> String {
+    if *condition == Condition::Down {
+        return format!("{name} is down");
+    }
+    let line = format!("{name} {:<15} {}  {}", state.role, state.round, state.rest);
+    line.trim_end().into()
 }
 
 /// Breaks a text into lines at spaces. Only a single word can exceed `columns`.
