@@ -1,4 +1,4 @@
-//! History file formats: parsers for seven formats, and a writer for JSON Lines.
+//! History file formats: parsers for eight formats, and a writer for JSON Lines.
 
 mod annotations;
 mod context;
@@ -23,6 +23,7 @@ mod separator;
 mod sessions;
 mod simple_event;
 mod templates;
+mod textbook;
 mod untimed;
 mod whole;
 mod write;
@@ -94,10 +95,20 @@ pub enum Format {
     /// transactions are committed. There is no notation for "never written": a separate session
     /// writes the initial values.
     Sessions,
+    /// The notation of textbooks and exercises: `A: w(x,1); B: r(x,0)`. A *step* is a client, a
+    /// colon and one or more accesses, and ends with `;` or with its line. `w(key,value)` writes,
+    /// `r(key,value)` reads, `a(key,value)` appends to a list, and `r(key,[1,2])` reads a list. Names
+    /// and values are integers or words, in any case. `#` and `//` begin a comment. A file has at
+    /// most 100,000 accesses and list elements.
+    ///
+    /// Each step ends before the next begins, and keys [start at 0](Self::initial_value). The steps
+    /// are transactions if one has several accesses or a list, unless the reader is given
+    /// [a model](crate::RecordedReader::for_level).
+    Textbook,
 }
 
 impl Format {
-    /// Every format.
+    /// The formats that tools record: all but [`Textbook`](Self::Textbook).
     pub const ALL: [Self; 7] = [
         Self::JsonLines,
         Self::JepsenEdn,
@@ -107,6 +118,17 @@ impl Format {
         Self::DbcopJson,
         Self::Sessions,
     ];
+
+    /// Every format.
+    ///
+    /// ```
+    /// # use consistency_history as consistency;
+    /// # use consistency::Format;
+    /// assert_eq!(Format::every().last(), Some(Format::Textbook));
+    /// ```
+    pub fn every() -> impl Iterator<Item = Self> {
+        Self::ALL.into_iter().chain([Self::Textbook])
+    }
 
     /// The name of the format on the command line.
     #[must_use]
@@ -119,17 +141,19 @@ impl Format {
             Self::Plume => "plume",
             Self::DbcopJson => "dbcop-json",
             Self::Sessions => "sessions",
+            Self::Textbook => "textbook",
         }
     }
 
     /// The format with this name.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|format| format.name() == name)
+        Self::every().find(|format| format.name() == name)
     }
 
-    /// The initial value that the format defines: the empty string for the key-value log. For the
-    /// other formats, it depends on the test that produced the history.
+    /// The initial value that the format defines: the empty string for the key-value log, and 0 for
+    /// the textbook notation. For the other formats, it depends on the test that produced the
+    /// history. Pass it to the model, or to `Transactions::with_initial`.
     ///
     /// ```
     /// # use consistency_history as consistency;
@@ -141,6 +165,7 @@ impl Format {
     pub fn initial_value(self) -> Option<Value> {
         match self {
             Self::KeyValueLog => Some(Value::from("")),
+            Self::Textbook => Some(Value::Int(0)),
             Self::JsonLines
             | Self::JepsenEdn
             | Self::JepsenLog

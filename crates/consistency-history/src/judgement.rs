@@ -416,6 +416,32 @@ pub enum Reason {
     },
     /// A violation that is independent of order, described by this clause.
     Because(String),
+    /// The source read the initial value of a register, which the target writes (*rw*).
+    ReadsInitial {
+        /// The initial value.
+        read: Value,
+        /// The value that the target wrote.
+        newer: Value,
+    },
+    /// The source read the write of `writer`, which precedes the target's write to the same
+    /// register (*rw*).
+    ReadsOlder {
+        /// The value that the source read.
+        read: Value,
+        /// The value that the target wrote.
+        newer: Value,
+        /// The writer of the value read.
+        writer: OperationId,
+    },
+    /// The source's write precedes a read of the target's write to the same register (*ww*).
+    PrecedesRead {
+        /// The value that the source wrote.
+        older: Value,
+        /// The value that the target wrote.
+        newer: Value,
+        /// The reader of `newer`.
+        reader: OperationId,
+    },
 }
 
 impl Reason {
@@ -432,10 +458,13 @@ impl Reason {
             | Self::AppendsBeyond { .. }
             | Self::Hidden { .. }
             | Self::Replaces { .. }
-            | Self::Outdated { .. } => "ww: followed by",
-            Self::Misses { .. } | Self::MissesAppend { .. } | Self::MissesLater { .. } => {
-                "rw: missed"
-            }
+            | Self::Outdated { .. }
+            | Self::PrecedesRead { .. } => "ww: followed by",
+            Self::Misses { .. }
+            | Self::MissesAppend { .. }
+            | Self::MissesLater { .. }
+            | Self::ReadsInitial { .. }
+            | Self::ReadsOlder { .. } => "rw: missed",
             Self::NoOverlap { .. } => "no overlap",
             Self::OnlySource { .. } => "only source",
             Self::ReadsAborted { .. } | Self::ReadsIntermediate { .. } | Self::Because(_) => "",
@@ -469,7 +498,13 @@ impl Reason {
             | Self::Outdated { key, .. }
             | Self::ReadsAborted { key, .. }
             | Self::ReadsIntermediate { key, .. } => Some(key),
-            Self::Session | Self::RealTime | Self::OnlySource { .. } | Self::Because(_) => None,
+            Self::Session
+            | Self::RealTime
+            | Self::OnlySource { .. }
+            | Self::Because(_)
+            | Self::ReadsInitial { .. }
+            | Self::ReadsOlder { .. }
+            | Self::PrecedesRead { .. } => None,
         }
     }
 
@@ -481,7 +516,9 @@ impl Reason {
             | Self::AppendsBeyond { reader, .. }
             | Self::Hidden { reader, .. }
             | Self::Outdated { reader, .. }
-            | Self::MissesLater { writer: reader, .. } => Some(*reader),
+            | Self::PrecedesRead { reader, .. }
+            | Self::MissesLater { writer: reader, .. }
+            | Self::ReadsOlder { writer: reader, .. } => Some(*reader),
             _ => None,
         }
     }
@@ -502,7 +539,9 @@ impl Edge {
             Reason::NoOverlap { through, .. } => through.iter_mut().for_each(visit),
             Reason::AppendsBehind { reader, .. }
             | Reason::AppendsBeyond { reader, .. }
-            | Reason::Hidden { reader, .. } => visit(reader),
+            | Reason::Hidden { reader, .. }
+            | Reason::PrecedesRead { reader, .. } => visit(reader),
+            Reason::ReadsOlder { writer, .. } => visit(writer),
             _ => {}
         }
     }
@@ -574,6 +613,17 @@ impl Edge {
                 format!("{target} got {value}, which only {source} can have put there")
             }
             Reason::Because(clause) => return clause.clone(),
+            Reason::ReadsInitial { read, newer } => {
+                format!("{source} read the initial {read}, and {target} wrote {newer} to that key")
+            }
+            Reason::ReadsOlder { read, newer, writer } => format!(
+                "{source} read the {read} of {writer}, and {target} wrote {newer} to that key after {writer}",
+                writer = name(*writer)
+            ),
+            Reason::PrecedesRead { older, newer, reader } => format!(
+                "{source} wrote {older} before {}, which read the {newer} of {target} from that key",
+                name(*reader)
+            ),
         };
 
         format!("{why}, so {source} comes before {target}")

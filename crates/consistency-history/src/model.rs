@@ -49,6 +49,10 @@ use crate::{Event, EventKind, Function, Model, Value};
 ///
 /// assert_eq!(CasRegister::NAME, "cas-register");
 /// ```
+#[diagnostic::on_unimplemented(
+    message = "`{Self}` has no notation for history files",
+    note = "`Report::linearizable_with_debug` needs only `Model`"
+)]
 pub trait Notation: Model {
     /// The model's name on a command line and in errors.
     const NAME: &'static str;

@@ -10,6 +10,7 @@
 //! 3.3): two objects may each be sequentially consistent although their combination is not. So the
 //! history is never split by key, and the search works on the states of all objects at once.
 
+mod argument;
 mod budget;
 mod forced;
 mod graph;
@@ -50,7 +51,8 @@ const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 /// indeterminate one may take effect anywhere after the operations that its process had completed
 /// before, or never. A witness is a total order of all operations, which [`replay_sequential`]
 /// verifies independently. A violation names a 1-minimal core, in the sense of
-/// [`Violation`](crate::Violation).
+/// [`Violation`](crate::Violation). Its edges end in a cycle, and may also name the writers of the
+/// values read. It has no edges if no single cycle was found.
 ///
 /// NP-complete (Gibbons and Korach 1997): O(n^processes) configurations in the worst case, each
 /// O(log(keys × processes)) bytes. Two cases are decided key by key, without that search: a

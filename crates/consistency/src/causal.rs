@@ -33,19 +33,29 @@
 //! | writes follow reads | for each write that s has read, of any key, up to this read: the versions of x that its session had read before it, or in the same operation |
 //!
 //! A read violates the guarantee if it returns a version that is certainly older than a required
-//! one. No other violation is observable in a history.
+//! one.
+//!
+//! Monotonic reads is also violated if a session returns to a version after it has read another:
+//! whichever of the two is older, one read goes back. The reads of a session then order the
+//! versions that they return, and the first rule compares that order with each writer's. So the
+//! guarantee holds exactly if each session has an order of each key's writes that starts with
+//! "never written", keeps each writer's order, and in which its reads never go back.
 //!
 //! # Implications between the models
 //! - CM and CCv imply CC: an order of all writes that explains several reads explains each. CM
 //!   implies PRAM: causality contains the orders of the processes.
-//! - CC implies all four guarantees. A required version is causally before the read (a session's
-//!   order, or reads-from and the orders of two sessions), and *certainly newer* is contained in
-//!   causality. So the read sees a version that is causally before another that is causally before
-//!   the read: WriteCORead, or WriteCOInitRead.
+//! - CC implies the guarantees other than monotonic reads. A required version is causally before
+//!   the read (a session's order, or reads-from and the orders of two sessions), and *certainly
+//!   newer* is contained in causality. So the read sees a version that is causally before another
+//!   that is causally before the read: WriteCORead, or WriteCOInitRead. But CC lets each read order
+//!   concurrent writes anew, so a session may alternate between them.
+//! - CCv implies monotonic reads: a read returns the last write of its causal past in the common
+//!   order, and that past only grows within a session.
 //! - PRAM implies the first three. The order of p = s contains its own operations before the read,
 //!   each version that it read before (after the write of it), and the earlier operations of every
 //!   session from which p has read a write. A version that one session wrote before another
-//!   precedes it there. So the required version lies between the older one and the read.
+//!   precedes it there. So the required version lies between the older one and the read. The writes
+//!   of a key in that order also serve for monotonic reads.
 //! - Sequential consistency implies CM and CCv: its one order serves for every process and every
 //!   read.
 //!
@@ -65,7 +75,7 @@ mod graph;
 mod model;
 mod operations;
 pub(crate) mod order;
-mod rules;
+pub(crate) mod rules;
 mod sessions;
 mod shrink;
 mod topological;

@@ -412,8 +412,8 @@ impl Key<'_> {
         operations.extend(write.map(Step::id));
         let misses = Reason::Misses {
             key: self.history.key(read.key),
-            read: self.history.value(read.value),
-            newer: self.history.value(newer.value),
+            read: self.history.recorded_value(read.value),
+            newer: self.history.recorded_value(newer.value),
         };
 
         // The overwriting session observed the value through its own write or its first read.

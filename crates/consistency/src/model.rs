@@ -10,6 +10,7 @@
 //! | collections | [`Set`], [`FifoQueue`], [`UnorderedQueue`], [`PriorityQueue`], [`Stack`] |
 //! | locks | [`Mutex`], [`OwnedMutex`] |
 //! | others | [`Counter`], [`Bank`], [`UniqueIds`] |
+//! | your own | [`Specification`], from one function |
 
 #[doc(inline)]
 pub use consistency_history::{
@@ -20,5 +21,8 @@ pub use consistency_history::{
     Register, RegisterCall, RegisterInput, RegisterOutput, Role, Set, SetCall, SetInput, SetOutput,
     Shape, Stack, Tally, UniqueIds, UnorderedQueue, Whole, WholeState,
 };
+
+#[doc(inline)]
+pub use objects::Specification;
 
 pub use crate::object::{Object, ObjectInput, ObjectOutput, ObjectState};

@@ -12,6 +12,7 @@ mod argument;
 mod convergence;
 mod cycle;
 mod data;
+mod debug;
 mod diagnosis;
 mod diagram;
 mod faults;
@@ -23,6 +24,7 @@ mod text;
 mod transactions;
 mod visibility;
 mod workload;
+mod writers;
 
 use alloc::{format, string::String, vec::Vec};
 use core::fmt::Write as _;
@@ -98,6 +100,8 @@ struct Section {
     heading: String,
     sentences: Vec<String>,
     lines: Vec<String>,
+    /// Whether the lines are the rows of a table, which must not wrap.
+    is_table: bool,
 }
 
 impl Report {
@@ -135,14 +139,11 @@ impl Report {
     /// Adds a section at the end, for example on the method of the check. Sentences precede the
     /// preformatted lines.
     pub fn add(&mut self, heading: &str, sentences: &[String], lines: &[String]) {
-        self.sections.push(Section {
-            heading: heading.into(),
-            sentences: sentences.to_vec(),
-            lines: lines.to_vec(),
-        });
+        self.section(heading, sentences.to_vec(), lines.to_vec());
     }
 
-    /// Prepends a more general result: a new verdict, a new headline and a first section.
+    /// Prepends a more general result: a new verdict, a new headline and a first section, whose
+    /// lines are a table.
     pub fn lead(
         &mut self,
         finding: Finding,
@@ -153,8 +154,13 @@ impl Report {
     ) {
         self.finding = finding;
         self.headline = headline.into();
-        self.add(heading, sentences, lines);
-        self.sections.rotate_right(1);
+        let section = Section {
+            heading: heading.into(),
+            sentences: sentences.to_vec(),
+            lines: lines.to_vec(),
+            is_table: true,
+        };
+        self.sections.insert(0, section);
     }
 
     /// Sets the label before the headline of the HTML report, such as the strongest model that
@@ -215,6 +221,7 @@ impl Report {
             heading: heading.into(),
             sentences: sentences.into_iter().collect(),
             lines,
+            is_table: false,
         });
     }
 
@@ -284,7 +291,7 @@ impl Report {
         if let Some(first) = cycle.first().map(|edge| name(edge.source)) {
             lines.push(format!("So {first} would come before itself, which no order allows."));
         }
-        self.section("The argument", [], lines);
+        self.section(ARGUMENT, [], lines);
     }
 }
 
@@ -293,15 +300,26 @@ impl Section {
         for sentence in &self.sentences {
             let _ = writeln!(text, "  {sentence}");
         }
-        for line in self.lines.iter().take(LINES_MAX) {
+
+        // The last line of an argument is its contradiction, which is never omitted.
+        let (lines, conclusion) = match self.lines.split_last() {
+            Some((last, steps)) if self.heading == ARGUMENT => (steps, Some(last)),
+            _ => (self.lines.as_slice(), None),
+        };
+        for line in lines.iter().take(LINES_MAX) {
             let _ = writeln!(text, "    {line}");
         }
-        let more = self.lines.len().saturating_sub(LINES_MAX);
+        let more = lines.len().saturating_sub(LINES_MAX);
         if more > 0 {
             let _ = writeln!(text, "    … and {} more", format_count(more));
+        }
+        if let Some(line) = conclusion {
+            let _ = writeln!(text, "    {line}");
         }
     }
 }
 
 /// The heading of the evidence section.
 const EVIDENCE: &str = "Operations that show the violation";
+/// The heading of the section with the dependency edges.
+const ARGUMENT: &str = "The argument";

@@ -3,9 +3,11 @@
 //! Single objects, strongest first (an arrow reads *implies*):
 //!
 //! ```text
-//! linearizable → sequential → causal memory      → PRAM → read your writes, monotonic reads, monotonic writes
-//!                           ↘ causal convergence → causal → all four session guarantees
-//!                             causal memory      ↗
+//! linearizable → sequential → causal memory, causal convergence
+//! causal memory      → causal, PRAM
+//! causal convergence → causal, monotonic reads
+//! causal             → read your writes, monotonic writes, writes follow reads
+//! PRAM               → read your writes, monotonic writes, monotonic reads
 //! ```
 //!
 //! Transactions, as in the map of Jepsen (<https://jepsen.io/consistency>) and in Elle:
@@ -279,13 +281,8 @@ impl Consistency {
             Self::Linearizable => &[Self::Sequential],
             Self::Sequential => &[Self::CausalMemory, Self::CausalConvergence],
             Self::CausalMemory => &[Self::Causal, Self::Pram],
-            Self::CausalConvergence => &[Self::Causal],
-            Self::Causal => &[
-                Self::ReadYourWrites,
-                Self::MonotonicReads,
-                Self::MonotonicWrites,
-                Self::WritesFollowReads,
-            ],
+            Self::CausalConvergence => &[Self::Causal, Self::MonotonicReads],
+            Self::Causal => &[Self::ReadYourWrites, Self::MonotonicWrites, Self::WritesFollowReads],
             Self::Pram => &[Self::ReadYourWrites, Self::MonotonicReads, Self::MonotonicWrites],
             Self::ReadYourWrites
             | Self::MonotonicReads

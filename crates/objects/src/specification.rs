@@ -19,12 +19,13 @@ pub struct Specification<S, I, O> {
     state: S,
     execute: fn(&mut S, &I) -> O,
     is_read: fn(&I) -> bool,
+    state_bytes: fn(&S) -> usize,
 }
 
 impl<S, I, O> Specification<S, I, O> {
     /// Creates a specification with this initial state.
     pub const fn new(state: S, execute: fn(&mut S, &I) -> O) -> Self {
-        Self { state, execute, is_read: |_| false }
+        Self { state, execute, is_read: |_| false, state_bytes: |_| 0 }
     }
 
     /// Declares the inputs that never change the state. The checker then need not try the orders of
@@ -39,6 +40,22 @@ impl<S, I, O> Specification<S, I, O> {
     #[must_use]
     pub const fn reads(mut self, is_read: fn(&I) -> bool) -> Self {
         self.is_read = is_read;
+        self
+    }
+
+    /// Declares the heap memory of a state, in bytes. A search stores every state that it reaches,
+    /// so [`Limits::bytes_max`](crate::Limits::bytes_max) needs this for a state such as a `Vec`.
+    ///
+    /// ```
+    /// use objects::{Model, Specification};
+    /// let log = Specification::new(Vec::new(), |log: &mut Vec<u64>, entry: &u64| log.push(*entry));
+    /// let log = log.with_state_bytes(|log| log.capacity() * size_of::<u64>());
+    /// assert_eq!(log.state_bytes(&vec![7, 8]), 16);
+    /// ```
+    #[doc(alias = "state_bytes")]
+    #[must_use]
+    pub const fn with_state_bytes(mut self, state_bytes: fn(&S) -> usize) -> Self {
+        self.state_bytes = state_bytes;
         self
     }
 }
@@ -68,5 +85,9 @@ where
 
     fn is_pure(&self, input: &I, _: Option<&O>) -> bool {
         (self.is_read)(input)
+    }
+
+    fn state_bytes(&self, state: &S) -> usize {
+        (self.state_bytes)(state)
     }
 }

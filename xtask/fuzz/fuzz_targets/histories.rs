@@ -12,11 +12,12 @@ fuzz_target!(|data: &[u8]| {
         return;
     };
     let choice = usize::from(*choice);
-    let format = Format::ALL[choice % Format::ALL.len()];
+    let formats: Vec<Format> = Format::every().collect();
+    let format = formats[choice % formats.len()];
 
     let whole = parse_recorded(bytes, format);
     let mut reader = RecordedReader::new(format);
-    let fed = bytes.chunks(1 + choice / Format::ALL.len()).try_for_each(|chunk| reader.feed(chunk));
+    let fed = bytes.chunks(1 + choice / formats.len()).try_for_each(|chunk| reader.feed(chunk));
     let chunked = fed.and_then(|()| reader.finish());
 
     match (whole, chunked) {

@@ -72,12 +72,17 @@ impl Context {
 
     /// The process ID of the client with this name. Assigns one if the name is new.
     pub(super) fn client(&mut self, name: &str) -> u64 {
+        self.client_spelled(name, name)
+    }
+
+    /// Like [`client`](Self::client), for a name with several spellings. The first is kept.
+    pub(super) fn client_spelled(&mut self, name: &str, spelling: &str) -> u64 {
         if let Some(number) = self.client_ids.get(name) {
             return *number;
         }
         let number = self.clients.len() as u64;
         self.client_ids.insert(name.into(), number);
-        self.clients.push(name.into());
+        self.clients.push(spelling.into());
         number
     }
 

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{Format, jepsen_log};
+use super::{Format, jepsen_log, textbook};
 
 /// The number of bytes in which the first event is expected.
 const HEAD_BYTES: usize = 4096;
@@ -25,11 +25,14 @@ impl Format {
         let head = bytes.get(..HEAD_BYTES).unwrap_or(bytes);
         let mut significant =
             head.iter().copied().filter(|byte| !byte.is_ascii_whitespace() && *byte != b',');
+        let begins_with_step = || textbook::has_step(bytes.get(..SAMPLE_BYTES).unwrap_or(bytes));
 
         match (significant.next()?, significant.next()) {
             (b'{', Some(b'"')) => Some(object_format(bytes)),
             (b'{', Some(b'}')) => Some(Self::JsonLines),
             (b'{', _) if is_key_value_log(bytes) => Some(Self::KeyValueLog),
+            // A comment. No EDN tag is followed by a line with a step.
+            (b'#', _) if begins_with_step() => Some(Self::Textbook),
             // A heading such as `# Results` is not an EDN tag.
             (b'#', _) if !has_tag(head) => None,
             (b'{' | b'#' | b';' | b'(', _) => Some(Self::JepsenEdn),
@@ -41,6 +44,7 @@ impl Format {
             _ if has_steps(head) => Some(Self::Sessions),
             // A log may begin with thousands of lines of other loggers.
             _ if jepsen_log::has_event(bytes) => Some(Self::JepsenLog),
+            _ if begins_with_step() => Some(Self::Textbook),
             _ => None,
         }
     }

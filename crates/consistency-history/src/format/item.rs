@@ -2,7 +2,7 @@
 
 use alloc::{boxed::Box, vec::Vec};
 
-use super::{context::Context, simple_event::SimpleEvent};
+use super::{context::Context, simple_event::SimpleEvent, textbook};
 use crate::{
     Error, Event, EventKind, ProcessId,
     history::{Marks, time_order::Layout},
@@ -34,6 +34,8 @@ pub(super) enum Item {
     TransactionEnd,
     /// A step with explicit session and transaction numbers.
     NumberedStep(NumberedStep),
+    /// The steps in one line of the textbook notation.
+    TextbookLine(Vec<textbook::Step>),
 }
 
 impl Item {
@@ -111,6 +113,7 @@ pub(super) fn only_events(
         Item::TransactionEvent(part) => Err(Error::Transaction { line: part.line }),
         Item::Whole(line, ..) | Item::Step(line, _) => Err(Error::Transaction { line }),
         Item::NumberedStep(step) => Err(Error::Transaction { line: step.line }),
+        Item::TextbookLine(steps) => steps.iter().try_for_each(|step| step.each_event(take)),
         _ => Ok(()),
     }
 }

@@ -19,8 +19,9 @@ use super::{
     recorded::Collector,
     sessions,
     templates::Templates,
+    textbook,
 };
-use crate::{Error, Event, history::time_order::Layout};
+use crate::{Consistency, Error, Event, history::time_order::Layout};
 
 /// The number of bytes that are buffered before they are parsed.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -287,6 +288,38 @@ impl RecordedReader {
         self
     }
 
+    /// Reads [`Format::Textbook`] as this model needs it: each step as a transaction, or each access
+    /// as an operation. Call it before the first chunk. It does not affect other formats.
+    ///
+    /// ```
+    /// # mod consistency { pub use consistency_history::{self as history, self as verdict, *}; }
+    /// use consistency::Format;
+    /// use consistency::history::{Recorded, RecordedReader};
+    /// use consistency::verdict::Consistency;
+    ///
+    /// let mut reader = RecordedReader::new(Format::Textbook).for_level(Consistency::Serializable);
+    /// reader.feed(b"A: w(x,1); B: r(x,0)")?;
+    /// assert!(matches!(reader.finish()?, Recorded::Transactions(history) if history.len() == 2));
+    /// # Ok::<(), consistency::Error>(())
+    /// ```
+    #[must_use]
+    pub fn for_level(mut self, level: Consistency) -> Self {
+        let unit = textbook::Unit::of(level);
+        self.chunks.state.progress.textbook.unit = Some(unit);
+        if let Collector::Textbook(assembler) = &mut self.collector {
+            assembler.unit = Some(unit);
+        }
+        self
+    }
+
+    /// Whether the history's line numbers count its operations or transactions instead, because
+    /// several of them share a line of [`Format::Textbook`]. It covers the complete lines so far.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn renumbers_lines(&self) -> bool {
+        matches!(&self.collector, Collector::Textbook(assembler) if assembler.shares_lines())
+    }
+
     /// Ends the input.
     ///
     /// # Errors
@@ -430,6 +463,7 @@ struct Progress {
     edn: edn::Progress,
     json: json::Progress,
     dbcop: dbcop::Progress,
+    textbook: textbook::Progress,
 }
 
 impl State {
@@ -559,6 +593,7 @@ impl State {
             Format::Plume => plume::line(cursor),
             Format::DbcopJson => dbcop::next_item(cursor, &mut progress.dbcop, &mut context.texts),
             Format::Sessions => sessions::line(cursor, &mut context.texts),
+            Format::Textbook => textbook::line(cursor, &mut progress.textbook, context),
         }
     }
 

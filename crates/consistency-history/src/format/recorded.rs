@@ -8,7 +8,7 @@ use super::{
     gather,
     item::{FileSummary, Item, Sink, TransactionEvent, only_events},
     simple_event::SimpleEvent,
-    untimed,
+    textbook, untimed,
 };
 use crate::indexed::IndexedMap;
 use crate::{
@@ -37,6 +37,7 @@ pub(super) enum Collector {
     Operations(Events),
     Transactions(gather::Assembler),
     Untimed(untimed::Assembler),
+    Textbook(textbook::Assembler),
 }
 
 /// Events and their lines.
@@ -138,6 +139,7 @@ impl Collector {
             Self::Operations(events) => events.table.bytes(),
             Self::Transactions(assembler) => assembler.bytes(),
             Self::Untimed(assembler) => assembler.bytes(),
+            Self::Textbook(assembler) => assembler.bytes(),
         }
     }
 
@@ -149,7 +151,9 @@ impl Collector {
     }
 
     pub(super) fn new(format: Format) -> Self {
-        if format.has_times() {
+        if format == Format::Textbook {
+            Self::Textbook(textbook::Assembler::default())
+        } else if format.has_times() {
             Self::Nothing { counts_steps: false }
         } else {
             Self::Untimed(untimed::Assembler::new(format))
@@ -189,6 +193,10 @@ impl Collector {
                 Err(Error::Transaction { line: part.line })
             }
             (Self::Untimed(assembler), item) => assembler.take(item),
+            (Self::Textbook(assembler), Item::TextbookLine(steps)) => {
+                assembler.extend(steps);
+                Ok(())
+            }
             _ => Ok(()),
         }
     }
@@ -199,7 +207,7 @@ impl Collector {
         item: Item,
         is_wanted: &mut dyn FnMut(&Event) -> bool,
     ) -> Result<(), Error> {
-        if matches!(self, Self::Nothing { .. }) {
+        if matches!(self, Self::Nothing { .. } | Self::Textbook(_)) {
             *self = Self::Operations(Events::default());
         }
         let Self::Operations(events) = self else {
@@ -224,6 +232,7 @@ impl Collector {
                 assembler.finish(summary.layout).map(Recorded::Transactions)
             }
             Self::Untimed(assembler) => assembler.finish().map(Recorded::Transactions),
+            Self::Textbook(assembler) => assembler.finish(summary),
         }
     }
 }

@@ -49,9 +49,10 @@ impl BankInput {
 }
 
 /// A bank, one object with all its accounts. In a history: `transfer` with
-/// `{"from":a,"to":b,"amount":n}`, and `read` whose `ok` holds a map of all balances. A `fail` of a
-/// transfer with the error `insufficient-funds` (or a list that begins with `negative`) states that
-/// the balance of the source was too low. Any other `fail` means only that no money moved.
+/// `{"from":a,"to":b,"amount":n}`, and `read` whose `ok` holds a map of all balances, or a list of
+/// those of the accounts 0, 1 and so on. A `fail` of a transfer with the error `insufficient-funds`
+/// (or a list that begins with `negative`) states that the balance of the source was too low. Any
+/// other `fail` means only that no money moved.
 ///
 /// ```
 /// # mod consistency { pub use consistency_history::{self as model, *}; }
@@ -250,17 +251,23 @@ impl Notation for Bank {
             return Ok(BankOutput::Done);
         }
 
-        let balance = |(account, balance): &(Value, Value)| match balance {
-            Value::Int(balance) => Some((self.account(account), *balance)),
-            _ => None,
+        let expected = "a map of accounts and integers";
+        let entries: Vec<(Value, &Value)> = match &ok.value {
+            Value::Map(entries) => entries.iter().map(|(name, it)| (name.clone(), it)).collect(),
+            Value::List(balances) => (0..).map(Value::Int).zip(balances.iter()).collect(),
+            _ => return Err(expected),
         };
-        // A nil balance means that the account is missing from the read.
-        let has_balance = |(_, balance): &&(Value, Value)| *balance != Value::Nil;
-        let balances = match &ok.value {
-            Value::Map(entries) => entries.iter().filter(has_balance).map(balance).collect(),
-            _ => None,
-        };
-        balances.map(BankOutput::Balances).ok_or("a map of accounts and integers")
+
+        let mut balances = Vec::with_capacity(entries.len());
+        for (account, balance) in entries {
+            match balance {
+                Value::Int(balance) => balances.push((self.account(&account), *balance)),
+                // The account is missing from the read.
+                Value::Nil => {}
+                _ => return Err(expected),
+            }
+        }
+        Ok(BankOutput::Balances(balances))
     }
 
     fn can_refuse(&self, input: &BankInput) -> bool {

@@ -168,6 +168,7 @@ macro_rules! models {
 
 models!(FifoQueue, PriorityQueue, Stack);
 
+#[diagnostic::do_not_recommend]
 impl<P: Pool> Notation for P {
     const NAME: &'static str = <P as Pool>::NAME;
 

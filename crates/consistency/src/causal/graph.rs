@@ -590,7 +590,7 @@ impl Writers {
             // The value is also the key's initial value, which counts as a first write of it.
             Some(it) if it.is_duplicate || is_initial => Err(NotCheckable::WrittenTwice {
                 key: history.key(micro.key),
-                value: history.value(micro.value),
+                value: history.recorded_value(micro.value),
             }),
             Some(it) => Ok(it.operation),
             None if is_initial => Ok(INITIAL),

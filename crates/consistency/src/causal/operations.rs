@@ -204,7 +204,10 @@ pub fn of_operations<M: ReadWrite>(
         let result = builder.complete(id, ending, at, steps);
         debug_assert_eq!(result, Ok(()), "a transaction is completed once");
     }
-    Ok(builder.finish())
+
+    let mut initials = operations.iter().map(|it| model.initial(&model.key(&it.input)));
+    let common = initials.next().filter(|first| initials.all(|other| other == *first));
+    Ok(builder.finish().with_exchanged(common.unwrap_or_default()))
 }
 
 fn steps<M: ReadWrite>(

@@ -3,7 +3,7 @@
 
 use crate::verdict::Rule;
 
-pub(super) const THIN_AIR_READ: Rule = Rule {
+pub(crate) const THIN_AIR_READ: Rule = Rule {
     name: "thin-air-read",
     about: "a read sees a value that nobody wrote, or whose write failed",
 };

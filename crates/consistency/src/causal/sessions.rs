@@ -8,7 +8,8 @@
 //!
 //! Each session is walked once. The walk remembers
 //! - read your writes: the session's last write of each key;
-//! - monotonic reads: for each key and each writer, the greatest reach of the versions read;
+//! - monotonic reads: for each key and each writer, the greatest reach of the versions read; and
+//!   the versions read, because the session must not return to one after reading another;
 //! - monotonic writes: for each writer, the greatest reach of the versions read, over all keys.
 //!
 //! A branch (an indeterminate compare-and-set) is checked against the earlier operations of its
@@ -23,7 +24,7 @@ use super::{Certificate, rules};
 use crate::indexed::IndexedMap;
 use crate::verdict::UnknownReason;
 
-/// The guarantees that compare only writes of one session.
+/// The guarantees that one pass over each session decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Guarantee {
     ReadYourWrites,
@@ -41,10 +42,13 @@ pub(super) fn check(
         per_key: SparseMap::new(graph.keys_count),
         per_session: SparseMap::new(graph.sessions_count),
         per_pair: IndexedMap::new(),
+        per_version: SparseMap::new(0),
         next: Vec::new(),
     };
-    if guarantee == Guarantee::MonotonicWrites {
-        sessions.next = next_writes(graph);
+    match guarantee {
+        Guarantee::ReadYourWrites => {}
+        Guarantee::MonotonicReads => sessions.per_version = SparseMap::new(graph.nodes.len()),
+        Guarantee::MonotonicWrites => sessions.next = next_writes(graph),
     }
 
     let mut branches: IndexedMap<u32, Vec<u32>> = IndexedMap::new();
@@ -57,6 +61,7 @@ pub(super) fn check(
         sessions.per_key.clear();
         sessions.per_session.clear();
         sessions.per_pair.clear();
+        sessions.per_version.clear();
 
         let mut nodes = branches.remove(&session).unwrap_or_default();
         nodes.extend(graph.chain(session));
@@ -118,6 +123,7 @@ struct Sessions<'a> {
     per_key: SparseMap,
     per_session: SparseMap,
     per_pair: IndexedMap<(u32, u32), Seen>,
+    per_version: SparseMap,
     next: Vec<u32>,
 }
 
@@ -169,10 +175,18 @@ impl Sessions<'_> {
             return Err(self.violation(rule, source, seen.version, &path, node));
         }
 
+        if let Some(earlier) = self.per_version.get(source)
+            && let Some(latest) = self.per_key.get(key)
+            && latest.version != source
+        {
+            return Err(self.alternation(earlier, latest, node));
+        }
+
         if source != INITIAL && self.precedes_later_operations(node) {
             let (session, reach) = reach(self.graph, source);
             let seen = Seen { reach, version: source, reader: node };
             self.per_key.set(key, seen);
+            self.per_version.set(source, seen);
             let newest = self.per_pair.entry((key, session)).or_insert(seen);
             if newest.reach < reach {
                 *newest = seen;
@@ -239,6 +253,20 @@ impl Sessions<'_> {
 
     const fn link(&self, source: u32, target: u32, kind: LinkKind) -> Link {
         Link { source, target, kind }
+    }
+
+    /// Builds the violation in which `reader` returns to the version of `first` after `second`. The
+    /// second and the third read order the two writes in opposite ways.
+    fn alternation(&self, first: Seen, second: Seen, reader: u32) -> Violation {
+        let links = vec![
+            self.link(first.version, first.reader, LinkKind::Reads),
+            self.link(first.reader, second.reader, LinkKind::Session),
+            self.link(second.version, second.reader, LinkKind::Reads),
+            self.link(second.reader, reader, LinkKind::Session),
+            self.link(first.version, second.version, LinkKind::Arbitrated(second.reader)),
+            self.link(second.version, first.version, LinkKind::Arbitrated(reader)),
+        ];
+        Violation::new(rules::MONOTONIC_READS, links)
     }
 
     /// Builds the violation in which `reader` saw `source`, which is older than `required`. `path`

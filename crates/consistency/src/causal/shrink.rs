@@ -121,7 +121,7 @@ impl<'a> Shrinker<'a> {
     fn value(&self, operation: OperationId, kind: MicroKind) -> Option<(Value, Value)> {
         let mut steps = self.history.micros_of(operation.0).iter();
         let step = steps.find(|step| step.kind == kind)?;
-        Some((self.history.key(step.key), self.history.value(step.value)))
+        Some((self.history.key(step.key), self.history.recorded_value(step.value)))
     }
 
     /// The key that `operation` wrote.

@@ -64,6 +64,10 @@ pub(super) fn subject(reason: &Reason) -> Vec<String> {
         Reason::Replaces { key, newer } => (key, one("next value", newer)),
         Reason::NoOverlap { key, .. } => (key, "both write it".into()),
         Reason::OnlySource { value } => return vec![one("value", value)],
+        Reason::ReadsInitial { read, newer } | Reason::ReadsOlder { read, newer, .. } => {
+            return vec![two("saw ", read, ", not ", newer)];
+        }
+        Reason::PrecedesRead { older, newer, .. } => return vec![two("", older, ", then ", newer)],
         _ => return Vec::new(),
     };
 

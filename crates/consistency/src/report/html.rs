@@ -87,7 +87,7 @@ impl Report {
                 let _ = writeln!(out, "<p>{}</p>", escaped(sentence));
             }
             if !section.lines.is_empty() {
-                out.push_str("<pre>");
+                out.push_str(if section.is_table { "<pre class=\"table\">" } else { "<pre>" });
                 for line in &section.lines {
                     let _ = writeln!(out, "{}", escaped(line));
                 }

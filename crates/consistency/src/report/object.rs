@@ -8,16 +8,18 @@ use alloc::{
 };
 use core::fmt::Write as _;
 
+use consistency_history::OperationOf;
+
 use super::diagram::{Bar, Mark, Order, Outcome, shown};
 use super::text::{counterexample_heading, format_count, letter};
-use super::{EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis};
-use crate::history::{Completion, Operation, OperationId};
+use super::{EVIDENCE, Finding, ORDER_LINES_MAX, Report, diagnosis, writers};
+use crate::history::{Completion, Operation, OperationId, ProcessId};
 use crate::model::{Notation, Shape};
 use crate::order::set_of;
 use crate::source::Source;
 use crate::value::in_words;
 use crate::verdict::{Consistency, Judgement, Violation};
-use crate::{Value, Verdict};
+use crate::{Model, Value, Verdict};
 
 /// Formats one operation: `process 1 read x -> ok 3`.
 ///
@@ -36,16 +38,18 @@ use crate::{Value, Verdict};
 /// ```
 #[must_use]
 pub fn describe<M: Notation>(model: &M, operation: &Operation<M::Input, M::Output>) -> String {
-    let description = Description::of(model, operation);
-    format!("process {} {} -> {}", operation.process, description.call, description.end)
+    Description::of(model, operation).line(operation.process)
 }
 
 /// The formatted call and completion of an operation.
-struct Description {
-    call: String,
-    end: String,
-    key: Option<Value>,
+pub(super) struct Description {
+    pub(super) call: String,
+    pub(super) end: String,
+    pub(super) key: Option<Value>,
 }
+
+/// Formats an operation of the model `M`.
+type Describe<M> = fn(&M, &OperationOf<M>) -> Description;
 
 impl Description {
     fn of<M: Notation>(model: &M, operation: &Operation<M::Input, M::Output>) -> Self {
@@ -58,17 +62,26 @@ impl Description {
             let _ = write!(call, " {}", shortened(in_words(&argument)));
         }
 
-        let end = match &operation.completion {
-            Completion::Ok { output, .. } => {
-                let (kind, value) = model.write_output(&operation.input, output);
-                // The error of a failed operation is what it observed, such as a mismatch.
-                let value = model.write_error(&operation.input, output).unwrap_or(value);
-                format!("{} {}", kind.name(), shortened(in_words(&value)))
-            }
+        let end = Self::end(&operation.completion, |output| {
+            let (kind, value) = model.write_output(&operation.input, output);
+            // The error of a failed operation is what it observed, such as a mismatch.
+            let value = model.write_error(&operation.input, output).unwrap_or(value);
+            format!("{} {}", kind.name(), shortened(in_words(&value)))
+        });
+        Self { call, end, key }
+    }
+
+    /// Formats a completion. `result` formats its output, if it has one.
+    pub(super) fn end<O>(completion: &Completion<O>, result: impl FnOnce(&O) -> String) -> String {
+        match completion {
+            Completion::Ok { output, .. } => result(output),
             Completion::Fail { .. } => "did not happen".into(),
             Completion::Info { .. } => "unknown, may happen at any later time".into(),
-        };
-        Self { call, end, key }
+        }
+    }
+
+    fn line(&self, process: ProcessId) -> String {
+        format!("process {process} {} -> {}", self.call, self.end)
     }
 }
 
@@ -77,6 +90,7 @@ pub(super) struct View<'a, M: Notation> {
     pub(super) model: &'a M,
     pub(super) history: &'a dyn Source<M>,
     lines: &'a dyn Fn(u64) -> Option<u64>,
+    describe: Describe<M>,
 }
 
 impl<'a, M: Notation> View<'a, M> {
@@ -85,7 +99,13 @@ impl<'a, M: Notation> View<'a, M> {
         history: &'a dyn Source<M>,
         lines: &'a dyn Fn(u64) -> Option<u64>,
     ) -> Self {
-        Self { model, history, lines }
+        Self { model, history, lines, describe: Description::of }
+    }
+
+    /// Formats the operations with `describe` instead of the model's notation.
+    pub(super) const fn described_by(mut self, describe: Describe<M>) -> Self {
+        self.describe = describe;
+        self
     }
 
     pub(super) fn line(&self, id: OperationId) -> String {
@@ -94,7 +114,7 @@ impl<'a, M: Notation> View<'a, M> {
         };
         let line = (self.lines)(operation.call.position);
         let location = line.map_or_else(String::new, |line| format!("line {line:<5} "));
-        format!("{location}{}", describe(self.model, &operation))
+        format!("{location}{}", (self.describe)(self.model, &operation).line(operation.process))
     }
 
     /// The line number of this operation's call.
@@ -120,7 +140,7 @@ impl<'a, M: Notation> View<'a, M> {
 
     fn bar(&self, id: usize, mark: Mark) -> Option<Bar> {
         let operation = self.history.operation(id)?;
-        let description = Description::of(self.model, &operation);
+        let description = (self.describe)(self.model, &operation);
         let (outcome, end) = match &operation.completion {
             Completion::Ok { at, .. } => (Outcome::Happened, Some(*at)),
             Completion::Fail { at } => (Outcome::Failed, Some(*at)),
@@ -189,12 +209,7 @@ impl Report {
         verdict: &Verdict<M::Key>,
         lines: &dyn Fn(u64) -> Option<u64>,
     ) -> Self {
-        let members = |key: &M::Key| {
-            let operations = history.iter().enumerate();
-            let of_key = operations.filter(|(_, it)| model.key(&it.input) == *key);
-            of_key.map(|(id, _)| id).collect()
-        };
-        Self::of_source(title, model, &history, verdict, lines, &members)
+        Self::of_source(title, model, &history, verdict, lines, &|key| members(model, history, key))
     }
 
     /// [`Report::linearizable`] for operations that are read one by one. `members` gives the
@@ -207,7 +222,16 @@ impl Report {
         lines: &dyn Fn(u64) -> Option<u64>,
         members: &dyn Fn(&M::Key) -> Vec<usize>,
     ) -> Self {
-        let view = View::new(model, history, lines);
+        Self::of_view(title, &View::new(model, history, lines), verdict, members)
+    }
+
+    pub(super) fn of_view<M: Notation>(
+        title: &str,
+        view: &View<'_, M>,
+        verdict: &Verdict<M::Key>,
+        members: &dyn Fn(&M::Key) -> Vec<usize>,
+    ) -> Self {
+        let View { model, history, .. } = *view;
         let count = format_count(history.count());
         let mut marks = BTreeMap::new();
         let mut report = match verdict {
@@ -220,7 +244,7 @@ impl Report {
                 };
                 let mut report = Self::new(title, Finding::Holds, headline);
                 for (key, ids) in &order.orders {
-                    let label = label::<M>(&view, key, ids);
+                    let label = label::<M>(view, key, ids);
                     let ids = ids.clone();
                     report.orders.push(Order { label, is_timed: true, ids });
                 }
@@ -315,6 +339,7 @@ impl Report {
         let mut report = Self::new(title, finding, headline);
         let mut marks = BTreeMap::new();
         if let Some(anomaly) = judgement.anomaly() {
+            let anomaly = &writers::for_display(&view, anomaly);
             for (index, id) in anomaly.operations.iter().enumerate() {
                 marks.insert(id.0, Mark::Core(letter(index)));
             }
@@ -324,6 +349,9 @@ impl Report {
             };
             let line = |id: OperationId| format!("{:<3}{}", name(id), view.line(id));
             report.anomaly(anomaly, &name, &line);
+            if level == Consistency::Sequential && anomaly.edges.is_empty() {
+                report.section("How it was decided", [NO_CYCLE.into()], Vec::new());
+            }
         }
         if let Judgement::Holds(order) = judgement {
             report.order(level, order, &|id| view.line(id));
@@ -335,6 +363,14 @@ impl Report {
 }
 
 const NOT_UNIQUE: &str = "The identifiers are not unique.";
+const NO_CYCLE: &str =
+    "No single cycle was found: every order was tried, and none explains these results.";
+
+/// The operations on one key.
+pub(super) fn members<M: Model>(model: &M, history: &[OperationOf<M>], key: &M::Key) -> Vec<usize> {
+    let operations = history.iter().enumerate();
+    operations.filter(|(_, it)| model.key(&it.input) == *key).map(|(id, _)| id).collect()
+}
 
 fn not_linearizable(count: usize) -> String {
     match count {
@@ -381,6 +417,12 @@ impl<M: Notation> View<'_, M> {
             core.dedup();
         } else {
             sentences.push(set);
+        }
+
+        let missing = writers::of_values_read(self, &core, members);
+        if !missing.is_empty() {
+            core.extend(missing);
+            core.sort_unstable();
         }
 
         let lines = core.iter().enumerate();

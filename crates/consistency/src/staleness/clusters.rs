@@ -213,7 +213,7 @@ fn unique_writer(
         }))),
         _ => Err(ClusterError::NotCheckable(NotCheckable::WrittenTwice {
             key: history.key(read.key),
-            value: history.value(read.value),
+            value: history.recorded_value(read.value),
         })),
     }
 }
@@ -275,7 +275,7 @@ fn future_read(history: &Transactions, cluster: &Cluster, read: &Row) -> Box<Ano
     let read_id = OperationId(read.operation as usize);
     let mut operations = vec![write, read_id];
     operations.sort_unstable();
-    let (key, value) = (history.key(read.key), history.value(read.value));
+    let (key, value) = (history.key(read.key), history.recorded_value(read.value));
     let edge = |source, target, reason| Edge { source, target, reason };
 
     Box::new(Anomaly {

@@ -1,10 +1,10 @@
 //! Checks the histories in `docs/definitions.md`.
 
 use consistency::classification::check_all_transactions;
-use consistency::history::{Recorded, parse_recorded};
+use consistency::history::{Recorded, RecordedReader};
 use consistency::model::Register;
 use consistency::verdict::{Consistency, Judgement};
-use consistency::{Format, Limits, Value, check_all};
+use consistency::{Format, Limits, check_all};
 
 const PAGE: &str = include_str!("../../docs/definitions.md");
 
@@ -13,35 +13,20 @@ fn accesses(step: &str) -> impl Iterator<Item = [&str; 3]> {
     step.split(' ').skip(1).map(|text| [&text[..1], &text[2..3], &text[4..text.len() - 1]])
 }
 
-/// A step as a JSON line.
-fn line(index: usize, step: &str, is_transaction: bool) -> String {
-    let access = |[function, key, value]: [&str; 3]| {
-        let value = value.replace('0', "null");
-        match (function, is_transaction) {
-            ("a", _) => format!(r#"["append","{key}",{value}]"#),
-            (_, true) => format!(r#"["{function}","{key}",{value}]"#),
-            ("r", false) => format!(r#""f":"read","key":"{key}","value":{value}"#),
-            (_, false) => format!(r#""f":"write","key":"{key}","value":{value}"#),
-        }
-    };
-    let mut fields = accesses(step).map(access).collect::<Vec<_>>().join(",");
-    if is_transaction {
-        fields = format!(r#""f":"txn","value":[{fields}]"#);
-    }
-    format!(r#"{{"client":"{}",{fields},"start":{index},"end":{index}}}"#, &step[..1])
-}
-
 fn holds(level: Consistency, steps: &[&str]) -> bool {
-    let lines = (1..).zip(steps).map(|(index, step)| line(index, step, level.is_transactional()));
-    let text = lines.collect::<Vec<_>>().join("\n");
-    let register = Register::new(Value::Nil);
+    let text = steps.join("; ");
+    let mut reader = RecordedReader::new(Format::Textbook).for_level(level);
+    reader.feed(text.as_bytes()).unwrap();
+
+    let initial = Format::Textbook.initial_value().unwrap();
     let limits = Limits::default();
-    let map = match parse_recorded(text.as_bytes(), Format::JsonLines) {
+    let map = match reader.finish() {
         Ok(Recorded::Operations(history)) => {
+            let register = Register::new(initial);
             check_all(&register, &history.operations(&register).unwrap(), &limits, &mut || true)
         }
         Ok(Recorded::Transactions(history)) => {
-            check_all_transactions(&history, &limits, &mut || true)
+            check_all_transactions(&history.with_initial(initial).unwrap(), &limits, &mut || true)
         }
         other => panic!("{other:?}: {text}"),
     };
@@ -60,11 +45,31 @@ fn is_read_by(step: &str, others: &[&str]) -> bool {
     })
 }
 
+/// The first code span of each cell, for the table rows with a history in this column.
+fn rows(history_column: usize) -> impl Iterator<Item = Vec<Option<&'static str>>> {
+    let cells = |row: &'static str| row.split('|').map(|cell| cell.split('`').nth(1)).collect();
+    let rows = PAGE.lines().filter(|line| line.starts_with("| `")).map(cells);
+    rows.filter(move |cells: &Vec<Option<&str>>| {
+        cells.get(history_column).copied().flatten().is_some_and(|it| it.starts_with("A: "))
+    })
+}
+
+#[test]
+fn examples_separate_the_session_guarantees() {
+    assert_eq!(rows(1).count(), 2);
+    for cells in rows(1) {
+        let model = |cell: usize| Consistency::from_name(cells[cell].unwrap()).unwrap();
+        let steps = [cells[1].unwrap()];
+        assert!(holds(model(2), &steps) && !holds(model(3), &steps), "{cells:?}");
+        assert!(!holds(Consistency::Pram, &steps), "{cells:?}");
+    }
+}
+
 #[test]
 fn each_model_has_a_minimal_violation() {
     let mut explained = Vec::new();
-    for row in PAGE.lines().filter(|line| line.starts_with("| `") && line.contains("`A: ")) {
-        let cells: Vec<_> = row.split('|').map(|cell| cell.split('`').nth(1)).collect();
+    for cells in rows(3) {
+        let row = format!("{cells:?}");
         let model = |cell: usize| cells[cell].map(|name| Consistency::from_name(name).unwrap());
         let level = model(1).unwrap();
         let steps: Vec<&str> = cells[3].unwrap().split("; ").collect();

@@ -5,6 +5,7 @@ mod errors;
 mod operations;
 mod robustness;
 mod streaming;
+mod textbook;
 mod transactions;
 mod weak;
 

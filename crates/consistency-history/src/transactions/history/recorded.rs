@@ -16,6 +16,8 @@ pub(super) struct Originals {
     shortened: Vec<u32>,
     /// The initial elements, by key.
     heads: IndexedMap<u32, Vec<u32>>,
+    /// The initial value of all keys, if it was exchanged with nil in every step.
+    exchanged: Value,
 }
 
 impl Originals {
@@ -58,11 +60,30 @@ impl Transactions {
         (0..self.len()).filter(is_unrecorded).map(OperationId).collect()
     }
 
+    /// Declares that `initial` and nil were exchanged in every step.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_exchanged(mut self, initial: Value) -> Self {
+        self.originals.exchanged = initial;
+        self
+    }
+
+    /// [`Transactions::value`] before the exchange, for evidence.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn recorded_value(&self, number: u32) -> Value {
+        match self.value(number) {
+            Value::Nil => self.originals.exchanged.clone(),
+            value if value == self.originals.exchanged => Value::Nil,
+            value => value,
+        }
+    }
+
     /// [`Transactions::get`] with the initial values that the reads returned.
     #[doc(hidden)]
     pub fn as_recorded(&self, id: OperationId) -> Option<Transaction> {
         let mut transaction = self.get(id)?;
-        let Originals { values, shortened, heads } = &self.originals;
+        let Originals { values, shortened, heads, .. } = &self.originals;
         let micros = (self.headers.get(id.0)?.first..=u32::MAX).zip(self.micros_of(id.0));
 
         for ((index, micro), step) in micros.zip(&mut transaction.steps) {

@@ -23,6 +23,9 @@ pub(super) fn apply(records: &Records, level: Consistency) -> Result<(), Error> 
         let is_legal = match record.source {
             // Every write is newer than "never written".
             None => read.is_initial() && required.is_empty(),
+            Some(source) if level == Consistency::MonotonicReads && was_left(source, &required) => {
+                false
+            }
             Some(source) => !versions.older_than(required)?.contains(&source),
         };
         if !is_legal {
@@ -30,6 +33,11 @@ pub(super) fn apply(records: &Records, level: Consistency) -> Result<(), Error> 
         }
     }
     Ok(())
+}
+
+/// Whether the session read `version`, and later another one. `read` has the newest read first.
+fn was_left(version: usize, read: &[usize]) -> bool {
+    read.iter().skip_while(|it| **it == version).any(|it| *it == version)
 }
 
 /// The versions of one key, each named by the operation that wrote it.

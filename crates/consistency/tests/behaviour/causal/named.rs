@@ -543,3 +543,19 @@ fn observed_timed_out_cas_reads_expected_value() {
     let illegal = Error::WitnessIllegal { operation: OperationId(2) };
     assert_eq!(verify(&history(&stale), Causal, &order), Err(illegal));
 }
+
+/// Whichever of the two concurrent writes is older, one of the reads goes back.
+#[test]
+fn alternating_reads_violate_monotonic_reads() {
+    let ops = [w(0, 'x', 1), w(1, 'x', 2), r(2, 'x', 1), r(2, 'x', 2), r(2, 'x', 1)];
+    assert_violates(&ops, MonotonicReads, "monotonic-reads", &[0, 1, 2, 3, 4]);
+    assert_eq!(anomaly(&ops, MonotonicReads).cycle().len(), 2);
+    assert_only_holds(&ops, &[Causal, ReadYourWrites, MonotonicWrites, WritesFollowReads]);
+
+    let forged = verify(&history(&ops), MonotonicReads, &Certificate::ReadByRead);
+    assert_eq!(forged, Err(Error::WitnessIllegal { operation: OperationId(4) }));
+
+    // Each session has an order of its own.
+    let opposite = [&ops[..4], &[r(3, 'x', 2), r(3, 'x', 1), r(3, 'x', 1)]].concat();
+    assert!(check_ops(&opposite, MonotonicReads).holds());
+}

@@ -71,7 +71,7 @@ fn random_histories_round_trip() {
 /// Parses these bytes in every format. Anything that parses must also round-trip.
 fn survives(bytes: &[u8]) -> bool {
     let _ = Format::detect(bytes);
-    Format::ALL.into_iter().all(|format| {
+    Format::every().all(|format| {
         let whole = render(parse_recorded(bytes, format));
         assert_eq!(parse_in_chunks(bytes, format, &[0, 2, 40, 7]), whole, "{format:?}");
 

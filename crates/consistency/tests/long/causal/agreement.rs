@@ -221,3 +221,30 @@ fn empty_history_satisfies_all_models() {
     assert!(history(&[]).is_empty());
     assert_eq!(agree(&[], &LEVELS), LEVELS);
 }
+
+/// Covers every assignment to three sessions, and every position of the two writes.
+#[test]
+fn three_reads_of_two_writes_match_brute_force() {
+    let mut causal_only = 0;
+    for sessions in 0..3_u64.pow(4) {
+        for writes in (0..1_u32 << 5).filter(|bits| bits.count_ones() == 2) {
+            for values in 0..1 << 3 {
+                let mut written = 1..;
+                let mut read = (0..).map(|bit| 1 + (values >> bit & 1));
+                let op = |index: u32| {
+                    // By symmetry, the last operation is in session 0.
+                    let session = sessions / 3_u64.pow(index) % 3;
+                    match writes >> index & 1 {
+                        1 => w(session, 'x', written.next().unwrap()),
+                        _ => r(session, 'x', read.next().unwrap()),
+                    }
+                };
+
+                let held = agree(&(0..5).map(op).collect::<Vec<_>>(), &LEVELS);
+                let is_monotonic = held.contains(&Consistency::MonotonicReads);
+                causal_only += u32::from(held.contains(&Consistency::Causal) && !is_monotonic);
+            }
+        }
+    }
+    assert!(causal_only > 0);
+}

@@ -67,6 +67,7 @@ impl Facts {
                 is_acyclic(&order) && self.explains(level, &order)
             }
             Consistency::Pram => self.is_pram(),
+            Consistency::MonotonicReads => self.has_monotonic_reads(),
             _ => self.keeps_guarantee(level),
         }
     }
@@ -165,6 +166,27 @@ impl Facts {
         })
     }
 
+    /// Whether, up to each read, its session has an order of the key's writes in which its reads
+    /// never go back. Tries every order that keeps those of the writers.
+    fn has_monotonic_reads(&self) -> bool {
+        let all = || 0..self.ops.len();
+        let program_order = closure(self.ops.len(), self.sessions.iter().copied());
+        all().filter(|last| self.ops[*last].read.is_some()).all(|last| {
+            let of_key = || all().filter(|it| self.ops[*it].key == self.ops[last].key);
+            let writes: Vec<usize> =
+                of_key().filter(|it| self.ops[*it].written.is_some()).collect();
+            let is_own = |it: &usize| *it == last || self.sessions.contains(&(*it, last));
+            let reads = || of_key().filter(is_own).filter(|it| self.ops[*it].read.is_some());
+
+            some_order(&writes, &program_order, &mut |_| true, &mut |order| {
+                // The initial value has no position, and sorts first.
+                let position =
+                    |read: usize| order.iter().position(|it| Some(*it) == self.sources[read]);
+                reads().map(position).is_sorted()
+            })
+        })
+    }
+
     fn keeps_guarantee(&self, level: Consistency) -> bool {
         let all = 0..self.ops.len();
         let newer = closure(self.ops.len(), self.certainly_newer(level));
@@ -187,12 +209,6 @@ impl Facts {
                 Consistency::ReadYourWrites => {
                     all.clone().filter(is_version).filter(|it| is_session(*it, read)).collect()
                 }
-                Consistency::MonotonicReads => all
-                    .clone()
-                    .filter(|it| is_session(*it, read))
-                    .filter_map(|it| self.sources[it])
-                    .filter(is_version)
-                    .collect(),
                 Consistency::MonotonicWrites => {
                     all.clone().filter(is_version).filter(before_known).collect()
                 }

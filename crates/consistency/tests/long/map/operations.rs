@@ -279,3 +279,25 @@ fn random_histories_respect_implications() {
 fn many_random_histories_respect_implications() {
     println!("{:#?}", campaign(2, 300_000).0);
 }
+
+/// A session can return to a concurrent write only with five operations.
+#[test]
+fn three_reads_of_two_writes_respect_implications() {
+    let intervals: Vec<(u64, u64)> = (0..5).map(|index| (2 * index, 2 * index + 1)).collect();
+    let mut counts = Counts::default();
+    for assigned in processes(&intervals) {
+        for writes in (0..1_u32 << 5).filter(|bits| bits.count_ones() == 2) {
+            for values in 0..1 << 3 {
+                let mut reads = (0..).map(|bit| 4 + 2 * (values >> bit & 1));
+                let mut history = Vec::new();
+                for (index, interval) in intervals.iter().enumerate() {
+                    let kind = if writes >> index & 1 == 1 { 0 } else { reads.next().unwrap() };
+                    history.push(operation(kind, &history, *interval, assigned[index]));
+                }
+                check(&history, &mut counts);
+            }
+        }
+    }
+    assert!(counts.of(&["causal"]) > 0, "{counts:#?}");
+    assert!(counts.of(&["causal", "monotonic-reads"]) > 0, "{counts:#?}");
+}
