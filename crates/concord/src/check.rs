@@ -6,7 +6,8 @@
 //! | `directory`, `input`, `encoding` | the histories in a directory; files and format detection; UTF-16 |
 //! | `models` | object models by name, and their detection |
 //! | `budget`, `memory`, `footprint` | limits on time, memory and threads; estimates of memory |
-//! | `interpretation`, `initial_state`, `isolation_hints`, `ties` | ambiguous notation, unknown initial values, hints, equal timestamps |
+//! | `interpretation`, `isolation_hints`, `ties` | ambiguous notation, hints, equal timestamps |
+//! | `initial_value`, `initial_state` | given and unknown initial values |
 //! | `file`, `job`, `objects` | the check of one file; histories of single operations |
 //! | `set_full`, `workload` | eventually consistent sets; workloads with checkers of their own |
 //! | `map` | the check against every consistency model |
@@ -25,6 +26,7 @@ mod file;
 mod finding;
 mod footprint;
 mod initial_state;
+mod initial_value;
 mod input;
 mod interpretation;
 mod isolation_hints;

@@ -43,6 +43,10 @@ values that it read:
 An operation can also be one line, with \"start\" and \"end\" in place of the type.
 examples/record.py in the sources records a history of a Redis server.
 
+An exercise can be typed as in a textbook:
+
+  echo 'A: w(x,1); B: r(x,0)' | concord check - --consistency all
+
 Each file gets a verdict: holds, violated or unknown. Unknown means that time or
 memory ran out, that the model is not defined for such a history, that every
 write failed, or that no read has a recorded result. A violation comes with a
@@ -119,6 +123,8 @@ Formats (detected unless --format names one):
   dbcop-json     transactions of {\"Write\":{\"variable\":0,\"version\":1}}
   sessions       w key value, one step per line; ----- ends a transaction,
                  ===== a session
+  textbook       A: w(x,1); B: r(x,0), as in an exercise: keys start at 0, and
+                 steps do not overlap. A transaction: A: r(x,0) w(y,1)
 
 JSON, one object per line:
   file, model, consistency, verdict, operations, seconds
@@ -163,9 +169,10 @@ pub(crate) struct Check {
     /// Format of the files. Default: detected from their content.
     #[arg(long, value_name = "FORMAT", value_parser = parse_format)]
     format: Option<Format>,
-    /// Value before the first write: nil, a number or text; for a bank, its balances as a=10,b=10.
-    /// With `unknown`, each key may start with any value that explains its reads, as on a server
-    /// that was used before. Default: nil; empty text for a key-value log; 0 for a counter.
+    /// Value of every key before the first write: a JSON scalar, nil or text; for a bank, its
+    /// balances as a=10,b=10. With `unknown`, each key may start with any value that explains its
+    /// reads, as on a server that was used before. Default: nil; empty text for a key-value log; 0
+    /// for a counter, and in the textbook notation.
     #[arg(long, value_name = "VALUE", allow_negative_numbers = true)]
     initial: Option<String>,
     /// Allow negative balances in a bank.
@@ -285,7 +292,7 @@ fn nearest_property(name: &str) -> Option<&'static str> {
 
 fn parse_format(name: &str) -> Result<Format, String> {
     Format::from_name(name).ok_or_else(|| {
-        let names: Vec<&str> = Format::ALL.iter().map(|format| format.name()).collect();
+        let names: Vec<&str> = Format::every().map(Format::name).collect();
         format!("the formats are {}", names.join(", "))
     })
 }

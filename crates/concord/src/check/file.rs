@@ -8,7 +8,7 @@ use consistency::model::Object;
 use consistency::report::Report;
 use consistency::transactions::{self, Transactions};
 use consistency::verdict::{Consistency, Judgement, UnknownReason};
-use consistency::{Format, History};
+use consistency::{Format, History, Value};
 
 use super::budget::Budget;
 use super::choices::{NilReads, Order};
@@ -22,7 +22,8 @@ use super::options::{Options, Property};
 use super::part::Part;
 use super::successes::{Functions, Successes};
 use super::{
-    footprint, initial_state, interpretation, isolation_hints, set_full, ties, vacuity, workload,
+    footprint, initial_state, initial_value, interpretation, isolation_hints, set_full, ties,
+    vacuity, workload,
 };
 use crate::exit::{BadInput, Ending};
 
@@ -149,18 +150,33 @@ fn check_transactions(
         });
     }
 
-    match options.initial.as_deref() {
-        Some(interpretation::UNKNOWN) => history = history.with_initial_unknown(),
-        Some(initial) => {
-            let with_initial = history.with_initial(models::value_of(initial));
-            history = with_initial.map_err(|error| BadInput::at("--initial", error))?;
+    let initial = match options.initial.as_deref() {
+        Some(interpretation::UNKNOWN) => None,
+        Some(text) => Some(initial_value::of_transactions(text, format, &history)),
+        None if format == Format::Textbook => {
+            Some(initial_value::of_textbook(initial_value::results_of_steps(&history)))
         }
-        None => {}
-    }
+        None => Some(Value::Nil),
+    };
+    let origin = match options.initial {
+        Some(_) => "--initial",
+        None => "keys start at 0, which counts as a write (or use --initial nil)",
+    };
+    history = match initial.clone() {
+        Some(value) => history.with_initial(value).map_err(|it| BadInput::at(origin, it))?,
+        None => history.with_initial_unknown(),
+    };
 
     let property = Property::One(strongest(format));
     let mut finding = match options.consistency.unwrap_or(property) {
-        Property::All => check_all_levels(title, &history, format, budget),
+        Property::All => {
+            let mut finding = check_all_levels(title, &history, format, budget);
+            if finding.verdict == Ending::Violated && options.initial.is_none() {
+                let weakest = Consistency::ReadUncommitted;
+                finding.hint = isolation_hints::hint(&history, weakest, budget, &finding);
+            }
+            finding
+        }
         Property::One(level) if level.is_transactional() => {
             let mut finding = check_level(title, level, &history, budget);
             if finding.verdict == Ending::Violated && options.initial.is_none() {
@@ -181,6 +197,11 @@ fn check_transactions(
             return Err(BadInput::new(format!("{level} {message}")));
         }
     };
+
+    if format == Format::Textbook || isolation_hints::has_unexplained_read(&history, &finding.core)
+    {
+        assumed.extend(initial.as_ref().map(initial_value::note));
+    }
 
     vacuity::of_transactions(&mut finding, &history);
     Ok(Finding { assumed, ..finding })
@@ -217,6 +238,7 @@ fn check_operations(context: Context<'_>, mut history: History) -> Result<Findin
 
     let name = match options.model {
         Some(name) => name,
+        None if context.format == Format::Textbook => ModelName::Register,
         None => {
             let (name, sentence) = models::suggested(&history)?;
             suggested = Some(sentence);
@@ -282,13 +304,18 @@ fn check_object(
 
     let is_unknown = options.initial.as_deref() == Some(interpretation::UNKNOWN);
     let initial = match &options.initial {
-        Some(text) if !is_unknown => Some(models::value_of(text)),
+        Some(text) if !is_unknown => Some(initial_value::of_operations(text, format, &history)),
+        // All shards must assume the same value, and none sees the reads of the others.
+        _ if format == Format::Textbook && part.is_some() => Some(Value::Int(0)),
+        _ if format == Format::Textbook => {
+            Some(initial_value::of_textbook(initial_value::results(&history)))
+        }
         _ if options.format.is_some() => format.initial_value(),
         _ => {
             format.initial_value().filter(|initial| interpretation::may_start_as(initial, &history))
         }
     };
-    let mut model = name.with_initial_value(initial, options.overdraft)?;
+    let mut model = name.with_initial_value(initial.clone(), options.overdraft)?;
     let key_position = part.map(Part::key_place);
     let (mut history, assumed) = interpretation::normalize(options, name, history, key_position)?;
     let false_cas_count = history.false_cas_count();
@@ -308,6 +335,13 @@ fn check_object(
     };
     finding.assumed = assumed;
     finding.false_cas_count = false_cas_count;
+
+    let initial = initial.unwrap_or_default();
+    let is_unexplained =
+        || interpretation::has_unexplained_read(name, &history, &finding.core, &initial);
+    if !is_unknown && (format == Format::Textbook || name.is_register_like() && is_unexplained()) {
+        finding.assumed.push(initial_value::note(&initial));
+    }
 
     // A hint is tried on a copy of the history.
     let copy_bytes = history_bytes + history.operations_count() * footprint::REWRITE_BYTES;

@@ -5,13 +5,15 @@ use std::io::{Cursor, ErrorKind, IsTerminal as _, Read};
 use std::path::Path;
 
 use consistency::history::{Annotations, EventKind, Recorded, RecordedReader};
+use consistency::verdict::Consistency;
 use consistency::{Error, Format, Value};
 use flate2::read::MultiGzDecoder;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use super::choices::Order;
 use super::encoding::{self, Decoded, Utf16};
-use super::options::Options;
+use super::models::ModelName;
+use super::options::{Options, Property};
 use super::part::Part;
 use super::{footprint, memory};
 use crate::exit::BadInput;
@@ -177,6 +179,9 @@ pub(super) fn read(
     if options.has_report {
         reader = reader.annotating();
     }
+    if let Some(level) = requested_level(options) {
+        reader = reader.for_level(level);
+    }
 
     while read > 0 {
         let bytes = &chunk[..read];
@@ -213,7 +218,13 @@ pub(super) fn read(
         return Err(BadInput::at(format_args!("--order lines: {path_text}"), message));
     }
 
-    let assumed = clients(reader.clients());
+    // The clients in a last line without a line break must be named too.
+    if format == Format::Textbook && part.is_none() {
+        reader.feed(b"\n").map_err(|error| BadInput::at(&path_text, error))?;
+    }
+
+    let mut assumed = clients(reader.clients());
+    let is_renumbered = reader.renumbers_lines();
     let has_whole_operations = reader.has_whole_operations();
     let bytes = reader.bytes();
     let other_fields = reader.other_fields().to_vec();
@@ -222,6 +233,9 @@ pub(super) fn read(
         Some(part) => part.finish(reader).map(|recorded| (recorded, Annotations::default())),
     };
     let (recorded, annotations) = finished.map_err(|error| BadInput::at(&path_text, error))?;
+    if format == Format::Textbook {
+        assumed.extend(textbook_assumptions(options, &recorded, is_renumbered));
+    }
     Ok(Some(Input {
         recorded,
         bytes,
@@ -231,6 +245,42 @@ pub(super) fn read(
         has_whole_operations,
         annotations,
     }))
+}
+
+/// A consistency model of the kind that the options request: of operations, or of transactions.
+const fn requested_level(options: &Options) -> Option<Consistency> {
+    match (options.consistency, options.model) {
+        (_, Some(ModelName::MultiRegister | ModelName::ListAppend)) => {
+            Some(Consistency::StrictSerializable)
+        }
+        (Some(Property::One(level)), _) => Some(level),
+        (Some(Property::All) | None, None) => None,
+        _ => Some(Consistency::Linearizable),
+    }
+}
+
+/// The notes on how the textbook notation was read.
+fn textbook_assumptions(
+    options: &Options,
+    recorded: &Recorded,
+    is_renumbered: bool,
+) -> Vec<String> {
+    let (noun, choice) = match recorded {
+        Recorded::Transactions(_) => (
+            "transactions",
+            "each step is a transaction, since one has several accesses or a list (--consistency)",
+        ),
+        _ => ("operations", "each step is a single operation, not a transaction (--consistency)"),
+    };
+
+    let mut assumed = vec!["steps do not overlap: each ends before the next begins".to_owned()];
+    if requested_level(options).is_none() {
+        assumed.push(choice.to_owned());
+    }
+    if is_renumbered {
+        assumed.push(format!("{noun} share a line, so the line numbers below count {noun}"));
+    }
+    assumed
 }
 
 /// Converts an error of the reader. Mentions `--memory` if that option limited the size of an
@@ -331,7 +381,7 @@ fn preamble(head: &[u8], named: Option<Format>) -> Option<String> {
 
 /// The error for content in none of the formats.
 fn unknown_format(head: &[u8]) -> String {
-    let formats: Vec<&str> = Format::ALL.iter().map(|format| format.name()).collect();
+    let formats: Vec<&str> = Format::every().map(Format::name).collect();
     let formats = formats.join(", ");
     if is_table(head) {
         return format!("this is a table (CSV), but the supported formats are {formats}");

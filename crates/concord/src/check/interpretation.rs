@@ -201,6 +201,25 @@ pub(super) fn alternatives(
     alternatives
 }
 
+/// Whether a read in the counterexample returned a value that is neither `initial` nor written.
+pub(super) fn has_unexplained_read(
+    name: ModelName,
+    history: &History,
+    core: &[OperationId],
+    initial: &Value,
+) -> bool {
+    // Appends produce values that no single operation wrote.
+    if history.has_success(|it| *it == Function::Append) {
+        return false;
+    }
+
+    let mut observed_values = observed_values(name, history, core);
+    observed_values.retain(|(_, value)| value != initial);
+    let has_nil = observed_values.iter().any(|(_, value)| *value == Value::Nil);
+    has_nil && !history.has_success(|it| *it == Function::Delete)
+        || unwritten_value(history, observed_values).is_some()
+}
+
 /// The keys and values observed by the operations in the counterexample. A read of a whole set
 /// yields one pair per element.
 fn observed_values(
@@ -344,5 +363,5 @@ pub(super) fn as_argument(value: &Value) -> Option<String> {
         _ => return None,
     };
     let is_word = !text.is_empty() && text.chars().all(|it| it.is_alphanumeric() || it == '-');
-    (is_word && super::models::value_of(&text) == *value).then_some(text)
+    (is_word && super::initial_value::literal(&text) == *value).then_some(text)
 }

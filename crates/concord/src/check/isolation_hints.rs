@@ -68,6 +68,11 @@ pub(super) fn hint(
     }
 }
 
+/// Whether a read in the counterexample returned a value that no transaction wrote.
+pub(super) fn has_unexplained_read(history: &Transactions, core: &[OperationId]) -> bool {
+    matches!(foreign_value(history, core), Some(ForeignValue::Unwritten(_)))
+}
+
 /// A value in the counterexample that no committed transaction wrote.
 enum ForeignValue {
     OfAnotherType { read: Value, written: Value },

@@ -56,8 +56,10 @@ pub(super) fn finding(
     let models = map.rows.iter();
     let models = models.map(|row| (row.level.name(), verdict_name(row)));
     let label = (verdict == Verdict::Holds).then(|| strongest.join("+"));
+    let anomaly = most_informative.and_then(|row| row.judgement.anomaly());
     let mut finding = Finding {
         label,
+        core: anomaly.map_or_else(Vec::new, |anomaly| anomaly.operations.clone()),
         is_minimal,
         reason: (verdict == Verdict::Unknown).then_some(headline),
         verdicts: Some(ModelVerdicts { table, strongest, models: models.collect() }),

@@ -8,6 +8,7 @@ use consistency::model::Object;
 use consistency::properties::Workload;
 use consistency::{History, Value};
 
+use super::initial_value;
 use crate::exit::BadInput;
 
 /// The object model of a history of single operations.
@@ -296,28 +297,6 @@ fn equivalent_model_hint(used: &BTreeSet<Function>) -> Option<String> {
     Some(format!("; a {} has {}", model.name(), names.join(", ")))
 }
 
-/// Parses `nil`, an integer, text, or a list of these: `[1 2]`.
-pub(super) fn value_of(text: &str) -> Value {
-    let list = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
-    if let Some(list) = list {
-        let is_separator = |letter: char| letter == ',' || letter.is_whitespace();
-        let elements = list.split(is_separator).filter(|word| !word.is_empty());
-        Value::list(elements.map(simple_value_of))
-    } else {
-        simple_value_of(text)
-    }
-}
-
-fn simple_value_of(text: &str) -> Value {
-    if text == "nil" {
-        Value::Nil
-    } else if let Ok(number) = text.parse::<i64>() {
-        Value::from(number)
-    } else {
-        Value::from(text)
-    }
-}
-
 /// The initial value of a counter, 0 by default.
 fn number_of(initial: Option<Value>) -> Result<Value, BadInput> {
     match initial {
@@ -343,7 +322,7 @@ fn balances_of(initial: Option<Value>) -> Result<Value, BadInput> {
     let account = |part: &str| {
         let (account, balance) = part.split_once('=')?;
         let balance: i64 = balance.trim().parse().ok()?;
-        Some((value_of(account.trim()), balance.into()))
+        Some((initial_value::literal(account.trim()), balance.into()))
     };
     let accounts: Option<Vec<_>> = text.split(',').map(account).collect();
     accounts.map(Value::map).ok_or_else(expected)
