@@ -4,7 +4,9 @@ mod cluster;
 mod paxos;
 mod raft;
 mod registers;
+
 mod snapshot;
+pub use snapshot::describe_cut;
 
 mod run;
 pub use run::{Bounds, Found, KeepGoing, Run, Scene, Verdict};

@@ -14,15 +14,17 @@ pub(super) const GUARANTEES: &str = "all nodes decide the same value, permanentl
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "two proposals", bounds: FAULT_FREE };
 
-pub(super) const RUNS: &[Run] = &[
-    BASE_RUN,
-    Run { scene: Scene::ThirdBallot, requests: "two proposals after two ballots", ..BASE_RUN },
-    Run { bounds: Bounds { crashes: 1, ..FAULT_FREE }, ..BASE_RUN },
-    Run {
-        bounds: Bounds { crashes: 1, crashing: Some(2), has_slow_disks: true, ..FAULT_FREE },
-        ..BASE_RUN
-    },
-];
+pub(super) const RUNS: &[Run] = &[BASE_RUN, THIRD_BALLOT, CRASH, SLOW_DISKS];
+
+pub(super) const THIRD_BALLOT: Run =
+    Run { scene: Scene::ThirdBallot, requests: "two proposals after two ballots", ..BASE_RUN };
+
+pub(super) const CRASH: Run = Run { bounds: Bounds { crashes: 1, ..FAULT_FREE }, ..BASE_RUN };
+
+pub(super) const SLOW_DISKS: Run = Run {
+    bounds: Bounds { crashes: 1, crashing: Some(2), has_slow_disks: true, ..FAULT_FREE },
+    ..BASE_RUN
+};
 
 pub(super) const SECOND_BALLOT: Run = Run { bounds: Bounds { wakes: 1, ..FAULT_FREE }, ..BASE_RUN };
 
@@ -94,7 +96,7 @@ pub(super) fn explore(
         .always("clients receive different decisions", |view| !view.clients().has_conflict);
 
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, rows::paxos, keep_going)
+    search(explorer, run, &reached, &reason, rows::paxos, keep_going)
 }
 
 /// The disks after two ballots. Node 0 proposed in round 1, and was the only acceptor of its value.

@@ -15,21 +15,25 @@ pub(super) const GUARANTEES: &str = "election safety, log matching, leader compl
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "a command", bounds: Bounds { wakes: 2, ..FAULT_FREE } };
 
-pub(super) const RUNS: &[Run] = &[
-    BASE_RUN,
-    Run { bounds: Bounds { nodes: 2, ..BASE_RUN.bounds }, ..BASE_RUN },
-    Run { scene: Scene::Read, requests: "a command, then a read", ..BASE_RUN },
-    Run {
-        scene: Scene::Crash,
-        requests: "a command, n0 and n1 can lead",
-        bounds: Bounds { crashes: 1, crashing: Some(0), has_slow_disks: true, ..BASE_RUN.bounds },
-    },
-    Run {
-        scene: Scene::OldEntries,
-        requests: "logs as in figure 8, n0 and n2 can lead",
-        ..BASE_RUN
-    },
-];
+pub(super) const RUNS: &[Run] = &[BASE_RUN, TWO_NODES, READ, CRASH, FIGURE_8];
+
+pub(super) const TWO_NODES: Run =
+    Run { bounds: Bounds { nodes: 2, ..BASE_RUN.bounds }, ..BASE_RUN };
+
+pub(super) const READ: Run =
+    Run { scene: Scene::Read, requests: "a command, then a read", ..BASE_RUN };
+
+pub(super) const CRASH: Run = Run {
+    scene: Scene::Crash,
+    requests: "a command, n0 and n1 can lead",
+    bounds: Bounds { crashes: 1, crashing: Some(0), has_slow_disks: true, ..BASE_RUN.bounds },
+};
+
+pub(super) const FIGURE_8: Run = Run {
+    scene: Scene::OldEntries,
+    requests: "logs as in figure 8, n0 and n2 can lead",
+    ..BASE_RUN
+};
 
 /// Only n2 is in term 2: a removed node with an empty log requested its vote.
 pub(super) const KNOWN_TERM: Run = Run {
@@ -167,7 +171,7 @@ pub(super) fn explore(
         });
 
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, |raft| rows::raft(raft, u64::to_string), keep_going)
+    search(explorer, run, &reached, &reason, |raft| rows::raft(raft, u64::to_string), keep_going)
 }
 
 fn coverage_counters() -> Coverage {

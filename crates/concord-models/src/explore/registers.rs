@@ -20,15 +20,16 @@ pub(super) const GUARANTEES: &str =
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "a write and two reads", bounds: FAULT_FREE };
 
-pub(super) const RUNS: &[Run] = &[
-    BASE_RUN,
-    Run { scene: Scene::SecondWrite, requests: "a write, a write, a read", bounds: FAULT_FREE },
-    Run {
-        scene: Scene::Read,
-        requests: "a write and a read",
-        bounds: Bounds { crashes: 1, has_slow_disks: true, ..FAULT_FREE },
-    },
-];
+pub(super) const RUNS: &[Run] = &[BASE_RUN, SECOND_WRITE, CRASH];
+
+pub(super) const SECOND_WRITE: Run =
+    Run { scene: Scene::SecondWrite, requests: "a write, a write, a read", bounds: FAULT_FREE };
+
+pub(super) const CRASH: Run = Run {
+    scene: Scene::Read,
+    requests: "a write and a read",
+    bounds: Bounds { crashes: 1, has_slow_disks: true, ..FAULT_FREE },
+};
 
 /// An event in the history, with the ID of its client. Client 0 writes, and the others write or
 /// read. Each client sends one request, to the node with the same ID.
@@ -211,5 +212,5 @@ pub(super) fn explore(
     );
 
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &Reason::default(), |_| Vec::new(), keep_going)
+    search(explorer, run, &reached, &Reason::default(), |_| Vec::new(), keep_going)
 }

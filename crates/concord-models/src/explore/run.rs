@@ -62,6 +62,13 @@ pub enum Scene {
     PaidInitiator,
 }
 
+impl Scene {
+    /// Whether the nodes start with records on their disks.
+    const fn has_initial_disks(self) -> bool {
+        matches!(self, Self::OldEntries | Self::KnownTerm | Self::StaleTail | Self::ThirdBallot)
+    }
+}
+
 /// One configuration to model-check.
 #[derive(Clone, Copy, Debug)]
 pub struct Run {
@@ -197,7 +204,7 @@ pub type KeepGoing<'a> = &'a mut dyn FnMut(&Counts) -> bool;
 /// Models name each invariant after its violation, because that name is the headline of a trace.
 pub(super) fn search<P, C>(
     explorer: Explorer<P, C>,
-    bounds: &Bounds,
+    run: &Run,
     reached: &Coverage,
     reason: &Reason,
     rows: fn(&P) -> Vec<Row>,
@@ -207,6 +214,7 @@ where
     P: Explorable + Describe<Message: Debug, Request: Debug, Event: Debug>,
     C: Clients<P>,
 {
+    let bounds = &run.bounds;
     let mut explorer = explorer
         .with_wakes(bounds.wakes)
         .with_pauses(bounds.pauses)
@@ -230,7 +238,7 @@ where
     let story = explored.violation.as_ref().map(|violation| {
         let headline = format!("violated after {} steps: {}", violation.way.len(), violation.rule);
         diagram.end(Finding::Violated, &headline);
-        format_trace(&headline, &diagram)
+        format_trace(&headline, &diagram, run.scene)
     });
 
     Ok(Found {
@@ -249,12 +257,20 @@ where
     })
 }
 
-/// Formats a trace and the final node states. Undelivered messages appear only in the HTML report.
-fn format_trace(head: &str, diagram: &SpaceTime) -> String {
-    let (text, states) = (diagram.text(), diagram.last_states());
-    let steps = text.lines().filter(|line| !line.ends_with("(in flight)")).map(str::to_owned);
-    let sentences = diagram.sentences().iter().cloned();
-    let states = states.map(|line| format!("  {line}"));
-    let lines = wrap(head, 80).into_iter().chain(steps).chain(sentences);
-    lines.chain(["At the end:".to_owned()]).chain(states).collect::<Vec<_>>().join("\n")
+/// Formats a trace between the node states. Undelivered messages appear only in the HTML report.
+fn format_trace(head: &str, diagram: &SpaceTime, scene: Scene) -> String {
+    let indented = |line: String| format!("  {line}");
+    let mut lines = wrap(head, 80);
+    if scene.has_initial_disks() {
+        lines.push("At the start:".to_owned());
+        lines.extend(diagram.first_states().map(indented));
+    }
+
+    let text = diagram.text();
+    lines.extend(text.lines().filter(|line| !line.ends_with("(in flight)")).map(str::to_owned));
+    lines.extend(diagram.sentences().iter().cloned());
+
+    lines.push("At the end:".to_owned());
+    lines.extend(diagram.last_states().map(indented));
+    lines.join("\n")
 }

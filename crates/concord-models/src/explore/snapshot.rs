@@ -1,5 +1,7 @@
 //! Model of Chandy–Lamport snapshots: each snapshot of a bank must conserve its money.
 
+use std::collections::BTreeMap;
+
 use explorer::{ExploreError, Explorer, Network, Requests};
 use snapshot::bank::{Bank, Transfer, total};
 use snapshot::{SnapshotConfig, SnapshotEvent, SnapshotRequest, Snapshotting};
@@ -14,14 +16,13 @@ pub(super) const GUARANTEES: &str =
 pub(super) const BASE_RUN: Run =
     Run { scene: Scene::Usual, requests: "two snapshots and a payment", bounds: FAULT_FREE };
 
-pub(super) const RUNS: &[Run] = &[
-    BASE_RUN,
-    Run {
-        scene: Scene::PaidInitiator,
-        requests: "a snapshot and a payment to its initiator",
-        bounds: FAULT_FREE,
-    },
-];
+pub(super) const RUNS: &[Run] = &[BASE_RUN, PAID_INITIATOR];
+
+pub(super) const PAID_INITIATOR: Run = Run {
+    scene: Scene::PaidInitiator,
+    requests: "a snapshot and a payment to its initiator",
+    bounds: FAULT_FREE,
+};
 
 const BALANCE: u64 = 100;
 
@@ -65,11 +66,33 @@ pub(super) fn explore(
         .every_event("a snapshot has all money", move |_, _, event| match event {
             SnapshotEvent::Taken { snapshot, .. } => check.holds(match total(snapshot) {
                 sum if sum == expected_total => Ok(()),
-                sum => Err(format!("the snapshot sums to {sum}, expected {expected_total}")),
+                sum => {
+                    let balances = snapshot.states.iter().map(|(node, it)| (*node, it.balance()));
+                    let transfers = snapshot.messages().map(|(from, to, money)| (from, to, *money));
+                    let recorded = describe_cut(balances, transfers);
+                    Err(format!(
+                        "the snapshot sums to {sum}, expected {expected_total}: {recorded}"
+                    ))
+                }
             }),
             _ => true,
         });
 
     let explorer = explorer.with_states_max(states_max);
-    search(explorer, bounds, &reached, &reason, |_| Vec::new(), keep_going)
+    search(explorer, run, &reached, &reason, |_| Vec::new(), keep_going)
+}
+
+/// Describes the balances of a cut, and the money in transit on each channel.
+pub fn describe_cut(
+    balances: impl Iterator<Item = (NodeId, u64)>,
+    transfers: impl Iterator<Item = (NodeId, NodeId, u64)>,
+) -> String {
+    let mut channels = BTreeMap::<_, u64>::new();
+    for (from, to, money) in transfers {
+        *channels.entry((from, to)).or_default() += money;
+    }
+
+    let balances = balances.map(|(node, balance)| format!("{balance} at {node}"));
+    let transfers = channels.iter().map(|((from, to), sum)| format!("{sum} from {from} to {to}"));
+    format!("it records {}", balances.chain(transfers).collect::<Vec<_>>().join(", "))
 }

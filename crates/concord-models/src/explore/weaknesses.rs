@@ -3,7 +3,8 @@
 
 use super::run::Run;
 use super::systems::System;
-use super::{paxos, raft};
+use super::text::wrap;
+use super::{paxos, raft, registers, snapshot};
 
 /// An injected bug: one disabled safety check.
 #[derive(Clone, Copy, Debug)]
@@ -12,14 +13,10 @@ pub struct Weakness {
     pub name: &'static str,
     /// The safety check, with its source.
     pub guard: &'static str,
-    /// The configuration that detects the bug, if no default one does.
+    /// The configuration that detects the bug, if one does.
     pub own_run: Option<Run>,
     /// Why no small configuration detects the bug, and the test that does.
     pub unnoticed: Option<&'static str>,
-}
-
-const fn detected(name: &'static str, guard: &'static str) -> Weakness {
-    Weakness { name, guard, own_run: None, unnoticed: None }
 }
 
 const fn detected_by(run: Run, name: &'static str, guard: &'static str) -> Weakness {
@@ -47,30 +44,58 @@ pub fn find(name: &str) -> Option<(System, &'static Weakness)> {
     all.find(|(_, weakness)| weakness.name == name)
 }
 
+/// The error for a name that is not a bug of these protocols. It lists their bugs.
+pub fn unknown(name: &str, systems: impl IntoIterator<Item = System>) -> String {
+    let mut text = format!("no injected bug is called `{name}`. The names are:");
+    for system in systems {
+        let names: Vec<&str> = of(system).iter().map(|weakness| weakness.name).collect();
+        text += &format!("\n  {}:", system.name());
+        wrap(&names.join(" "), 76).iter().for_each(|line| text += &format!("\n    {line}"));
+    }
+    text
+}
+
 const RAFT: &[Weakness] = &[
-    detected("votes-twice-in-a-term", "one vote per term, first come first served (§5.2)"),
-    detected(
+    detected_by(
+        raft::BASE_RUN,
+        "votes-twice-in-a-term",
+        "one vote per term, first come first served (§5.2)",
+    ),
+    detected_by(
+        raft::BASE_RUN,
         "older-log-elected",
         "a voter denies its vote to a log less up to date than its own (§5.4.1)",
     ),
-    detected("half-the-voters-elect", "any two elections of a term share a voter (§5.2)"),
-    detected(
+    detected_by(
+        raft::TWO_NODES,
+        "half-the-voters-elect",
+        "any two elections of a term share a voter (§5.2)",
+    ),
+    detected_by(
+        raft::FIGURE_8,
         "older-term-committed-by-counting",
         "a leader counts copies only of an entry of its own term (§5.4.2, figure 8)",
     ),
-    detected(
+    detected_by(
+        raft::READ,
         "stale-read-round-accepted",
         "a response to an older round confirms no newer read (dissertation §6.4)",
     ),
-    detected(
+    detected_by(
+        raft::READ,
         "read-before-the-blank-entry-commits",
         "a leader that has committed nothing of its term serves no read (dissertation §6.4)",
     ),
-    detected(
+    detected_by(
+        raft::CRASH,
         "vote-told-before-durable",
         "a vote is durable before it is sent (figure 2, persistent state)",
     ),
-    detected("own-append-counted-before-durable", "a leader's own copy counts once it is durable"),
+    detected_by(
+        raft::CRASH,
+        "own-append-counted-before-durable",
+        "a leader's own copy counts once it is durable",
+    ),
     detected_by(
         raft::KNOWN_TERM,
         "vote-not-recorded",
@@ -95,28 +120,41 @@ const RAFT: &[Weakness] = &[
 ];
 
 const PAXOS: &[Weakness] = &[
-    detected(
+    detected_by(
+        paxos::BASE_RUN,
         "accepted-value-ignored",
         "a proposer that finds a value accepted proposes nothing else (Paxos Made Simple, P2c)",
     ),
-    detected(
+    detected_by(
+        paxos::BASE_RUN,
         "accepts-below-the-promise",
         "an acceptor accepts nothing below its promise (Paxos Made Simple, P1a)",
     ),
-    detected(
+    detected_by(
+        paxos::THIRD_BALLOT,
         "lowest-accepted-adopted",
         "a proposer adopts the value of the highest ballot accepted (Paxos Made Simple, P2c)",
     ),
-    detected(
+    detected_by(
+        paxos::CRASH,
         "promise-forgotten-at-restart",
         "an acceptor remembers its promise across a restart (Paxos Made Simple, §2.5)",
     ),
-    detected(
+    detected_by(
+        paxos::CRASH,
         "promise-not-recorded",
         "an acceptor records its promise before it answers (Paxos Made Simple, §2.5)",
     ),
-    detected("promise-told-before-durable", "a promise is durable before it is sent"),
-    detected("acceptance-told-before-durable", "an acceptance is durable before it is sent"),
+    detected_by(
+        paxos::SLOW_DISKS,
+        "promise-told-before-durable",
+        "a promise is durable before it is sent",
+    ),
+    detected_by(
+        paxos::SLOW_DISKS,
+        "acceptance-told-before-durable",
+        "an acceptance is durable before it is sent",
+    ),
     detected_by(
         paxos::SECOND_BALLOT,
         "stale-promise-counted",
@@ -150,36 +188,62 @@ const PAXOS: &[Weakness] = &[
 ];
 
 const STRONG: &[Weakness] = &[
-    detected(
+    detected_by(
+        registers::BASE_RUN,
         "abd-read-without-write-back",
         "a read writes back what it returns (Attiya, Bar-Noy, Dolev 1995)",
     ),
-    detected("abd-write-quorum-one-short", "a write ends when a whole write quorum has stored it"),
-    detected("abd-read-quorum-one-short", "a query ends when a whole read quorum has answered"),
-    detected(
+    detected_by(
+        registers::BASE_RUN,
+        "abd-write-quorum-one-short",
+        "a write ends when a whole write quorum has stored it",
+    ),
+    detected_by(
+        registers::BASE_RUN,
+        "abd-read-quorum-one-short",
+        "a query ends when a whole read quorum has answered",
+    ),
+    detected_by(
+        registers::BASE_RUN,
         "abd-answer-to-an-earlier-phase-counted",
         "an answer to the query does not acknowledge the update",
     ),
-    detected("abd-older-overwrites-newer", "a replica replaces a version only by a greater one"),
-    detected(
+    detected_by(
+        registers::SECOND_WRITE,
+        "abd-older-overwrites-newer",
+        "a replica replaces a version only by a greater one",
+    ),
+    detected_by(
+        registers::CRASH,
         "abd-replica-answers-before-durable",
         "a replica acknowledges and returns only what is durable",
     ),
-    detected(
+    detected_by(
+        registers::CRASH,
         "abd-timestamp-reused-after-restart",
         "no other node receives a timestamp before the writer has stored it durably",
     ),
 ];
 
 const SNAPSHOT: &[Weakness] = &[
-    detected(
+    detected_by(
+        snapshot::BASE_RUN,
         "snapshot-marker-before-state",
         "a process records its state before it sends its markers (Chandy and Lamport 1985, 3.2)",
     ),
-    detected(
+    detected_by(
+        snapshot::BASE_RUN,
         "snapshot-records-after-marker",
         "a channel's state ends with its marker (Chandy and Lamport 1985, 3.2)",
     ),
-    detected("snapshot-ids-mixed", "each snapshot has a recording of its own"),
-    detected("snapshot-own-channels-not-recorded", "the initiator also records incoming messages"),
+    detected_by(
+        snapshot::BASE_RUN,
+        "snapshot-ids-mixed",
+        "each snapshot has a recording of its own",
+    ),
+    detected_by(
+        snapshot::PAID_INITIATOR,
+        "snapshot-own-channels-not-recorded",
+        "the initiator also records incoming messages",
+    ),
 ];

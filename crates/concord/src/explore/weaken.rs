@@ -40,12 +40,8 @@ fn run_one(
     page: Option<Page>,
     watchdog: &mut Watchdog,
 ) -> Result<Ending, BadInput> {
-    let unknown = || {
-        BadInput::at(
-            "--weaken",
-            format!("no injected bug is called `{name}`: see `concord explore --weaken`"),
-        )
-    };
+    let systems = search.protocol.map_or(System::ALL.to_vec(), |system| vec![system]);
+    let unknown = || BadInput::at("--weaken", weaknesses::unknown(name, systems));
     let (system, weakness) = weaknesses::find(name).ok_or_else(unknown)?;
     if search.protocol.is_some_and(|chosen| chosen != system) {
         return Err(BadInput::at("--weaken", format!("`{name}` belongs to {}", system.name())));
@@ -70,7 +66,7 @@ fn run_one(
     say!("disabled safety check: {}", weakness.guard);
     match &detection {
         Some(Detection { run, found }) => print(&mut Report::new(system), run, found),
-        None => say!("{}", describe(weakness, None)),
+        None => say!("{}", describe(system, weakness, None)),
     }
     Ok(ending(detection.as_ref(), watchdog))
 }
@@ -100,7 +96,7 @@ fn run_all(search: &Search, watchdog: &mut Watchdog) -> Result<Ending, BadInput>
                 say!("{}", row_json(system, weakness, detection.as_ref()));
             } else {
                 say!("  {}", weakness.name);
-                let text = describe(weakness, detection.as_ref());
+                let text = describe(system, weakness, detection.as_ref());
                 wrap(&text, 74).iter().for_each(|line| say!("      {line}"));
             }
         }
@@ -108,11 +104,13 @@ fn run_all(search: &Search, watchdog: &mut Watchdog) -> Result<Ending, BadInput>
     Ok(Ending::Holds)
 }
 
-fn describe(weakness: &Weakness, detection: Option<&Detection>) -> String {
+fn describe(system: System, weakness: &Weakness, detection: Option<&Detection>) -> String {
     match (detection, weakness.unnoticed) {
         (Some(Detection { run, found }), _) => {
             let (steps, states) = (found.steps_held + 1, found.counts.states);
-            let own = if weakness.own_run.is_some() { "its own configuration: " } else { "" };
+            let is_same = |other: &Run| other.configuration() == run.configuration();
+            let is_own = weakness.own_run.iter().any(is_same) && !system.runs().iter().any(is_same);
+            let own = if is_own { "its own configuration: " } else { "" };
             format!(
                 "violated after {steps} steps, in {states} states, with {own}{}",
                 run.configuration()
@@ -141,8 +139,8 @@ fn row_json(
     })
 }
 
-/// Model-checks the protocol with this bug, until a configuration violates an invariant. If no
-/// default configuration detects the bug, it has a dedicated configuration.
+/// Model-checks the protocol with this bug, until a configuration violates an invariant. Without
+/// bounds from the command line, it runs only the configuration that is known to detect the bug.
 fn detect(
     search: &Search,
     system: System,

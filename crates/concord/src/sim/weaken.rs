@@ -9,8 +9,7 @@ use crate::say::say;
 /// The protocol that has the bug `name`. It must be among the `chosen` ones.
 pub(super) fn protocol(name: &str, chosen: &[Protocol]) -> Result<Protocol, BadInput> {
     let Some((system, _)) = weaknesses::find(name) else {
-        let message = format!("no injected bug is called `{name}`: see `concord sim --weaken`");
-        return Err(BadInput::at("--weaken", message));
+        return Err(BadInput::at("--weaken", weaknesses::unknown(name, systems(chosen))));
     };
     let protocol = chosen.iter().find(|protocol| protocol.name() == system.name());
     let misplaced = || BadInput::at("--weaken", format!("`{name}` belongs to {}", system.name()));
@@ -19,10 +18,7 @@ pub(super) fn protocol(name: &str, chosen: &[Protocol]) -> Result<Protocol, BadI
 
 /// Prints the bugs of the `chosen` protocols, each with the safety check that it disables.
 pub(super) fn list(chosen: &[Protocol]) {
-    for system in System::ALL {
-        if !chosen.iter().any(|protocol| protocol.name() == system.name()) {
-            continue;
-        }
+    for system in systems(chosen) {
         say!("{}:", system.name());
         for weakness in weaknesses::of(system) {
             say!("  {}", weakness.name);
@@ -30,4 +26,10 @@ pub(super) fn list(chosen: &[Protocol]) {
         }
     }
     say!("Inject a bug into raft, paxos, strong or snapshot: concord sim --weaken NAME");
+}
+
+/// The `chosen` protocols that have injected bugs.
+fn systems(chosen: &[Protocol]) -> impl Iterator<Item = System> {
+    let is_chosen = |system: &System| chosen.iter().any(|it| it.name() == system.name());
+    System::ALL.into_iter().filter(is_chosen)
 }

@@ -116,7 +116,8 @@ impl StepChecks {
         // A replaced disk need not hold a response that its receiver can no longer count.
         let is_behind = disk.acceptor().promised() < promised || accepted_ballot(disk) < accepted;
         if is_behind && is_acceptor(disk) && !self.replaced.contains(&from) {
-            return violation("response-is-durable", format!("on disk, {}", describe(disk)));
+            let fact = format!("after a restart, {}", describe(disk));
+            return violation("response-is-durable", fact);
         }
         Ok(())
     }

@@ -1,6 +1,5 @@
 //! The simulated bank node, and the constants that its workload and invariants share.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use snapshot::bank::Bank;
@@ -27,13 +26,7 @@ pub(super) const UNACKNOWLEDGED_FEW: usize = 8;
 
 /// The balances of a cut, and the money in transit on each channel.
 pub(super) fn describe(cut: &Cut) -> String {
-    let states = cut.states.iter();
-    let balances = states.map(|(node, page)| format!("{} at {node}", page.state.state.balance()));
-
-    let mut channels = BTreeMap::<_, u64>::new();
-    for (from, to, money) in cut.messages() {
-        *channels.entry((from, to)).or_default() += money.message;
-    }
-    let transfers = channels.iter().map(|((from, to), sum)| format!("{sum} from {from} to {to}"));
-    format!("it records {}", balances.chain(transfers).collect::<Vec<_>>().join(", "))
+    let balances = cut.states.iter().map(|(node, page)| (*node, page.state.state.balance()));
+    let transfers = cut.messages().map(|(from, to, money)| (from, to, money.message));
+    concord_models::explore::describe_cut(balances, transfers)
 }
