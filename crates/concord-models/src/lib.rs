@@ -7,3 +7,4 @@ pub mod explore;
 pub mod lessons;
 pub mod plan;
 pub mod rows;
+pub mod script;

@@ -7,14 +7,17 @@
 //! | `shard` | sharding and merging of campaigns |
 //! | `summary` | the short table that a campaign prints by default |
 //! | `weaken` | injected bugs |
+//! | `script`, `unused` | the user's Raft scripts; the flags that a scripted run ignores |
 //! | `trace` | one run as a text trace and as an HTML report |
 
 mod campaign;
 mod list;
 mod report;
+mod script;
 mod shard;
 mod summary;
 mod trace;
+mod unused;
 mod weaken;
 
 use std::ops::Range;
@@ -68,6 +71,9 @@ Examples:
   concord sim --scenario lost-leader --report raft.html
                                 a protocol explained in chapters; without
                                 --report, as text
+  concord sim --script figure-8.txt
+                                a Raft run in which you choose every event;
+                                also with --report and --weaken
   concord sim --json            one object per protocol
 
 Faults: loss, duplicate, reorder, delay, partition, one-way, partial, crash,
@@ -87,6 +93,9 @@ results.
 
 Exit codes: 0 everything holds, 1 a violation, 2 bad usage, 3 unknown.")]
 pub(crate) struct Sim {
+    // This field is the first, because the others remove their arguments from the matches.
+    #[command(flatten)]
+    given: unused::GivenFlags,
     /// The protocol to run. `core` is the first five; `default` and `all` are all of them.
     #[arg(long, value_name = "NAME", default_value = "default", value_parser = protocols_parser())]
     protocol: Protocols,
@@ -118,7 +127,7 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "LIST", default_value = "all", value_parser = parse_faults)]
     faults: FaultSet,
     /// Make some steps of each node slow in every seed, instead of in some. Only for raft.
-    #[arg(long, conflicts_with = "scenario")]
+    #[arg(long, conflicts_with_all = ["scenario", "script"])]
     slow_steps: bool,
     /// Inject the bug with this name, and stop once it is found. Without a name, list the bugs.
     #[arg(long, value_name = "NAME", conflicts_with_all = ["scenario", "list"])]
@@ -155,6 +164,13 @@ pub(crate) struct Sim {
     #[arg(long, value_name = "NAME", group = "one-run", conflicts_with_all = ["seeds", "json", "history", "artefact"])]
     #[arg(value_parser = lesson_parser())]
     scenario: Option<Lesson>,
+    /// Run a Raft script, and check the invariants after each step; - is standard input. Its first
+    /// line is `nodes 3`. Then come `log n0 1 1 2`, `timeout n0`, `propose n0`, `deliver [n0 n1]`,
+    /// `drop [n0 n1]`, `partition n0`, `heal`, `crash n0`, `restart n0` and `run MS`, one per line.
+    /// The guide scripts.md has the rest, and examples.
+    #[arg(long, value_name = "FILE", group = "one-run")]
+    #[arg(conflicts_with_all = ["seeds", "json", "history", "artefact", "list"])]
+    script: Option<PathBuf>,
     /// Also print the client operations, the injected faults, coverage counters and trace hashes.
     #[arg(long)]
     verbose: bool,
@@ -220,11 +236,12 @@ impl Sim {
             list::print();
             return Ok(Ending::Holds);
         }
+        let chosen = self.chosen()?;
         let protocols = match &self.weaken {
-            None => self.protocol.chosen(),
-            Some(Some(name)) => vec![weaken::protocol(name, &self.protocol.chosen())?],
+            None => chosen,
+            Some(Some(name)) => vec![weaken::protocol(name, &chosen)?],
             Some(None) => {
-                weaken::list(&self.protocol.chosen());
+                weaken::list(&chosen);
                 return Ok(Ending::Holds);
             }
         };
@@ -233,17 +250,23 @@ impl Sim {
         }
 
         let is_printed = self.trace || (self.scenario.is_some() && self.report.is_none());
-        let page = self.report.as_ref().map(|path| ReportFile::prepare(path, None)).transpose()?;
+        let prepare = |path: &PathBuf| ReportFile::prepare(path, self.script.as_deref());
+        let page = self.report.as_ref().map(prepare).transpose()?;
         let output = TraceOutput { is_printed, page, from_ms: self.from_ms };
-        let ending = match (self.scenario, self.seed) {
-            (Some(lesson), _) => {
-                self.warn_of_ignored_flags();
+        let ending = match (&self.script, self.scenario, self.seed) {
+            (Some(path), ..) => {
+                self.given.warn_for_script();
+                let weakness = self.weaken.as_ref().and_then(Option::as_deref);
+                script::run(path, weakness, output.page.as_ref())?
+            }
+            (None, Some(lesson), _) => {
+                self.given.warn_for_scenario();
                 output.lesson(lesson)?
             }
-            (None, Some(seed)) if self.trace => {
+            (None, None, Some(seed)) if self.trace => {
                 output.seed(&self.scenario_for(protocols[0]), seed)?
             }
-            (None, _) => self.run_campaigns(&protocols, &output)?,
+            (None, None, _) => self.run_campaigns(&protocols, &output)?,
         };
 
         if let Some(path) = self.report.as_ref().filter(|_| !self.json && !self.trace) {
@@ -341,19 +364,13 @@ impl Sim {
         !self.stops_early() && (is_full || total >= LONG_CAMPAIGN_RUNS)
     }
 
-    /// Names the options that a scripted run does not use.
-    fn warn_of_ignored_flags(&self) {
-        for (flag, is_given) in [
-            ("--protocol", !matches!(self.protocol, Protocols::Default)),
-            ("--nodes", self.nodes != NODES),
-            ("--clients", self.clients != CLIENTS),
-            ("--ops", self.ops != OPERATIONS),
-            ("--faults", self.faults != FaultSet::all()),
-            ("--from-ms", self.from_ms > 0),
-        ] {
-            if is_given {
-                log!("warning: {flag} has no effect: a scenario is a fixed, scripted run");
-            }
+    /// The protocols that `--protocol` selects. A script selects Raft.
+    fn chosen(&self) -> Result<Vec<Protocol>, BadInput> {
+        let chosen = self.protocol.chosen();
+        match &self.script {
+            None => Ok(chosen),
+            Some(_) if chosen.contains(&Protocol::Raft) => Ok(vec![Protocol::Raft]),
+            Some(_) => Err(BadInput::at("--protocol", "only raft has scripts")),
         }
     }
 

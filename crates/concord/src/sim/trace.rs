@@ -11,7 +11,7 @@ use crate::say::say;
 use crate::terminal::{Tone, paint};
 
 /// The notation of a trace.
-const LEGEND: &str = "-> is a delivered message, and -x a lost one.\n";
+pub(super) const LEGEND: &str = "-> is a delivered message, and -x a lost one.\n";
 
 /// The output options for a single run.
 #[derive(Debug)]
@@ -81,7 +81,7 @@ impl TraceOutput {
     }
 }
 
-fn print(diagram: &SpaceTime, head: &str) {
+pub(super) fn print(diagram: &SpaceTime, head: &str) {
     let (before, after) = diagram.omitted();
     say!("{head}");
     if before > 0 {

@@ -207,7 +207,7 @@ fn trace_and_report_require_single_protocol() {
 
 #[test]
 fn scenario_warns_about_ignored_flags() {
-    let arguments = ["sim", "--scenario", "election", "--report", "run.html", "--nodes", "7"];
+    let arguments = ["sim", "--scenario", "election", "--report", "run.html", "--nodes", "5"];
     let output = concord(&temp_dir("scenario-report"), &arguments);
     assert_eq!(output.code, 0, "{output:?}");
     assert!(
