@@ -22,6 +22,11 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
         ],
     },
     Change {
+        package: "concord",
+        reason: "a message said that a disk lacked a promise, which only its recovery dropped",
+        locations: &["processes::learn::commands_print_the_quoted_lines"],
+    },
+    Change {
         package: "concord-server",
         reason: "a node now saves its state by itself after the loss of a segment",
         locations: &[
