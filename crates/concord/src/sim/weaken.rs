@@ -9,7 +9,9 @@ use crate::say::say;
 /// The protocol that has the bug `name`. It must be among the `chosen` ones.
 pub(super) fn protocol(name: &str, chosen: &[Protocol]) -> Result<Protocol, BadInput> {
     let Some((system, _)) = weaknesses::find(name) else {
-        return Err(BadInput::at("--weaken", weaknesses::unknown(name, systems(chosen))));
+        let names = weaknesses::unknown(name, systems(chosen));
+        let message = format!("{names}\n`concord sim --weaken` describes them.");
+        return Err(BadInput::at("--weaken", message));
     };
     let protocol = chosen.iter().find(|protocol| protocol.name() == system.name());
     let misplaced = || BadInput::at("--weaken", format!("`{name}` belongs to {}", system.name()));

@@ -262,7 +262,7 @@ fn injected_bug_is_found_minimized_and_replayed() {
 fn timeline_ends_with_decisive_message() {
     for (bug, message, cause) in [
         ("votes-twice-in-a-term", "RequestVote", " and then for n"),
-        ("promise-not-recorded", "Promise", "on disk"),
+        ("promise-not-recorded", "Promise", "after a restart"),
     ] {
         let dir = temp_dir("replay-cause");
         concord(&dir, &["sim", "--weaken", bug, "--replay-file", "bug.json"]);

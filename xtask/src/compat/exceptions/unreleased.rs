@@ -24,7 +24,10 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
     Change {
         package: "concord",
         reason: "a message said that a disk lacked a promise, which only its recovery dropped",
-        locations: &["processes::learn::commands_print_the_quoted_lines"],
+        locations: &[
+            "processes::learn::commands_print_the_quoted_lines",
+            "processes::sim::timeline_ends_with_decisive_message",
+        ],
     },
     Change {
         package: "concord-server",
