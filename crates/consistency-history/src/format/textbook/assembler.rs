@@ -10,7 +10,7 @@ use crate::format::recorded::{Events, Recorded};
 use crate::transactions::MicroOperation;
 use crate::{Consistency, Error, Event, EventKind, Function, ProcessId, Value};
 
-/// What becomes one operation of the history.
+/// The part of the text that becomes one operation of the history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::format) enum Unit {
     /// Each read or write is a single operation.
