@@ -3,7 +3,7 @@
 //! # Time
 //!
 //! Each log entry carries the leader's timestamp, and the machine's clock is the greatest timestamp
-//! applied so far. A key whose deadline is not after this clock is absent, for every command and on
+//! applied so far. A key whose deadline has passed by this clock is absent, for every command and on
 //! every node. So a key expires at a log entry, never by the clock of the node that serves a
 //! request.
 //!
@@ -122,8 +122,11 @@ pub(crate) const V6: u32 = 6;
 /// nodes are retired.
 pub(crate) const V7: u32 = 7;
 
+/// Cluster version 8: a key with a TTL is still present in the millisecond of its deadline.
+pub(crate) const V8: u32 = 8;
+
 /// The newest cluster version that this build knows.
-pub const NEWEST: u32 = V7;
+pub const NEWEST: u32 = V8;
 
 /// The error reply to a command that needs a later cluster version than the one in force.
 pub const NOT_BEGUN: Error =

@@ -46,7 +46,7 @@ impl Machine {
                 b"CLOCK" if self.set_clock(&call) => out.ok(),
                 b"MEET" | b"KNOWS" | b"RULES" => {
                     let outcome = self.members.apply(&call);
-                    self.keys.set_rules(self.members.rules);
+                    self.keys.upgrade(self.members.rules);
                     match outcome {
                         Some(number) => out.integer(number.into()),
                         None => out.error("ERR not two addresses"),

@@ -171,7 +171,7 @@ impl Keyspace {
         let entry = self.receipts.entries_of(hash(key)).rfind(is_own);
         let receipt = entry.and_then(|entry| self.receipts.remove(entry));
         let is_valid = |receipt: &Receipt| {
-            let end_ms = receipt.deadline.map_or(u64::MAX, |deadline| self.due_ms(deadline));
+            let end_ms = receipt.deadline.map_or(u64::MAX, |deadline| self.expiry_ms(deadline));
             self.now_ms() < end_ms.min(receipt.time_ms + VALID_MS)
                 && matches!(*name, b"LPUSH" | b"RPUSH" | b"ZADD")
         };

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use redis_machine::{Calls, Event, Node, NodeConfig, Request};
+use raft_core::Index;
+use redis_machine::{Calls, Command, Event, Node, NodeConfig, Request};
 use transport::cluster::Cluster;
 use transport::{NodeId, RequestId, Time};
 
@@ -89,4 +90,78 @@ fn logged_wall_clock_does_not_lag() {
     cluster.run(Duration::from_millis(20)).unwrap();
     let replies = "+OK\r\n:9999\r\n".into();
     assert_eq!(cluster.take_events(id), [Event::Done { id: RequestId(2), replies }]);
+}
+
+/// The shortest time for which a lock of 3 ms is held, whenever in a millisecond it is taken.
+fn shortest_lease(cluster_version: u32) -> Duration {
+    // A lock is polled 100 times, so the next is first taken 0.1 ms later in its millisecond.
+    const POLL: Duration = Duration::from_micros(71);
+
+    let id = NodeId(1);
+    let config = move |id| {
+        NodeConfig::new(raft_core::Config::new(id, [id]).unwrap())
+            .cluster_version_max(cluster_version)
+    };
+    let mut cluster = Cluster::<Node>::new([id], config).start().unwrap();
+    cluster.run(Duration::from_secs(2)).unwrap();
+
+    let mut acquired_at = Vec::new();
+    for poll in 0..1_000 {
+        let calls =
+            Calls::new([&["SET", &format!("lock {}", poll / 100), "v", "NX", "PX", "3"][..]]);
+        cluster.request(id, Request { id: RequestId(1), calls, is_read: false }).unwrap();
+        cluster.settle().unwrap();
+        let acquired = Event::Done { id: RequestId(1), replies: "+OK\r\n".into() };
+        if cluster.take_events(id).contains(&acquired) {
+            acquired_at.push((poll / 100, cluster.now()));
+        }
+        cluster.advance(POLL);
+    }
+
+    let handovers = acquired_at.windows(2).filter(|pair| pair[0].0 == pair[1].0);
+    handovers.map(|pair| pair[1].1.since(pair[0].1)).min().unwrap()
+}
+
+#[test]
+fn lease_lasts_its_whole_duration() {
+    assert!(shortest_lease(8) >= Duration::from_millis(3));
+    assert!(shortest_lease(7) < Duration::from_millis(3), "old entries must keep their results");
+}
+
+/// Applies an entry that is `after_ms` later than those of a [`Store`].
+fn apply_after(store: &mut Store, after_ms: u64, call: &[&str]) {
+    store.index += 1;
+    let command = Command { time_ms: 1_700_000_000_000 + after_ms, calls: Calls::new([call]) };
+    store.machine.apply(Index(store.index), &command, None);
+}
+
+#[test]
+fn only_a_duration_includes_its_deadline() {
+    let mut store = Store::new();
+    store.text(&["SET", "relative", "v", "EX", "60"]);
+    store.text(&["SET", "absolute", "v", "EXAT", IN_A_MINUTE]);
+    store.pipeline(&[&["SET", "zero", "v"], &["PEXPIRE", "zero", "0"]]);
+    assert_eq!(pttl(&mut store, "zero"), ":-2");
+
+    apply_after(&mut store, 60_000, &["DBSIZE"]);
+    store.restart();
+    assert_eq!(["relative", "absolute"].map(|key| pttl(&mut store, key)), [":0", ":-2"]);
+    assert_eq!(store.machine.next_expiry_ms(), Some(1_700_000_060_001));
+    assert!(store.machine.expires_by(1_700_000_060_001));
+
+    apply_after(&mut store, 60_001, &["DBSIZE"]);
+    assert_eq!(store.machine.keys_len(), 0);
+}
+
+#[test]
+fn upgrade_does_not_revive_expired_keys() {
+    // One entry frees fewer keys than these.
+    let mut store = Store::with_version(7);
+    for key in 0..600 {
+        store.text(&["SET", &key.to_string(), "v", "PX", "5"]);
+    }
+    store.text(&["SET", "later", "v", "PX", "6"]);
+
+    apply_after(&mut store, 5, &["RULES", "8", "1"]);
+    assert_eq!(store.text(&["KEYS", "*"]), "*1\r\n$5\r\nlater\r\n");
 }

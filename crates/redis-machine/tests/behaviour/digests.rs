@@ -1,7 +1,7 @@
 //! State digests, which replicas compare to detect divergence.
 
 use redis_commands::internal::Layout;
-use redis_machine::{Digest, Machine};
+use redis_machine::{Calls, Command, Digest, Machine};
 
 use crate::store::Store;
 use crate::transcript::{RECORDED, RECORDED_STREAMS, RECORDED_TYPES, words};
@@ -71,7 +71,7 @@ fn digest_matches_pinned_value() {
     // The first is the SHA-1 of eight zero bytes.
     assert_eq!(
         (Digest::VERSION, digests.join(" ").as_str()),
-        (2, "05fe405753166f12 f7660547731e215c")
+        (2, "05fe405753166f12 ca75c0ad52edbaba")
     );
 }
 
@@ -81,6 +81,16 @@ fn digest_at_version_6_is_unchanged() {
     let mut store = fill(Store::with_version(6), None);
     enlarge(&mut store);
     assert_eq!(store.machine.digest().to_string(), "9cc1dd3f65240af6");
+}
+
+/// The value is that of the release `01e0c4d9`.
+#[test]
+fn digest_at_version_7_is_unchanged() {
+    let mut machine = Machine::default();
+    machine.load(&Command { time_ms: 0, calls: Calls::new([&["RULES", "7", "0"][..]]) });
+    let mut store = fill(Store { machine, ..Store::new() }, None);
+    enlarge(&mut store);
+    assert_eq!(store.machine.digest().to_string(), "f7660547731e215c");
 }
 
 #[test]

@@ -58,8 +58,7 @@ impl LockClients {
 
     /// The first two acquisitions whose leases certainly overlapped.
     fn overlap(&self) -> Option<[(Time, Time); 2]> {
-        // Allow for rounding: log time has a resolution of one millisecond.
-        let lease_min = Duration::from_millis(LEASE_MS - 2);
+        let lease_min = Duration::from_millis(LEASE_MS);
         let pairs = self
             .leases
             .iter()

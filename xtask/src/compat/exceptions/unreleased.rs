@@ -49,4 +49,10 @@ pub(super) const UNRELEASED_CHANGES: &[Change] = &[
             "long::explored_transfer::transfer_is_safe_with_reordering_and_loss",
         ],
     },
+    Change {
+        package: "redis-machine",
+        reason: "a new state has cluster version 8, which corrects an early expiry; the digest at \
+            version 7 is unchanged",
+        locations: &["behaviour::digests::digest_matches_pinned_value"],
+    },
 ];

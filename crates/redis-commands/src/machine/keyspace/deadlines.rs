@@ -2,13 +2,18 @@
 //!
 //! | deadline | set by | passes when |
 //! |---|---|---|
-//! | monotonic | a duration, such as `EX`; any command before cluster version 5 | log time reaches it |
+//! | monotonic | a duration, such as `EX`; any command before cluster version 5 | log time exceeds it; before cluster version 8, reaches it |
 //! | wall | a Unix time, such as `EXAT` | log time plus the offset of the last `CLOCK` reaches it |
 //!
+//! Timestamps are rounded down, so a duration may begin almost a millisecond after its entry's
+//! timestamp. It has certainly elapsed only once the millisecond of its deadline is over.
+//!
 //! One sorted index holds both kinds, monotonic deadlines first. An expired key never reappears:
-//! before `CLOCK` sets the wall clock back, keys whose wall deadline has passed are removed.
+//! before `CLOCK` sets the wall clock back, or version 8 begins, the keys that this would revive are
+//! removed.
 
 use super::{Entry, Keyspace};
+use crate::machine::V8;
 
 /// A time in milliseconds, with the deadline's kind in the highest bit. Use [`Keyspace::due_ms`] to
 /// compare two deadlines.
@@ -26,7 +31,7 @@ pub(in crate::machine) fn wall_deadline(unix_ms: i64) -> Deadline {
 }
 
 impl Keyspace {
-    /// The log time at which a deadline passes, given the current wall clock offset.
+    /// The log time of a deadline, given the current wall clock offset.
     pub(in crate::machine) fn exact_due_ms(&self, deadline: Deadline) -> i128 {
         let ahead_ms = if deadline < WALL { 0 } else { self.wall_ahead_ms };
         i128::from(deadline & !WALL) - i128::from(ahead_ms)
@@ -37,18 +42,28 @@ impl Keyspace {
         u64::try_from(self.exact_due_ms(deadline)).unwrap_or(0)
     }
 
+    /// The first log time at which a key with this deadline is absent.
+    pub(in crate::machine) fn expiry_ms(&self, deadline: Deadline) -> u64 {
+        if deadline < WALL { deadline + self.rounding_ms() } else { self.due_ms(deadline) }
+    }
+
+    /// How long a key outlasts a monotonic deadline.
+    fn rounding_ms(&self) -> u64 {
+        u64::from(self.rules >= V8)
+    }
+
     pub(in crate::machine) fn is_live(&self, entry: &Entry) -> bool {
-        entry.deadline().is_none_or(|deadline| self.due_ms(deadline) > self.now_ms)
+        entry.deadline().is_none_or(|deadline| self.expiry_ms(deadline) > self.now_ms)
     }
 
     /// Whether this key is present, and has expired by `time_ms`.
     pub(in crate::machine) fn key_expires_by(&self, key: &[u8], time_ms: u64) -> bool {
-        self.get(key).and_then(Entry::deadline).is_some_and(|it| self.due_ms(it) <= time_ms)
+        self.get(key).and_then(Entry::deadline).is_some_and(|it| self.expiry_ms(it) <= time_ms)
     }
 
-    /// The log time of the earliest deadline, which may have passed.
+    /// The log time of the earliest expiry, which may have passed.
     pub(in crate::machine) fn next_deadline(&self) -> Option<u64> {
-        self.earliest().map(|(due_ms, _)| due_ms)
+        self.earliest().map(|(expiry_ms, _)| expiry_ms)
     }
 
     /// Whether any key that is present now will have expired by this log time.
@@ -57,10 +72,11 @@ impl Keyspace {
             return false;
         }
         let wall_now_ms = (self.now_ms as i64).saturating_add(self.wall_ahead_ms);
-        let after_now = [self.now_ms + 1, wall_deadline(wall_now_ms.saturating_add(1))];
+        let after_now =
+            [self.now_ms + 1 - self.rounding_ms(), wall_deadline(wall_now_ms.saturating_add(1))];
         after_now.into_iter().any(|first| {
             let next = self.deadlines.range((first, Box::default())..).next();
-            next.is_some_and(|next| (self.now_ms + 1..=time_ms).contains(&self.due_ms(next.0)))
+            next.is_some_and(|next| (self.now_ms + 1..=time_ms).contains(&self.expiry_ms(next.0)))
         })
     }
 
@@ -71,6 +87,19 @@ impl Keyspace {
             self.remove(&Box::<[u8]>::from(key));
         }
         self.wall_ahead_ms = wall_ahead_ms;
+    }
+
+    /// Applies the cluster version of a log entry.
+    pub(in crate::machine) fn upgrade(&mut self, version: u32) {
+        if self.rules < V8 && version >= V8 {
+            let now = (self.now_ms, Box::default());
+            while let Some((_, key)) =
+                self.deadlines.range(&now..).next().filter(|it| it.0 == now.0)
+            {
+                self.remove(&key.clone());
+            }
+        }
+        self.set_rules(version);
     }
 
     /// Frees some expired keys.
@@ -85,10 +114,10 @@ impl Keyspace {
         self.earliest().filter(|first| first.0 <= self.now_ms).map(|first| first.1.into())
     }
 
-    /// The earliest deadline in log time, and its key.
+    /// The earliest expiry in log time, and its key.
     pub(super) fn earliest(&self) -> Option<(u64, &[u8])> {
         let (deadline, key) = self.deadlines.first()?;
-        let first = (self.due_ms(*deadline), &**key);
+        let first = (self.expiry_ms(*deadline), &**key);
         Some(self.earliest_wall().map_or(first, |wall| wall.min(first)))
     }
 

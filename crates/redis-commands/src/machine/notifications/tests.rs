@@ -104,6 +104,8 @@ fn setting_selects_classes_and_channels() {
             written,
             "{letters:?}"
         );
+        // Each entry is a millisecond later, and the key is still present at its deadline.
+        assert_eq!(messages(&mut machine, &[b"DBSIZE"]), "", "{letters:?}");
         assert_eq!(messages(&mut machine, &[b"DBSIZE"]), expired, "{letters:?}");
     }
 }

@@ -12,8 +12,9 @@
 //! | the return of a popped element | is restored from the time of the pop, if the key has since been removed |
 //! | any other command, or a failed one | is unchanged |
 //!
-//! A key is absent from its deadline onwards. Before that, it disappears only by deletion, by
-//! eviction, or when its last element is removed.
+//! A key is absent from its deadline onwards, but from cluster version 8 a duration includes that
+//! millisecond. Before that, a key disappears only by deletion, by eviction, or when its last element
+//! is removed.
 
 use redis_machine::{Access, Machine, find_command};
 use simulator::Violation;
@@ -23,6 +24,9 @@ use super::entry::{Entry, Executed};
 use super::features::Features;
 use super::keys::{Expiry, KEYS_LEN, Key, KeySet};
 use super::replies::{self, is_null, number};
+
+/// From this cluster version on, a duration includes the millisecond of its deadline.
+const INCLUSIVE_VERSION: i64 = 8;
 
 /// Commands that always modify their key, and never remove it.
 const ADDING: [&[u8]; 5] = [b"APPEND", b"INCR", b"LPUSH", b"RPUSH", b"XADD"];
@@ -44,6 +48,7 @@ use Lifetime::{Absent, Unlimited, UntilLogTime, UntilUnixTime};
 struct Clock {
     now_ms: i64,
     wall_ahead_ms: i64,
+    cluster_version: i64,
 }
 
 pub(super) struct Deadlines {
@@ -73,6 +78,7 @@ impl Deadlines {
     /// deadlines are durations.
     pub(super) fn adopt(&mut self, entry: &Entry<'_>, machine: &Machine) {
         self.clock.wall_ahead_ms = machine.wall_ahead_ms();
+        self.clock.cluster_version = machine.rules().0.into();
         for key in Key::all() {
             self.possible[key.0].clear();
             self.possible[key.0].push(match entry.after[key].expiry {
@@ -152,6 +158,9 @@ impl Deadlines {
             [b"CLOCK", ahead_ms] => {
                 self.clock.wall_ahead_ms = number(ahead_ms).expect("the leader writes a number");
             }
+            [b"RULES", ..] => {
+                self.clock.cluster_version = replies::integer(reply).expect("the version in force");
+            }
             [b"SET", key, _, ref options @ ..] => self.set(key, options, reply),
             [b"SETNX" | b"MSETNX", key, _] => {
                 self.require(key, |old| (old == Absent) == is_done);
@@ -177,7 +186,7 @@ impl Deadlines {
             ] => {
                 let new = clock.lifetime(name, time);
                 self.require(key, |old| clock.may_replace(old, new, options) == is_done);
-                self.write_if(is_done, key, |_| new);
+                self.write_if(is_done, key, |_| if clock.ttl_ms(new) > 0 { new } else { Absent });
             }
             [b"PERSIST", key] => {
                 self.require(key, |old| old.is_limited() == is_done);
@@ -335,7 +344,12 @@ impl Clock {
     }
 
     const fn has_passed(self, lifetime: Lifetime) -> bool {
-        matches!(self.expiry(lifetime), Expiry::At(due_ms) if due_ms <= self.now_ms)
+        match lifetime {
+            UntilLogTime(due_ms) if self.cluster_version >= INCLUSIVE_VERSION => {
+                due_ms < self.now_ms
+            }
+            _ => matches!(self.expiry(lifetime), Expiry::At(due_ms) if due_ms <= self.now_ms),
+        }
     }
 
     const fn ttl_ms(self, lifetime: Lifetime) -> i64 {

@@ -14,7 +14,7 @@ use simulator::Violation;
 use transport::{NodeId, Time};
 
 use super::entry::EXACT_VERSION;
-use super::keys::{Expiry, KeySet, Keys};
+use super::keys::{KeySet, Keys};
 
 /// The tolerance by which a `TTL` reply may be too high.
 const TTL_ERROR_MS: i64 = 50;
@@ -130,11 +130,10 @@ impl Read {
     /// log time `time_ms`.
     pub(super) fn valid_until_ms(self, keys: &Keys, time_ms: i64) -> i64 {
         let known = self.keys.iter().map(|key| keys[key]).filter(|it| it.since <= self.applied);
-        let limits = known.filter_map(|state| match state.expiry {
-            Expiry::At(due_ms) if self.has_ttl => Some(due_ms.min(time_ms + TTL_ERROR_MS)),
-            Expiry::At(due_ms) => Some(due_ms),
-            Expiry::Absent | Expiry::Never => None,
-        });
-        limits.min().unwrap_or(i64::MAX)
+        match known.filter_map(|state| state.absent_from_ms).min() {
+            Some(expiry_ms) if self.has_ttl => expiry_ms.min(time_ms + TTL_ERROR_MS),
+            Some(expiry_ms) => expiry_ms,
+            None => i64::MAX,
+        }
     }
 }

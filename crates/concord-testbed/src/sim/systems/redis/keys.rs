@@ -17,7 +17,7 @@ pub(super) struct Key(pub(super) usize);
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) struct KeySet(u32);
 
-/// When a key expires.
+/// The deadline of a key.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(super) enum Expiry {
     #[default]
@@ -30,6 +30,8 @@ pub(super) enum Expiry {
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct KeyState {
     pub(super) expiry: Expiry,
+    /// The first log time at which the key is absent. The rule `deadline` does not rely on it.
+    pub(super) absent_from_ms: Option<i64>,
     /// The index of the entry that last changed `expiry`.
     pub(super) since: Index,
     /// The revision that `WATCH` records.
@@ -123,9 +125,18 @@ impl Keys {
                 -1 => Expiry::Never,
                 left_ms => Expiry::At(machine.time_ms() as i64 + left_ms),
             };
+            let absent_from_ms = match expiry {
+                Expiry::At(due_ms) => {
+                    let is_absent =
+                        machine.key_expires_by(Key(at).name().as_bytes(), due_ms as u64);
+                    Some(if is_absent { due_ms } else { due_ms + 1 })
+                }
+                Expiry::Absent | Expiry::Never => None,
+            };
+
             let old = self.0[at];
             let since = if old.expiry == expiry { old.since } else { machine.applied() };
-            KeyState { expiry, since, revision: numbers[at] }
+            KeyState { expiry, absent_from_ms, since, revision: numbers[at] }
         }))
     }
 }
@@ -143,9 +154,9 @@ impl KeyState {
         self.expiry != Expiry::Absent
     }
 
-    /// Whether the key has a deadline at or before this log time.
+    /// Whether the key has expired by this log time.
     pub(super) fn expires_by(&self, time_ms: i64) -> bool {
-        matches!(self.expiry, Expiry::At(due_ms) if due_ms <= time_ms)
+        self.absent_from_ms.is_some_and(|from_ms| from_ms <= time_ms)
     }
 }
 
