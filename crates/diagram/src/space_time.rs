@@ -150,6 +150,10 @@ enum EventKind {
     Action {
         node: usize,
     },
+    /// A change of the role or the round.
+    Role {
+        node: usize,
+    },
     Status {
         node: usize,
     },
@@ -177,6 +181,7 @@ impl EventKind {
             Self::Request { node }
             | Self::Response { node }
             | Self::Action { node }
+            | Self::Role { node }
             | Self::Status { node }
             | Self::Step { node }
             | Self::Condition { node, .. } => Some(*node),
@@ -382,7 +387,7 @@ impl SpaceTime {
             Some(cause) => cause.state = Some((state, rows)),
             None => {
                 let (kind, text) = match is_new && !headline.is_empty() {
-                    true => (EventKind::Status { node }, headline.clone()),
+                    true => (EventKind::Role { node }, headline.clone()),
                     false => (EventKind::Step { node }, String::new()),
                 };
                 let has_pushed_headline = kind != EventKind::Step { node };
@@ -393,7 +398,9 @@ impl SpaceTime {
             }
         }
 
-        self.push_status_if(at_ns, node, is_new && !headline.is_empty(), headline);
+        if is_new && !headline.is_empty() {
+            self.push(at_ns, EventKind::Role { node }, headline);
+        }
         self.push_status_if(at_ns, node, has_news, news);
     }
 

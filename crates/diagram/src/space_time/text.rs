@@ -16,7 +16,7 @@ impl SpaceTime {
         self.text_of(|_| true)
     }
 
-    /// Like [`text`](Self::text), but only with requests, responses, faults and notes.
+    /// Like [`text`](Self::text), but only with requests, responses, role changes, faults and notes.
     #[must_use]
     pub fn outline(&self) -> String {
         self.text_of(|kind| {
@@ -24,6 +24,7 @@ impl SpaceTime {
                 kind,
                 EventKind::Request { .. }
                     | EventKind::Response { .. }
+                    | EventKind::Role { .. }
                     | EventKind::Condition { .. }
                     | EventKind::Links { .. }
                     | EventKind::Note
@@ -89,6 +90,7 @@ impl SpaceTime {
             }
             EventKind::Response { node }
             | EventKind::Action { node }
+            | EventKind::Role { node }
             | EventKind::Status { node }
             | EventKind::Step { node } => name(node).into(),
             EventKind::Condition { .. } | EventKind::Links { .. } | EventKind::Note => {
