@@ -28,7 +28,8 @@ fn campaign(configs: &[Config]) -> Result<SimulationReport, SimulatorError> {
         _ => None,
     };
 
-    let test = Campaign::<Paxos<u64>>::new(configs).test(&consensus, propose, outcome);
+    let test =
+        Campaign::<Paxos<u64>>::new(configs).test(&consensus, propose, outcome).probe_each_node();
     let report = test.simulate(0..50)?;
     if let Some(failure) = &report.failure {
         let (_, diagram) = test.replay(&test.minimize(failure))?;

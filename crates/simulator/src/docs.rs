@@ -6,6 +6,12 @@ pub mod campaigns {}
 #[doc = include_str!("../docs/diagrams.md")]
 pub mod diagrams {}
 
+/// [campaigns]: crate::docs::campaigns
+/// [own protocol]: crate::docs::own_protocol
+///
+#[doc = include_str!("../docs/existing-library.md")]
+pub mod existing_library {}
+
 #[doc = include_str!("../docs/faults.md")]
 pub mod faults {}
 
@@ -13,6 +19,7 @@ pub mod faults {}
 pub mod guarantees {}
 
 /// [campaigns]: crate::docs::campaigns
+/// [existing library]: crate::docs::existing_library
 #[doc = include_str!("../docs/stale-read.rustdoc")]
 #[doc = include_str!("../docs/own-protocol.md")]
 pub mod own_protocol {}

@@ -37,7 +37,7 @@ impl<P: Simulated> Run<'_, P> {
                 engine.lose(from, node, &message, Loss::Crash);
             }
         }
-        state.paused_by = None;
+        state.end_pause(engine);
         state.timing.crash();
         state.wake_at_ns = NEVER;
         state.incarnation += 1;
@@ -74,6 +74,7 @@ impl<P: Simulated> Run<'_, P> {
             _ => format!("n{node} crashes: {lost} of {unsynced} unsynced records lost"),
         };
         engine.note_change(node, Condition::Down, text);
+        engine.trace(TraceEvent::Crashed { node, durable_to: state.disk.durable_to() });
 
         let incarnation = state.incarnation;
         let at_ns = engine.now_ns.saturating_add(downtime_ns);

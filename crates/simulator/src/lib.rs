@@ -1,5 +1,6 @@
 //! [campaigns]: crate::docs::campaigns
 //! [diagrams]: crate::docs::diagrams
+//! [existing library]: crate::docs::existing_library
 //! [faults]: crate::docs::faults
 //! [guarantees]: crate::docs::guarantees
 //! [own protocol]: crate::docs::own_protocol
@@ -59,6 +60,9 @@ mod notes;
 
 mod observer;
 pub use observer::{Cluster, Observer};
+
+mod opaque;
+pub use opaque::Opaque;
 
 mod outcome;
 pub use outcome::{Outcome, Violation};

@@ -119,9 +119,12 @@ impl<P: Simulated> Run<'_, P> {
                 }
             }
             Fault::Partition | Fault::OneWay | Fault::Partial => {
-                match engine.network.unblock(episode).map(|block| block.next) {
+                let ended = engine.network.unblock(episode);
+                engine.end_partition(ended.as_ref().and_then(|block| block.began_ns));
+                match ended.map(|block| block.next) {
                     Some(Some((pairs, length_ns))) => {
-                        engine.network.block(Block { episode, fault, pairs, next: None });
+                        let star = Block { episode, fault, pairs, began_ns: None, next: None };
+                        engine.network.block(star);
                         engine
                             .note_links(move || format!("{fault} {episode}: the other links fail"));
                         let end = Event::EpisodeEnd { fault, node, episode };
@@ -207,6 +210,7 @@ impl<P: Simulated> Run<'_, P> {
 
         let engine = &mut self.sim.engine;
         engine.counts.add(fault, 1);
+        self.sim.nodes[node as usize].paused_at_ns = engine.now_ns;
         self.sim.nodes[node as usize].resumes_at_ns = engine.now_ns.saturating_add(length_ns);
         engine.note_change(node, Condition::Paused, move || {
             format!("n{node} pauses for {}", duration(length_ns))
@@ -221,7 +225,8 @@ impl<P: Simulated> Run<'_, P> {
         let episode = self.episodes;
 
         let engine = &mut self.sim.engine;
-        engine.network.block(Block { episode, fault, pairs, next });
+        let began_ns = (!pairs.is_empty()).then_some(engine.now_ns);
+        engine.network.block(Block { episode, fault, pairs, began_ns, next });
         engine.note_links(move || format!("{fault} {episode} begins: {}", description()));
         engine.queue.push(engine.now_ns + length_ns, Event::EpisodeEnd { fault, node: 0, episode });
     }

@@ -61,6 +61,9 @@ pub(crate) struct Block {
     pub(crate) episode: u64,
     pub(crate) fault: Fault,
     pub(crate) pairs: Vec<(usize, usize)>,
+    /// `None` if its length is not reported. A star is longer than other partitions, but isolates no
+    /// node. A single node has no links.
+    pub(crate) began_ns: Option<u64>,
     /// The links that are blocked after these, and for how long.
     pub(crate) next: Option<(Vec<(usize, usize)>, u64)>,
 }
@@ -179,6 +182,11 @@ impl Network {
     pub(crate) fn cut_links(&self) -> Vec<(usize, usize)> {
         let links = (0..self.links.len()).map(|index| (index / self.nodes, index % self.nodes));
         links.filter(|&(from, to)| self.blocked_by(from, to).is_some()).collect()
+    }
+
+    /// The start of the oldest current block.
+    pub(crate) fn blocked_since_ns(&self) -> Option<u64> {
+        self.blocks.iter().find_map(|block| block.began_ns)
     }
 
     /// Cuts a link until the chaos phase ends. Both nodes must be in the cluster.

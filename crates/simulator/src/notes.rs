@@ -2,11 +2,14 @@
 //!
 //! All fields of a report are public, so it cannot gain one. Its [`FaultCounts`] carry the notes,
 //! which is why they are `Copy`.
+//!
+//! *Remarks* are printed too, but are no notes: users assert that a correct protocol has none of those.
 
 use core::fmt;
 
 use transport::NodeId;
 
+use crate::timeline::duration;
 use crate::{FaultCounts, FaultSet};
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -17,6 +20,10 @@ pub(crate) struct Notes {
     pub(crate) unanswered_seed: Option<u64>,
     pub(crate) nondeterministic_seed: Option<u64>,
     pub(crate) misaddressed: Option<Misaddressed>,
+    /// The first seed in which a node is stuck, and that node.
+    pub(crate) stuck_node: Option<(u64, NodeId)>,
+    pub(crate) longest_pause_ns: u64,
+    pub(crate) longest_partition_ns: u64,
     /// The sum of the trace hashes of all runs.
     pub(crate) hash: u64,
 }
@@ -35,7 +42,33 @@ impl Notes {
         self.unanswered_seed = self.unanswered_seed.or(other.unanswered_seed);
         self.nondeterministic_seed = self.nondeterministic_seed.or(other.nondeterministic_seed);
         self.misaddressed = self.misaddressed.or(other.misaddressed);
+        self.stuck_node = self.stuck_node.or(other.stuck_node);
+        self.longest_pause_ns = self.longest_pause_ns.max(other.longest_pause_ns);
+        self.longest_partition_ns = self.longest_partition_ns.max(other.longest_partition_ns);
         self.hash = self.hash.wrapping_add(other.hash);
+    }
+
+    /// The remarks on a campaign that found no violation.
+    #[cfg_attr(not(feature = "checker"), expect(dead_code, reason = "only campaigns have notes"))]
+    pub(crate) fn remarks(&self) -> impl Iterator<Item = String> {
+        let longest = [("pause", self.longest_pause_ns), ("partition", self.longest_partition_ns)];
+        let longest = longest.into_iter().filter(|(_, ns)| *ns > 0);
+        let longest =
+            Vec::from_iter(longest.map(|(it, ns)| format!("longest {it} {}", duration(ns))));
+        let longest = (!longest.is_empty()).then(|| {
+            format!(
+                "{}: raise `Trial::chaos` unless faults outlast your timeouts",
+                longest.join(", ")
+            )
+        });
+
+        let stuck = self.stuck_node.map(|(seed, node)| {
+            format!(
+                "in seed {seed}, {node} neither executes nor rejects an operation after the faults. \
+                 Add `Test::probe_each_node` to check that, and to minimize it"
+            )
+        });
+        longest.into_iter().chain(stuck)
     }
 
     /// The text of each note, the most serious first.

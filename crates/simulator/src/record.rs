@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use diagram::Finding;
 use diagram::space_time::{self, NodeState, Point, Row, SpaceTime};
-use transport::{Describe, Input, NodeId, Summary};
+use transport::{Describe, Input, NodeId, Summary, Time};
 
 use crate::network::Route;
 use crate::run::run_traced;
@@ -139,11 +139,11 @@ fn node_state(Summary { role, rank, round, news, rest }: Summary) -> NodeState {
 
 /// The listener that draws a run. The caller keeps a clone to get the diagram back.
 #[derive(Clone)]
-pub(crate) struct Shared(Arc<Mutex<Recorder>>);
+struct Shared(Arc<Mutex<Recorder>>);
 
 impl Shared {
-    pub(crate) fn new(diagram: SpaceTime) -> Self {
-        Self(Arc::new(Mutex::new(Recorder { diagram, in_flight: BTreeMap::new() })))
+    fn new(diagram: SpaceTime) -> Self {
+        Self(Arc::new(Mutex::new(Recorder::new(diagram))))
     }
 
     fn lock(&self) -> MutexGuard<'_, Recorder> {
@@ -151,14 +151,46 @@ impl Shared {
     }
 
     fn finish(&self, outcome: Outcome) -> (Outcome, SpaceTime) {
-        let diagram = self.diagram(&outcome);
+        let diagram = self.lock().finish(&outcome);
         (outcome, diagram)
+    }
+}
+
+impl<P: Simulated + Describe> Listener<P> for Shared {
+    fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
+        self.lock().draw(at_ns, traced);
+    }
+}
+
+/// Translates trace events into those of a diagram.
+pub(crate) struct Recorder {
+    pub(crate) diagram: SpaceTime,
+    /// The messages in flight on each link, with their times of arrival, in that order.
+    in_flight: BTreeMap<(u32, u32), VecDeque<(u64, Sent)>>,
+    marks_duplicates: bool,
+}
+
+/// The origin of a message.
+#[derive(Clone, Copy)]
+struct Sent {
+    point: Point,
+    /// The time of sending, if this is the later of two copies.
+    duplicate_of: Option<Time>,
+}
+
+impl Recorder {
+    pub(crate) const fn new(diagram: SpaceTime) -> Self {
+        Self { diagram, in_flight: BTreeMap::new(), marks_duplicates: false }
+    }
+
+    pub(crate) const fn marking_duplicates(mut self) -> Self {
+        self.marks_duplicates = true;
+        self
     }
 
     /// Takes the diagram, and gives it the verdict of the run.
-    pub(crate) fn diagram(&self, outcome: &Outcome) -> SpaceTime {
-        let mut recorder = self.lock();
-        let mut diagram = std::mem::replace(&mut recorder.diagram, SpaceTime::new("", [""; 0]));
+    pub(crate) fn finish(&mut self, outcome: &Outcome) -> SpaceTime {
+        let mut diagram = std::mem::replace(&mut self.diagram, SpaceTime::new("", [""; 0]));
         match (&outcome.violation, &outcome.unknown) {
             (Some(violation), _) => diagram.end(Finding::Violated, violation.to_string()),
             (None, Some(reason)) => diagram.end(Finding::Unknown, reason),
@@ -166,93 +198,41 @@ impl Shared {
         }
         diagram
     }
-}
 
-struct Recorder {
-    diagram: SpaceTime,
-    /// The messages in flight on each link, ordered by arrival: the time of arrival, and the point
-    /// at which each was sent.
-    in_flight: BTreeMap<(u32, u32), VecDeque<(u64, Point)>>,
-}
+    pub(crate) fn draw<P: Simulated + Describe>(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
+        let Sent { point, duplicate_of } = self.track(at_ns, &traced);
+        let label = |message| match duplicate_of.filter(|_| self.marks_duplicates) {
+            Some(sent_at) => format!("{} (duplicate, sent at {sent_at})", P::message(message)),
+            None => P::message(message),
+        };
+        let link = |from: u32, to: u32| (from as usize, to as usize);
 
-impl Recorder {
-    fn send(&mut self, link: (u32, u32), arrival_ns: u64, sent: Point) {
-        let waiting = self.in_flight.entry(link).or_default();
-        let index = waiting.partition_point(|(earlier_ns, _)| *earlier_ns <= arrival_ns);
-        waiting.insert(index, (arrival_ns, sent));
-    }
-
-    /// The point at which the arriving message was sent. `is_held` means that the message may have
-    /// arrived earlier and been queued by a paused node.
-    fn arrive(&mut self, link: (u32, u32), at_ns: u64, is_held: bool) -> Point {
-        let waiting = self.in_flight.entry(link).or_default();
-        let index = waiting.partition_point(|(arrival_ns, _)| !is_held && *arrival_ns < at_ns);
-        let message = waiting.remove(index).or_else(|| waiting.pop_front());
-        message.map_or_else(|| self.diagram.point(at_ns), |(_, sent)| sent)
-    }
-}
-
-/// The reason that the trace gives for a message that this fault dropped.
-const fn drop_reason(fault: Fault) -> &'static str {
-    match fault {
-        Fault::Partition | Fault::OneWay | Fault::Partial => "the link is cut",
-        _ => fault.name(),
-    }
-}
-
-impl<P: Simulated + Describe> Listener<P> for Shared {
-    fn on_trace(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
-        let recorder = &mut *self.lock();
-        let indexes = |(from, to): (u32, u32)| (from as usize, to as usize);
-
+        let diagram = &mut self.diagram;
         match traced {
             TraceEvent::Received { node, input: Input::Message { from, message } } => {
-                let link = (from.0, node);
-                let sent = recorder.arrive(link, at_ns, true);
-                recorder.diagram.received(at_ns, indexes(link), sent, P::message(message));
+                diagram.received(at_ns, link(from.0, node), point, label(message));
             }
             TraceEvent::Received { node, input: Input::Request(request) } => {
-                recorder.diagram.requested(at_ns, node as usize, P::request(request));
+                diagram.requested(at_ns, node as usize, P::request(request));
             }
-            TraceEvent::Received { .. } => {}
             TraceEvent::Stepped { node, process } => {
-                recorder.diagram.state(at_ns, node as usize, node_state(process.summary()));
+                diagram.state(at_ns, node as usize, node_state(process.summary()));
             }
-            TraceEvent::Sent { from, to, message, route } => {
-                let (link, sent) = ((from, to.0), recorder.diagram.point(at_ns));
-                match route {
-                    Some(Route::Once(first_ns)) => recorder.send(link, first_ns, sent),
-                    Some(Route::Twice(first_ns, second_ns)) => {
-                        recorder.send(link, first_ns, sent);
-                        recorder.send(link, second_ns, sent);
-                    }
-                    Some(Route::Lost(fault)) => {
-                        let (text, reason) = (P::message(message), drop_reason(fault));
-                        recorder.diagram.lost(at_ns, indexes(link), sent, text, reason);
-                    }
-                    None => {}
-                }
+            TraceEvent::Sent { from, to, message, route: Some(Route::Lost(fault)) } => {
+                diagram.lost(at_ns, link(from, to.0), point, label(message), drop_reason(fault));
             }
             TraceEvent::Dropped { from, to, message, reason } => {
-                let is_held = matches!(reason, Loss::Crash);
-                let sent = recorder.arrive((from, to), at_ns, is_held);
                 let reason = match reason {
                     Loss::Fault(fault) => drop_reason(fault),
                     Loss::Backpressure => "backpressure from the disk",
                     Loss::Down => "the node is down",
                     Loss::Crash => "the node crashes",
                 };
-                recorder.diagram.lost(
-                    at_ns,
-                    indexes((from, to)),
-                    sent,
-                    P::message(message),
-                    reason,
-                );
+                diagram.lost(at_ns, link(from, to), point, label(message), reason);
             }
             TraceEvent::Emitted { node, event } => {
                 if let Some(text) = P::event(event) {
-                    recorder.diagram.told(at_ns, node as usize, text);
+                    diagram.told(at_ns, node as usize, text);
                 }
             }
             TraceEvent::ConditionChanged { node, to, text } => {
@@ -261,14 +241,71 @@ impl<P: Simulated + Describe> Listener<P> for Shared {
                     Condition::Paused => space_time::Condition::Paused,
                     Condition::Down => space_time::Condition::Down,
                 };
-                recorder.diagram.condition(at_ns, node as usize, condition, text);
+                diagram.condition(at_ns, node as usize, condition, text);
             }
-            TraceEvent::Links { cut, text } => recorder.diagram.links(at_ns, cut, text),
-            TraceEvent::Note { text } => recorder.diagram.note(at_ns, text),
+            TraceEvent::Links { cut, text } => diagram.links(at_ns, cut, text),
+            TraceEvent::Note { text } => diagram.note(at_ns, text),
+            TraceEvent::Received { .. }
+            | TraceEvent::Sent { .. }
+            | TraceEvent::Persisted { .. }
+            | TraceEvent::Synced { .. }
+            | TraceEvent::Crashed { .. }
+            | TraceEvent::Expedited { .. } => {}
+        }
+    }
+
+    /// Omits an event. Later arrows still start at the right time.
+    pub(crate) fn skip<P: Simulated>(&mut self, at_ns: u64, traced: &TraceEvent<'_, P>) {
+        self.track(at_ns, traced);
+    }
+
+    /// Updates the messages in flight. Returns the origin of an arriving one, or else the present.
+    fn track<P: Simulated>(&mut self, at_ns: u64, traced: &TraceEvent<'_, P>) -> Sent {
+        let now = Sent { point: self.diagram.point(at_ns), duplicate_of: None };
+        match *traced {
+            TraceEvent::Received { node, input: Input::Message { from, .. } } => {
+                return self.arrive((from.0, node), at_ns, true).unwrap_or(now);
+            }
+            TraceEvent::Dropped { from, to, reason, .. } => {
+                let is_held = matches!(reason, Loss::Crash);
+                return self.arrive((from, to), at_ns, is_held).unwrap_or(now);
+            }
+            TraceEvent::Sent { from, to, route: Some(Route::Once(arrival_ns)), .. } => {
+                self.send((from, to.0), arrival_ns, now);
+            }
+            TraceEvent::Sent { from, to, route: Some(Route::Twice(one_ns, other_ns)), .. } => {
+                let duplicate = Sent { duplicate_of: Some(Time::from_nanos(at_ns)), ..now };
+                self.send((from, to.0), one_ns.min(other_ns), now);
+                self.send((from, to.0), one_ns.max(other_ns), duplicate);
+            }
             TraceEvent::Expedited { latest_ns } => {
-                let waiting = recorder.in_flight.values_mut().flatten();
+                let waiting = self.in_flight.values_mut().flatten();
                 waiting.for_each(|(arrival_ns, _)| *arrival_ns = latest_ns.min(*arrival_ns));
             }
+            _ => {}
         }
+        now
+    }
+
+    fn send(&mut self, link: (u32, u32), arrival_ns: u64, sent: Sent) {
+        let waiting = self.in_flight.entry(link).or_default();
+        let index = waiting.partition_point(|(earlier_ns, _)| *earlier_ns <= arrival_ns);
+        waiting.insert(index, (arrival_ns, sent));
+    }
+
+    /// Removes the arriving message. `is_held` means that the message may have arrived earlier and
+    /// been queued by a paused node.
+    fn arrive(&mut self, link: (u32, u32), at_ns: u64, is_held: bool) -> Option<Sent> {
+        let waiting = self.in_flight.entry(link).or_default();
+        let index = waiting.partition_point(|(arrival_ns, _)| !is_held && *arrival_ns < at_ns);
+        waiting.remove(index).or_else(|| waiting.pop_front()).map(|(_, sent)| sent)
+    }
+}
+
+/// The reason that the trace gives for a message that this fault dropped.
+const fn drop_reason(fault: Fault) -> &'static str {
+    match fault {
+        Fault::Partition | Fault::OneWay | Fault::Partial => "the link is cut",
+        _ => fault.name(),
     }
 }

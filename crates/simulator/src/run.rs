@@ -7,7 +7,8 @@
 //! 3. *Healing* repairs links and disks, delivers messages in flight within the normal latency,
 //!    resumes paused nodes and restarts crashed ones. Clocks keep their drift. The workload must
 //!    then finish within `progress_ns`.
-//! 4. The first violation ends the run. Reaching `events_max` ends it without a verdict.
+//! 4. A campaign may add an *epilogue*, in which its finished workload probes the nodes.
+//! 5. The first violation ends the run. Reaching `events_max` ends it without a verdict.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
@@ -17,7 +18,7 @@ use transport::{Input, NodeId};
 use crate::configs::Configs;
 use crate::queue::Queue;
 use crate::spin::SpinDetector;
-use crate::state::{Event, EventOf, Mark, SimState};
+use crate::state::{Epilogue, Event, EventOf, Mark, SimState};
 use crate::timeline::Deferred;
 use crate::trace::{Listener, TraceEvent};
 use crate::triggers::Trigger;
@@ -96,6 +97,7 @@ pub(crate) fn run_deferred<P: Simulated>(
         return Err(SimulatorError::ConfigCount { nodes: settings.nodes, configs: configs.len() });
     }
 
+    let mut no_observer = ();
     let mut run = Run {
         settings,
         slow,
@@ -135,7 +137,15 @@ pub(crate) fn run_deferred<P: Simulated>(
 
     run.observer.after_run(&Cluster { sim: &run.sim, configs: &run.configs });
     let deferred = core::mem::take(&mut run.sim.engine.deferred);
-    Ok((run.finish(), deferred))
+    let outcome = run.take_outcome();
+
+    if let Some(Epilogue { timer, is_checked: false }) = run.sim.engine.epilogue {
+        run.observer = &mut no_observer;
+        run.sim.engine.listener = None;
+        // The verdict is final, so a panic only ends the epilogue. Its hook still prints it.
+        let _ = catch_unwind(AssertUnwindSafe(|| run.epilogue(timer)));
+    }
+    Ok((outcome, deferred))
 }
 
 /// A run in progress. Workload and observer are trait objects, so that the event loop is compiled
@@ -171,6 +181,9 @@ impl<P: Simulated> Run<'_, P> {
         self.plan_episodes();
         self.sim.engine.queue.push(self.settings.chaos_ns, Event::Heal);
         self.event_loop();
+        if let Some(Epilogue { timer, is_checked: true }) = self.sim.engine.epilogue {
+            self.epilogue(timer);
+        }
 
         let sim = &self.sim;
         if sim.engine.violation.is_none() && self.unknown.is_none() {
@@ -178,6 +191,14 @@ impl<P: Simulated> Run<'_, P> {
             if let Err(violation) = self.observer.at_end(&Cluster { sim, configs }) {
                 self.sim.engine.violate(&violation.rule, violation.detail);
             }
+        }
+    }
+
+    fn epilogue(&mut self, timer: u64) {
+        let sim = &mut self.sim;
+        if sim.engine.violation.is_none() && self.unknown.is_none() && !sim.engine.is_stopped {
+            self.workload.on_timer(timer, &mut WorkloadContext { sim });
+            self.event_loop();
         }
     }
 
@@ -279,6 +300,7 @@ impl<P: Simulated> Run<'_, P> {
         let engine = &mut self.sim.engine;
         engine.trace(TraceEvent::Expedited { latest_ns });
         let had_cut = !engine.network.cut_links().is_empty();
+        engine.end_partition(engine.network.blocked_since_ns());
         engine.network.heal(self.settings, latest_ns);
         if had_cut {
             let text = "partition healed";
@@ -309,26 +331,26 @@ impl<P: Simulated> Run<'_, P> {
         latest_ns
     }
 
-    fn finish(self) -> Outcome {
+    fn take_outcome(&mut self) -> Outcome {
         use core::hash::Hasher;
 
-        let engine = self.sim.engine;
+        let engine = &mut self.sim.engine;
         let mut silent_faults = Vec::new();
         if self.reached_chaos_end && engine.violation.is_none() {
             silent_faults = engine.counts.silent(self.settings.plan.enabled());
         }
 
         Outcome {
-            choices: engine.tape.into_choices(),
+            choices: engine.tape.take_choices(),
             events: self.events,
             messages: engine.messages,
             virtual_ns: engine.now_ns,
             faults: engine.counts,
             silent_faults,
             hash: engine.hasher.finish(),
-            violation: engine.violation,
-            unknown: self.unknown,
-            timeline: engine.timeline,
+            violation: engine.violation.clone(),
+            unknown: self.unknown.clone(),
+            timeline: core::mem::take(&mut engine.timeline),
         }
     }
 }

@@ -9,12 +9,15 @@ pub use campaign::Campaign;
 
 mod clients;
 mod description;
+mod drawing;
 mod factory;
 mod history;
 mod observers;
 
 mod operator;
 pub use operator::OPERATOR_TIMER;
+
+mod rejections;
 
 mod replay;
 pub use replay::Replay;
@@ -28,6 +31,7 @@ mod responses;
 mod runner;
 mod scenario;
 mod stalls;
+mod stuck_nodes;
 
 mod test;
 pub use test::Test;

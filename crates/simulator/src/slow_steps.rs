@@ -125,6 +125,8 @@ pub(crate) struct Monitor {
     /// One more than the index of the last entry that the process reported as applied, or zero.
     /// Atomic, so that a `Cluster` is `Sync`.
     applied: AtomicU64,
+    /// The first of the entries up to `applied` that were not taken yet.
+    first_applied: AtomicU64,
 }
 
 impl Monitor {
@@ -132,10 +134,11 @@ impl Monitor {
         Self { limit, always_yields, ..Self::default() }
     }
 
-    /// The last log entry that the process has applied since the previous call.
+    /// The log entries that the process has applied since the previous call.
     #[cfg(feature = "checker")]
-    pub(crate) fn take_applied(&self) -> Option<u64> {
-        self.applied.swap(0, Ordering::Relaxed).checked_sub(1)
+    pub(crate) fn take_applied(&self) -> Option<core::ops::RangeInclusive<u64>> {
+        let last = self.applied.swap(0, Ordering::Relaxed).checked_sub(1)?;
+        Some(self.first_applied.load(Ordering::Relaxed)..=last)
     }
 }
 
@@ -174,6 +177,9 @@ impl StepMonitor for Monitor {
 
     fn applying(&self, index: Option<u64>, _: bool) {
         if let Some(index) = index {
+            if self.applied.load(Ordering::Relaxed) == 0 {
+                self.first_applied.store(index, Ordering::Relaxed);
+            }
             self.applied.store(index.saturating_add(1), Ordering::Relaxed);
         }
     }

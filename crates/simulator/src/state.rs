@@ -83,6 +83,8 @@ pub(crate) struct Node<P: Process> {
     pub(crate) gate: Gate<P>,
     /// The episode that pauses the node.
     pub(crate) paused_by: Option<u64>,
+    /// The start of that episode.
+    pub(crate) paused_at_ns: u64,
     /// The end of that episode.
     #[cfg_attr(not(feature = "checker"), allow(dead_code, reason = "only campaigns read it"))]
     pub(crate) resumes_at_ns: u64,
@@ -90,6 +92,25 @@ pub(crate) struct Node<P: Process> {
     pub(crate) disk_faults: DiskFaults,
     pub(crate) timing: SlowStepState<P::Message>,
     pub(crate) detector: Option<Detector<P>>,
+    pub(crate) early: Early,
+}
+
+/// The output of a node's last step that reached its client ahead of the node's records.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Early {
+    Nothing,
+    Event,
+    /// The client has found a successful response among the events.
+    #[cfg(feature = "checker")]
+    Success,
+}
+
+/// More work for the workload after it is done, which begins with this timer.
+#[derive(Clone, Copy)]
+pub(crate) struct Epilogue {
+    pub(crate) timer: u64,
+    /// Whether it is part of the run. Otherwise it follows the outcome, and nothing observes it.
+    pub(crate) is_checked: bool,
 }
 
 /// Faults that wait for the node's next fsync.
@@ -128,11 +149,20 @@ impl<P: Process> Node<P> {
             is_halted: false,
             gate: Gate::new().with_waiting_max(gated_max),
             paused_by: None,
+            paused_at_ns: 0,
             resumes_at_ns: 0,
             held: VecDeque::new(),
             disk_faults: DiskFaults::default(),
             timing,
             detector: None,
+            early: Early::Nothing,
+        }
+    }
+
+    pub(crate) fn end_pause(&mut self, engine: &mut Engine<P>) {
+        if self.paused_by.take().is_some() {
+            let longest_ns = &mut engine.counts.notes.longest_pause_ns;
+            *longest_ns = (engine.now_ns - self.paused_at_ns).max(*longest_ns);
         }
     }
 
@@ -173,6 +203,7 @@ pub(crate) struct Engine<P: Process> {
     pub(crate) violation: Option<Violation>,
     /// The time by which the workload may exceed `Settings::progress_ns`.
     pub(crate) grace_ns: u64,
+    pub(crate) epilogue: Option<Epilogue>,
     /// The first message to an unknown node.
     pub(crate) misaddressed: Option<Misaddressed>,
 }
@@ -327,6 +358,13 @@ impl<P: Simulated> Engine<P> {
         });
     }
 
+    /// Records the length of a partition that ends now.
+    pub(crate) fn end_partition(&mut self, began_ns: Option<u64>) {
+        let length_ns = began_ns.map_or(0, |began_ns| self.now_ns - began_ns);
+        let longest_ns = &mut self.counts.notes.longest_partition_ns;
+        *longest_ns = length_ns.max(*longest_ns);
+    }
+
     /// Records that links have failed or recovered.
     pub(crate) fn note_links(&mut self, text: impl Text) {
         self.log(text, |engine, text| {
@@ -403,6 +441,7 @@ impl<P: Simulated> SimState<P> {
             node_count: settings.nodes,
             violation: None,
             grace_ns: 0,
+            epilogue: None,
             misaddressed: None,
         };
         Self { engine, nodes }

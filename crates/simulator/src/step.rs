@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use transport::environment::{Disk, EffectOf};
 use transport::{Context, Effect, Input, NodeId, Token};
 
-use crate::state::{ArmedCrash, Engine, Event, EventOf, Mark, NEVER, Node};
+use crate::state::{ArmedCrash, Early, Engine, Event, EventOf, Mark, NEVER, Node};
 use crate::tape::ProcessChoices;
 use crate::trace::{Loss, TraceEvent};
 use crate::{Cluster, Fault, Simulated, Tape, WorkloadContext, run::Run};
@@ -102,6 +102,9 @@ impl<P: Simulated> Run<'_, P> {
         let durable_to = state.disk.finish_sync();
         let engine = &mut self.sim.engine;
         state.stored_log.sync(engine, node, durable_to);
+        if engine.is_traced {
+            engine.trace(TraceEvent::Synced { node, durable_to });
+        }
         for effect in state.gate.durable(durable_to) {
             release(&state.disk, engine, node, effect, &mut self.emitted);
         }
@@ -114,7 +117,7 @@ impl<P: Simulated> Run<'_, P> {
 
     /// Delivers the queued inputs of a node that was paused or busy, until a step is slow.
     pub(crate) fn resume(&mut self, node: u32) {
-        self.sim.nodes[node as usize].paused_by = None;
+        self.sim.nodes[node as usize].end_pause(&mut self.sim.engine);
         self.end_slow_step(node);
 
         let mut held = core::mem::take(&mut self.sim.nodes[node as usize].held);
@@ -191,6 +194,11 @@ impl<P: Simulated> Run<'_, P> {
             (Some(detect), Some(process)) => detect(process, state.effects.as_slice()),
             _ => None,
         };
+
+        // Only the comparison of replicas needs this, and it makes steps yield.
+        if engine.environment.always_yields {
+            state.early = if emits_early(state) { Early::Event } else { Early::Nothing };
+        }
 
         execute_effects(state, engine, node, &mut self.emitted);
         arm_timer(state, engine, node);
@@ -298,6 +306,7 @@ fn execute_effects<P: Simulated>(
                 continue;
             }
             Effect::Persist { token, record } => {
+                trace_record(engine, node, token, &record, None);
                 engine.mark(Mark::Persist, node, 0);
                 engine.hasher.word(token.0);
                 record.hash(&mut engine.hasher);
@@ -308,6 +317,7 @@ fn execute_effects<P: Simulated>(
                 })
             }
             Effect::Checkpoint { token, record, keep_from } => {
+                trace_record(engine, node, token, &record, Some(keep_from));
                 engine.mark(Mark::Checkpoint, node, 0);
                 engine.hasher.word(token.0);
                 engine.hasher.word(keep_from.0);
@@ -326,6 +336,26 @@ fn execute_effects<P: Simulated>(
     }
 
     start_sync(state, engine, node);
+}
+
+#[inline]
+fn trace_record<P: Simulated>(
+    engine: &mut Engine<P>,
+    node: u32,
+    token: Token,
+    record: &P::Record,
+    keep_from: Option<Token>,
+) {
+    if engine.is_traced {
+        engine.trace(TraceEvent::Persisted { node, token, record, keep_from });
+    }
+}
+
+/// Whether a step emits an event after its last record, without waiting for the disk.
+fn emits_early<P: Simulated>(state: &Node<P>) -> bool {
+    let effects = state.effects.as_slice().iter().rev();
+    let mut last = effects.take_while(|it| matches!(it, Effect::Send { .. } | Effect::Emit { .. }));
+    last.any(|it| matches!(it, Effect::Emit { after, .. } if *after <= state.gate.durable_to()))
 }
 
 /// Executes a send or an event that has waited for its records.

@@ -195,6 +195,10 @@ impl Tape {
         self.is_recording = false;
     }
 
+    pub(crate) fn take_choices(&mut self) -> Choices {
+        core::mem::replace(&mut self.written, Choices::new())
+    }
+
     pub(crate) const fn traces_clients(&self) -> bool {
         self.traces_clients
     }

@@ -1,6 +1,6 @@
 //! Trace events of a run, for the timeline or a listener.
 
-use transport::{Input, NodeId, Process};
+use transport::{Input, NodeId, Process, Token};
 
 use crate::network::Route;
 use crate::{Fault, Simulated};
@@ -17,13 +17,19 @@ pub(crate) enum TraceEvent<'a, P: Process> {
     Dropped { from: u32, to: u32, message: &'a P::Message, reason: Loss },
     /// A node emits an event to its local client.
     Emitted { node: u32, event: &'a P::Event },
+    /// A node appends a record to its log. A checkpoint has a `keep_from`.
+    Persisted { node: u32, token: Token, record: &'a P::Record, keep_from: Option<Token> },
+    /// An fsync completes. The effects that waited for it are not released yet.
+    Synced { node: u32, durable_to: Token },
+    /// A crash has lost the records after `durable_to`.
+    Crashed { node: u32, durable_to: Token },
     /// A node crashes, pauses or resumes.
     ConditionChanged { node: u32, to: Condition, text: &'a str },
     /// The set of blocked links changes to `cut`.
     Links { cut: Vec<(usize, usize)>, text: &'a str },
     /// Any other entry of the timeline.
     Note { text: &'a str },
-    /// All messages in flight are rescheduled to arrive by this time.
+    /// The faults heal, and all messages in flight are rescheduled to arrive by this time.
     Expedited { latest_ns: u64 },
 }
 

@@ -96,6 +96,7 @@ impl<S: Simulated> Simulation<S> {
         let result = if scenario.compares {
             campaign
                 .compare_replicas(|server| comparison.borrow_mut().replica(server))
+                .compare_unsynced_states()
                 .compare_snapshots(|server, index| comparison.borrow_mut().restored(server, index))
                 .simulate(&counter, next_request, on_event, seeds)
         } else {

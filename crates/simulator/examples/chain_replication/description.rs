@@ -39,6 +39,7 @@ pub(crate) fn test(configs: &[Config]) -> Test<'_, Chain, Register> {
         })
         .test(&REGISTER, generate, outcome_of)
         .require_responses()
+        .probe_each_node()
 }
 
 /// The minimized stale read, as printed by the example.

@@ -23,7 +23,9 @@ use simulator::transport::RequestId;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let buggy = configs(true);
-    let failure = test(&buggy).simulate(0..300)?.failure.ok_or("the bug was not found")?;
+    let report = test(&buggy).simulate(0..300)?;
+    println!("{report}\n");
+    let failure = report.failure.ok_or("the bug was not found")?;
 
     let replay = test(&buggy).minimize(&failure);
     let (report, diagram) = test(&buggy).replay(&replay)?;

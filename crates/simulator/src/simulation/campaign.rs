@@ -116,7 +116,12 @@ impl<'a, P: Simulated> Campaign<'a, P> {
             timeline_max: None,
             operator: None,
             observers: Vec::new(),
-            comparison: Comparison { state: None, restored: None, after_run: None },
+            comparison: Comparison {
+                state: None,
+                restored: None,
+                after_run: None,
+                waits_for_disk: true,
+            },
         }
     }
 
@@ -128,12 +133,16 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     /// [`Context::applying`](transport::Context::applying), as the crate `replica` does. If it
     /// reports none, the result is unknown.
     /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so
-    /// that a step applies one entry.
+    /// that a step applies one entry. A step that applies several is compared after the last.
+    ///
+    /// A state is ignored if a crash loses a record before it, as long as no client has seen it. So
+    /// a library with synchronous storage may apply an entry while its response waits for the fsync.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
         let Self { nodes, trial, latency, environment, with_plan, has_retries, operator, .. } =
             self;
-        let after_run = self.comparison.after_run;
-        let comparison = Comparison { state: Some(Box::new(state)), restored: None, after_run };
+        let Comparison { after_run, waits_for_disk, .. } = self.comparison;
+        let comparison =
+            Comparison { state: Some(Box::new(state)), restored: None, after_run, waits_for_disk };
         Campaign {
             nodes,
             trial,
@@ -151,6 +160,8 @@ impl<'a, P: Simulated> Campaign<'a, P> {
 
 impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// Adds an invariant, which is checked after every step. `name` is the rule of its violation.
+    ///
+    /// It sees the nodes' memory, including states that are not durable and that a crash will undo.
     pub fn always(
         self,
         name: impl Into<String>,
@@ -173,6 +184,14 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
     /// machine's state. A state that differs from the node's is a `snapshot` violation.
     pub fn compare_snapshots(mut self, restored: impl Fn(&P, u64) -> S + 'a) -> Self {
         self.comparison.restored = Some(Box::new(restored));
+        self
+    }
+
+    /// Also compares the states that a crash undoes, for a process that applies an entry only once
+    /// it is durable on a quorum.
+    #[doc(hidden)]
+    pub const fn compare_unsynced_states(mut self) -> Self {
+        self.comparison.waits_for_disk = false;
         self
     }
 
@@ -270,7 +289,7 @@ impl<'a, P: Simulated, S> Campaign<'a, P, S> {
         S: Debug + PartialEq,
     {
         let description = &Description::new(generate, outcome_of);
-        Runner { campaign: self, model, description }.simulate(seeds, Stalls::Note)
+        Runner::new(self, model, description).simulate(seeds, Stalls::Note)
     }
 
     pub(super) fn settings(&self, scenario: &Scenario) -> Settings {

@@ -27,7 +27,9 @@ use super::responses::{Responses, fingerprint};
 use super::runner::Stalls;
 use super::scenario::{FAIR_STREAM, Scenario};
 use super::stalls::{PROBE_TIMER, Prober, Repeating, Suspect};
+use super::stuck_nodes::{EPILOGUE_TIMER, NodeProber};
 use super::unanswered::{GIVE_UP_TIMER, Unanswered};
+use crate::state::{Early, Epilogue};
 use crate::{Simulated, Violation, Workload, WorkloadContext};
 
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -56,6 +58,7 @@ pub(super) struct Clients<'a, P: Simulated, I, O> {
     recorder: Recorder<I, O>,
     responses: Responses<O>,
     prober: Prober<'a, P, I, O>,
+    pub(super) node_prober: NodeProber<'a, P, I, O>,
     pub(super) unanswered: Unanswered,
     /// How many operations were begun or skipped.
     turns: u64,
@@ -72,6 +75,9 @@ pub(super) struct ClientOptions {
     pub(super) pause_ns: u64,
     pub(super) has_retries: bool,
     pub(super) stalls: Stalls,
+    /// Whether to probe the nodes even if a stuck one is no violation.
+    pub(super) names_stuck_node: bool,
+    pub(super) probe_pauses: u32,
 }
 
 /// The source of a new configuration for each restart.
@@ -145,6 +151,7 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             recorder: Recorder::new(),
             responses: Responses::new(),
             prober: Prober::new(description),
+            node_prober: NodeProber::new(description, scenario.seed, options.probe_pauses),
             unanswered: Unanswered::default(),
             turns: 0,
             attempts: 0,
@@ -322,6 +329,15 @@ impl<'a, P: Simulated, I: Debug, O: Clone + Debug> Clients<'a, P, I, O> {
             self.prober.start(suspects.collect(), self.attempts, cx);
         }
     }
+
+    /// Begins the epilogue, unless the run already has a liveness failure.
+    fn probe_nodes(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        let is_unanswered =
+            self.description.requires_responses && self.unanswered.violation().is_some();
+        if self.prober.stall.is_none() && !is_unanswered {
+            self.node_prober.start(self.prober.last_id, cx);
+        }
+    }
 }
 
 impl<P, I: Debug, O: Clone + Debug> Workload<P> for Clients<'_, P, I, O>
@@ -329,6 +345,10 @@ where
     P: Simulated + Process<Event: FinalEvent>,
 {
     fn start(&mut self, cx: &mut WorkloadContext<'_, P>) {
+        let is_checked = self.description.probes_nodes;
+        if is_checked || self.options.names_stuck_node {
+            cx.sim.engine.epilogue = Some(Epilogue { timer: EPILOGUE_TIMER, is_checked });
+        }
         (0..self.clients.len()).for_each(|index| self.pause(index, cx));
     }
 
@@ -338,6 +358,12 @@ where
         }
         if timer == GIVE_UP_TIMER {
             return self.unanswered.give_up();
+        }
+        if timer == EPILOGUE_TIMER {
+            return self.probe_nodes(cx);
+        }
+        if timer > EPILOGUE_TIMER {
+            return self.node_prober.on_timer(timer, cx);
         }
         if timer >= PROBE_TIMER {
             return self.prober.on_timer(timer, cx);
@@ -371,7 +397,7 @@ where
         };
         let waiting = self.clients.iter().position(is_waiting);
         let fingerprint = fingerprint(&event);
-        let is_probe = self.prober.is_probe(request);
+        let is_probe = self.prober.is_probe(request) || self.node_prober.is_probe(request);
         if waiting.is_none() && !is_probe && !self.responses.is_new(request, node, fingerprint) {
             return;
         }
@@ -386,7 +412,14 @@ where
             return;
         };
 
-        if is_probe {
+        let early = &mut cx.sim.nodes[node.0 as usize].early;
+        if *early == Early::Event && matches!(ended, RequestOutcome::Done(_)) {
+            *early = Early::Success;
+        }
+
+        if self.node_prober.is_probe(request) {
+            self.node_prober.on_outcome(request, &ended, cx);
+        } else if is_probe {
             self.prober.on_outcome(request, node, &ended, cx);
         } else if let Err(violation) = self.responses.check(request, &ended, fingerprint) {
             cx.violate(violation);
@@ -422,6 +455,7 @@ where
     fn is_done(&self) -> bool {
         self.clients.iter().all(|client| client.is_done)
             && self.prober.is_done()
+            && self.node_prober.is_done()
             && self.unanswered.is_done()
     }
 }

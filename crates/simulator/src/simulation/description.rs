@@ -12,6 +12,7 @@ pub(super) struct Description<'a, P: Process, I, O> {
     pub(super) outcome_of: OutcomeOf<'a, P::Event, O>,
     pub(super) may_block: Box<dyn Fn(&I) -> bool + 'a>,
     pub(super) requires_responses: bool,
+    pub(super) probes_nodes: bool,
 }
 
 impl<'a, P: Process, I, O> Description<'a, P, I, O> {
@@ -24,6 +25,7 @@ impl<'a, P: Process, I, O> Description<'a, P, I, O> {
             outcome_of: Box::new(outcome_of),
             may_block: Box::new(|_| false),
             requires_responses: false,
+            probes_nodes: false,
         }
     }
 }

@@ -7,13 +7,15 @@ use consistency_linearizable::{
     Completion, Limits, Model, Operation, OperationId, Verdict, check_linearizable, replay,
 };
 
+use super::rejections;
+use super::stuck_nodes::STUCK_NODE;
 use crate::notes::Notes;
 use crate::timeline::Deferred;
 use crate::{Outcome, Violation};
 
 /// The checker's budget for a seed, in polls of its callback (one per 64 steps of the model). It is
 /// a count and not a timeout, so that the verdict does not depend on the machine.
-const POLLS_MAX: u64 = 50_000;
+pub(super) const POLLS_MAX: u64 = 50_000;
 pub(super) const CHECKER_STEPS_MAX: u64 = POLLS_MAX * 64;
 
 /// A run after all its checks.
@@ -23,6 +25,8 @@ pub(super) struct CheckedRun {
     deferred: Deferred,
     pub(super) operations: u64,
     pub(super) successes: u64,
+    /// The end of the last successful operation, after a liveness failure.
+    pub(super) last_success_ns: u64,
     /// The operations that explain the violation.
     pub(super) evidence: Vec<String>,
     pub(super) has_compared: bool,
@@ -40,6 +44,33 @@ impl CheckedRun {
             outcome.unknown = None;
         }
     }
+
+    /// Adds the last successful operation to the evidence.
+    pub(super) fn add_last_success<I: Debug, O: Debug>(&mut self, history: &[Operation<I, O>]) {
+        let successes = history.iter().filter_map(|operation| match operation.completion {
+            Completion::Ok { at, .. } => Some((at.time_ns?, operation)),
+            _ => None,
+        });
+        let Some((at_ns, last)) = successes.max_by_key(|(at_ns, _)| *at_ns) else {
+            return self.evidence.push("no operation has succeeded".to_owned());
+        };
+        self.last_success_ns = at_ns;
+        self.evidence.push(format!("last success: {}", describe(last)));
+    }
+
+    pub(super) fn violates_liveness(&self) -> bool {
+        self.outcome.violation.as_ref().is_some_and(is_liveness)
+    }
+}
+
+pub(super) fn is_liveness(violation: &Violation) -> bool {
+    matches!(violation.rule.as_str(), "progress" | "stall" | STUCK_NODE | "unanswered")
+}
+
+/// Whether two runs with the same choices are equal. The hash omits `Opaque` values.
+pub(super) fn is_same_run(one: &Outcome, other: &Outcome) -> bool {
+    let [one_rule, other_rule] = [one, other].map(|it| it.violation.as_ref().map(|it| &it.rule));
+    one.hash == other.hash && one_rule == other_rule
 }
 
 pub(super) fn check<M: Model>(
@@ -47,6 +78,7 @@ pub(super) fn check<M: Model>(
     deferred: Deferred,
     model: &M,
     history: &[Operation<M::Input, M::Output>],
+    lists_rejections: bool,
 ) -> CheckedRun {
     let is_success = |it: &&Operation<_, _>| matches!(it.completion, Completion::Ok { .. });
     let mut run = CheckedRun {
@@ -55,6 +87,7 @@ pub(super) fn check<M: Model>(
         deferred,
         operations: history.len() as u64,
         successes: history.iter().filter(is_success).count() as u64,
+        last_success_ns: 0,
         evidence: Vec::new(),
         has_compared: false,
     };
@@ -74,18 +107,27 @@ pub(super) fn check<M: Model>(
             let noun = if operations.len() == 1 { "operation" } else { "operations" };
             let detail = format!("no order explains {} {noun}", operations.len());
             run.violate(Violation::new("linearizability", detail));
-            run.evidence = operations;
+            run.evidence = operations.iter().map(|index| describe(&history[*index])).collect();
+
+            let returns = operations.iter().map(|index| history[*index].return_position());
+            if lists_rejections && let Some(end) = returns.filter(|end| *end < u64::MAX).max() {
+                for index in rejections::explaining(model, history, end) {
+                    let operation = describe(&history[index]);
+                    run.evidence
+                        .push(format!("{operation}, but an order exists if it took effect"));
+                }
+            }
         }
         Err(reason) => run.outcome.unknown = Some(reason),
     }
     run
 }
 
-/// The operations behind a violation, or the reason why there is no verdict.
+/// The indexes of the operations behind a violation, or the reason why there is no verdict.
 fn check_history<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
-) -> Result<Option<Vec<String>>, String> {
+) -> Result<Option<Vec<usize>>, String> {
     let mut polls = 0;
     let verdict = check_linearizable(model, history, &Limits::default(), &mut || {
         polls += 1;
@@ -98,9 +140,7 @@ fn check_history<M: Model>(
             Err(error) => Err(format!("the checker's witness does not replay: {error}")),
         },
         Verdict::Violated(violation) => {
-            let operations = violation.operations.iter();
-            let operations = operations.filter_map(|&OperationId(index)| history.get(index));
-            Ok(Some(operations.map(describe).collect()))
+            Ok(Some(violation.operations.iter().map(|&OperationId(index)| index).collect()))
         }
         Verdict::Unknown { reason, .. } => {
             Err(format!("the checker exceeded its budget: {reason}"))

@@ -21,10 +21,18 @@ use crate::{Choices, SimulatorError};
 /// assert!("seed=7".parse::<Replay>().is_err());
 /// # Ok::<(), simulator::SimulatorError>(())
 /// ```
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq)]
 pub struct Replay {
     pub(super) scenario: Scenario,
     pub(super) choices: Choices,
+    /// Whether minimization could not repeat the failure. It is neither printed nor compared.
+    pub(super) is_nondeterministic: bool,
+}
+
+impl PartialEq for Replay {
+    fn eq(&self, other: &Self) -> bool {
+        self.scenario == other.scenario && self.choices == other.choices
+    }
 }
 
 impl Replay {
@@ -32,7 +40,11 @@ impl Replay {
         // The text omits trailing zeros, and must parse to an equal value.
         let nonzero = choices.iter().enumerate().filter(|(_, choice)| *choice != 0);
         let length = nonzero.last().map_or(0, |(index, _)| index + 1);
-        Self { scenario, choices: choices.iter().take(length).collect() }
+        Self {
+            scenario,
+            choices: choices.iter().take(length).collect(),
+            is_nondeterministic: false,
+        }
     }
 }
 

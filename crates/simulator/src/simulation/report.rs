@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::history::CheckedRun;
+use super::history::{CheckedRun, is_liveness};
 use crate::{FaultCounts, Outcome, Violation};
 
 /// The result of a campaign. Its `Display` form is a short report.
@@ -28,8 +28,9 @@ pub struct Failure {
     pub seed: u64,
     /// The violation. The [guide](crate::docs::campaigns) lists the rules.
     pub violation: Violation,
-    /// Descriptions of the operations that have no linearization. For `progress`, the last
-    /// operation of each client that did not finish.
+    /// Descriptions of the operations that have no linearization, and of rejected ones that would
+    /// give them one. For `progress`, the last operation of each client that did not finish. A
+    /// [`Test`](crate::Test) adds the last success to each liveness failure.
     pub operations: Vec<String>,
     /// The run. Its timeline has the faults, requests and responses.
     pub outcome: Outcome,
@@ -77,6 +78,10 @@ impl fmt::Display for SimulationReport {
         if let Some(failure) = failure {
             write!(f, "seed {} breaks {}", failure.seed, failure.violation)?;
             failure.operations.iter().try_for_each(|operation| write!(f, "\n  {operation}"))?;
+            let faults = &failure.outcome.faults;
+            if is_liveness(&failure.violation) && faults.iter().next().is_some() {
+                write!(f, "\n  faults: {faults}")?;
+            }
         } else {
             let verdict = if self.holds() { "holds" } else { "unknown" };
             let noun = if *seeds == 1 { "seed" } else { "seeds" };
@@ -85,6 +90,7 @@ impl fmt::Display for SimulationReport {
                 f.write_str("none")?;
             }
             unknown.iter().try_for_each(|(seed, why)| write!(f, "\nseed {seed}: {why}"))?;
+            faults.notes.remarks().try_for_each(|remark| write!(f, "\n{remark}"))?;
         }
         self.notes().iter().try_for_each(|note| write!(f, "\nnote: {note}"))
     }

@@ -9,11 +9,12 @@ use transport::{FinalEvent, NodeId, Process};
 use super::campaign::Nodes;
 use super::clients::{ClientOptions, Clients, Reopen};
 use super::description::Description;
-use super::history::{self, CheckedRun};
+use super::history::{self, CheckedRun, is_same_run};
 use super::observers::Observers;
 use super::operator::WithOperator;
 use super::replicas::Replicas;
 use super::scenario::Scenario;
+use super::stalls::PAUSES;
 use super::{Campaign, SimulationReport};
 use crate::run::run_deferred;
 use crate::trace::Listener;
@@ -32,6 +33,12 @@ pub(super) struct Runner<'a, P: Simulated, M: Model, S> {
     pub(super) campaign: &'a Campaign<'a, P, S>,
     pub(super) model: &'a M,
     pub(super) description: &'a Description<'a, P, M::Input, M::Output>,
+    /// Whether to probe for a stuck node that is no violation. The run's outcome stays the same.
+    pub(super) names_stuck_node: bool,
+    /// The number of pauses after which a node counts as stuck.
+    pub(super) probe_pauses: u32,
+    /// Whether a violation gets all its evidence. A minimization needs only the rule.
+    pub(super) explains: bool,
 }
 
 /// The passing run that the determinism check repeats: the one with the most kinds of faults.
@@ -42,14 +49,30 @@ struct Sample {
     hash: u64,
 }
 
-impl<P, M, S> Runner<'_, P, M, S>
+impl<'a, P, M, S> Runner<'a, P, M, S>
 where
     P: Simulated + Process<Event: FinalEvent>,
     M: Model,
     S: Debug + PartialEq,
 {
+    pub(super) const fn new(
+        campaign: &'a Campaign<'a, P, S>,
+        model: &'a M,
+        description: &'a Description<'a, P, M::Input, M::Output>,
+    ) -> Self {
+        let names_stuck_node = description.requires_responses;
+        Self {
+            campaign,
+            model,
+            description,
+            names_stuck_node,
+            probe_pauses: PAUSES,
+            explains: true,
+        }
+    }
+
     pub(super) fn simulate(
-        &self,
+        mut self,
         seeds: Range<u64>,
         mut stalls: Stalls,
     ) -> Result<SimulationReport, SimulatorError> {
@@ -77,6 +100,7 @@ where
             if run.notes.stalled_seed.is_some() {
                 stalls = Stalls::Unchecked;
             }
+            self.names_stuck_node &= run.notes.stuck_node.is_none();
             has_compared |= run.has_compared;
             report.add(seed, run);
         }
@@ -107,7 +131,7 @@ where
         mut failed: CheckedRun,
     ) -> Result<CheckedRun, SimulatorError> {
         let again = self.run(scenario, stalls, Tape::seeded(scenario.seed).with_clients(), None)?;
-        if again.outcome.hash != failed.outcome.hash {
+        if !is_same_run(&again.outcome, &failed.outcome) {
             failed.notes.nondeterministic_seed = Some(scenario.seed);
         }
 
@@ -143,6 +167,8 @@ where
             pause_ns: settings.chaos_ns * 2 / u64::from(campaign.trial.operations.max(1)),
             has_retries: campaign.has_retries,
             stalls,
+            names_stuck_node: self.names_stuck_node,
+            probe_pauses: self.probe_pauses,
         };
         let clients = Clients::new(*scenario, options, reopen, self.description);
         let operator = match &campaign.operator {
@@ -160,13 +186,21 @@ where
 
         let (replicas, observers) = observer;
         let unanswered = workload.clients.unanswered.violation();
+        let stuck = workload.clients.node_prober.stuck.take();
         let (recorder, stall) = workload.clients.finish();
-        let mut run = history::check(outcome, deferred, self.model, &recorder.finish());
+        let history = recorder.finish();
+
+        let mut run = history::check(outcome, deferred, self.model, &history, self.explains);
         run.has_compared = replicas.has_states();
         run.notes.misaddressed = observers.misaddressed;
         match stall {
             Some(stall) if stalls == Stalls::Violation => run.violate(stall),
             Some(_) => run.notes.stalled_seed = Some(scenario.seed),
+            None => {}
+        }
+        match stuck {
+            Some((_, violation)) if self.description.probes_nodes => run.violate(violation),
+            Some((node, _)) => run.notes.stuck_node = Some((scenario.seed, node)),
             None => {}
         }
 
@@ -175,6 +209,10 @@ where
             Some(unanswered) if self.description.requires_responses => run.violate(unanswered),
             Some(_) => run.notes.unanswered_seed = Some(scenario.seed),
             None => {}
+        }
+
+        if stalls == Stalls::Violation && run.violates_liveness() {
+            run.add_last_success(&history);
         }
         Ok(run)
     }

@@ -7,6 +7,7 @@ use crate::{EnvironmentPlan, Fault, FaultPlan, FaultSet, Minimizer, Tape};
 const FAULT_STREAM: u64 = 1;
 const ENVIRONMENT_STREAM: u64 = 3;
 pub(super) const FAIR_STREAM: u64 = 4;
+pub(super) const PROBE_STREAM: u64 = 5;
 
 /// The plans that a seed draws, without the parts that minimization has removed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

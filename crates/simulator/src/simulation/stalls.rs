@@ -29,8 +29,8 @@ use crate::{Simulated, Tape, Violation, WorkloadContext};
 pub(super) const PROBE_TIMER: u64 = 1 << 62;
 
 /// The pauses between the rounds add up to 64 s, which exceeds the time limit of `progress`.
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const PAUSES: u32 = 8;
+pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(250);
+pub(super) const PAUSES: u32 = 8;
 
 /// A generator may select the kind of operation by its ID or by a counter. So it is called up to
 /// this many times for a probe that resembles the suspect.
@@ -46,7 +46,7 @@ pub(super) struct Suspect {
 }
 
 /// Whether two printed inputs are equal apart from their numbers, which may derive from the ID.
-fn resembles(one: &str, other: &str) -> bool {
+pub(super) fn resembles(one: &str, other: &str) -> bool {
     one.matches(char::is_alphabetic).eq(other.matches(char::is_alphabetic))
 }
 
@@ -87,7 +87,7 @@ pub(super) struct Prober<'a, P: Simulated, I, O> {
     started_ns: u64,
     /// Every probe of the current suspect has a higher ID than this.
     id_floor: u64,
-    last_id: u64,
+    pub(super) last_id: u64,
     /// The node that has yet to respond to the last probe.
     awaited: Option<NodeId>,
     round: Round,

@@ -5,18 +5,23 @@ use std::ops::Range;
 
 use consistency_linearizable::Model;
 use diagram::space_time::SpaceTime;
-use transport::{Describe, FinalEvent, NodeId, Process};
+use transport::{Describe, FinalEvent, Process};
 
 use super::description::Description;
-use super::history::CHECKER_STEPS_MAX;
+use super::drawing::Drawing;
+use super::history::{CHECKER_STEPS_MAX, is_same_run};
 use super::runner::{Runner, Stalls};
 use super::scenario::Scenario;
+use super::stalls::PAUSES;
+use super::stuck_nodes::STUCK_NODE;
 use super::{Campaign, Failure, Replay, SimulationReport};
-use crate::record::Shared;
 use crate::{Minimized, Minimizer, Simulated, SimulatorError, Tape, panics};
 
 /// The runs of a campaign are short, so more of them fit the minimizer's budget of steps.
 const SHRINK_RUNS_MAX: usize = 2_000;
+
+/// The pauses between the probes of a node during minimization. They add up to about 2 s.
+const SHORT_PAUSES: u32 = 3;
 
 /// A [`Campaign`] with a specification and operations. It finds a failure, minimizes it, draws it,
 /// and repeats it as a regression test.
@@ -36,7 +41,7 @@ where
     S: Debug + PartialEq,
 {
     /// Declares the operations that may wait forever in a healthy cluster, such as a pop from an
-    /// empty queue. They are exempt from the check `stall`. Each client must still complete some
+    /// empty queue. They are exempt from `stall`, and are not probed. Each client must still complete some
     /// operation after the faults.
     pub fn may_block(mut self, may_block: impl Fn(&M::Input) -> bool + 'a) -> Self {
         self.description.may_block = Box::new(may_block);
@@ -46,8 +51,23 @@ where
     /// Requires a final event for each request that a node receives after the faults, unless it
     /// [may block](Self::may_block). A run waits at least 30 s for it, and then violates
     /// `unanswered`. By default that is a note, because a client can retry.
+    ///
+    /// An unknown outcome is a response too. The printed report names the first node that has no
+    /// other, but only [`probe_each_node`](Self::probe_each_node) makes that a violation.
     pub const fn require_responses(mut self) -> Self {
         self.description.requires_responses = true;
+        self
+    }
+
+    /// Requires each running node to serve again after the faults. Without this check, clients move
+    /// away from a node that is stuck for good, and the run holds.
+    ///
+    /// At the end of a run, each node gets up to eight kinds of operation, none of which
+    /// [may block](Self::may_block). Two inputs are of one kind if their `Debug` forms have the same
+    /// letters. A node that neither executes nor rejects one of them, in over a minute of retries,
+    /// violates `stuck-node`. These operations are not checked for linearizability.
+    pub const fn probe_each_node(mut self) -> Self {
+        self.description.probes_nodes = true;
         self
     }
 
@@ -63,25 +83,26 @@ where
 
     /// Searches for a run with fewer faults, clients, operations and random choices that violates
     /// the same rule. This takes up to several thousand runs. If the failure does not reproduce,
-    /// the result is its original run.
+    /// the result is its original run, and [`replay`](Self::replay) notes the nondeterminism.
     ///
     /// For a `panic` violation, it wraps the panic hook, so that those runs print nothing.
     #[must_use]
     pub fn minimize(&self, failure: &Failure) -> Replay {
         let original = Scenario::new(failure.seed, &self.campaign.trial);
         let minimized = match failure.violation.rule.as_str() {
-            "panic" => panics::silenced(|| self.search(original)),
-            _ => self.search(original),
+            "panic" => panics::silenced(|| self.search(original, failure)),
+            _ => self.search(original, failure),
         };
-        match minimized {
-            Ok(Some(Minimized { scenario, choices })) => Replay::new(scenario, &choices),
-            // `replay` reports an error that persists.
-            Ok(None) | Err(_) => Replay::new(original, &failure.outcome.choices),
-        }
+        // `replay` reports an error that persists.
+        minimized.unwrap_or_else(|_| Replay::new(original, &failure.outcome.choices))
     }
 
     /// Repeats a run with all checks, and draws it. An empty implementation of [`Describe`] is
-    /// enough for the labels.
+    /// enough for the labels. The diagram also shows each record, its fsync or its loss, and marks
+    /// duplicate messages. For a liveness failure, it omits most of the final wait.
+    ///
+    /// The run is executed twice to detect nondeterminism, unless it passes and the campaign uses
+    /// `open`, `operator` or `after_run`.
     ///
     /// The run is the same only with the same protocol, campaign and version of this crate. After a
     /// change it is still a valid run, which a correct protocol passes.
@@ -93,7 +114,7 @@ where
     where
         P: Describe,
     {
-        let Replay { scenario, choices } = replay;
+        let Replay { scenario, choices, is_nondeterministic } = replay;
         let trial = &self.campaign.trial;
         if scenario.clients > trial.clients
             || scenario.faults.iter().any(|fault| !trial.faults.contains(fault))
@@ -101,27 +122,68 @@ where
             return Err(SimulatorError::ForeignReplay);
         }
 
-        let names = (0..self.campaign.nodes.count()).map(|node| NodeId(node).to_string());
-        let title = format!("Replay of seed {}", scenario.seed);
-        let recorder = Shared::new(SpaceTime::new(title, names));
-        let listener = Box::new(recorder.clone());
-        let tape = Tape::replay(choices.clone());
-        let run = self.runner().run(scenario, Stalls::Violation, tape, Some(listener))?;
+        let draw = |excerpt| {
+            let drawing = Drawing::new(scenario.seed, self.campaign.nodes.count(), excerpt);
+            let listener = Box::new(drawing.clone());
+            let tape = Tape::replay(choices.clone());
+            let run = self.runner().run(scenario, Stalls::Violation, tape, Some(listener));
+            run.map(|run| (run, drawing))
+        };
+        let (mut run, mut drawing) = draw(None)?;
+        run.notes.nondeterministic_seed = is_nondeterministic.then_some(scenario.seed);
 
-        let mut diagram = recorder.diagram(&run.outcome);
-        run.evidence.iter().for_each(|operation| diagram.about(operation));
+        if run.outcome.violation.is_some() || self.campaign.may_repeat_seeds() {
+            let (again, redrawn) = draw(run.violates_liveness().then(|| drawing.excerpt(&run)))?;
+            if is_same_run(&again.outcome, &run.outcome) {
+                drawing = redrawn;
+            } else {
+                run.notes.nondeterministic_seed = Some(scenario.seed);
+            }
+        }
+
+        let mut diagram = drawing.finish(&run);
         let mut report = SimulationReport::default();
         report.add(scenario.seed, run);
         report.notes().iter().for_each(|note| diagram.about(format!("Note: {note}.")));
         Ok((report, diagram))
     }
 
-    fn search(&self, original: Scenario) -> Result<Option<Minimized<Scenario>>, SimulatorError> {
-        let runner = self.runner();
-        let first = runner.run(&original, Stalls::Violation, Tape::seeded(original.seed), None)?;
+    fn search(&self, original: Scenario, failure: &Failure) -> Result<Replay, SimulatorError> {
+        let run = |scenario: &_, tape| self.runner().run(scenario, Stalls::Violation, tape, None);
+        let first = run(&original, Tape::seeded(original.seed))?;
         let faults = original.fault_plan(&self.campaign.trial).enabled();
         let scenario = Scenario { faults, turns: first.operations, ..original };
 
+        // A minute of probes in each run would use up the budget. A shorter wait may mistake a slow
+        // node for a stuck one, so its result is confirmed.
+        let mut minimized = None;
+        if failure.violation.rule == STUCK_NODE
+            && let Some(candidate) = self.reduce(scenario, SHORT_PAUSES)?
+        {
+            let outcome =
+                run(&candidate.scenario, Tape::replay(candidate.choices.clone()))?.outcome;
+            minimized =
+                outcome.violation.is_some_and(|it| it.rule == STUCK_NODE).then_some(candidate);
+        }
+        if minimized.is_none() {
+            minimized = self.reduce(scenario, PAUSES)?;
+        }
+
+        let is_nondeterministic = !is_same_run(&first.outcome, &failure.outcome);
+        let replay = match minimized {
+            Some(Minimized { scenario, choices }) => Replay::new(scenario, &choices),
+            None => Replay::new(original, &failure.outcome.choices),
+        };
+        Ok(Replay { is_nondeterministic, ..replay })
+    }
+
+    fn reduce(
+        &self,
+        scenario: Scenario,
+        probe_pauses: u32,
+    ) -> Result<Option<Minimized<Scenario>>, SimulatorError> {
+        let runner =
+            Runner { names_stuck_node: false, probe_pauses, explains: false, ..self.runner() };
         let mut minimizer = Minimizer::new(|scenario, tape| {
             let mut outcome = runner.run(scenario, Stalls::Violation, tape, None)?.outcome;
             // A history that exhausts the checker costs far more than its run.
@@ -131,11 +193,11 @@ where
             Ok(outcome)
         });
         minimizer.shrink_runs_max = SHRINK_RUNS_MAX;
-        Scenario::reductions(minimizer).minimize(scenario, original.seed)
+        Scenario::reductions(minimizer).minimize(scenario, scenario.seed)
     }
 
     fn runner(&self) -> Runner<'_, P, M, S> {
-        Runner { campaign: &self.campaign, model: self.model, description: &self.description }
+        Runner::new(&self.campaign, self.model, &self.description)
     }
 }
 

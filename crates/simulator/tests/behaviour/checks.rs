@@ -2,194 +2,16 @@
 #![cfg(feature = "checker")]
 
 use std::cell::Cell;
-use std::collections::HashSet;
-use std::convert::Infallible;
-use std::time::Duration;
 
-use simulator::{
-    Campaign, Replay, Settings, SimulationReport, SimulatorError, Specification, Tape, Test, Trial,
-    Violation,
-};
-use transport::RequestOutcome::{self, Done, NotExecuted, Unknown};
+use simulator::{Campaign, Replay, Settings, SimulatorError, Tape};
+use transport::RequestOutcome::{Done, NotExecuted, Unknown};
 use transport::environment::Choose;
-use transport::{
-    Context, Describe, FinalEvent, Input, NodeId, Process, Recover, RequestId, Stored, Time,
+use transport::{NodeId, RequestId};
+
+use crate::register::{
+    MODEL, Mode, Register, assert_holds_with_note, assert_violates, campaign, generate, simulate,
+    simulate_reads, test,
 };
-
-/// A value to write, or `None` for a read.
-type Operation = Option<u64>;
-type Outcome = RequestOutcome<u64>;
-type Model = Specification<u64, Operation, u64>;
-
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Mode {
-    Correct,
-    RejectsAll,
-    IgnoresAll,
-    RejectsWrites,
-    /// Ignores writes until this many seconds have passed.
-    IgnoresWritesFor(u64),
-    /// Responds to a write only after the client's timeout.
-    SlowWrites,
-    /// After a restart, the outcome of each write is unknown.
-    StuckAfterRestart,
-    /// Follows each response with another, or with the same if `None`.
-    RespondsTwice(Option<Outcome>),
-    RespondsEarly,
-    ReadsNonsense,
-    /// Wakes this many times at the start.
-    Wakes(u64),
-    MessagesItselfForever,
-    SendsInHashOrder,
-    SendsTo(u32),
-    /// Panics at a message that was sent 100 ms before the previous one.
-    AssumesOrder,
-}
-
-struct Register {
-    mode: Mode,
-    value: u64,
-    has_restarted: bool,
-    wakes: u64,
-    delayed: Vec<(Time, Response)>,
-    newest_message_ns: u64,
-}
-
-#[derive(Clone, Debug, Hash)]
-struct Response(RequestId, Outcome);
-
-impl FinalEvent for Response {
-    fn ends(&self) -> Option<RequestId> {
-        Some(self.0)
-    }
-}
-
-impl Register {
-    fn on_request(&mut self, id: RequestId, write: Operation, cx: &mut Context<'_, Self>) {
-        let seconds = cx.now().since(Time::ZERO).as_secs();
-        match (self.mode, write) {
-            (Mode::RejectsAll, _) | (Mode::RejectsWrites, Some(_)) => {
-                return cx.emit(Response(id, NotExecuted));
-            }
-            (Mode::IgnoresAll, _) => return,
-            (Mode::IgnoresWritesFor(until), Some(_)) if seconds < until => return,
-            (Mode::StuckAfterRestart, Some(_)) if self.has_restarted => {
-                return cx.emit(Response(id, Unknown));
-            }
-            (Mode::ReadsNonsense, _) => return cx.emit(Response(id, Done(u64::MAX))),
-            (Mode::SendsInHashOrder, _) => {
-                HashSet::<u64>::from_iter(0..8).into_iter().for_each(|it| cx.send(NodeId(0), it));
-            }
-            (Mode::SendsTo(node), _) => cx.send(NodeId(node), cx.now().as_nanos()),
-            _ => {}
-        }
-
-        if let Some(value) = write {
-            self.value = value;
-            cx.persist(value);
-        }
-        let response = Response(id, Done(self.value));
-        match self.mode {
-            Mode::RespondsEarly => cx.emit_early(response),
-            Mode::SlowWrites if write.is_some() => {
-                self.delayed.push((cx.now() + Duration::from_secs(3), response));
-            }
-            Mode::RespondsTwice(second) => {
-                cx.emit(response);
-                cx.emit(Response(id, second.unwrap_or(Done(self.value))));
-            }
-            _ => cx.emit(response),
-        }
-    }
-}
-
-impl Process for Register {
-    /// The time of sending.
-    type Message = u64;
-    type Request = (RequestId, Operation);
-    type Event = Response;
-    type Record = u64;
-
-    fn step(&mut self, input: Input<Self>, cx: &mut Context<'_, Self>) {
-        match (input, self.mode) {
-            (_, Mode::MessagesItselfForever) => cx.send(NodeId(0), 0),
-            (Input::Request((id, write)), _) => self.on_request(id, write, cx),
-            (Input::Message { message, .. }, Mode::AssumesOrder) => {
-                assert!(message + 100_000_000 > self.newest_message_ns, "an old message");
-                self.newest_message_ns = message;
-            }
-            (Input::Wake, Mode::SlowWrites) => cx.emit(self.delayed.remove(0).1),
-            (Input::Wake, _) => self.wakes += 1,
-            _ => {}
-        }
-    }
-
-    fn deadline(&self) -> Option<Time> {
-        match self.mode {
-            Mode::Wakes(count) => (self.wakes < count).then_some(Time::ZERO),
-            _ => self.delayed.first().map(|(due, _)| *due),
-        }
-    }
-}
-
-impl Recover for Register {
-    type Config = Mode;
-    type Error = Infallible;
-
-    fn recover(mode: &Mode, log: Vec<Stored<u64>>) -> Result<Self, Infallible> {
-        Ok(Self {
-            mode: *mode,
-            value: log.last().map_or(0, |stored| stored.record),
-            has_restarted: !log.is_empty(),
-            wakes: 0,
-            delayed: Vec::new(),
-            newest_message_ns: 0,
-        })
-    }
-}
-
-impl Describe for Register {}
-
-const MODEL: Model = Specification::new(0, |value, write| {
-    *value = write.unwrap_or(*value);
-    *value
-});
-
-fn generate(id: RequestId, random: &mut dyn Choose) -> (Operation, (RequestId, Operation)) {
-    let write = (random.choose(2) == 1).then_some(id.0);
-    (write, (id, write))
-}
-
-fn campaign<'a>(nodes: &'a [Mode], faults: &str) -> Campaign<'a, Register> {
-    Campaign::new(nodes).trial(Trial { faults: faults.parse().unwrap(), ..Trial::default() })
-}
-
-fn test(campaign: Campaign<'_, Register>) -> Test<'_, Register, Model> {
-    campaign.test(&MODEL, generate, |response| Some(response.1))
-}
-
-fn simulate(nodes: &[Mode], faults: &str) -> SimulationReport {
-    test(campaign(nodes, faults)).simulate(0..20).unwrap()
-}
-
-fn simulate_reads(nodes: &[Mode], faults: &str) -> SimulationReport {
-    let read = |id, _: &mut dyn Choose| (None, (id, None));
-    campaign(nodes, faults).simulate(&MODEL, read, |response| Some(response.1), 0..100).unwrap()
-}
-
-#[track_caller]
-fn assert_violates(report: &SimulationReport, rule: &str, text: &str) {
-    let failure = report.failure.as_ref().unwrap_or_else(|| panic!("{report}"));
-    let Violation { rule: violated, .. } = &failure.violation;
-    assert!(violated == rule && report.to_string().contains(text), "{report}");
-    assert_eq!(failure.outcome.violation.as_ref(), Some(&failure.violation));
-}
-
-#[track_caller]
-fn assert_holds_with_note(report: &SimulationReport, text: &str) {
-    assert!(report.holds() && report.notes().len() == 1, "{report}");
-    assert!(report.to_string().split_once("\nnote: ").unwrap().1.contains(text), "{report}");
-}
 
 #[test]
 fn stuck_writes_are_a_stall() {
@@ -371,4 +193,18 @@ fn replay_without_choices_is_eventually_fair() {
     let test = campaign(&[Mode::RejectsWrites], "none").test(&MODEL, generate, |it| Some(it.1));
     let replay = "seed=0 faults=none options=0 clients=1 turns=0 choices=".parse().unwrap();
     assert!(test.replay(&replay).unwrap().0.holds());
+}
+
+#[test]
+fn report_has_longest_pause_and_partition() {
+    let report = simulate(&[Mode::SendsTo(1), Mode::RejectsAll], "pause,partition");
+    let text = report.to_string();
+    assert!(report.notes().is_empty() && text.contains("`Trial::chaos`"), "{text}");
+
+    // They last at most a fifth of the chaos phase.
+    for label in ["longest pause ", "longest partition "] {
+        let (ms, _) = text.split_once(label).unwrap().1.split_once("ms").unwrap();
+        assert!((300.0..=800.0).contains(&ms.parse::<f64>().unwrap()), "{text}");
+    }
+    assert!(!simulate(&[Mode::Correct], "crash,partition").to_string().contains("longest"));
 }

@@ -1,4 +1,4 @@
-//! Checks that `docs/own-protocol.md` shows the code, the report and the picture of its example.
+//! Checks that the guides show the code, the report and the picture of their examples.
 //!
 //! `cargo xtask golden` redraws the picture.
 #![cfg(feature = "checker")]
@@ -7,6 +7,8 @@
 mod chain;
 #[path = "../../examples/chain_replication/description.rs"]
 mod description;
+
+use std::fs;
 
 use expect_test::expect_file;
 use simulator::diagram::space_time::Excerpt;
@@ -35,11 +37,26 @@ fn own_protocol_guide_follows_its_example() {
 
     let guide = include_str!("../../docs/own-protocol.md");
     assert!(guide.contains(&report.to_string()), "{report}");
+    assert_quotes(
+        guide,
+        concat!(
+            include_str!("../../examples/chain_replication/description.rs"),
+            include_str!("../../examples/chain_replication/main.rs"),
+        ),
+    );
+}
+
+#[test]
+fn existing_library_guide_quotes_its_example() {
+    let example = concat!(env!("CARGO_MANIFEST_DIR"), "/../../benches/src/bin/simulate_raft_rs");
+    let files = fs::read_dir(example).unwrap().map(|file| fs::read_to_string(file?.path()));
+    let source: String = files.map(Result::unwrap).collect();
+    assert_quotes(include_str!("../../docs/existing-library.md"), &source);
+}
+
+fn assert_quotes(guide: &str, source: &str) {
     let words = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
-    let example = words(concat!(
-        include_str!("../../examples/chain_replication/description.rs"),
-        include_str!("../../examples/chain_replication/main.rs"),
-    ));
+    let example = words(source);
     for block in guide.split("```rust,ignore").skip(1) {
         let (code, _) = block.split_once("```").unwrap();
         assert!(example.contains(&words(code)), "not in the example: {code}");

@@ -1,0 +1,85 @@
+//! The probes of each node after healing.
+#![cfg(feature = "checker")]
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+
+use simulator::{SimulationReport, Specification};
+use transport::environment::Choose;
+use transport::{RequestId, RequestOutcome};
+
+use crate::register::{Mode, Response, assert_violates, campaign, simulate, test};
+
+const STUCK: [Mode; 3] = [Mode::Correct, Mode::RejectsAll, Mode::TimesOutWritesFor(u64::MAX)];
+
+fn probe(nodes: &[Mode]) -> SimulationReport {
+    test(campaign(nodes, "none")).probe_each_node().simulate(0..5).unwrap()
+}
+
+#[test]
+fn stuck_node_is_found_and_minimized() {
+    assert!(simulate(&STUCK, "none").holds());
+    assert_violates(&probe(&[Mode::IgnoresAll, Mode::Correct]), "stuck-node", "n0 neither");
+
+    let test = test(campaign(&STUCK, "crash,pause")).probe_each_node();
+    let failure = test.simulate(0..1).unwrap().failure.unwrap();
+    let (report, _) = test.replay(&test.minimize(&failure)).unwrap();
+    assert_violates(&report, "stuck-node", "n2 neither executes nor rejects Some(");
+    assert!(report.operations <= 2 && report.faults.iter().count() == 0, "{report}");
+}
+
+#[test]
+fn slow_or_rejecting_node_is_not_stuck() {
+    let clusters: [&[Mode]; 3] = [
+        &[Mode::SlowWrites],
+        &[Mode::Correct, Mode::RejectsAll],
+        &[Mode::Correct, Mode::TimesOutWritesFor(60), Mode::TimesOutWritesFor(120)],
+    ];
+    for nodes in clusters {
+        let report = probe(nodes);
+        assert!(report.holds(), "{nodes:?}: {report}");
+    }
+}
+
+#[test]
+fn blocking_operations_are_not_probed() {
+    let test = || test(campaign(&STUCK, "none")).probe_each_node();
+    assert!(test().may_block(Option::is_some).simulate(0..5).unwrap().holds());
+    assert!(test().may_block(|_| true).simulate(0..5).unwrap().holds());
+    assert!(!test().may_block(Option::is_none).simulate(0..5).unwrap().holds());
+}
+
+#[test]
+fn node_gets_at_most_eight_kinds() {
+    let model = Specification::new((), |(), _: &char| ());
+    let generate = |id: RequestId, random: &mut dyn Choose| {
+        (char::from(b'a' + random.choose(26) as u8), (id, None))
+    };
+    let requests = RefCell::new(BTreeSet::new());
+    let outcome_of = |Response(id, _)| {
+        requests.borrow_mut().insert(id);
+        Some(RequestOutcome::Done(()))
+    };
+
+    let test = campaign(&[Mode::Correct], "none").test(&model, generate, outcome_of);
+    let report = test.probe_each_node().simulate(0..1).unwrap();
+    assert_eq!(requests.borrow().len() as u64, report.operations + 8);
+}
+
+#[test]
+fn required_responses_only_name_the_node() {
+    let steps = Cell::new(0);
+    let test = || {
+        test(campaign(&STUCK, "none").always("counts", |_| {
+            steps.set(steps.get() + 1);
+            true
+        }))
+    };
+    let plain = test().simulate(0..5).unwrap();
+    let plain_steps = steps.take();
+
+    let report = test().require_responses().simulate(0..5).unwrap();
+    assert!(report.holds() && report.notes().is_empty(), "{report}");
+    assert!(report.to_string().contains("in seed 0, n2 neither"), "{report}");
+    assert_eq!((report.trace_hash(), steps.get()), (plain.trace_hash(), plain_steps));
+}
