@@ -28,6 +28,9 @@ const STATE_EXAMPLES: [(&str, &str); 2] =
 /// The benchmarks that show the project's targets only on request.
 const WITH_TARGETS: [&str; 2] = ["merge", "clocks"];
 
+/// The binary of `benches` that is no benchmark. `integration` runs it.
+pub(crate) const RAFT_RS_EXAMPLE: &str = "simulate_raft_rs";
+
 /// `cargo xtask bench`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "Examples: cargo xtask bench merge
@@ -68,8 +71,11 @@ pub(crate) fn run(args: &Args) -> TaskResult {
     let is_program = |target: &&Target| target.kind.iter().any(|kind| kind == "bin");
     let programs: Vec<&str> =
         benches.targets.iter().filter(is_program).map(|target| target.name.as_str()).collect();
-    let names: Vec<&str> =
-        programs.iter().copied().filter(|name| !name.ends_with(MADSIM)).collect();
+    let names: Vec<&str> = programs
+        .iter()
+        .copied()
+        .filter(|name| !name.ends_with(MADSIM) && *name != RAFT_RS_EXAMPLE)
+        .collect();
 
     if args.list {
         names.iter().for_each(|name| println!("{name}"));

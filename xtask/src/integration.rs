@@ -8,11 +8,13 @@
 //! | `job` | one campaign: its command and its result |
 //! | `plan` | the campaigns of the matrix, and those of a soak test |
 //! | `injected_bugs` | the comparison of `--weaken` in debug and release builds |
+//! | `raft_rs` | the example that simulates another library |
 //! | `summary` | the final table and the failures |
 
 mod injected_bugs;
 mod job;
 mod plan;
+mod raft_rs;
 mod subject;
 mod summary;
 
@@ -66,7 +68,7 @@ pub(crate) struct Args {
     /// A name that `concord sim --protocol` takes, or `service-memory` or `service-disk`.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Skip the injected bugs, the slow links and the tests marked `ignore`.
+    /// Skip the injected bugs, the raft-rs example, the slow links and the tests marked `ignore`.
     #[arg(long)]
     only_campaigns: bool,
     /// Run a soak test of this length instead: fresh seeds, with random cluster sizes, clients,
@@ -176,6 +178,7 @@ fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
         Err(error) => summary.fail(error),
     }
 
+    run_tests("the raft-rs example", || raft_rs::check(workspace), summary);
     run_tests("the slow links", || slow_links(workspace), summary);
     run_tests("the tests marked `ignore`", || ignored_tests(workspace), summary);
 }
