@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use diagram::Finding;
 use diagram::space_time::{self, NodeState, Point, Row, SpaceTime};
-use transport::{Describe, Input, NodeId, Summary, Time};
+use transport::{Describe, Input, NodeId, Summary};
 
 use crate::network::Route;
 use crate::run::run_traced;
@@ -167,24 +167,25 @@ pub(crate) struct Recorder {
     pub(crate) diagram: SpaceTime,
     /// The messages in flight on each link, with their times of arrival, in that order.
     in_flight: BTreeMap<(u32, u32), VecDeque<(u64, Sent)>>,
-    marks_duplicates: bool,
+    marks_anomalies: bool,
 }
 
 /// The origin of a message.
 #[derive(Clone, Copy)]
 struct Sent {
     point: Point,
-    /// The time of sending, if this is the later of two copies.
-    duplicate_of: Option<Time>,
+    at_ns: u64,
+    /// The label of a message that is the later of two copies, or arrives after a newer one.
+    anomaly: Option<&'static str>,
 }
 
 impl Recorder {
     pub(crate) const fn new(diagram: SpaceTime) -> Self {
-        Self { diagram, in_flight: BTreeMap::new(), marks_duplicates: false }
+        Self { diagram, in_flight: BTreeMap::new(), marks_anomalies: false }
     }
 
-    pub(crate) const fn marking_duplicates(mut self) -> Self {
-        self.marks_duplicates = true;
+    pub(crate) const fn marking_anomalies(mut self) -> Self {
+        self.marks_anomalies = true;
         self
     }
 
@@ -200,9 +201,12 @@ impl Recorder {
     }
 
     pub(crate) fn draw<P: Simulated + Describe>(&mut self, at_ns: u64, traced: TraceEvent<'_, P>) {
-        let Sent { point, duplicate_of } = self.track(at_ns, &traced);
-        let label = |message| match duplicate_of.filter(|_| self.marks_duplicates) {
-            Some(sent_at) => format!("{} (duplicate, sent at {sent_at})", P::message(message)),
+        let Sent { point, at_ns: sent_ns, anomaly } = self.track(at_ns, &traced);
+        let label = |message| match anomaly.filter(|_| self.marks_anomalies) {
+            Some(anomaly) => {
+                let sent_ms = (sent_ns / 1_000) as f64 / 1e3;
+                format!("{} ({anomaly}, sent at {sent_ms:.3} ms)", P::message(message))
+            }
             None => P::message(message),
         };
         let link = |from: u32, to: u32| (from as usize, to as usize);
@@ -261,7 +265,7 @@ impl Recorder {
 
     /// Updates the messages in flight. Returns the origin of an arriving one, or else the present.
     fn track<P: Simulated>(&mut self, at_ns: u64, traced: &TraceEvent<'_, P>) -> Sent {
-        let now = Sent { point: self.diagram.point(at_ns), duplicate_of: None };
+        let now = Sent { point: self.diagram.point(at_ns), at_ns, anomaly: None };
         match *traced {
             TraceEvent::Received { node, input: Input::Message { from, .. } } => {
                 return self.arrive((from.0, node), at_ns, true).unwrap_or(now);
@@ -274,7 +278,7 @@ impl Recorder {
                 self.send((from, to.0), arrival_ns, now);
             }
             TraceEvent::Sent { from, to, route: Some(Route::Twice(one_ns, other_ns)), .. } => {
-                let duplicate = Sent { duplicate_of: Some(Time::from_nanos(at_ns)), ..now };
+                let duplicate = Sent { anomaly: Some("duplicate"), ..now };
                 self.send((from, to.0), one_ns.min(other_ns), now);
                 self.send((from, to.0), one_ns.max(other_ns), duplicate);
             }
@@ -290,6 +294,9 @@ impl Recorder {
     fn send(&mut self, link: (u32, u32), arrival_ns: u64, sent: Sent) {
         let waiting = self.in_flight.entry(link).or_default();
         let index = waiting.partition_point(|(earlier_ns, _)| *earlier_ns <= arrival_ns);
+        for (_, older) in waiting.range_mut(index..) {
+            older.anomaly.get_or_insert("overtaken");
+        }
         waiting.insert(index, (arrival_ns, sent));
     }
 

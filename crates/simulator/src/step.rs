@@ -164,6 +164,7 @@ impl<P: Simulated> Run<'_, P> {
         };
 
         self.events += 1;
+        state.is_after_sync = matches!(input, Input::Durable(_));
         hash_input(engine, node, &input);
 
         let now = state.clock.monotonic(engine.now_ns);
@@ -351,11 +352,11 @@ fn trace_record<P: Simulated>(
     }
 }
 
-/// Whether a step emits an event after its last record, without waiting for the disk.
+/// Whether the last event of a step does not wait for the disk. After an fsync, such an event reports
+/// earlier work, and so does not count.
 fn emits_early<P: Simulated>(state: &Node<P>) -> bool {
-    let effects = state.effects.as_slice().iter().rev();
-    let mut last = effects.take_while(|it| matches!(it, Effect::Send { .. } | Effect::Emit { .. }));
-    last.any(|it| matches!(it, Effect::Emit { after, .. } if *after <= state.gate.durable_to()))
+    let last = state.effects.as_slice().iter().rfind(|it| matches!(it, Effect::Emit { .. }));
+    !state.is_after_sync && last.is_some_and(|event| event.after() <= state.gate.durable_to())
 }
 
 /// Executes a send or an event that has waited for its records.

@@ -135,8 +135,9 @@ impl<'a, P: Simulated> Campaign<'a, P> {
     /// [`Context::should_yield`](transport::Context::should_yield) is always true in these runs, so
     /// that a step applies one entry. A step that applies several is compared after the last.
     ///
-    /// A state is ignored if a crash loses a record before it, as long as no client has seen it. So
-    /// a library with synchronous storage may apply an entry while its response waits for the fsync.
+    /// A state is ignored if a crash loses a record before it, unless its step has sent a client a
+    /// success without waiting. So a library with synchronous storage may apply an entry while its
+    /// response waits for the fsync.
     pub fn compare_replicas<S>(self, state: impl Fn(&P) -> S + 'a) -> Campaign<'a, P, S> {
         let Self { nodes, trial, latency, environment, with_plan, has_retries, operator, .. } =
             self;

@@ -9,7 +9,8 @@
 //! | requests, responses and role changes | until shortly after healing and the last success |
 //! | *details*: messages, records and other states | the same, but only a limited number around healing |
 //!
-//! A note marks each omission.
+//! A violation of linearizability is cut at the end of its history, before the probes. A note marks
+//! each omission.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -38,9 +39,10 @@ const RECORD_SHOWN_MAX: usize = 2_000;
 
 /// The part of a run that is drawn.
 pub(super) struct Excerpt {
+    opens_at_ns: u64,
     until_ns: u64,
-    /// The numbers of the details.
-    details: Range<u64>,
+    /// The numbers of the details, if they are limited.
+    details: Option<Range<u64>>,
 }
 
 /// The listener that draws a replay. The caller keeps a clone to get the diagram back.
@@ -78,12 +80,12 @@ impl Drawing {
     pub(super) fn new(seed: u64, nodes: u32, excerpt: Option<Excerpt>) -> Self {
         let names = (0..nodes).map(|node| NodeId(node).to_string());
         let mut diagram = SpaceTime::new(format!("Replay of seed {seed}"), names);
-        if excerpt.is_some() {
+        if excerpt.as_ref().is_some_and(|it| it.details.is_some()) {
             diagram = diagram.moments_max(EVENTS_MAX);
         }
 
         Self(Arc::new(Mutex::new(State {
-            recorder: Recorder::new(diagram).marking_duplicates(),
+            recorder: Recorder::new(diagram).marking_anomalies(),
             nodes: vec![Node::default(); nodes as usize],
             excerpt,
             level: Level::Details,
@@ -93,13 +95,18 @@ impl Drawing {
         })))
     }
 
-    /// The part of this run that explains a liveness failure.
-    pub(super) fn excerpt(&self, run: &CheckedRun) -> Excerpt {
-        let State { healed_ns, details_at_healing: middle, .. } = *self.lock();
-        Excerpt {
-            until_ns: healed_ns.max(run.last_success_ns).saturating_add(WAIT_DRAWN_NS),
-            details: middle.saturating_sub(DETAILS_BEFORE_MAX)..middle + DETAILS_AFTER_MAX,
+    /// The part of this run that explains its failure, unless that is its end.
+    pub(super) fn excerpt(&self, run: &CheckedRun) -> Option<Excerpt> {
+        if let Some(Range { start, end }) = run.aftermath_ns {
+            return Some(Excerpt { opens_at_ns: start, until_ns: end, details: None });
         }
+
+        let State { healed_ns, details_at_healing: middle, .. } = *self.lock();
+        run.violates_liveness().then(|| Excerpt {
+            opens_at_ns: healed_ns,
+            until_ns: healed_ns.max(run.waiting_since_ns).saturating_add(WAIT_DRAWN_NS),
+            details: Some(middle.saturating_sub(DETAILS_BEFORE_MAX)..middle + DETAILS_AFTER_MAX),
+        })
     }
 
     /// Takes the diagram, and adds the verdict and the evidence.
@@ -112,10 +119,10 @@ impl Drawing {
             let text = "the start of this trace is cut: it has only the last events of the run";
             diagram.note(run.outcome.virtual_ns, text);
         }
-        if state.excerpt.is_some()
-            && let Some(healing) = diagram.find(None, &|event| event.at_ns() >= state.healed_ns)
+        if let Some(Excerpt { opens_at_ns, .. }) = state.excerpt
+            && let Some(event) = diagram.find(None, &|event| event.at_ns() >= opens_at_ns)
         {
-            diagram.open_at(healing);
+            diagram.open_at(event);
         }
         diagram
     }
@@ -159,12 +166,12 @@ impl<P: Simulated + Describe> Listener<P> for Drawing {
 
 impl State {
     fn update_level(&mut self, at_ns: u64) {
-        let Some(Excerpt { until_ns, details }) = &self.excerpt else {
+        let Some(Excerpt { until_ns, details, .. }) = &self.excerpt else {
             return;
         };
         let (level, text) = if at_ns > *until_ns {
-            (Level::Faults, "the trace is cut here: the rest of the wait is omitted")
-        } else if details.contains(&self.details) {
+            (Level::Faults, "the trace is cut here: the rest of the run is omitted")
+        } else if details.as_ref().is_none_or(|it| it.contains(&self.details)) {
             (Level::Details, "messages and records are shown from here")
         } else {
             (Level::Outline, "messages and records are omitted from here")

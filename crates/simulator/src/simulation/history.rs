@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::ops::Range;
 
 use consistency_linearizable::{
     Completion, Limits, Model, Operation, OperationId, Verdict, check_linearizable, replay,
@@ -25,8 +26,11 @@ pub(super) struct CheckedRun {
     deferred: Deferred,
     pub(super) operations: u64,
     pub(super) successes: u64,
-    /// The end of the last successful operation, after a liveness failure.
-    pub(super) last_success_ns: u64,
+    /// After a liveness failure, the time of the last success or of the first probe that is stuck.
+    pub(super) waiting_since_ns: u64,
+    /// After a violation of linearizability, the time from its last operation to the end of the
+    /// history.
+    pub(super) aftermath_ns: Option<Range<u64>>,
     /// The operations that explain the violation.
     pub(super) evidence: Vec<String>,
     pub(super) has_compared: bool,
@@ -47,14 +51,11 @@ impl CheckedRun {
 
     /// Adds the last successful operation to the evidence.
     pub(super) fn add_last_success<I: Debug, O: Debug>(&mut self, history: &[Operation<I, O>]) {
-        let successes = history.iter().filter_map(|operation| match operation.completion {
-            Completion::Ok { at, .. } => Some((at.time_ns?, operation)),
-            _ => None,
-        });
+        let successes = history.iter().filter_map(|it| Some((success_ns(it)?, it)));
         let Some((at_ns, last)) = successes.max_by_key(|(at_ns, _)| *at_ns) else {
             return self.evidence.push("no operation has succeeded".to_owned());
         };
-        self.last_success_ns = at_ns;
+        self.waiting_since_ns = self.waiting_since_ns.max(at_ns);
         self.evidence.push(format!("last success: {}", describe(last)));
     }
 
@@ -87,7 +88,8 @@ pub(super) fn check<M: Model>(
         deferred,
         operations: history.len() as u64,
         successes: history.iter().filter(is_success).count() as u64,
-        last_success_ns: 0,
+        waiting_since_ns: 0,
+        aftermath_ns: None,
         evidence: Vec::new(),
         has_compared: false,
     };
@@ -108,6 +110,10 @@ pub(super) fn check<M: Model>(
             let detail = format!("no order explains {} {noun}", operations.len());
             run.violate(Violation::new("linearizability", detail));
             run.evidence = operations.iter().map(|index| describe(&history[*index])).collect();
+            let evidence_ns =
+                operations.iter().filter_map(|index| success_ns(&history[*index])).max();
+            let history_ns = history.iter().filter_map(success_ns).max();
+            run.aftermath_ns = evidence_ns.zip(history_ns).map(|(start, end)| start..end);
 
             let returns = operations.iter().map(|index| history[*index].return_position());
             if lists_rejections && let Some(end) = returns.filter(|end| *end < u64::MAX).max() {
@@ -145,6 +151,13 @@ fn check_history<M: Model>(
         Verdict::Unknown { reason, .. } => {
             Err(format!("the checker exceeded its budget: {reason}"))
         }
+    }
+}
+
+const fn success_ns<I, O>(operation: &Operation<I, O>) -> Option<u64> {
+    match operation.completion {
+        Completion::Ok { at, .. } => at.time_ns,
+        _ => None,
     }
 }
 

@@ -60,7 +60,9 @@ where
         model: &'a M,
         description: &'a Description<'a, P, M::Input, M::Output>,
     ) -> Self {
-        let names_stuck_node = description.requires_responses;
+        // `after_run` may expect the nodes to reflect every operation that was generated.
+        let names_stuck_node =
+            description.requires_responses && campaign.comparison.after_run.is_none();
         Self {
             campaign,
             model,
@@ -199,8 +201,11 @@ where
             None => {}
         }
         match stuck {
-            Some((_, violation)) if self.description.probes_nodes => run.violate(violation),
-            Some((node, _)) => run.notes.stuck_node = Some((scenario.seed, node)),
+            Some(stuck) if self.description.probes_nodes => {
+                run.waiting_since_ns = stuck.since_ns;
+                run.violate(stuck.violation);
+            }
+            Some(stuck) => run.notes.stuck_node = Some((scenario.seed, stuck.node)),
             None => {}
         }
 

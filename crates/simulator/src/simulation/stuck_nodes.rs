@@ -49,7 +49,15 @@ pub(super) struct NodeProber<'a, P: Simulated, I, O> {
     pauses: u32,
     pauses_max: u32,
     started_ns: u64,
-    pub(super) stuck: Option<(NodeId, Violation)>,
+    target_since_ns: u64,
+    pub(super) stuck: Option<Stuck>,
+}
+
+pub(super) struct Stuck {
+    pub(super) node: NodeId,
+    /// The time of the first probe that it left undecided.
+    pub(super) since_ns: u64,
+    pub(super) violation: Violation,
 }
 
 #[derive(Clone, Copy)]
@@ -77,6 +85,7 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
             pauses: 0,
             pauses_max,
             started_ns: 0,
+            target_since_ns: 0,
             stuck: None,
         }
     }
@@ -142,6 +151,7 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
     fn begin_target(&mut self, cx: &mut WorkloadContext<'_, P>) {
         self.id_floor = self.last_id;
         self.pauses = 0;
+        self.target_since_ns = cx.now().as_nanos();
         self.pause(Duration::ZERO, cx);
 
         // Probing is bounded, and its time does not count against the limit of `progress`.
@@ -174,7 +184,8 @@ impl<'a, P: Simulated, I: Debug, O> NodeProber<'a, P, I, O> {
             "{node} neither executes nor rejects {}, retried for over a minute after the faults",
             self.kinds[kind].input
         );
-        self.stuck = Some((node, Violation::new(STUCK_NODE, detail)));
+        let violation = Violation::new(STUCK_NODE, detail);
+        self.stuck = Some(Stuck { node, since_ns: self.target_since_ns, violation });
         self.targets.clear();
         self.begin_target(cx);
     }

@@ -53,7 +53,8 @@ where
     /// `unanswered`. By default that is a note, because a client can retry.
     ///
     /// An unknown outcome is a response too. The printed report names the first node that has no
-    /// other, but only [`probe_each_node`](Self::probe_each_node) makes that a violation.
+    /// other, unless the campaign uses `after_run`. Only [`probe_each_node`](Self::probe_each_node)
+    /// makes that a violation.
     pub const fn require_responses(mut self) -> Self {
         self.description.requires_responses = true;
         self
@@ -99,7 +100,7 @@ where
 
     /// Repeats a run with all checks, and draws it. An empty implementation of [`Describe`] is
     /// enough for the labels. The diagram also shows each record, its fsync or its loss, and marks
-    /// duplicate messages. For a liveness failure, it omits most of the final wait.
+    /// duplicate and overtaken messages. For a liveness failure, it omits most of the final wait.
     ///
     /// The run is executed twice to detect nondeterminism, unless it passes and the campaign uses
     /// `open`, `operator` or `after_run`.
@@ -133,7 +134,7 @@ where
         run.notes.nondeterministic_seed = is_nondeterministic.then_some(scenario.seed);
 
         if run.outcome.violation.is_some() || self.campaign.may_repeat_seeds() {
-            let (again, redrawn) = draw(run.violates_liveness().then(|| drawing.excerpt(&run)))?;
+            let (again, redrawn) = draw(drawing.excerpt(&run))?;
             if is_same_run(&again.outcome, &run.outcome) {
                 drawing = redrawn;
             } else {

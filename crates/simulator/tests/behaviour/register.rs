@@ -35,6 +35,7 @@ pub(crate) enum Mode {
     /// Rejects reads, and reports writes as unknown until this many seconds have passed.
     TimesOutWritesFor(u64),
     RejectsButWrites,
+    RespondsBeforePersisting,
     /// Sends a message and an event ahead of each record. Neither reveals it.
     SignalsEarly,
     /// Follows each response with another, or with the same if `None`.
@@ -92,6 +93,7 @@ impl Register {
             (Mode::SendsInHashOrder, _) => {
                 HashSet::<u64>::from_iter(0..8).into_iter().for_each(|it| cx.send(NodeId(0), it));
             }
+            (Mode::RespondsBeforePersisting, Some(value)) => cx.emit(Response(id, Done(value))),
             (Mode::SendsTo(node), _) => cx.send(NodeId(node), cx.now().as_nanos()),
             _ => {}
         }
@@ -109,6 +111,7 @@ impl Register {
                 cx.emit_early(Response(RequestId(0), NotExecuted));
                 cx.emit(response);
             }
+            Mode::RespondsBeforePersisting if write.is_some() => {}
             Mode::RespondsEarly => cx.emit_early(response),
             Mode::SlowWrites if write.is_some() => {
                 self.delayed.push((cx.now() + Duration::from_secs(3), response));

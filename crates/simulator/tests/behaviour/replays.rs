@@ -51,24 +51,28 @@ fn only_the_effective_rejection_is_listed() {
 }
 
 #[test]
-fn second_copy_is_marked_as_duplicate() {
+fn duplicate_and_overtaken_messages_are_marked() {
     // Each message is its time of sending. The last node fails the run after its end.
     let nodes = [Mode::SendsTo(1), Mode::ReadsNonsense];
     let test = test(campaign(&nodes, "duplicate,reorder"));
     let mut duplicates = 0;
+    let mut overtaken = 0;
     for seed in 0..8 {
         let replay = whole_run(&test.simulate(seed..seed + 1).unwrap(), "duplicate,reorder");
         let text = test.replay(&replay).unwrap().1.text();
 
         let mut seen = Vec::new();
         for (_, label) in text.lines().filter_map(|line| line.split_once("n0 -> n1")) {
-            let message = label.split_whitespace().next();
+            let message: u64 = label.split_whitespace().next().unwrap().parse().unwrap();
+            let is_overtaken = !seen.contains(&message) && seen.iter().any(|it| *it > message);
+            assert_eq!(label.contains("(overtaken, sent at"), is_overtaken, "{label}");
+            overtaken += usize::from(is_overtaken);
             assert_eq!(label.contains("(duplicate, sent at"), seen.contains(&message), "{label}");
             duplicates += usize::from(seen.contains(&message));
             seen.push(message);
         }
     }
-    assert!(duplicates > 0);
+    assert!(duplicates > 0 && overtaken > 0);
 }
 
 #[test]

@@ -83,3 +83,13 @@ fn required_responses_only_name_the_node() {
     assert!(report.to_string().contains("in seed 0, n2 neither"), "{report}");
     assert_eq!((report.trace_hash(), steps.get()), (plain.trace_hash(), plain_steps));
 }
+
+#[test]
+fn trace_reaches_stuck_node_behind_slow_one() {
+    let nodes = [Mode::Correct, Mode::TimesOutWritesFor(10), Mode::IgnoresAll];
+    let test = test(campaign(&nodes, "none")).probe_each_node();
+    let replay = "seed=0 faults=none options=0 clients=1 turns=0 choices=".parse().unwrap();
+    let (report, diagram) = test.replay(&replay).unwrap();
+    assert_violates(&report, "stuck-node", "n2 neither");
+    assert!(diagram.outline().contains("n2         request"), "{}", diagram.outline());
+}

@@ -29,7 +29,9 @@ fn state_that_a_crash_undoes_is_ignored() {
 
 #[test]
 fn state_that_a_client_saw_is_compared() {
-    assert_violates(&simulate(comparing(&[Mode::RespondsEarly], "torn")), "divergence", "(restart");
+    for mode in [Mode::RespondsEarly, Mode::RespondsBeforePersisting] {
+        assert_violates(&simulate(comparing(&[mode], "torn")), "divergence", "(restart");
+    }
 }
 
 #[test]
