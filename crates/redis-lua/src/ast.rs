@@ -4,6 +4,12 @@ use std::sync::Arc;
 
 use super::code::Operator;
 
+/// The position of a function in the list of its chunk, in which inner functions come first.
+///
+/// The depth of a tree is limited for each function. If the trees were nested, their depths would
+/// add up, and compiling or dropping them could overflow the stack.
+pub(super) type FunctionIndex = usize;
+
 /// An expression with its line and tree depth. The depth of a chain such as `a+a+a` is its length.
 #[derive(Debug)]
 pub(super) struct Node {
@@ -19,7 +25,7 @@ pub(super) enum Expression {
     Number(f64),
     Text(Arc<[u8]>),
     Vararg,
-    Function(Box<Function>),
+    Function(FunctionIndex),
     /// A local variable of the current function, by index.
     Local(usize),
     /// A variable of an enclosing function, by upvalue index.
@@ -43,7 +49,7 @@ pub(super) enum Expression {
 #[derive(Debug)]
 pub(super) enum Statement {
     Local(Vec<usize>, Vec<Node>),
-    LocalFunction(usize, Box<Function>),
+    LocalFunction(usize, FunctionIndex),
     Assign(Vec<Node>, Vec<Node>),
     Call(Node),
     Do(Block),

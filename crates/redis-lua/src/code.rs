@@ -193,7 +193,7 @@ pub(super) enum Constant {
 }
 
 /// A compiled function.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Code {
     pub(super) instructions: Vec<Instruction>,
     pub(super) lines: Vec<u32>,

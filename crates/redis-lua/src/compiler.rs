@@ -2,15 +2,22 @@
 
 use std::sync::Arc;
 
-use super::ast::{Block, Expression, Function, Node, Statement};
+use super::ast::{Block, Expression, Function, FunctionIndex, Node, Statement};
 use super::code::{CONSTANTS, Code, Constant, Instruction, Operator, Source};
 use super::shape::Shape;
 use super::{Dialect, parser};
 
 /// Compiles a chunk. Errors begin with its name and the line.
 pub(super) fn compile(name: &str, text: &[u8], dialect: Dialect) -> Result<Arc<Code>, String> {
-    let main = parser::parse(name, text, dialect)?;
-    let code = function(&main).map_err(|(line, error)| format!("{name}:{line}: {error}"))?;
+    let functions = parser::parse(name, text, dialect)?;
+    let mut compiled = Vec::with_capacity(functions.len());
+    for source in &functions {
+        let code = function(source, &compiled);
+        compiled.push(Compiled { source, code });
+    }
+
+    let main = compiled.swap_remove(functions.len() - 1);
+    let code = main.code.map_err(|(line, error)| format!("{name}:{line}: {error}"))?;
     Ok(Arc::new(code))
 }
 
@@ -22,7 +29,15 @@ const FIELDS_MAX: u8 = 50;
 type Error = (u32, &'static str);
 type Done = Result<(), Error>;
 
+struct Compiled<'a> {
+    source: &'a Function,
+    /// An error counts once the enclosing function reaches this one, so that the first is reported.
+    code: Result<Code, Error>,
+}
+
 struct Compiler<'a> {
+    /// The earlier functions of the chunk, which include the inner ones.
+    compiled: &'a [Compiled<'a>],
     function: &'a Function,
     code: Code,
     /// The registers of the local variables.
@@ -34,8 +49,9 @@ struct Compiler<'a> {
     breaks: Vec<Vec<usize>>,
 }
 
-fn function(function: &Function) -> Result<Code, Error> {
+fn function(function: &Function, compiled: &[Compiled<'_>]) -> Result<Code, Error> {
     let mut compiler = Compiler {
+        compiled,
         function,
         code: Code::default(),
         local_registers: vec![0; function.locals.len()],
@@ -156,10 +172,10 @@ impl Compiler<'_> {
                 self.bind_local(*local, at);
                 if self.function.locals[*local].is_captured {
                     let from = self.reserve(1)?;
-                    self.closure(function, from)?;
+                    self.closure(*function, from)?;
                     self.emit(Instruction::SetCell { cell: at, from: from.into() });
                 } else {
-                    self.closure(function, at)?;
+                    self.closure(*function, at)?;
                 }
                 self.free = free + 1;
                 return Ok(());
@@ -482,8 +498,9 @@ impl Compiler<'_> {
         Ok((at, count))
     }
 
-    fn closure(&mut self, inner: &Function, to: u8) -> Done {
-        let mut code = function(inner)?;
+    fn closure(&mut self, index: FunctionIndex, to: u8) -> Done {
+        let Compiled { source: inner, code } = &self.compiled[index];
+        let mut code = code.clone()?;
         let locate = |upvalue: &super::ast::Upvalue| {
             let at =
                 if upvalue.is_local { self.local_registers[upvalue.at] } else { upvalue.at as u8 };
@@ -559,7 +576,7 @@ impl Compiler<'_> {
                 self.line = node.line;
                 self.emit(Instruction::GetGlobal { to, name });
             }
-            Expression::Function(function) => self.closure(function, to)?,
+            Expression::Function(function) => self.closure(*function, to)?,
             Expression::Vararg => {
                 self.emit(Instruction::Vararg { to, count: 2 });
             }

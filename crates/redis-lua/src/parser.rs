@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Dialect;
-use super::ast::{Block, Expression, Function, Local, Node, Statement, Upvalue};
+use super::ast::{Block, Expression, Function, FunctionIndex, Local, Node, Statement, Upvalue};
 use super::code::Operator;
 use super::lexer::{Error, Lexer, Token};
 
@@ -14,13 +14,14 @@ const DEPTH_MAX: u32 = 200;
 const LOCALS_MAX: usize = 200;
 const UPVALUES_MAX: usize = 60;
 
-/// Parses a chunk. Errors begin with its name and the line.
-pub(super) fn parse(name: &str, text: &[u8], dialect: Dialect) -> Result<Function, String> {
+/// Parses a chunk into its functions, with the main one last. Errors begin with its name and the line.
+pub(super) fn parse(name: &str, text: &[u8], dialect: Dialect) -> Result<Vec<Function>, String> {
     let mut parser = Parser {
         lexer: Lexer::new(text),
         token: Token::End,
         line: 1,
         functions: Vec::new(),
+        finished: Vec::new(),
         depth: 0,
         dialect,
     };
@@ -34,6 +35,7 @@ struct Parser<'a> {
     /// The line of the token.
     line: u32,
     functions: Vec<FunctionState>,
+    finished: Vec<Function>,
     depth: u32,
     dialect: Dialect,
 }
@@ -50,7 +52,7 @@ struct FunctionState {
 type Parsed<T> = Result<T, Error>;
 
 impl Parser<'_> {
-    fn chunk(&mut self) -> Parsed<Function> {
+    fn chunk(&mut self) -> Parsed<Vec<Function>> {
         self.advance()?;
         let mut main = FunctionState::default();
         main.function.is_vararg = true;
@@ -63,7 +65,8 @@ impl Parser<'_> {
             self.functions.pop().map_or_else(Function::default, |state| state.function);
         function.body = body;
         function.end_line = self.line;
-        Ok(function)
+        self.finished.push(function);
+        Ok(std::mem::take(&mut self.finished))
     }
 
     fn advance(&mut self) -> Parsed<()> {
@@ -244,9 +247,10 @@ impl Parser<'_> {
     /// The block of a loop.
     fn body(&mut self) -> Parsed<Block> {
         self.state()?.loops += 1;
-        let block = self.block();
+        // After an error, the current function may be an inner one.
+        let block = self.block()?;
         self.state()?.loops -= 1;
-        block
+        Ok(block)
     }
 
     fn condition(&mut self, line: u32) -> Parsed<Statement> {
@@ -303,7 +307,7 @@ impl Parser<'_> {
             let name = self.name()?;
             let local = self.declare(name)?;
             self.activate(&[local])?;
-            return Ok(Statement::LocalFunction(local, Box::new(self.function(false)?)));
+            return Ok(Statement::LocalFunction(local, self.function(false)?));
         }
         let mut names = vec![self.name()?];
         while self.take(",")? {
@@ -328,12 +332,12 @@ impl Parser<'_> {
             let key = node(Expression::Text(key), line, &[])?;
             target = index(target, key, line)?;
         }
-        let function = Expression::Function(Box::new(self.function(is_method)?));
+        let function = Expression::Function(self.function(is_method)?);
         Ok(Statement::Assign(vec![target], vec![node(function, line, &[])?]))
     }
 
     /// Parses the parameters and body of a function.
-    fn function(&mut self, is_method: bool) -> Parsed<Function> {
+    fn function(&mut self, is_method: bool) -> Parsed<FunctionIndex> {
         let line = self.line;
         self.functions.push(FunctionState::default());
         self.state()?.function.line = line;
@@ -377,7 +381,8 @@ impl Parser<'_> {
         let mut function =
             self.functions.pop().map_or_else(Function::default, |state| state.function);
         (function.body, function.end_line) = (body, end_line);
-        Ok(function)
+        self.finished.push(function);
+        Ok(self.finished.len() - 1)
     }
 
     fn assignment(&mut self) -> Parsed<Statement> {
@@ -478,7 +483,7 @@ impl Parser<'_> {
             Token::Symbol("function") => {
                 self.advance()?;
                 let function = self.function(false)?;
-                return node(Expression::Function(Box::new(function)), line, &[]);
+                return node(Expression::Function(function), line, &[]);
             }
             _ => return self.suffixed(),
         };

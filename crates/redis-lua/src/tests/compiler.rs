@@ -48,3 +48,27 @@ fn script_exceeding_compiler_limits_is_rejected() {
     assert!(error(&"local a ".repeat(201)).contains("more than 200 local variables"));
     assert!(error(&format!("f({}1)", "1,".repeat(300))).contains("too complex"));
 }
+
+#[test]
+fn syntax_error_in_function_within_loop_is_reported() {
+    for (head, tail) in [("for i = 1, 2 do", "end"), ("while a do", "end"), ("repeat", "until a")] {
+        let script = format!("{head} f(function() x = = end) {tail}");
+        assert_eq!(error(&script), "test:1: unexpected symbol near '='");
+    }
+}
+
+#[test]
+fn long_chains_in_nested_functions_fit_the_stack() {
+    for link in ["+ 1", " and 1", "()", ".a"] {
+        let nest = |inner, _| format!("(function() return {inner} end){}", link.repeat(197));
+        let chains = (0..48).fold("1".to_owned(), nest);
+        assert_results(&[(&format!("local function f() return {chains} end return 7"), "7")]);
+    }
+}
+
+#[test]
+fn first_of_two_compiler_errors_is_reported() {
+    let call = format!("f({}1)", "1,".repeat(300));
+    assert!(error(&format!("{call}\nreturn function() {call} end")).starts_with("test:1:"));
+    assert!(error(&format!("\nlocal function g() {call} end\n{call}")).starts_with("test:2:"));
+}
