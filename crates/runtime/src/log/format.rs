@@ -32,12 +32,17 @@
 //! valid. A seal is a marker without a body. It follows the last record of an idle log, and the
 //! next record overwrites it.
 
+use std::ops::Range;
+
 use transport::{NodeId, Token};
 
 pub(super) const SEGMENT_HEADER_BYTES: usize = 128;
 pub(super) const RECORD_HEADER_BYTES: usize = 25;
 pub(super) const VERSION: u16 = 1;
 pub(crate) const CLUSTER_BYTES_MAX: usize = 63;
+/// No log gets near the end of this range, so the numbers around a valid one exist too.
+const SEQUENCES: Range<u64> = 1..1 << 63;
+
 const MAGIC: &[u8; 8] = b"concordL";
 
 /// The cluster and node that a log belongs to.
@@ -96,12 +101,16 @@ impl SegmentHeader {
         if version != VERSION {
             return Err(HeaderError::Version(version));
         }
+        let sequence = u64_at(content, 14);
+        if !SEQUENCES.contains(&sequence) {
+            return Err(HeaderError::Damaged);
+        }
 
         let name_len = usize::from(content[46]).min(CLUSTER_BYTES_MAX);
         let name = String::from_utf8_lossy(&content[47..47 + name_len]);
         Ok(Self {
             owner: Owner { cluster: name.into_owned(), node: NodeId(u32_at(content, 10)) },
-            sequence: u64_at(content, 14),
+            sequence,
             file_bytes: u64_at(content, 22),
             previous_token: Token(u64_at(content, 30)),
             previous_end: u64_at(content, 38),

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use transport::{NodeId, Token};
 
 use super::files::Dir;
+use super::format::{HeaderError, SegmentHeader};
 use super::{Frames, Log, Owner, RECORD_HEADER_BYTES, Writer};
 use crate::Error;
 use crate::simulated::{SimulatedDisk as Disk, Unsynced};
@@ -410,4 +411,19 @@ fn incomplete_rewrite_is_rejected_even_with_all_older_segments() {
     log.append(&mut frames([6], Some(4))).unwrap();
     assert_eq!(disk.segments().len(), 1);
     assert_eq!(open(&disk.copy()).unwrap().1, expected(4..=6));
+}
+
+// Recovery computes the number before a segment's, and the writer those after it.
+#[test]
+fn impossible_sequence_number_is_damage() {
+    for sequence in [0, u64::MAX - 1, u64::MAX] {
+        let header = SegmentHeader {
+            owner: owner(),
+            sequence,
+            file_bytes: SEGMENT_BYTES,
+            previous_token: Token(7),
+            previous_end: 0,
+        };
+        assert_eq!(SegmentHeader::decode(&header.encode()), Err(HeaderError::Damaged));
+    }
 }
