@@ -34,12 +34,17 @@ impl Parser {
     ///
     /// # Errors
     ///
-    /// The text of the error reply. The connection must close after it.
+    /// The text of the error reply. The connection must close after it. Until then, as while
+    /// earlier requests complete, the same input gives the same error.
     pub(super) fn is_complete(
         &mut self,
         input: &[u8],
         is_authenticated: bool,
     ) -> Result<bool, String> {
+        self.advance(input, is_authenticated).inspect_err(|_| _ = self.reset())
+    }
+
+    fn advance(&mut self, input: &[u8], is_authenticated: bool) -> Result<bool, String> {
         if self.missing.is_none() {
             if input.starts_with(TLS_HANDSHAKE) {
                 return Err("ERR Protocol error: this port does not speak TLS".into());
@@ -194,6 +199,16 @@ mod tests {
             }
         }
         assert_eq!((count, buffer.len()), (4, 0));
+    }
+
+    // A second attempt began after the bad line: it panicked, or accepted the request.
+    #[test]
+    fn second_attempt_repeats_the_error() {
+        for input in [&b"*x\r\n\r\n"[..], b"*x\r\n*0\r\n", b"*1\r\n$-5\r\n$4\r\nPING\r\n"] {
+            let mut parser = Parser::default();
+            let error = parser.is_complete(input, true).unwrap_err();
+            assert_eq!(parser.is_complete(input, true), Err(error));
+        }
     }
 
     #[test]
