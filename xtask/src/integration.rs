@@ -8,9 +8,11 @@
 //! | `job` | one campaign: its command and its result |
 //! | `plan` | the campaigns of the matrix, and those of a soak test |
 //! | `injected_bugs` | the comparison of `--weaken` in debug and release builds |
+//! | `fuzz` | the check that the fuzz targets compile |
 //! | `raft_rs` | the example that simulates another library |
 //! | `summary` | the final table and the failures |
 
+mod fuzz;
 mod injected_bugs;
 mod job;
 mod plan;
@@ -68,7 +70,7 @@ pub(crate) struct Args {
     /// A name that `concord sim --protocol` takes, or `service-memory` or `service-disk`.
     #[arg(long, default_value = "all", value_name = "NAME")]
     protocol: String,
-    /// Skip the injected bugs, the raft-rs example, the slow links and the tests marked `ignore`.
+    /// Run only the campaigns and the determinism check.
     #[arg(long)]
     only_campaigns: bool,
     /// Run a soak test of this length instead: fresh seeds, with random cluster sizes, clients,
@@ -178,6 +180,11 @@ fn check_rest(workspace: &Workspace, args: &Args, summary: &mut Summary) {
         Err(error) => summary.fail(error),
     }
 
+    if fuzz::has_cpp_compiler() {
+        run_tests("the lints of the fuzz targets", || fuzz::lint(workspace), summary);
+    } else {
+        summary.note("the fuzz targets: skipped, because there is no C++ compiler".to_owned());
+    }
     run_tests("the raft-rs example", || raft_rs::check(workspace), summary);
     run_tests("the slow links", || slow_links(workspace), summary);
     run_tests("the tests marked `ignore`", || ignored_tests(workspace), summary);
