@@ -10,7 +10,6 @@ use crate::{Consistency, OperationId, ProcessId};
 /// read from a file, an event's number serves as its line.
 ///
 /// ```
-/// # use consistency_history as consistency;
 /// use consistency::{Error, Format, parse};
 ///
 /// let result = parse(b"{\"process\":0,\"type\":\"invoked\"}", Format::JsonLines);

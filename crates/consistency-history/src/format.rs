@@ -39,7 +39,6 @@ use crate::Value;
 /// A text format for histories.
 ///
 /// ```
-/// # use consistency_history as consistency;
 /// use consistency::Format;
 ///
 /// assert_eq!(Format::detect(b"[{:process 0, :type :invoke, :f :read}]"), Some(Format::JepsenEdn));
@@ -122,7 +121,6 @@ impl Format {
     /// Every format.
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// # use consistency::Format;
     /// assert_eq!(Format::every().last(), Some(Format::Textbook));
     /// ```
@@ -156,7 +154,6 @@ impl Format {
     /// history. Pass it to the model, or to `Transactions::with_initial`.
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// # use consistency::{Format, Value};
     /// assert_eq!(Format::KeyValueLog.initial_value(), Some(Value::from("")));
     /// assert_eq!(Format::JepsenLog.initial_value(), None);
@@ -180,7 +177,6 @@ impl Format {
     /// applies.
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// # use consistency::Format;
     /// assert!(!Format::Plume.has_times());
     /// ```

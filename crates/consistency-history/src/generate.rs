@@ -6,7 +6,6 @@
 //! construction, except for the stale reads of [`stale_store`].
 //!
 //! ```
-//! # mod consistency { pub use consistency_history::{self as history, *}; }
 //! use consistency::history::generate::{self, Settings};
 //!
 //! let settings = Settings { operations: 1_000, clients: 8, ..Settings::default() };
@@ -35,7 +34,6 @@ use store::StoreObject;
 /// reads. O(operations).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::generate::{self, Settings};
 ///
 /// let correct = generate::register(&Settings::default());
@@ -51,7 +49,6 @@ pub fn register(settings: &Settings) -> Operations<Register> {
 /// values. Removes of even values report whether they found the value. O(n log n).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// # use consistency::history::generate::{Settings, set};
 /// assert_eq!(set(&Settings::default()), set(&Settings::default()));
 /// ```
@@ -63,7 +60,6 @@ pub fn set(settings: &Settings) -> Operations<Set> {
 /// A history of one queue: half enqueues of 1, 2, 3 …, half dequeues. O(operations).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// # use consistency::history::generate::{Settings, queue};
 /// assert_ne!(queue(&Settings::default()), queue(&Settings { seed: 1, ..Settings::default() }));
 /// ```
@@ -75,7 +71,6 @@ pub fn queue(settings: &Settings) -> Operations<FifoQueue> {
 /// A history of one stack: half pushes of 1, 2, 3 …, half pops. O(operations).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// # use consistency::history::generate::{Settings, stack};
 /// assert!(stack(&Settings { operations: 0, ..Settings::default() }).is_empty());
 /// ```
@@ -88,7 +83,6 @@ pub fn stack(settings: &Settings) -> Operations<Stack> {
 /// log n).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// # use consistency::history::generate::{Settings, priority_queue};
 /// assert_eq!(priority_queue(&Settings::default()).len(), 1_000);
 /// ```
@@ -101,7 +95,6 @@ pub fn priority_queue(settings: &Settings) -> Operations<PriorityQueue> {
 /// about 10 % too low. O(operations).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// # use consistency::history::generate::{Settings, counter};
 /// assert_eq!(counter(&Settings::default()).len(), 1_000);
 /// ```
@@ -115,7 +108,6 @@ pub fn counter(settings: &Settings) -> Operations<Counter> {
 /// O(operations × accounts).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::generate::{self, Settings};
 ///
 /// let settings = Settings { operations: 100, ..Settings::default() };
@@ -135,7 +127,6 @@ pub fn bank(settings: &Settings, accounts: usize) -> (Bank, Operations<Bank>) {
 /// linearizable. A wrong get is far staler. O(n log n).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::generate::{self, Settings};
 ///
 /// let settings = Settings { operations: 100, ..Settings::default() };

@@ -10,7 +10,6 @@ use crate::{Consistency, OperationId, ProcessId, UnknownReason, Value};
 /// The result of a check, with its certificate. Neither `Unknown` nor `NotCheckable` is success.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as verdict, *}; }
 /// use consistency::verdict::Judgement;
 ///
 /// let judgement = Judgement::Holds(vec![0, 1]);
@@ -143,7 +142,6 @@ const fn about_nil(value: &Value) -> &'static str {
 /// A violated rule, by its name in the literature.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as verdict, *}; }
 /// use consistency::verdict::Rule;
 ///
 /// const LOST: Rule = Rule { name: "lost-update", about: "two transactions read one version and both replace it" };
@@ -192,7 +190,6 @@ impl Anomaly {
     /// The final edges, if they form a cycle. Empty otherwise.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, self as verdict, *}; }
     /// use consistency::history::OperationId;
     /// use consistency::verdict::{Anomaly, Edge, Reason, Rule};
     ///
@@ -241,7 +238,6 @@ impl Anomaly {
 /// A dependency edge: `source` must precede `target`, for the given reason.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as verdict, *}; }
 /// use consistency::history::OperationId;
 /// use consistency::verdict::{Edge, Reason};
 ///

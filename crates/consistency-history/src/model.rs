@@ -44,7 +44,6 @@ use crate::{Event, EventKind, Function, Model, Value};
 /// [`History`](crate::History) adds the line and the value.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::{CasRegister, Notation};
 ///
 /// assert_eq!(CasRegister::NAME, "cas-register");

@@ -37,7 +37,6 @@ use crate::{Limits, Linearization, Model, Operation, UnknownReason, Verdict, Vio
 /// search runs first, and linearizes most valid histories in linear time.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::history::{ProcessId, Recorder};
 /// use consistency::linearizable::replay;
 /// use consistency::model::{CasRegister, RegisterInput, RegisterOutput};
@@ -68,7 +67,6 @@ pub fn check_linearizable<M: Model>(
 /// Like [`check_linearizable`], but also returns the algorithm that decided each key.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
 /// use consistency::linearizable::check_linearizable_in_full;
 /// use consistency::model::CasRegister;
 /// use consistency::{Limits, Value};
@@ -90,7 +88,6 @@ pub fn check_linearizable_in_full<M: Model>(
 /// for the log-linear checkers, and for benchmarking the search.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
 /// use consistency::linearizable::check_linearizable_by_search;
 /// use consistency::model::Register;
 /// use consistency::{Limits, Value};

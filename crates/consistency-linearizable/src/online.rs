@@ -69,7 +69,6 @@ impl<K> OnlineVerdict<K> {
 /// [`UnknownReason::OutputDecides`], but it is never wrong.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::Value;
 /// use consistency::history::ProcessId;
 /// use consistency::linearizable::{Online, OnlineVerdict};
@@ -291,7 +290,6 @@ impl<M: Notation> Online<M> {
     /// [`Error::Notation`], with the event's number as its line. The checker is then unchanged.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
     /// use consistency::linearizable::Online;
     /// use consistency::model::Register;
     /// use consistency::{Format, Value, parse};

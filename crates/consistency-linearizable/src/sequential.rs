@@ -72,7 +72,6 @@ const FALLBACK_STEPS_MIN: u64 = 4_000_000;
 /// it then has no program order.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, self as verdict, *}; }
 /// use consistency::history::{ProcessId, Recorder};
 /// use consistency::linearizable::replay_sequential;
 /// use consistency::model::{KeyValue, KvInput, KvOutput};

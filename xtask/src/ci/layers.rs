@@ -4,7 +4,8 @@
 //! 2. Normal and build dependencies go to lower layers only.
 //! 3. An environment (simulator, model checker, runtime) must not depend on a protocol.
 //! 4. Tests may also depend on any layer up to that of the environments, as long as the
-//!    dependencies of all kinds together form no cycle.
+//!    dependencies of all kinds together form no cycle. Only a part of a crate, which has that
+//!    crate's name as a prefix, may use its owner in tests.
 //! 5. The libraries that benchmarks compare with appear in the top layer only.
 //! 6. A dependency with the name of a member is that member, by path: some of these names belong
 //!    to unrelated packages in the Rust registry.
@@ -167,7 +168,8 @@ fn cycle(packages: &[Package]) -> Option<String> {
     let mut remaining: BTreeMap<&str, BTreeSet<&str>> = packages
         .iter()
         .map(|package| {
-            let names = others(package).map(|dependency| dependency.name.as_str());
+            let edges = others(package).filter(|it| !is_owner_in_tests(package, it));
+            let names = edges.map(|dependency| dependency.name.as_str());
             let members = names.filter(|name| packages.iter().any(|p| p.name == *name));
             (package.name.as_str(), members.collect())
         })
@@ -186,6 +188,11 @@ fn cycle(packages: &[Package]) -> Option<String> {
             return Some(format!("a dependency cycle among {}", names.join(", ")));
         }
     }
+}
+
+fn is_owner_in_tests(package: &Package, dependency: &Dependency) -> bool {
+    dependency.kind.as_deref() == Some("dev")
+        && package.name.starts_with(&format!("{}-", dependency.name))
 }
 
 /// Names of members that the lock file takes from a registry or a repository.
@@ -281,6 +288,15 @@ mod tests {
         ];
         let violations = check(&members);
         assert_eq!(violations, ["a dependency cycle among simulator, transport"]);
+    }
+
+    #[test]
+    fn dev_dependency_on_owner_is_accepted() {
+        let members = [
+            package("consistency-history", &[("dev", "consistency")]),
+            package("consistency", &[("normal", "consistency-history")]),
+        ];
+        assert_eq!(check(&members), Vec::<String>::new());
     }
 
     #[test]

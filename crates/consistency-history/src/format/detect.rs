@@ -13,7 +13,6 @@ impl Format {
     /// The format of these bytes, detected from their beginning; `None` when it is unknown.
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// # use consistency::Format;
     /// assert_eq!(Format::detect(b"{\"process\":0}"), Some(Format::JsonLines));
     /// assert_eq!(Format::detect(b"INFO  jepsen.util - 0\t:invoke\t:read\tnil"), Some(Format::JepsenLog));

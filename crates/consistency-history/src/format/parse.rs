@@ -21,7 +21,6 @@ use crate::{Error, History};
 /// error as in [`History::from_events`].
 ///
 /// ```
-/// # use consistency_history as consistency;
 /// use consistency::{Error, Format, parse};
 ///
 /// let text = b"[{:process 0, :type :invoke, :f :write, :value 3}\n {:process 0, :type :okay}]";
@@ -44,7 +43,6 @@ pub fn parse(bytes: &[u8], format: Format) -> Result<History, Error> {
 /// [`Error::KeyOfTwoKinds`], and [`Error::TwoSessions`].
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::Format;
 /// use consistency::history::{Recorded, parse_recorded};
 ///

@@ -40,7 +40,6 @@ const EAGER_BYTES: usize = 4096;
 /// operations or concatenated logs, which [`RecordedReader`] sorts.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::Format;
 /// use consistency::history::Reader;
 ///
@@ -105,7 +104,6 @@ impl Reader {
 /// [`Reader`].
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::Format;
 /// use consistency::history::{Recorded, RecordedReader};
 ///
@@ -145,7 +143,6 @@ impl RecordedReader {
     /// processes) memory.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::Format;
     /// use consistency::history::{Recorded, RecordedReader};
     ///
@@ -213,7 +210,6 @@ impl RecordedReader {
     /// about 50 times the memory of its text.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::RecordedReader;
     /// use consistency::{Error, Format};
     ///
@@ -250,7 +246,6 @@ impl RecordedReader {
     /// skewed.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::Format;
     /// use consistency::history::{Recorded, RecordedReader};
     ///
@@ -271,7 +266,6 @@ impl RecordedReader {
     /// [`Error::StepsDiffer`], with both numbers. Call it before the first chunk.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::Format;
     /// use consistency::history::RecordedReader;
     ///
@@ -292,7 +286,6 @@ impl RecordedReader {
     /// as an operation. Call it before the first chunk. It does not affect other formats.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, self as verdict, *}; }
     /// use consistency::Format;
     /// use consistency::history::{Recorded, RecordedReader};
     /// use consistency::verdict::Consistency;

@@ -14,7 +14,6 @@ use crate::{
 /// The history as JSON lines. [`parse`](crate::parse) gives an equal history. O(length).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::history::{ProcessId, Recorder, write_json_lines};
 /// use consistency::model::{KeyValue, KvInput, KvOutput};
 /// use consistency::{Format, History, Value, parse};
@@ -76,7 +75,6 @@ fn write_event(out: &mut String, event: &Event, index: Option<usize>) -> fmt::Re
 /// error are transaction numbers, from 1.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::Format;
 /// use consistency::history::{Recorded, parse_recorded, write_transactions};
 ///

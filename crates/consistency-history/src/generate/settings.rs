@@ -3,7 +3,6 @@
 /// The parameters of a history.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::generate::Settings;
 ///
 /// let broken = Settings { faults: 1, faults_from: 900, ..Settings::default() };

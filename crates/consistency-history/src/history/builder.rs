@@ -26,7 +26,6 @@ use crate::{
 /// Errors are reported in event order, by the first invalid event.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::history::{OperationsBuilder, Reader};
 /// use consistency::model::CasRegister;
 /// use consistency::{Format, Value};

@@ -8,7 +8,6 @@ use crate::{ProcessId, Value};
 /// The kind of an event.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::EventKind;
 ///
 /// assert_eq!(EventKind::from_name("info"), Some(EventKind::Info));
@@ -55,7 +54,6 @@ impl EventKind {
 /// The function that an operation calls.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::Function;
 ///
 /// assert_eq!(Function::from_name("cas"), Function::Cas);
@@ -175,7 +173,6 @@ impl fmt::Display for Function {
 /// One event of a history, untyped. A [`Notation`](crate::Notation) gives it a meaning.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::Value;
 /// use consistency::history::{Event, EventKind, Function, ProcessId};
 ///

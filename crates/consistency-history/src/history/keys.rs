@@ -15,7 +15,6 @@ use crate::{Error, Value};
 /// Where the events of a history store their key.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::KeyPlace;
 /// use consistency::{Format, parse};
 ///
@@ -42,7 +41,6 @@ impl KeyPlace {
     /// [`KeyPlace::Unclear`].
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::KeyPlace;
     /// use consistency::{Format, parse};
     ///
@@ -129,7 +127,6 @@ impl History {
     /// Treats every read that returned nil as having an unknown result, as Knossos does. O(n).
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as model, *}; }
     /// use consistency::model::Register;
     /// use consistency::{Format, Value, parse};
     ///

@@ -11,7 +11,6 @@ const ANCHOR_EVERY: usize = 64;
 /// The line of each event or transaction in its file, in the order of the file.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::Value;
 /// use consistency::history::{Lines, OperationsBuilder};
 /// use consistency::model::CasRegister;

@@ -59,7 +59,6 @@ impl Function {
     /// Whether this function returns a result in every model, as a read does.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::Function;
     ///
     /// assert!(Function::Dequeue.has_result() && !Function::Put.has_result());
@@ -75,7 +74,6 @@ impl History {
     /// the reads that follow the recovery from all faults in this way. O(n).
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::OperationId;
     /// use consistency::{Format, parse};
     ///
@@ -94,7 +92,6 @@ impl History {
     /// value, or a step `[poll]` without its messages. Their results constrain nothing. O(n).
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::OperationId;
     /// use consistency::{Format, parse};
     ///
@@ -115,7 +112,6 @@ impl History {
     /// of it returned `true`. O(n).
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::Function;
     /// use consistency::{Format, parse};
     ///
@@ -153,7 +149,6 @@ impl History {
     /// counter, whose reads cannot return nil. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// use consistency::{Format, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :read} {:process 0, :type :ok, :f :read, :value nil}";

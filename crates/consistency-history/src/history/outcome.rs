@@ -14,7 +14,6 @@ impl History {
     /// counts only for a function that returns a value. It stops at the first match.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::Function;
     /// use consistency::{Format, parse};
     ///
@@ -53,7 +52,6 @@ impl History {
     /// succeeded. Returns whether any was changed. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// use consistency::{Format, parse};
     ///
     /// let acquire = |process: u8, result: &str| format!(
@@ -104,7 +102,6 @@ impl History {
     /// than the expected one. O(n).
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// use consistency::{Format, parse};
     ///
     /// let text = br#"{"process":0,"f":"cas","value":[1,2],"result":false,"start":1,"end":2}"#;

@@ -35,7 +35,6 @@ pub type OperationOf<M> = Operation<<M as Model>::Input, <M as Model>::Output>;
 /// [`History::iter`] and [`History::call_and_end`] do not.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::KeyValue;
 /// use consistency::{Format, Value, parse};
 ///
@@ -89,7 +88,6 @@ impl History {
     /// number as its line.
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// use consistency::History;
     ///
     /// assert_eq!(History::from_events(Vec::new())?.operations_count(), 0);
@@ -106,7 +104,6 @@ impl History {
     /// [`Recorder`](crate::Recorder) may overlap on one process.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
     /// use consistency::history::{ProcessId, Recorder};
     /// use consistency::model::{KeyValue, KvInput, KvOutput};
     /// use consistency::{History, Value};
@@ -222,7 +219,6 @@ impl History {
     /// Iterates over the events, in order.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::EventKind;
     /// use consistency::{Format, parse};
     ///
@@ -244,7 +240,6 @@ impl History {
     /// The call and the completion of an operation, without a list of all events.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::OperationId;
     /// use consistency::{Format, parse};
     ///
@@ -273,7 +268,6 @@ impl History {
     /// The line of an operation's call in its file, from 1.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::history::OperationId;
     /// use consistency::{Format, parse};
     ///

@@ -12,7 +12,6 @@ use crate::{Completion, Error, Moment, Operation, OperationId, ProcessId};
 /// A rejected call of the [`Recorder`]: the error, and the value that was passed in.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::history::{ProcessId, Recorder};
 /// use consistency::model::{KvInput, KvOutput};
 ///
@@ -47,7 +46,6 @@ impl<T: fmt::Debug> core::error::Error for Refused<T> {
 /// processes).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::history::{Completion, ProcessId, Recorder};
 /// use consistency::model::{KvInput, KvOutput};
 ///

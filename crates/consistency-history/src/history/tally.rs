@@ -37,7 +37,6 @@ impl History {
     /// The outcomes of each function, by its name. O(n log functions).
     ///
     /// ```
-    /// # use consistency_history as consistency;
     /// use consistency::{Format, parse};
     ///
     /// let text = b"{:process 0, :type :invoke, :f :write, :value 1} {:process 0, :type :fail, :f :write}";

@@ -55,7 +55,6 @@ impl BankInput {
 /// other `fail` means only that no money moved.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{Bank, BankInput, BankOutput};
 ///

@@ -32,7 +32,6 @@ type Group = Arc<[Chunk]>;
 /// share their memory. A change copies O(n / 1,024) words.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{PoolInput, Stack};
 ///

@@ -5,7 +5,6 @@ use crate::{Event, EventKind, Function, Model, Notation, Tally, Value};
 /// The input of a [`Counter`].
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::{CounterCall, CounterInput};
 ///
 /// assert_eq!(CounterInput::add(-3).at("x").call, CounterCall::Add(-3));
@@ -63,7 +62,6 @@ impl CounterInput {
 /// A counter. In a history: `add` with an integer, and `read`.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{Counter, CounterInput, CounterOutput};
 ///

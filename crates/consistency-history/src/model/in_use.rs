@@ -16,7 +16,6 @@ use crate::{
 /// contents explain: until a take finds it empty, any value may be pre-existing.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{InUse, PoolInput, PoolOutput};
 ///
@@ -52,7 +51,6 @@ enum Preexisting {
 /// One possible state of an [`InUse`] object.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{InUse, Notation};
 ///

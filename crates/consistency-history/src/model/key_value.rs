@@ -15,7 +15,6 @@ use crate::{
 /// The input of a key-value store.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::KvInput;
 ///
 /// let input = KvInput::cas("x", 1, 2);
@@ -123,7 +122,6 @@ pub enum KvOutput {
 /// A key-value store. The state is the value of one key; `Nil` is an absent key.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::{KeyValue, KvInput, KvOutput};
 /// use consistency::{Model, Value};
 ///
@@ -153,7 +151,6 @@ impl KeyValue {
     /// Overrides the initial values of these keys.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as model, *}; }
     /// use consistency::model::KeyValue;
     /// use consistency::{Model, Value};
     ///
@@ -170,7 +167,6 @@ impl KeyValue {
     /// GET` and etcd's `prev_kv` do. The name of this model is `map`.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as model, *}; }
     /// use consistency::model::{KeyValue, KvInput, KvOutput};
     /// use consistency::{Model, Value};
     ///

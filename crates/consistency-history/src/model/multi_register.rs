@@ -16,7 +16,6 @@ use crate::{Event, EventKind, Function, Model, Notation, Value};
 /// The input of a [`MultiRegister`].
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::{MultiInput, MultiStep};
 ///
 /// let both = MultiInput::write([("x".into(), 1.into()), ("y".into(), 2.into())]);
@@ -73,7 +72,6 @@ impl MultiInput {
 /// `[["r","x",null],["w","y",2]]`.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::{MultiInput, MultiOutput, MultiRegister};
 /// use consistency::{Model, Value};
 ///

@@ -11,7 +11,6 @@ use crate::{Event, EventKind, Function, Model, Notation, ProcessId, Value};
 /// The input of a [`Mutex`] or an [`OwnedMutex`].
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::history::ProcessId;
 /// use consistency::model::MutexInput;
 ///
@@ -62,7 +61,6 @@ impl MutexInput {
 /// A lock that any process may release. The state is whether it is held.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::Model;
 /// use consistency::history::ProcessId;
 /// use consistency::model::{Mutex, MutexInput};
@@ -77,7 +75,6 @@ pub struct Mutex;
 /// A lock that only its holder may release. The state is the holder.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, self as model, *}; }
 /// use consistency::Model;
 /// use consistency::history::ProcessId;
 /// use consistency::model::{MutexInput, OwnedMutex};

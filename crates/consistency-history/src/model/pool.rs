@@ -12,7 +12,6 @@ use crate::{
 /// [`PriorityQueue`](crate::PriorityQueue).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::PoolInput;
 ///
 /// let enqueue = PoolInput::put(1).at("jobs");
@@ -40,7 +39,6 @@ pub enum PoolCall {
 /// The output of a queue, a stack or a priority queue.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{FifoQueue, PoolInput, PoolOutput};
 ///

@@ -7,7 +7,6 @@ use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 /// taken the greatest value, or nothing.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{PoolInput, PoolOutput, PriorityQueue};
 ///

@@ -11,7 +11,6 @@ use crate::{Contents, Event, EventKind, Function, Model, Notation, Role, Shape, 
 /// The input of a set.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::SetInput;
 ///
 /// let add = SetInput::add(1).at("members");
@@ -43,7 +42,6 @@ pub enum SetCall {
 /// The output of a set.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{Set, SetInput, SetOutput};
 ///
@@ -103,7 +101,6 @@ impl SetInput {
 /// A set that starts empty.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{Set, SetInput, SetOutput};
 ///

@@ -6,7 +6,6 @@ use crate::{Contents, Function, Shape, Value, model::pool::Pool};
 /// when the stack is empty. An indeterminate pop may have taken the top value, or nothing.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{PoolInput, PoolOutput, Stack};
 ///

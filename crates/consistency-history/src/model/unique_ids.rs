@@ -11,7 +11,6 @@ use crate::{
 /// histories the function is `generate`, as in the workloads of Jepsen and Maelstrom.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{PoolInput, PoolOutput, UniqueIds};
 ///

@@ -14,7 +14,6 @@ use crate::{
 /// The state also counts indeterminate takes, each of which may have removed one value.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::Model;
 /// use consistency::model::{PoolInput, PoolOutput, UnorderedQueue};
 ///

@@ -17,7 +17,6 @@ use crate::{Event, EventKind, Function, Model, Notation, Value, intern::Mixer};
 /// multiply. A step costs O(keys used so far).
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as model, *}; }
 /// use consistency::model::{KeyValue, KvInput, Whole};
 /// use consistency::{Model, Value};
 ///

@@ -25,7 +25,6 @@ impl Transactions {
     /// read, so that the read has no unique writer.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::Format;
     /// use consistency::history::{Recorded, parse_recorded};
     ///

@@ -29,7 +29,6 @@ pub enum TransactionOutcome {
 /// One step of a transaction as an owned value, for file readers and test harnesses.
 ///
 /// ```
-/// # use consistency_history as consistency;
 /// use consistency::transactions::MicroOperation;
 ///
 /// let step = MicroOperation::Append { key: "x".into(), value: 1.into() };
@@ -161,7 +160,6 @@ const OPEN: u32 = u32::MAX;
 /// from zero in the order of their calls, which is also the order within a session.
 ///
 /// ```
-/// # mod consistency { pub use consistency_history::{self as history, *}; }
 /// use consistency::history::{Moment, ProcessId};
 /// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation};
 ///

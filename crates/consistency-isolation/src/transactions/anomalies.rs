@@ -84,7 +84,6 @@ pub struct Found {
 /// anomaly, and bounded effort for each cycle class.
 ///
 /// ```
-/// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
 /// use consistency::Limits;
 /// use consistency::history::{Moment, ProcessId};
 /// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation, anomalies};

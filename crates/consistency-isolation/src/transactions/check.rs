@@ -36,7 +36,6 @@ use crate::{Anomaly, Consistency, Judgement, Limits, NotCheckable, OperationId, 
 /// [`UnknownReason::NoOrderFound`](crate::UnknownReason::NoOrderFound).
 ///
 /// ```
-/// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
 /// use consistency::Limits;
 /// use consistency::history::{Moment, OperationId, ProcessId};
 /// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation, check};

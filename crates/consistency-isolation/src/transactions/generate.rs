@@ -30,7 +30,6 @@ use crate::{Consistency, Moment, ProcessId, Rng, Value};
 /// The parameters of a generated history. The same plan gives the same history.
 ///
 /// ```
-/// # mod consistency { pub use consistency_isolation::{self as verdict, *}; }
 /// use consistency::Limits;
 /// use consistency::transactions::{Plan, Planted, check, generate};
 /// use consistency::verdict::Consistency;

@@ -47,7 +47,6 @@ use visibility::{Snapshot, Visibility};
 /// function cannot be interrupted.
 ///
 /// ```
-/// # mod consistency { pub use consistency_isolation::{self as history, self as verdict, *}; }
 /// use consistency::history::{Moment, ProcessId};
 /// use consistency::transactions::{Builder, TransactionOutcome, MicroOperation, verify};
 /// use consistency::verdict::Consistency;

@@ -21,7 +21,6 @@ const GUESS_STEPS_PER_OPERATION: u64 = 1_000;
 /// The algorithm that decided a key.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as linearizable, self as model, *}; }
 /// use consistency::linearizable::Method;
 /// use consistency::model::Shape;
 ///
@@ -56,7 +55,6 @@ impl fmt::Display for Method {
 /// A verdict, with the algorithm that decided each key.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::history::{ProcessId, Recorder};
 /// use consistency::linearizable::check_linearizable_in_full;
 /// use consistency::model::{Register, RegisterInput, RegisterOutput};
@@ -90,7 +88,6 @@ impl<K> Checked<K> {
     /// subhistory is.
     ///
     /// ```
-    /// # mod consistency { pub use consistency_linearizable::{self as linearizable, *}; }
     /// use consistency::Verdict;
     /// use consistency::linearizable::Checked;
     ///
@@ -123,7 +120,6 @@ impl<K> Checked<K> {
 /// assignment of keys to threads.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::history::{ProcessId, Recorder};
 /// use consistency::linearizable::{Checked, split_by_key};
 /// use consistency::model::{KeyValue, KvInput, KvOutput};
@@ -162,7 +158,6 @@ pub struct Keys<'a, M: Model> {
 /// Only linearizability may be checked key by key.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::Value;
 /// use consistency::history::{OperationId, ProcessId, Recorder};
 /// use consistency::linearizable::split_by_key;

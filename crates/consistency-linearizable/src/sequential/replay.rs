@@ -15,7 +15,6 @@ use crate::{Completion, Error, Model, Operation, OperationId, ProcessId};
 /// The first `Witness..` error of [`Error`] that applies.
 ///
 /// ```
-/// # mod consistency { pub use consistency_linearizable::{self as history, self as linearizable, self as model, *}; }
 /// use consistency::history::{OperationId, ProcessId, Recorder};
 /// use consistency::linearizable::replay_sequential;
 /// use consistency::model::{Register, RegisterInput, RegisterOutput};

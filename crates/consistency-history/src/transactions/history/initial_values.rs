@@ -87,7 +87,6 @@ impl Transactions {
     /// evidence of a violation, the verdict is [unknown](crate::UnknownReason::BeginningOpen).
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::Format;
     /// use consistency::history::{Recorded, parse_recorded};
     ///

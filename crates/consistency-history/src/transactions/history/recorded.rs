@@ -42,7 +42,6 @@ impl Transactions {
     /// constrains nothing. O(steps).
     ///
     /// ```
-    /// # mod consistency { pub use consistency_history::{self as history, *}; }
     /// use consistency::Format;
     /// use consistency::history::{OperationId, Recorded, parse_recorded};
     ///

@@ -8,7 +8,6 @@ use crate::{Consistency, Moment, ProcessId, Value};
 /// An anomaly to insert into a generated history. It uses separate keys and sessions.
 ///
 /// ```
-/// # mod consistency { pub use consistency_isolation::{self as verdict, *}; }
 /// use consistency::transactions::Planted;
 /// use consistency::verdict::Consistency;
 ///
