@@ -71,6 +71,7 @@
 
 mod certificate;
 mod conflict;
+mod covers;
 mod graph;
 mod model;
 mod operations;

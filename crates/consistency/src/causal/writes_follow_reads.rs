@@ -26,12 +26,12 @@
 use alloc::{vec, vec::Vec};
 use core::ops::ControlFlow;
 
+use super::covers::Covers;
 use super::graph::{Graph, INITIAL};
 use super::order::{Chains, Clock, NONE, Pages, Poller, Stopped, walk};
 use super::violation::{
     CheckResult, Link, LinkKind, Violation, causal_path, causes, shortest_cycle, stuck_cycle,
 };
-use super::visibility::Covers;
 use super::{Certificate, rules};
 use crate::Limits;
 use crate::indexed::IndexedMap;
