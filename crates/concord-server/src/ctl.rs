@@ -1,8 +1,11 @@
 //! `ctl`: the administration commands for a cluster.
 
+pub(crate) mod access;
+pub(crate) mod address;
 mod backup;
 pub(crate) mod client;
 mod compact;
+pub(crate) mod error_reply;
 pub(crate) mod identity;
 mod import;
 pub(crate) mod members;
@@ -23,7 +26,8 @@ use raft_core::Index;
 use crate::exit::{BadInput, Ending};
 use crate::program;
 use crate::say::say;
-use client::{Access, Client};
+use access::Access;
+use client::Client;
 use router::Router;
 
 /// Inspects and administers a cluster.

@@ -29,7 +29,7 @@ use runtime::bootstrap::Bootstrap;
 use runtime::{Error, Tls};
 use topology::{Local, Topology};
 
-use crate::ctl::client::{Access, read_password};
+use crate::ctl::access::{Access, read_password};
 use crate::ctl::identity;
 use crate::exit::{BadInput, Ending};
 use crate::journal::{Journal, Level};

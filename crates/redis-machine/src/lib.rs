@@ -33,6 +33,9 @@ pub use node::{
     SubscriberCount, SubscriptionKind, Verdict,
 };
 
+#[doc(hidden)]
+pub mod phrases;
+
 mod restore;
 pub use restore::{Restore, RestoreDryRun, RestorePlan, RestoreScan, RestoreTooLarge};
 

@@ -39,6 +39,9 @@ pub enum ClusterChange {
 /// Encodes the result of a [`ClusterChange`] as a machine's reply.
 pub type ChangeReply<M> = fn(Result<(), Rejection>) -> <M as Machine>::Reply;
 
+/// The end of [`Rejection::NoLiveMajority`], for clients that receive only its text.
+pub const NO_RUNNING_MAJORITY: &str = "no running majority";
+
 /// The reason why the leader rejected a [`ClusterChange`].
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[non_exhaustive]
@@ -56,7 +59,7 @@ pub enum Rejection {
     #[error("node {} is the last voter", .0.0)]
     LastVoter(NodeId),
     /// The cluster would lose its quorum, because these voters are down or behind.
-    #[error("with {} down or behind, the remaining voters would have no running majority", Nodes(.0))]
+    #[error("with {} down or behind, the remaining voters would have {}", Nodes(.0), NO_RUNNING_MAJORITY)]
     NoLiveMajority(Vec<NodeId>),
     /// The node cannot lead, because it is not a voter or does not respond.
     #[error("node {} cannot lead: it is not a running voter", .0.0)]

@@ -13,6 +13,8 @@ extern crate alloc;
 extern crate std;
 
 mod change;
+#[doc(hidden)]
+pub use change::NO_RUNNING_MAJORITY;
 pub use change::{ChangeReply, ClusterChange, Rejection};
 
 mod clock_probe;

@@ -2,35 +2,20 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, Error, ErrorKind, Read, Write};
-use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
-use std::path::Path;
+use std::net::TcpStream;
 use std::time::Duration;
 
 use redis_machine::Replies;
-use runtime::{Stream, TlsClient};
+use runtime::Stream;
 
-use crate::exit::BadInput;
+use super::error_reply::ErrorReply;
 
-/// The default read and write timeout.
-const TIMEOUT: Duration = Duration::from_secs(10);
 /// The timeout for a backup or a restore, during which a slow command may block the node.
 const LONG_TIMEOUT: Duration = Duration::from_secs(120);
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const LINE_BYTES_MAX: u64 = 1 << 16;
 const BULK_BYTES_MAX: u64 = 1 << 30;
 /// How deeply the arrays of a reply may be nested.
 const DEPTH_MAX: usize = 8;
-
-/// The password and the certificates with which a client reaches the nodes of a cluster.
-#[derive(Debug)]
-pub(crate) struct Access {
-    /// An ACL user other than the default one.
-    user: Option<String>,
-    password: Option<String>,
-    tls: Option<TlsClient>,
-    /// An address, and the name against which its certificate is verified.
-    tls_name: Option<(String, String)>,
-}
 
 #[derive(Debug)]
 pub(crate) struct Client {
@@ -51,64 +36,11 @@ pub(super) enum Reply {
     Error(String),
 }
 
-impl Access {
-    /// Reads the password file and the CA certificate.
-    pub(crate) fn read(
-        password: Option<&Path>,
-        authority: Option<&Path>,
-    ) -> Result<Self, BadInput> {
-        let tls = authority.map(TlsClient::read).transpose();
-        let password = read_password(password)?;
-        Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)?, tls_name: None })
-    }
-
-    /// Enables TLS if a file is given. Its certificates are trusted as CAs, or as pinned server
-    /// certificates.
-    pub(super) fn with_pinned(self, file: Option<&Path>) -> Result<Self, BadInput> {
-        Ok(Self { tls: file.map(TlsClient::read_pinned).transpose()?, ..self })
-    }
-
-    /// Sets the user, and the password unless a file gave one.
-    pub(super) fn with_login(self, user: Option<String>, password: Option<String>) -> Self {
-        Self { user, password: self.password.or(password), ..self }
-    }
-
-    /// Verifies the certificate at this address against another name, if there is one.
-    pub(super) fn with_tls_name(self, address: &str, name: Option<String>) -> Self {
-        Self { tls_name: name.map(|name| (address.to_owned(), name)), ..self }
-    }
-
-    /// Connects, and authenticates if there is a password.
-    pub(crate) fn connect(&self, address: &str) -> io::Result<Client> {
-        let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
-        let host = host.trim_start_matches('[').trim_end_matches(']');
-        let renamed = self.tls_name.as_ref().filter(|(renamed, _)| renamed == address);
-        let host = renamed.map_or(host, |(_, name)| name);
-        let mut last = Error::other("the name has no address");
-        for address in resolve(address)? {
-            match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
-                Ok(stream) => {
-                    stream.set_read_timeout(Some(TIMEOUT))?;
-                    stream.set_write_timeout(Some(TIMEOUT))?;
-                    stream.set_nodelay(true)?;
-                    let mut client = Client {
-                        stream: Stream::connect(stream, self.tls.as_ref(), host)?,
-                        input: Vec::new(),
-                        consumed: 0,
-                    };
-                    if let Some(password) = &self.password {
-                        client.authenticate(self.user.as_deref(), password)?;
-                    }
-                    return Ok(client);
-                }
-                Err(error) => last = error,
-            }
-        }
-        Err(last)
-    }
-}
-
 impl Client {
+    pub(super) const fn new(stream: Stream<TcpStream>) -> Self {
+        Self { stream, input: Vec::new(), consumed: 0 }
+    }
+
     /// Sends a command, and returns its reply: a string, the digits of an integer, or `None` for
     /// nil. An error reply is an error.
     pub(crate) fn request(&mut self, args: &[&str]) -> io::Result<Option<Vec<u8>>> {
@@ -126,7 +58,7 @@ impl Client {
     pub(super) fn memory_limit(&mut self) -> io::Result<Option<usize>> {
         self.send(&[b"CONFIG", b"GET", b"maxmemory"])?;
         let limit = match self.replies(1, 0)?.pop() {
-            Some(Reply::Error(text)) => return Err(Error::other(text)),
+            Some(Reply::Error(text)) => return Err(ErrorReply(text).into()),
             Some(Reply::List(mut pair)) => pair.pop(),
             _ => None,
         };
@@ -168,7 +100,7 @@ impl Client {
         Ok(())
     }
 
-    fn authenticate(&mut self, user: Option<&str>, password: &str) -> io::Result<()> {
+    pub(super) fn authenticate(&mut self, user: Option<&str>, password: &str) -> io::Result<()> {
         let reply = match user {
             Some(user) => self.request(&["AUTH", user, password]),
             None => self.request(&["AUTH", password]),
@@ -224,7 +156,7 @@ impl Client {
             Some(b'-') if text.starts_with("NOAUTH") => {
                 Err(Error::other(format!("{text} Give --password-file.")))
             }
-            Some(b'-') => Err(Error::other(text)),
+            Some(b'-') => Err(ErrorReply(text).into()),
             Some(b'$') if text == "-1" => Ok(None),
             Some(b'$') => {
                 let len = text.parse().ok().filter(|&len: &u64| len <= BULK_BYTES_MAX);
@@ -288,39 +220,4 @@ pub(super) fn info(client: &mut Client) -> io::Result<BTreeMap<String, String>> 
     let info = client.request_text(&["INFO"])?;
     let lines = info.lines().filter_map(|line| line.split_once(':'));
     Ok(lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
-}
-
-/// Resolves `HOST:PORT` to at least one address.
-pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
-    let found = text.to_socket_addrs().map_err(|error| match error.kind() {
-        ErrorKind::InvalidInput => Error::new(ErrorKind::InvalidInput, "expected HOST:PORT"),
-        _ => error,
-    });
-    let found: Vec<SocketAddr> = found?.collect();
-    if found.is_empty() { Err(Error::other("the name has no address")) } else { Ok(found) }
-}
-
-/// Reads the password from a file, if one is given.
-pub(crate) fn read_password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
-    let Some(file) = file else {
-        return Ok(None);
-    };
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| BadInput::at(file.display(), error))?;
-    let password = text.trim_end_matches(['\r', '\n']);
-    if password.is_empty() {
-        return Err(BadInput::at(file.display(), "the password is empty"));
-    }
-    Ok(Some(password.to_owned()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn resolve_rejects_address_without_port() {
-        assert_eq!(resolve("localhost").unwrap_err().to_string(), "expected HOST:PORT");
-        assert_eq!(resolve("[::1]:7").unwrap(), [SocketAddr::from(([0, 0, 0, 0, 0, 0, 0, 1], 7))]);
-    }
 }

@@ -12,6 +12,7 @@ use runtime::StoppedLog;
 use transport::Process;
 
 use super::client::Client;
+use super::error_reply::ErrorReply;
 use super::stopped;
 use crate::exit::{BadInput, Ending};
 use crate::program;
@@ -29,7 +30,7 @@ pub(crate) fn parse(text: &str) -> Result<NonZeroU64, String> {
 /// release.
 pub(crate) fn of(client: &mut Client) -> io::Result<Option<NonZeroU64>> {
     match client.request_text(&["CLUSTER", "ID"]) {
-        Err(error) if error.to_string().starts_with("ERR unknown subcommand") => Ok(None),
+        Err(error) if ErrorReply::is_unknown_subcommand(&error) => Ok(None),
         reply => Ok(parse(&reply?).ok()),
     }
 }

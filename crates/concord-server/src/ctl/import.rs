@@ -39,7 +39,8 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::client::{Access, Client};
+use super::access::Access;
+use super::client::Client;
 use super::retry;
 use crate::exit::{BadInput, Ending};
 use crate::program;

@@ -3,15 +3,15 @@
 use std::io;
 use std::time::{Duration, Instant};
 
+use redis_machine::phrases::{NO_RUNNING_MAJORITY, NOT_EXECUTED, OUT_OF_REACH, TOO_MANY_CLIENTS};
+
 use super::client::Client;
+use super::error_reply::{Code, ErrorReply};
 use crate::program;
 
 /// How long a membership change may take.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const PAUSE: Duration = Duration::from_millis(200);
-
-/// The text that precedes the list of unreachable members in an error.
-const OUT_OF_REACH: &str = "Out of reach: ";
 
 /// Sends a command, and retries while it is blocked or its outcome is unknown. Gives up at the
 /// second error that names unreachable members, because an election would have finished by then.
@@ -31,12 +31,12 @@ fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> 
         let text = error.to_string();
         without_quorum += u32::from(text.contains(OUT_OF_REACH));
         if is_retryable(&error) && without_quorum < 2 && begin.elapsed() < TIMEOUT {
-            is_unknown |= text.starts_with("UNKNOWN");
+            is_unknown |= Code::of(&error) == Some(Code::Unknown);
             std::thread::sleep(PAUSE);
             continue;
         }
 
-        let error = if is_unknown { still_unknown(error.kind(), &text) } else { error };
+        let error = if is_unknown { still_unknown(&error) } else { error };
         if without_quorum < 2 {
             return Err(error);
         }
@@ -47,32 +47,33 @@ fn retry(mut attempt: impl FnMut() -> io::Result<String>) -> io::Result<String> 
 
 /// The error after an attempt whose outcome is unknown. The command may have been executed even if
 /// later attempts were rejected.
-fn still_unknown(kind: io::ErrorKind, last: &str) -> io::Error {
+fn still_unknown(error: &io::Error) -> io::Error {
+    let last = error.to_string();
     let mut text = "UNKNOWN The command may have been executed, or may be yet".to_owned();
     if let Some(start) = last.find(OUT_OF_REACH) {
         text = format!("{text}. {}", &last[start..]);
-    } else if !last.contains("not executed") && !last.starts_with("UNKNOWN") {
+    } else if !last.contains(NOT_EXECUTED) && Code::of(error) != Some(Code::Unknown) {
         text = format!("{text}. A later attempt has failed: {last}");
     }
-    io::Error::new(kind, text)
+    io::Error::new(error.kind(), ErrorReply(text))
 }
 
 /// Whether the command should be retried.
 pub(crate) fn is_retryable(error: &io::Error) -> bool {
-    let text = error.to_string();
-    let codes = ["TRYAGAIN", "CLUSTERDOWN", "UNKNOWN"];
-    codes.iter().any(|code| text.starts_with(code))
+    matches!(Code::of(error), Some(Code::TryAgain | Code::ClusterDown | Code::Unknown))
 }
 
 /// Whether a later connection may succeed with the same options, unlike after a wrong password,
 /// certificate or cluster ID.
 pub(crate) fn is_transient(error: &io::Error) -> bool {
     let text = error.to_string();
-    let states = ["MISCONF", "max number of clients", "no running majority"];
+    let states = [TOO_MANY_CLIENTS, NO_RUNNING_MAJORITY];
     match error.kind() {
         // Error replies have this kind, and network errors never do.
         io::ErrorKind::Other => {
-            is_retryable(error) || states.iter().any(|state| text.contains(state))
+            is_retryable(error)
+                || Code::of(error) == Some(Code::DiskFull)
+                || states.iter().any(|state| text.contains(state))
         }
         io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData | io::ErrorKind::Unsupported => {
             false
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
 
     fn outcome(errors: &[&str]) -> String {
-        let mut errors = errors.iter().map(|text| Err(io::Error::other(text.to_string())));
+        let mut errors = errors.iter().map(|text| Err(ErrorReply(text.to_string()).into()));
         retry(|| errors.next().unwrap_or(Ok("OK".into()))).unwrap_or_else(|it| it.to_string())
     }
 

@@ -12,7 +12,10 @@ use std::io::{self, Error, ErrorKind};
 use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 
-use super::client::{Access, Client, resolve};
+use super::access::Access;
+use super::address::resolve;
+use super::client::Client;
+use super::error_reply::{Code, ErrorReply};
 use super::identity;
 use super::members::{Entry, listed};
 use super::retry::PAUSE;
@@ -80,8 +83,7 @@ impl<'a> Router<'a> {
 
         if self.is_forwarded || !entry.has_address() {
             // Earlier releases do not support relaying.
-            let is_earlier =
-                |error: &Error| error.to_string().starts_with("ERR unknown subcommand");
+            let is_earlier = ErrorReply::is_unknown_subcommand;
             return relayed().or_else(|first| {
                 direct().map_err(|second| if is_earlier(&first) { second } else { first })
             });
@@ -133,7 +135,7 @@ fn timed(client: &mut Client, args: &[&str]) -> io::Result<(String, Duration)> {
         let sent = Instant::now();
         match client.request_text(args) {
             Err(error)
-                if error.to_string().starts_with("TRYAGAIN") && begin.elapsed() < BUSY_MAX =>
+                if Code::of(&error) == Some(Code::TryAgain) && begin.elapsed() < BUSY_MAX =>
             {
                 std::thread::sleep(PAUSE);
             }

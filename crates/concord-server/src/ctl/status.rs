@@ -382,7 +382,7 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ctl::client::Access;
+    use crate::ctl::access::Access;
 
     fn row(node: u32, role: &str, applied: &str, clock: f64, more: (&str, &str)) -> Row {
         let entry = Entry { node, address: "127.0.0.1:1".into(), peer_port: 2 };

@@ -13,7 +13,7 @@ use redis_machine::Endpoint;
 use transport::NodeId;
 
 use super::{PAUSE, Serve, member};
-use crate::ctl::client::resolve;
+use crate::ctl::address::resolve;
 use crate::say::{log, note};
 
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -33,6 +33,7 @@ pub(super) use saved::{file, read_toml};
 use super::topology::{Local, Topology};
 use super::{Serve, boot, member};
 use crate::ctl::client::Client;
+use crate::ctl::error_reply::Code;
 use crate::ctl::identity;
 use crate::ctl::members::{Entry, listed};
 use crate::ctl::retry::is_transient;
@@ -155,10 +156,10 @@ fn reserve(client: &mut Client, own: &Endpoint, local: &Local) -> io::Result<Top
     let number = match reserve(own.client(), own.peer()) {
         // The log accepts host names from cluster version 5 on, and this node then records its
         // name. Until then, peers without its address reply over the connections that it opens.
-        Err(error) if error.to_string().starts_with("ERR") && local.needs_name => {
+        Err(error) if Code::of(&error) == Some(Code::Generic) && local.needs_name => {
             reserve("0.0.0.0:0", "0.0.0.0:0")
         }
-        Err(error) if error.to_string().starts_with("ERR") && own.member().is_none() => {
+        Err(error) if Code::of(&error) == Some(Code::Generic) && own.member().is_none() => {
             let resolved = Endpoint::from(local.resolved);
             reserve(resolved.client(), resolved.peer())
         }

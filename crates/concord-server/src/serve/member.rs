@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use redis_machine::{Endpoint, Member};
 use transport::NodeId;
 
-use crate::ctl::client::resolve;
+use crate::ctl::address::resolve;
 use crate::exit::BadInput;
 
 /// The default peer port is the client port plus this offset, as in Redis Cluster.

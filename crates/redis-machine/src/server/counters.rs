@@ -151,3 +151,16 @@ impl Rate {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Failure;
+    use crate::phrases::NOT_EXECUTED;
+
+    #[test]
+    fn only_definite_failures_say_not_executed() {
+        for failure in Failure::ALL {
+            assert_eq!(failure.text().contains(NOT_EXECUTED), failure != Failure::Unknown);
+        }
+    }
+}

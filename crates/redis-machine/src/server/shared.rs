@@ -22,6 +22,7 @@ use super::slowlog::SlowLog;
 use super::warning::Warning;
 use crate::Member;
 use crate::node::Totals;
+use crate::phrases::OUT_OF_REACH;
 
 const CLIENTS_WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// How long the list of unreachable members is cached.
@@ -203,7 +204,7 @@ impl Shared {
             let names: Vec<String> = names.collect();
             let text = match &names[..] {
                 [] => String::new(),
-                names => format!(". Out of reach: {}", names.join(", ")),
+                names => format!(". {OUT_OF_REACH}{}", names.join(", ")),
             };
             self.missing = Some((Instant::now(), text));
         }

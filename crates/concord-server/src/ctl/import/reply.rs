@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 
 use crate::ctl::client::{Client, Reply, encode};
+use crate::ctl::error_reply::ErrorReply;
 use crate::ctl::retry;
 
 /// The `COUNT` of `SCAN`, and so about the number of keys in a batch.
@@ -115,7 +116,7 @@ fn check_cluster(reply: &Reply) -> io::Result<()> {
     let Reply::Error(text) = reply else {
         return reply.list().iter().try_for_each(check_cluster);
     };
-    let error = io::Error::other(text.clone());
+    let error = io::Error::from(ErrorReply(text.clone()));
     let is_full = text.starts_with("OOM") || text.starts_with("MISCONF");
     if is_full || retry::is_retryable(&error) { Err(error) } else { Ok(()) }
 }

@@ -7,7 +7,9 @@ use std::path::PathBuf;
 use runtime::{DataDirectory, StoppedLog};
 
 use super::Saved;
-use crate::ctl::client::{Access, Client};
+use crate::ctl::access::Access;
+use crate::ctl::client::Client;
+use crate::ctl::error_reply::Code;
 use crate::ctl::identity;
 use crate::ctl::retry::{PAUSE, is_transient};
 use crate::exit::BadInput;
@@ -137,11 +139,11 @@ fn request(client: &mut Client, args: &[&str]) -> Result<(), Failure> {
 
     let mut attempts = 1;
     while let Err(error) = client.request(args) {
-        let text = error.to_string();
-        if text.starts_with("ERR") && !is_transient(&error) {
+        let code = Code::of(&error);
+        if code == Some(Code::Generic) && !is_transient(&error) {
             return Err(Failure::Rejected(error));
         }
-        if !text.starts_with("TRYAGAIN") || attempts == ATTEMPTS_MAX {
+        if code != Some(Code::TryAgain) || attempts == ATTEMPTS_MAX {
             return Err(Failure::Unavailable(error));
         }
         attempts += 1;

@@ -10,6 +10,7 @@
 use transport::NodeId;
 
 use super::info;
+use crate::phrases::TOO_MANY_CLIENTS;
 use crate::server::arguments::parse;
 use crate::server::connection::{Connection, Next, Pending, Stage};
 use crate::server::mailbox::INSPECTION_MAX;
@@ -17,7 +18,6 @@ use crate::server::shared::Shared;
 use crate::server::subcommands;
 use crate::{Access, Calls, Replies, find_command};
 
-pub(in crate::server) const TOO_MANY_CLIENTS: &str = "ERR max number of clients reached";
 /// The client name that allows a connection to keep a reserved slot.
 const OPERATOR: &[u8] = b"concord-ctl";
 const BUSY: &str = "TRYAGAIN the node is busy";

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use super::EventLoop;
-use crate::server::commands::operator::TOO_MANY_CLIENTS;
+use crate::phrases::TOO_MANY_CLIENTS;
 
 const RESERVED_MAX: usize = 8;
 const PROBATION: Duration = Duration::from_secs(2);

@@ -10,8 +10,8 @@ use mio::{Events, Interest, Poll, Token};
 use runtime::{Runtime, Stream};
 
 use super::EventLoop;
+use crate::phrases::TOO_MANY_CLIENTS;
 use crate::server::commands::cluster;
-use crate::server::commands::operator::TOO_MANY_CLIENTS;
 use crate::server::connection::{CLIENTS_MAX, Pop};
 use crate::server::counters::Failure;
 use crate::server::mailbox::Mailbox;

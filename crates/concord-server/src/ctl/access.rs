@@ -1,0 +1,94 @@
+//! Credentials and certificates, and the connections that use them.
+
+use std::io::{self, Error};
+use std::net::TcpStream;
+use std::path::Path;
+use std::time::Duration;
+
+use runtime::{Stream, TlsClient};
+
+use super::address::resolve;
+use super::client::Client;
+use crate::exit::BadInput;
+
+/// The default read and write timeout.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The password and the certificates with which a client reaches the nodes of a cluster.
+#[derive(Debug)]
+pub(crate) struct Access {
+    /// An ACL user other than the default one.
+    user: Option<String>,
+    password: Option<String>,
+    tls: Option<TlsClient>,
+    /// An address, and the name against which its certificate is verified.
+    tls_name: Option<(String, String)>,
+}
+
+impl Access {
+    /// Reads the password file and the CA certificate.
+    pub(crate) fn read(
+        password: Option<&Path>,
+        authority: Option<&Path>,
+    ) -> Result<Self, BadInput> {
+        let tls = authority.map(TlsClient::read).transpose();
+        let password = read_password(password)?;
+        Ok(Self { user: None, password, tls: tls.map_err(BadInput::new)?, tls_name: None })
+    }
+
+    /// Enables TLS if a file is given. Its certificates are trusted as CAs, or as pinned server
+    /// certificates.
+    pub(super) fn with_pinned(self, file: Option<&Path>) -> Result<Self, BadInput> {
+        Ok(Self { tls: file.map(TlsClient::read_pinned).transpose()?, ..self })
+    }
+
+    /// Sets the user, and the password unless a file gave one.
+    pub(super) fn with_login(self, user: Option<String>, password: Option<String>) -> Self {
+        Self { user, password: self.password.or(password), ..self }
+    }
+
+    /// Verifies the certificate at this address against another name, if there is one.
+    pub(super) fn with_tls_name(self, address: &str, name: Option<String>) -> Self {
+        Self { tls_name: name.map(|name| (address.to_owned(), name)), ..self }
+    }
+
+    /// Connects, and authenticates if there is a password.
+    pub(crate) fn connect(&self, address: &str) -> io::Result<Client> {
+        let (host, _) = address.rsplit_once(':').unwrap_or((address, ""));
+        let host = host.trim_start_matches('[').trim_end_matches(']');
+        let renamed = self.tls_name.as_ref().filter(|(renamed, _)| renamed == address);
+        let host = renamed.map_or(host, |(_, name)| name);
+        let mut last = Error::other("the name has no address");
+        for address in resolve(address)? {
+            match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
+                Ok(stream) => {
+                    stream.set_read_timeout(Some(TIMEOUT))?;
+                    stream.set_write_timeout(Some(TIMEOUT))?;
+                    stream.set_nodelay(true)?;
+                    let mut client = Client::new(Stream::connect(stream, self.tls.as_ref(), host)?);
+                    if let Some(password) = &self.password {
+                        client.authenticate(self.user.as_deref(), password)?;
+                    }
+                    return Ok(client);
+                }
+                Err(error) => last = error,
+            }
+        }
+        Err(last)
+    }
+}
+
+/// Reads the password from a file, if one is given.
+pub(crate) fn read_password(file: Option<&Path>) -> Result<Option<String>, BadInput> {
+    let Some(file) = file else {
+        return Ok(None);
+    };
+    let text = std::fs::read_to_string(file);
+    let text = text.map_err(|error| BadInput::at(file.display(), error))?;
+    let password = text.trim_end_matches(['\r', '\n']);
+    if password.is_empty() {
+        return Err(BadInput::at(file.display(), "the password is empty"));
+    }
+    Ok(Some(password.to_owned()))
+}
