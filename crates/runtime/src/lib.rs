@@ -57,6 +57,9 @@ mod loopback;
 mod notice;
 pub use notice::Notice;
 
+#[doc(hidden)]
+pub mod phrases;
+
 mod runtime;
 pub use runtime::{Refused, Runtime, Unavailable};
 

@@ -54,6 +54,7 @@ use transport::{NodeId, Time, Token, Warning};
 
 use crate::Error;
 use crate::bootstrap::{Assignment, View, Waiting};
+use crate::phrases::{ID_UNSTATED, id_unstated};
 use clocks::Clocks;
 use connections::Connection;
 use dialling::Links;
@@ -565,14 +566,12 @@ impl Lifecycle {
 
     /// Warns once a minute while the cluster has an ID, and the configuration lacks it.
     fn warn_if_id_unconfigured(&mut self) {
-        const KIND: &str = "cluster-id-unstated";
-        if self.settings.cluster_id.is_some() || !self.is_warning_due(KIND) {
+        if self.settings.cluster_id.is_some() || !self.is_warning_due(ID_UNSTATED) {
             return;
         }
 
         if let Some(id) = self.cluster_id() {
-            let risk = "the initial members would found a second cluster if they lost their disks";
-            self.warn(Warning::new(KIND, format_args!("{risk}. State the cluster ID {id:016x}")));
+            self.warn(id_unstated(id));
         }
     }
 

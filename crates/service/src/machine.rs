@@ -232,13 +232,16 @@ fn check_versions(tables: &Tables, build: Build, index: u64) -> Result<(), Halt>
     check_entry_version(tables, build, index)
 }
 
+/// The start of the cause of a halt that an upgrade ends.
+pub(crate) const NEWER_ENTRIES: &str = "entry version";
+
 fn check_entry_version(tables: &Tables, build: Build, index: u64) -> Result<(), Halt> {
     let (in_force, supported) = (tables.entry_version(), build.entry_versions.supported);
     if in_force <= supported {
         return Ok(());
     }
     let cause = format!(
-        "entry version {in_force} is in force, and this release of Concord supports {supported}"
+        "{NEWER_ENTRIES} {in_force} is in force, and this release of Concord supports {supported}"
     );
     Err(Halt::Undecodable { index, cause })
 }

@@ -328,8 +328,8 @@ pub(super) fn with_steps(warning: &Warning) -> String {
         "waiting-for-caller" => {
             format!("{warning}. The options are --cluster-id, --initial-members and --cluster")
         }
-        "cluster-id-unstated" => {
-            let id = warning.message.rsplit(' ').next().unwrap_or_default();
+        runtime::phrases::ID_UNSTATED => {
+            let id = runtime::phrases::unstated_id(warning);
             format!(
                 "the initial members would found a second cluster if they lost their disks: add \
                  --cluster-id {id} to the options of every node"

@@ -46,6 +46,7 @@ use transport::environment::{Change, Peers};
 use transport::{NodeId, Time};
 
 use crate::lifecycle::differ;
+use crate::phrases::SILENT_VOTER;
 
 /// The maximum number of addresses in a round, in a report, and in each list of the state.
 pub(crate) const ADDRESSES_MAX: usize = 128;
@@ -706,9 +707,7 @@ impl State {
         // A voter with an unknown address may be the one to replace, and would never be removed.
         if let Some(NodeId(node)) = silent.find(|it| **it != id && self.address_of(**it).is_none())
         {
-            return Err(format!(
-                "node {node} is silent and has no known address: start or remove it"
-            ));
+            return Err(format!("node {node} is silent and {SILENT_VOTER}"));
         }
 
         let has_same_address = |it: &&NodeId| **it != id && self.address_of(**it) == Some(&address);

@@ -10,7 +10,7 @@ pub(super) const RESTORE_IGNORED: &str = "`Config::restore` is ignored, because 
 pub(super) fn with_remedy(warning: &Warning) -> String {
     match warning.kind {
         super::warnings::ID_UNSTATED => {
-            let id = warning.message.rsplit(' ').next().unwrap_or_default();
+            let id = runtime::phrases::unstated_id(warning);
             format!("{warning}: add `Config::cluster_id(NonZeroU64::new(0x{id}).unwrap())`")
         }
         "segment-missing" => format!("{warning}. Take a backup now, with `Node::backup`"),

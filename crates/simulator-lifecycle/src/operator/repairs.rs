@@ -24,6 +24,7 @@ use std::time::Duration;
 use runtime::Error;
 use runtime::bootstrap::Waiting;
 use runtime::lifecycle::{File, Files, cluster_id_in};
+use runtime::phrases::{MOVE_DATABASE, SILENT_VOTER};
 use transport::NodeId;
 
 use super::OperatorContext;
@@ -120,7 +121,7 @@ impl OperatorContext<'_, '_> {
             && self.has_waited(DISPUTED_FOR);
 
         let has_other_database = has_failed
-            && machine.exit.as_ref().is_some_and(|it| it.to_string().ends_with("move it away"));
+            && machine.exit.as_ref().is_some_and(|it| it.to_string().ends_with(MOVE_DATABASE));
 
         if volume.log.durable().is_empty() || lacks_backup || has_other_database {
             if has_failed || lacks_backup || machine.restore.is_some() && machine.restore != origin
@@ -211,7 +212,7 @@ impl OperatorContext<'_, '_> {
                 let votes = machine.node().is_some_and(|it| history.has_voter(it));
                 let waiting = machine.process.as_ref().and_then(|it| it.lifecycle.waiting());
                 let advice = waiting.map(Waiting::to_string).unwrap_or_default();
-                let is_blocked = advice.ends_with("has no known address: start or remove it");
+                let is_blocked = advice.ends_with(SILENT_VOTER);
                 history.fixed_address(node) == Some(&machine.address) && !votes && !is_blocked
             };
             let has_successor =
