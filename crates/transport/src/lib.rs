@@ -108,7 +108,6 @@ mod warning;
 pub use warning::Warning;
 
 mod weakness;
-#[doc(hidden)]
 pub use weakness::weakness;
 #[cfg(feature = "weaken")]
 #[doc(hidden)]
