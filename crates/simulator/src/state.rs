@@ -92,8 +92,8 @@ pub(crate) struct Node<P: Process> {
     pub(crate) disk_faults: DiskFaults,
     pub(crate) timing: SlowStepState<P::Message>,
     pub(crate) detector: Option<Detector<P>>,
-    /// Whether the input of the last step was the end of an fsync.
-    pub(crate) is_after_sync: bool,
+    /// Whether the input of the last step was a request.
+    pub(crate) had_request: bool,
     pub(crate) early: Early,
 }
 
@@ -157,7 +157,7 @@ impl<P: Process> Node<P> {
             disk_faults: DiskFaults::default(),
             timing,
             detector: None,
-            is_after_sync: false,
+            had_request: false,
             early: Early::Nothing,
         }
     }

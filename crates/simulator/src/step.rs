@@ -164,7 +164,7 @@ impl<P: Simulated> Run<'_, P> {
         };
 
         self.events += 1;
-        state.is_after_sync = matches!(input, Input::Durable(_));
+        state.had_request = matches!(input, Input::Request(_));
         hash_input(engine, node, &input);
 
         let now = state.clock.monotonic(engine.now_ns);
@@ -352,11 +352,17 @@ fn trace_record<P: Simulated>(
     }
 }
 
-/// Whether the last event of a step does not wait for the disk. After an fsync, such an event reports
-/// earlier work, and so does not count.
+/// Whether the last event of a step does not wait for the disk. An event before the step's last record
+/// may report earlier work, so it counts only in response to a request.
 fn emits_early<P: Simulated>(state: &Node<P>) -> bool {
-    let last = state.effects.as_slice().iter().rfind(|it| matches!(it, Effect::Emit { .. }));
-    !state.is_after_sync && last.is_some_and(|event| event.after() <= state.gate.durable_to())
+    for effect in state.effects.as_slice().iter().rev() {
+        match effect {
+            Effect::Emit { after, .. } => return *after <= state.gate.durable_to(),
+            Effect::Persist { .. } | Effect::Checkpoint { .. } if !state.had_request => break,
+            _ => {}
+        }
+    }
+    false
 }
 
 /// Executes a send or an event that has waited for its records.
