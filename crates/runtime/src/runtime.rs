@@ -29,6 +29,13 @@ use crate::{Config, DataDirectory, Error, Handler, Notice};
 
 const VIEW_WAIT_MAX: Duration = Duration::from_secs(1);
 
+/// The stack of a node's thread. An overflow in a log entry would abort every replica, and the 2 MiB
+/// of Rust's default are too few for the deepest Lua script in a debug build.
+fn stack_bytes() -> usize {
+    let requested = std::env::var("RUST_MIN_STACK").ok().and_then(|bytes| bytes.parse().ok());
+    requested.unwrap_or(0).max(8 << 20)
+}
+
 /// A running node: a process with its event loop, write-ahead log and links.
 ///
 /// Dropping it stops the node, like [`stop`](Self::stop).
@@ -204,6 +211,7 @@ where
 
         let thread = thread::Builder::new()
             .name(format!("node {}", config.node))
+            .stack_size(stack_bytes())
             .spawn(move || {
                 if let Some(index) = aborted {
                     let text =

@@ -72,3 +72,13 @@ fn aborted_transaction_publishes_nothing() {
     let late = "*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$1\r\nc\r\n$4\r\nlate\r\n";
     super::cluster::read(&mut listener, late);
 }
+
+// The limits on nested calls and on syntax levels add up.
+#[test]
+fn deepest_script_fits_the_stack() {
+    let script = "local n = 0 local t = setmetatable({}, {__concat = function(a, b) \
+        n = n + 1 if n < 195 then return a .. b end \
+        loadstring('return ' .. ('f{'):rep(197) .. ('}'):rep(197)) return n end}) return t .. t";
+    let request = format!("EVAL \"{script}\" 0\r\n");
+    assert_eq!(serve(None, 10).collect_replies(request.as_bytes()), ":195\r\n");
+}
