@@ -3,10 +3,13 @@
 //! | byte | input | property |
 //! |---|---|---|
 //! | `b` | the commands of a server's backup, one in each line | a snapshot restores the state |
-//! | `s` | a backup of a `service` | it is accepted or rejected |
+//! | `*` | a server's backup file, without its trailer | the same |
 //! | any other | a payload of `RESTORE`, without its footer | the value can be used, and a snapshot restores it |
 
 #![no_main]
+
+#[path = "../../../crates/concord-server/src/ctl/backup/format.rs"]
+mod format;
 
 use std::convert::Infallible;
 
@@ -22,7 +25,7 @@ const USES: &str = "DUMP k;PFCOUNT k;PFADD k a;LPOP k;SPOP k;HGETALL k;ZPOPMIN k
 
 fuzz_target!(|data: &[u8]| match data {
     [b'b', text @ ..] => server_backup(text),
-    [b's', bytes @ ..] => service_backup(bytes.to_vec()),
+    [b'*', ..] => backup_file(data),
     content => payload(content),
 });
 
@@ -47,6 +50,26 @@ fn payload(content: &[u8]) {
 fn server_backup(text: &[u8]) {
     let lines = text.split(|byte| *byte == b'\n').take(32);
     let requests = Vec::from_iter(lines.map(words).filter(|request| !request.is_empty()));
+    restore(&requests);
+}
+
+fn backup_file(commands: &[u8]) {
+    let mut checksum = crc32fast::Hasher::new();
+    checksum.update(commands);
+    let file = [commands, &format::trailer(commands.len() as u64, checksum)].concat();
+
+    let mut requests: Vec<Vec<Vec<u8>>> = Vec::new();
+    let trailer = format::each_command(&mut &file[..], &mut |request| {
+        requests.push(request.iter().map(|word| word.to_vec()).collect());
+        Ok(())
+    });
+    if trailer.is_ok() {
+        let requests = requests.iter().map(|request| request.iter().map(Vec::as_slice).collect());
+        restore(&Vec::from_iter(requests));
+    }
+}
+
+fn restore(requests: &[Vec<&[u8]>]) {
     let mut scan = RestoreScan::default();
     requests.iter().for_each(|request| scan.read(request));
 
@@ -63,20 +86,4 @@ fn server_backup(text: &[u8]) {
 
     let _ = dry_run.finish();
     store.assert_round_trip();
-}
-
-/// After the first line, each frame has a type, a length, a payload, and a running checksum.
-fn service_backup(mut bytes: Vec<u8>) {
-    let mut checksum = crc32fast::Hasher::new();
-    let mut start = bytes.iter().position(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-    while let Some(&[_, length @ ..]) = bytes[start..].first_chunk::<5>() {
-        let end = start + 5 + u32::from_le_bytes(length) as usize;
-        if end + 4 > bytes.len() {
-            break;
-        }
-        checksum.update(&bytes[start..end]);
-        bytes[end..end + 4].copy_from_slice(&checksum.clone().finalize().to_le_bytes());
-        start = end + 4;
-    }
-    let _ = service::Backup::verify(&bytes[..]);
 }

@@ -1,17 +1,9 @@
-//! Backup files: RESP commands that recreate all keys, followed by a checksum.
-//!
-//! The last command is an `ECHO` whose text has the CRC-32 (IEEE 802.3, eight hexadecimal digits)
-//! and the number of all preceding bytes:
-//!
-//! ```text
-//! crc32 89abcdef, end of backup after 4711
-//! ```
-//!
-//! Backups of earlier releases have no checksum, and the text begins with `end`.
+//! Backups: taking a snapshot, writing it to a file, and verifying such a file.
+
+mod format;
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Error, Read, Write};
-use std::ops::Range;
+use std::io::{self, BufRead, BufReader, BufWriter, Error, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -26,10 +18,9 @@ use super::router::Router;
 use super::status;
 use crate::program;
 use crate::say::{log, say};
+pub(super) use format::{Sink, each_command};
+use format::{next_command, trailer};
 
-const END: &str = "end of backup after";
-/// The prefix of the last command. No other command has it.
-const ECHO: &[u8] = b"*2\r\n$4\r\nECHO\r\n";
 /// How long a backup waits for a leader.
 const ELECTION_MAX: Duration = Duration::from_secs(4);
 
@@ -175,7 +166,7 @@ fn write_with_trailer(parts: Parts<'_>, output: &mut dyn Write) -> io::Result<u6
         sum.update(&commands);
     }
 
-    output.write_all(&end(&text(len, Some(sum))))?;
+    output.write_all(&trailer(len, sum))?;
     output.flush()?;
     Ok(len)
 }
@@ -203,17 +194,6 @@ fn half_restored() -> Error {
          or accept the data by deleting the key {} in the running cluster",
         Restore::MARKER
     ))
-}
-
-/// The text of the trailer, which is the last command.
-fn text(len: u64, sum: Option<Hasher>) -> String {
-    let sum = sum.map_or(String::new(), |sum| format!("crc32 {:08x}, ", sum.finalize()));
-    format!("{sum}{END} {len}")
-}
-
-/// Encodes the trailer.
-fn end(text: &str) -> Vec<u8> {
-    [ECHO, format!("${}\r\n{text}\r\n", text.len()).as_bytes()].concat()
 }
 
 /// A backup whose length and checksum are correct.
@@ -261,120 +241,4 @@ pub(super) fn open(path: &Path) -> io::Result<Box<dyn BufRead>> {
         return Ok(Box::new(io::stdin().lock()));
     }
     Ok(Box::new(BufReader::new(File::open(path)?)))
-}
-
-/// A callback for the commands of a backup.
-pub(super) type Sink<'a> = &'a mut dyn FnMut(&[&[u8]]) -> io::Result<()>;
-
-/// Visits every command but the trailer, verifies the trailer, and returns its text.
-pub(super) fn each_command(file: &mut impl BufRead, visit: Sink<'_>) -> io::Result<String> {
-    let (mut len, mut sum) = (0, Hasher::new());
-    loop {
-        let Some(encoded) = next_command(file)? else {
-            return Err(Error::other(
-                "the file has no end marker: it is truncated, or is not a backup",
-            ));
-        };
-        let command = &encoded.bytes[..];
-        if command.starts_with(ECHO) {
-            let texts = [text(len, Some(sum)), text(len, None)];
-            let found = texts.into_iter().find(|text| end(text) == command);
-            return match (found, file.fill_buf()?) {
-                (Some(text), []) => Ok(text),
-                (Some(_), _) => Err(Error::other("something follows the end of the backup")),
-                (None, _) => Err(Error::other("the file is damaged: checksum mismatch")),
-            };
-        }
-        len += command.len() as u64;
-        sum.update(command);
-        visit(&encoded.args())?;
-    }
-}
-
-/// A command in its RESP encoding.
-struct Encoded {
-    bytes: Vec<u8>,
-    args: Vec<Range<usize>>,
-}
-
-impl Encoded {
-    fn args(&self) -> Vec<&[u8]> {
-        self.args.iter().map(|word| &self.bytes[word.clone()]).collect()
-    }
-}
-
-/// The next command; `None` at the end of the file.
-fn next_command(file: &mut impl BufRead) -> io::Result<Option<Encoded>> {
-    let (mut bytes, mut args) = (Vec::new(), Vec::new());
-    let Some(count) = number(file, b'*', &mut bytes)? else {
-        return Ok(None);
-    };
-    for _ in 0..count {
-        let len = number(file, b'$', &mut bytes)?.unwrap_or_default().saturating_add(2);
-        let start = bytes.len();
-        let read = file.take(len).read_to_end(&mut bytes)?;
-        if read as u64 != len || !bytes.ends_with(b"\r\n") {
-            return Ok(None);
-        }
-        args.push(start..bytes.len() - 2);
-    }
-    Ok(Some(Encoded { bytes, args }))
-}
-
-fn number(file: &mut impl BufRead, kind: u8, out: &mut Vec<u8>) -> io::Result<Option<u64>> {
-    let start = out.len();
-    file.take(32).read_until(b'\n', out)?;
-    let line = &out[start..];
-    if line.is_empty() {
-        return Ok(None);
-    }
-    let digits = line.strip_prefix(&[kind]).and_then(|line| line.strip_suffix(b"\r\n"));
-    let digits = digits.and_then(|digits| std::str::from_utf8(digits).ok());
-    let number = digits.and_then(|digits| digits.parse().ok());
-    number.map(Some).ok_or_else(|| Error::other("the file is not a backup"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const COMMANDS: &[u8] =
-        b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2\r\nv\n\r\n*3\r\n$5\r\nRPUSH\r\n$4\r\nli\r\n\r\n$1\r\na\r\n";
-
-    fn read(mut file: &[u8]) -> io::Result<u64> {
-        let mut count = 0;
-        each_command(&mut file, &mut |_| {
-            count += 1;
-            Ok(())
-        })?;
-        Ok(count)
-    }
-
-    fn backup(has_sum: bool) -> Vec<u8> {
-        let mut sum = Hasher::new();
-        sum.update(COMMANDS);
-        let text = text(COMMANDS.len() as u64, has_sum.then_some(sum));
-        [COMMANDS, &end(&text)].concat()
-    }
-
-    #[test]
-    fn truncated_backup_is_rejected() {
-        for intact in [backup(true), backup(false)] {
-            for len in 0..intact.len() {
-                assert!(read(&intact[..len]).is_err(), "{len} bytes");
-            }
-            assert_eq!(read(&intact).expect("a complete backup"), 2);
-            assert!(read(&[&intact[..], b"x"].concat()).is_err());
-        }
-    }
-
-    #[test]
-    fn any_bit_flip_is_detected() {
-        let intact = backup(true);
-        for bit in 0..intact.len() * 8 {
-            let mut file = intact.clone();
-            file[bit / 8] ^= 1 << (bit % 8);
-            assert!(read(&file).is_err(), "bit {bit}");
-        }
-    }
 }

@@ -97,11 +97,12 @@ fn redis() {
             }
         }
         add("resp", &[&encoded]);
+        add("restore", &[&encoded[1..]]);
     }
 }
 
 fn stored_files() {
-    files("service/tests/data", "backup").iter().for_each(|it| add("restore", &[b"s", it]));
+    files("service/tests/data", "backup").iter().for_each(|it| add("service_backup", &[it]));
     for identity in files("runtime/tests/data", "identity") {
         add("data_directory", &[&identity[FRAME_HEADER_BYTES..]]);
     }
