@@ -11,6 +11,13 @@ pub const MOVE_DATABASE: &str = "move it away";
 /// The end of the reason why a silent voter blocks a join.
 pub const SILENT_VOTER: &str = "has no known address: start or remove it";
 
+/// The TLS error about a certificate from an untrusted issuer.
+pub const UNKNOWN_ISSUER: &str = "the certificate was not signed by this authority";
+
+/// The TLS error about a peer that presents the certificate of an authority.
+pub const AUTHORITY_AS_PEER: &str =
+    "the certificate is that of an authority, as a self-signed one usually is";
+
 /// The kind of the warning that the configuration lacks the cluster ID.
 pub const ID_UNSTATED: &str = "cluster-id-unstated";
 

@@ -9,6 +9,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use runtime::Notice;
+use runtime::phrases::ID_UNSTATED;
 
 use super::advice;
 use crate::exit::BadInput;
@@ -33,7 +34,7 @@ pub(super) fn log(
                     return Some(warning.message);
                 }
                 // The nodes of `--local` share one directory, and are meant for trials.
-                Notice::Warning(warning) if warning.kind == "cluster-id-unstated" && is_local => {}
+                Notice::Warning(warning) if warning.kind == ID_UNSTATED && is_local => {}
                 Notice::Warning(warning) if warning.kind == "segment-missing" => {
                     journal.error(advice::with_steps(&warning));
                 }

@@ -19,6 +19,7 @@ use rustls::{
 };
 
 use crate::Error;
+use crate::phrases::{AUTHORITY_AS_PEER, UNKNOWN_ISSUER};
 
 type Chain = Vec<CertificateDer<'static>>;
 
@@ -197,16 +198,14 @@ fn explain(error: &rustls::Error) -> String {
     use CertificateError as Cause;
     match error {
         rustls::Error::InvalidCertificate(cause) => match cause {
-            Cause::UnknownIssuer | Cause::BadSignature => {
-                "the certificate was not signed by this authority".into()
-            }
+            Cause::UnknownIssuer | Cause::BadSignature => UNKNOWN_ISSUER.into(),
             Cause::Expired | Cause::ExpiredContext { .. } => "the certificate has expired".into(),
             Cause::NotValidYet | Cause::NotValidYetContext { .. } => {
                 "the certificate is not valid yet".into()
             }
             // rustls wraps these errors in a type from one of its dependencies.
             Cause::Other(other) if format!("{other:?}").contains("CaUsedAsEndEntity") => {
-                "the certificate is that of an authority, as a self-signed one usually is".into()
+                AUTHORITY_AS_PEER.into()
             }
             Cause::Other(other) if format!("{other:?}").contains("UnsupportedCertVersion") => {
                 "the certificate has X.509 version 1: create one with a subjectAltName".into()

@@ -2,6 +2,8 @@
 
 use std::io::{self, ErrorKind};
 
+use runtime::phrases::{AUTHORITY_AS_PEER, UNKNOWN_ISSUER};
+
 use crate::ctl::client::{Client, Reply, encode};
 use crate::ctl::error_reply::ErrorReply;
 use crate::ctl::retry;
@@ -206,5 +208,6 @@ pub(super) fn explain(error: &io::Error) -> String {
 
 /// Whether a TLS error is about the issuer or the names of a certificate.
 fn is_untrusted(error: &str) -> bool {
-    ["authority", "not valid for"].iter().any(|phrase| error.contains(phrase))
+    // The last phrase is from rustls.
+    [UNKNOWN_ISSUER, AUTHORITY_AS_PEER, "not valid for"].iter().any(|phrase| error.contains(phrase))
 }
