@@ -110,13 +110,14 @@ const TIES: &str = "linearizable holds for each key, but only because timestamps
                     weaker models keep the whole order of each client, so their violations stand";
 
 const HOLDS: &str = "holds";
+pub(super) const VIOLATED: &str = "violated";
 const UNKNOWN: &str = "unknown";
 const NOT_CHECKABLE: &str = "not checkable";
 
 const fn verdict_name(row: &MapRow) -> &'static str {
     match row.judgement {
         Judgement::Holds(_) => HOLDS,
-        Judgement::Violated(_) => "violated",
+        Judgement::Violated(_) => VIOLATED,
         Judgement::Unknown(_) => UNKNOWN,
         Judgement::NotCheckable(_) => NOT_CHECKABLE,
     }

@@ -23,6 +23,9 @@ use crate::share::{self, ShardSpec};
 /// The version of the field `shard` and of the assignment of keys to shards.
 const VERSION: u32 = 1;
 
+/// Precedes the list of absent shards, which can be the `reason` of a merged result.
+pub(super) const MISSING_SHARDS: &str = "missing shards";
+
 /// The outcomes in key order. Those after a violated key depend on thread timing and are omitted,
 /// so the violated key is the last one of the last round.
 pub(super) fn outcomes(attempts: &[Attempt]) -> Vec<KeyOutcome> {
@@ -218,7 +221,7 @@ impl Shards {
         let mut ending = worst;
         if !missing.is_empty() && worst == Ending::Holds {
             ending = Ending::Unknown;
-            let reason = format!("missing shards: {}", missing.join(", "));
+            let reason = format!("{MISSING_SHARDS}: {}", missing.join(", "));
             others.insert("reason".to_owned(), reason.into());
         }
         ending = self.qualify(ending, missing.is_empty(), &mut others);

@@ -6,7 +6,7 @@ use super::directory::Candidate;
 use super::finding::{Finding, Summary};
 use super::options::Options;
 use super::part::Part;
-use super::shard::{Field, Merged};
+use super::shard::{Field, MISSING_SHARDS, Merged};
 use crate::exit::{BadInput, Ending, name_of};
 use crate::say::say;
 use crate::terminal::{Tone, paint};
@@ -120,8 +120,8 @@ pub(crate) fn merged(whole: &Merged) {
         let tip = format!("(concord check with --shard {share} --explain tells more)");
         say!("  {}", paint(Tone::Quiet, &tip));
     }
-    if !whole.missing.is_empty() && !text("reason").starts_with("missing shards") {
-        say!("  missing shards: {}", whole.missing.join(", "));
+    if !whole.missing.is_empty() && !text("reason").starts_with(MISSING_SHARDS) {
+        say!("  {MISSING_SHARDS}: {}", whole.missing.join(", "));
     }
 }
 

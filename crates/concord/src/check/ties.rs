@@ -8,6 +8,7 @@ use consistency::verdict::Consistency;
 
 use super::choices::Order;
 use super::finding::Finding;
+use super::map::VIOLATED;
 use super::options::{Options, Property};
 use crate::exit::{BadInput, Ending};
 
@@ -56,7 +57,7 @@ pub(super) fn check_in_order(
 fn violated_real_time_model(finding: &Finding) -> Option<Consistency> {
     let models = &finding.verdicts.as_ref()?.models;
     let levels = [Consistency::Linearizable, Consistency::StrictSerializable];
-    levels.into_iter().find(|level| models.get(level.name()) == Some(&"violated"))
+    levels.into_iter().find(|level| models.get(level.name()) == Some(&VIOLATED))
 }
 
 fn has_ties(recorded: &Recorded) -> bool {
